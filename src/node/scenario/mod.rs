@@ -1,6 +1,7 @@
 //! The workload, faults and properties of a check, as read from TOML or JSON.
 
 mod builder;
+mod errors;
 mod timers;
 
 use std::io::BufRead;
@@ -207,20 +208,25 @@ impl Scenario {
     pub fn read(mut source: impl BufRead) -> Result<Self, Error> {
         let text = read_text_document(&mut source).map_err(|it| Error::Invalid(it.to_string()))?;
         let is_json = text.trim_start().starts_with('{');
-        // The typed parser below reports any error.
-        let keys: Option<Map<String, Value>> = if is_json {
-            serde_json::from_str(&text).ok()
+        let keys: Result<Map<String, Value>, String> = if is_json {
+            serde_json::from_str(&text).map_err(|error| format!("it is not valid JSON: {error}"))
         } else {
-            toml::from_str(&text).ok()
+            toml::from_str(&text).map_err(|error| errors::of_toml(&text, &error))
         };
-        if keys.as_ref().is_some_and(Map::is_empty) {
+        if keys.as_ref().is_ok_and(Map::is_empty) {
             let why = "the scenario is empty; set at least one key, or omit it for the default with faults";
             return Err(Error::Invalid(why.to_owned()));
         }
-        let parsed: Result<Self, _> = match is_json {
-            true => serde_json::from_str(&text).map_err(|error| error.to_string()),
-            false => toml::from_str(&text).map_err(|error| error.to_string()),
+        // The text is parsed again, because `keys` has lost any duplicate key, and any NaN.
+        let parsed: Result<Self, _> = if is_json {
+            serde_json::from_str(&text).map_err(|error| error.to_string())
+        } else {
+            toml::from_str(&text).map_err(|error| error.to_string())
         };
+        let parsed = parsed.map_err(|error| match &keys {
+            Ok(keys) => errors::of_keys(keys).unwrap_or(error),
+            Err(syntax) => syntax.clone(),
+        });
         let valid = parsed.and_then(|scenario| scenario.validate().map(|()| scenario));
         let mut scenario = valid.map_err(|why| Error::Invalid(visible_lines(why.trim_end())))?;
         scenario.keys = keys.unwrap_or_default();
