@@ -17,6 +17,8 @@ use crate::{Error, Scenario};
 const LONG_SEARCH: Duration = Duration::from_secs(5);
 /// The time limit of the audit during a search. The first steps of a node show most causes of nondeterminism.
 const EARLY_AUDIT_TIME: Duration = Duration::from_millis(200);
+/// The number of steps that it repeats in any case, because the start of a program may take all that time.
+const EARLY_AUDIT_STEPS: usize = 64;
 
 /// The kind of node that a message addresses.
 #[derive(Clone, Copy, Default, PartialEq)]
@@ -91,12 +93,16 @@ impl Diagnostics {
     ///
     /// If an answer differs, or the node has misbehaved before. The table keeps the error.
     pub fn run_audit(&self, limits: &Limits) -> Result<Audit, Error> {
+        self.audit_at_least(0, limits)
+    }
+
+    fn audit_at_least(&self, min_steps: usize, limits: &Limits) -> Result<Audit, Error> {
         let mut audits = self.audits.lock().unwrap_or_else(PoisonError::into_inner);
         let traces = std::mem::take(&mut audits.traces);
         let is_current = |last: &Audit| traces.is_empty() && last.covers(&self.table);
         let audit = match audits.last.take().filter(is_current) {
             Some(last) => Ok(last),
-            None => audit::audit(self, traces, limits),
+            None => audit::audit(self, traces, min_steps, limits),
         };
         let audit = audit.inspect_err(|error| self.table.memo().error = Some(error.clone()))?;
         Ok(audits.last.insert(audit).clone())
@@ -133,8 +139,10 @@ impl checker::Diagnostics for Diagnostics {
             timeout: Some(EARLY_AUDIT_TIME),
             ..Limits::default()
         };
-        // The table keeps an error.
-        let _ = self.run_audit(&limits);
+        // The search may need no further step of the node, and so would not meet the error that the table keeps.
+        if let Err(error @ Error::Invalid(_)) = self.audit_at_least(EARLY_AUDIT_STEPS, &limits) {
+            checker::abort_check(error);
+        }
     }
 
     fn growth(&self, bounds: &Bounds) -> Option<String> {

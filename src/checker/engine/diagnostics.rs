@@ -2,13 +2,14 @@
 
 use std::cell::Cell;
 use std::io::{self, Write as _};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::time::Duration;
 
 use concord_counterexample::path::Path;
 use concord_search::diagnostics::Diagnosis;
 use concord_search::error::SearchError;
 use concord_search::invalid::catch_mistake;
-use concord_search::limits::{Notice, Observer, Progress};
+use concord_search::limits::{Clock, Notice, Observer, Progress};
 use concord_search::model::{Description, Schema, Verdict};
 use concord_search::progress::Estimate;
 use concord_search::readable::escape;
@@ -90,6 +91,7 @@ fn retake(model: &Description<'_>, path: &Path, cycle_start: Option<usize>) {
 pub(super) struct LongSearchWatch<'a> {
     observer: &'a dyn Observer,
     schema: &'a Schema,
+    clock: &'a Clock<'a>,
     /// Whether an early audit may end the search. The processes of a distributed search must agree on an error.
     may_audit: bool,
     /// Whether the notices also go to standard error, because the caller may never get a result to read them in.
@@ -100,7 +102,12 @@ pub(super) struct LongSearchWatch<'a> {
 }
 
 impl<'a> LongSearchWatch<'a> {
-    pub(super) fn new(search: &Search<'a>, model: &'a Description<'_>, backend: &Backend) -> Self {
+    pub(super) fn new(
+        search: &Search<'a>,
+        model: &'a Description<'_>,
+        backend: &Backend,
+        clock: &'a Clock<'a>,
+    ) -> Self {
         let limits = search.limits;
         let is_limited = limits.max_states.is_some()
             || limits.timeout.is_some()
@@ -109,6 +116,7 @@ impl<'a> LongSearchWatch<'a> {
         LongSearchWatch {
             observer: search.observer,
             schema: model.schema(),
+            clock,
             may_audit: matches!(backend, Backend::Memory | Backend::Disk(_)),
             prints: search.prints_hint && limits.memory.is_none(),
             wants_hint: Cell::new(!is_limited),
@@ -118,8 +126,13 @@ impl<'a> LongSearchWatch<'a> {
 
     fn watch(&self, progress: &Progress) {
         if let Some(diagnostics) = &self.schema.diagnostics {
-            if self.may_audit && progress.elapsed >= EARLY_AUDIT {
-                diagnostics.audit_early();
+            if self.may_audit
+                && progress.elapsed >= EARLY_AUDIT
+                && let Err(abort) = catch_unwind(AssertUnwindSafe(|| diagnostics.audit_early()))
+            {
+                // With several threads, the search runs on others than this one, and the unwinding waits for them.
+                self.clock.expire();
+                resume_unwind(abort);
             }
             if self.wants_hint.get()
                 && let Some(hint) = diagnostics.early_growth(&self.schema.bounds, progress)

@@ -119,14 +119,15 @@ impl<'a> Search<'a> {
             let default = || Limits::default_memory(Disk::DEFAULT_MEMORY);
             limits.memory.get_or_insert_with(default);
         }
-        let observer = &LongSearchWatch::new(self, model, backend);
+        let clock = &Clock::until(&limits, self.deadline);
+        let observer = &LongSearchWatch::new(self, model, backend, clock);
         let phases = Phases {
             search: Search {
                 observer,
                 limits: &limits,
                 ..*self
             },
-            clock: Clock::until(&limits, self.deadline),
+            clock,
             speculation: Speculation::new(model.options.is_depth_first),
             backend,
         };
@@ -191,7 +192,7 @@ impl<'a> Search<'a> {
 /// The state shared by the main search and the follow-up searches of one check, such as the limits.
 struct Phases<'a> {
     search: Search<'a>,
-    clock: Clock<'a>,
+    clock: &'a Clock<'a>,
     speculation: Speculation,
     backend: &'a Backend,
 }
@@ -285,7 +286,7 @@ impl Phases<'_> {
         let (answers, mut explored) = restarting(|| self.explore(model, backend))?;
         let has_symmetry = model.guard.is_none() && model.is_symmetric();
         if has_symmetry && explored.complete {
-            explored.stop = symmetry::audit(model, &explored, &self.clock).err();
+            explored.stop = symmetry::audit(model, &explored, self.clock).err();
             explored.complete = explored.stop.is_none();
         }
         let mut answers = answers.into_iter();
@@ -363,7 +364,7 @@ impl Phases<'_> {
             ..
         } = self.search;
         let (enough, fails_fast) = self.search.awaited(model);
-        let clock = &self.clock;
+        let clock = self.clock;
         let goes_on = job.variant.is_none() && enough.is_empty();
         let speculation = &self.speculation;
         ThreadPool::run(limits.threads, observer, |pool, observer| {

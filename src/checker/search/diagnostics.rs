@@ -23,8 +23,8 @@ pub trait Diagnostics: Send + Sync {
     /// If a step gives another result, or the code has failed before.
     fn audit(&self, limits: &Limits) -> Result<AuditReport, String>;
 
-    /// Repeats some of the steps so far while a search is running. If one gives another result, the search ends with
-    /// that error at its next new step.
+    /// Repeats some of the steps so far while a search is running. If one gives another result, aborts the check
+    /// with that error.
     fn audit_early(&self);
 
     /// Returns a hint for a search under these bounds that a limit has ended.

@@ -6,10 +6,14 @@ use serde_json::Value;
 use super::{Auditor, Difference, REPETITIONS, on_new_thread};
 use crate::Error;
 use crate::json::{Json, excerpt};
+use crate::step::Failure;
 use crate::table::{Step, inputs};
 
 /// The longest period at which answers that repeat in turn are attributed to a counter.
 const MAX_PERIOD: usize = 8;
+
+/// The maximum number of lines of an exception in a report.
+const MAX_TRACE_LINES: usize = 10;
 
 const USE_CHOOSE: &str = "draw random numbers with `Context::choose`";
 const USE_ORDER: &str = "use a `BTreeMap` or `BTreeSet`, or sort the entries";
@@ -51,11 +55,11 @@ impl Auditor<'_> {
                 || self.taken_difference(step)?.is_some()
                 || self.replayed_difference(history)?.as_ref() != Some(difference);
         }
-        let report = if is_random {
+        let mut report = if is_random {
             Report {
                 cause: "the node is not deterministic",
                 source: "in the search",
-                advice: "use `choose` for randomness, read no clock, sort hash tables, and keep nothing between requests".to_owned(),
+                advice: "use `choose` for random numbers, and timers in place of a clock; sort hash tables; keep no state in global variables".to_owned(),
             }
         } else if !has_snapshot {
             Report {
@@ -77,15 +81,34 @@ impl Auditor<'_> {
             }
         } else {
             Report {
-                cause: "the node's snapshot is incomplete",
+                cause: "the node's snapshot is incomplete, or is not restored exactly",
                 source: "from the snapshot",
                 advice: format!(
-                    "add the missing data to `state`, which was {}\n  if it has all data, look for aliasing: an object that is stored twice is restored as two copies",
+                    "the snapshot, `state`, was {}\n  look for:\n    \
+                     data that it lacks\n    \
+                     a type that JSON lacks: Python's defaultdict, Counter and OrderedDict are restored as a plain dict\n    \
+                     aliasing: an object that is stored twice may be restored as two copies",
                     json_of(step.snapshot().and_then(|status| status.state.clone()))
                 ),
             }
         };
+        if let Some(detail) = self.detail(step, difference)? {
+            report.advice = format!("{detail}\n  {}", report.advice);
+        }
         Ok(report.error(history, &format!("`{}`", difference.0), difference))
+    }
+
+    /// Returns what the two values of a difference may not show: the search's exception, or the place in a long value.
+    fn detail(&self, step: &Step, (_, first, again): &Difference) -> Result<Option<String>, Error> {
+        if let Some(Failure::Error(text) | Failure::Assertion(text)) =
+            &self.table.try_react(step)?.answer.failure
+        {
+            let lines: Vec<_> = text.lines().take(MAX_TRACE_LINES).map(excerpt).collect();
+            return Ok(Some(format!("the search got: {}", lines.join("\n  "))));
+        }
+        let has_parts = first.is_object() || first.is_array();
+        let changes = excerpt(&changes(first, again).join("; "));
+        Ok((has_parts && !changes.is_empty()).then(|| format!("they differ in {changes}")))
     }
 
     /// Repeats the last step of a history from a snapshot whose keys are in the order of the live node.

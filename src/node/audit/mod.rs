@@ -120,10 +120,12 @@ impl Display for Audit {
     }
 }
 
-/// Repeats the steps of counterexamples, and then the other memoized steps within the timeout of `limits`.
+/// Repeats the steps of counterexamples, and then the other memoized steps within the timeout of `limits`. That timeout
+/// does not apply to the first `min_steps` steps.
 pub(crate) fn audit(
     node: &Diagnostics,
     mut traces: Vec<Vec<Step>>,
+    min_steps: usize,
     limits: &Limits,
 ) -> Result<Audit, Error> {
     let error = node.table.error();
@@ -138,7 +140,7 @@ pub(crate) fn audit(
         Some(error) => return Err(error.clone()),
     }
     // Thread-local state then differs from that of the search, as the state of a second process does.
-    let audit = on_new_thread(|| repeat_all(node, &traces, limits))?;
+    let audit = on_new_thread(|| repeat_all(node, &traces, min_steps, limits))?;
     error.map_or(Ok(audit), Err)
 }
 
@@ -152,7 +154,12 @@ fn on_new_thread<T: Send>(run: impl FnOnce() -> Result<T, Error> + Send) -> Resu
     })
 }
 
-fn repeat_all(node: &Diagnostics, traces: &[Vec<Step>], limits: &Limits) -> Result<Audit, Error> {
+fn repeat_all(
+    node: &Diagnostics,
+    traces: &[Vec<Step>],
+    min_steps: usize,
+    limits: &Limits,
+) -> Result<Audit, Error> {
     let memo = node.table.memo();
     let reactions = memo.reactions.clone();
     let evaluations = memo.evaluations.clone();
@@ -233,7 +240,8 @@ fn repeat_all(node: &Diagnostics, traces: &[Vec<Step>], limits: &Limits) -> Resu
         audit.repeated_evaluations += 1;
     }
     for step in &steps {
-        if audit.repeated >= traced && !is_within(timeout) {
+        let is_due = audit.repeated < traced || audit.repeated < min_steps && !is_interrupted();
+        if !is_due && !is_within(timeout) {
             break;
         }
         audit.after_other_histories += usize::from(auditor.audit(step)? > 1);

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use concord_search::limits::{Limits, Notice, Observer, Progress, Stop};
+use concord_search::limits::{Clock, Limits, Notice, Observer, Progress, Stop};
 use concord_search::model::{Description, Settings, Verdict};
 use concord_search::time::Stopwatch;
 
@@ -194,10 +194,12 @@ fn only_a_search_without_a_limit_reports_its_progress() {
         let model = super::defects::cluster();
         let model = Description::of(&model);
         let notices = Notices::default();
+        let clock = Clock::start(&limits);
         let watch = LongSearchWatch::new(
             &Search::new(JOB, &limits, &notices),
             &model,
             &Backend::Memory,
+            &clock,
         );
         for seconds in 0..=100 {
             watch.progress(&Progress {
