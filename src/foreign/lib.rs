@@ -29,6 +29,7 @@ pub use concord_node::{Error, Scenario};
 
 use child::{Connection, JsonSnapshots};
 use process::Program;
+use protocol::StepRequest;
 use session::Sessions;
 
 /// A running program with its scenario. Dropping it ends the program.
@@ -58,6 +59,8 @@ impl ForeignNode {
             timeout: timeout.unwrap_or(scenario.answer_timeout()),
             interrupt: Arc::clone(&interrupt),
         };
+        let start = StepRequest::new([0, scenario.node_count()], None, std::iter::empty());
+        program.refuse_bare_interpreter(start.to_line())?;
         let connection = Connection::new(program.start()?);
         let table = new_table(connection.clone());
         let sessions = Arc::new(Sessions {

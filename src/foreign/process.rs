@@ -1,7 +1,8 @@
 //! A child process that answers each line of its input with one line.
 
 use std::collections::VecDeque;
-use std::io::{ErrorKind, Read};
+use std::io::{self, ErrorKind, Read};
+use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::RecvTimeoutError;
@@ -23,6 +24,12 @@ const GRACE: Duration = Duration::from_secs(1);
 /// The interval at which a wait for an answer checks for an interrupt, and for a prompt on the terminal.
 const POLL: Duration = Duration::from_millis(250);
 
+/// The programs that need an argument to run a node, without their versions. Most would read requests as source code.
+const INTERPRETERS: [&str; 14] = [
+    "bash", "bun", "deno", "go", "java", "lua", "node", "nodejs", "perl", "php", "pypy", "python",
+    "ruby", "sh",
+];
+
 /// The command line and settings for starting a node process.
 #[derive(Clone)]
 pub(crate) struct Program {
@@ -41,9 +48,37 @@ pub(crate) struct Process {
     stderr_reader: JoinHandle<()>,
     timeout: Duration,
     interrupt: Arc<AtomicBool>,
+    has_answered: bool,
 }
 
 impl Program {
+    /// Fails if the command is an interpreter without a script, which would wait for the end of its input until the timeout.
+    pub(crate) fn refuse_bare_interpreter(&self, request: String) -> Result<(), Error> {
+        let [program] = &self.command[..] else {
+            return Ok(());
+        };
+        let file = Path::new(program).file_name().unwrap_or_default();
+        let file = file.to_string_lossy();
+        let name = file.trim_end_matches(".exe");
+        let name = name.trim_end_matches(|char: char| char.is_ascii_digit() || char == '.');
+        // A compiled node is often a file called `node`. If it fails at its start, its own error must be shown.
+        if !INTERPRETERS.contains(&name) || name == "node" && program.contains('/') {
+            return Ok(());
+        }
+        // The name proves nothing, but a node would answer, and an interpreter ends without an answer.
+        let mut process = self.start()?;
+        process.send(request)?;
+        process.pipes.streams.close();
+        match process.pipes.line(self.timeout) {
+            Err(RecvTimeoutError::Disconnected) => Err(Error::Invalid(format!(
+                "`{0}` has no program to run: put the whole command in quotes, as in --node \"{0} {1}\"",
+                visible(program),
+                if name == "go" { "run ." } else { "FILE" }
+            ))),
+            _ => Ok(()),
+        }
+    }
+
     pub(crate) fn start(&self) -> Result<Process, Error> {
         const PIPED: &str = "all three streams are piped";
         let Some((program, arguments)) = self.command.split_first() else {
@@ -56,13 +91,7 @@ impl Program {
         let mut child = match command.spawn() {
             Ok(child) => child,
             Err(error) => {
-                let why = match error.kind() {
-                    ErrorKind::NotFound if program.contains('/') => {
-                        "no such file, or its interpreter is missing".to_owned()
-                    }
-                    ErrorKind::NotFound => "it is not in PATH".to_owned(),
-                    _ => error.to_string(),
-                };
+                let why = start_failure(program, &error);
                 let program = visible(program);
                 return Err(Error::Invalid(format!("cannot start `{program}`: {why}")));
             }
@@ -96,7 +125,41 @@ impl Program {
             stderr_reader,
             timeout: self.timeout,
             interrupt,
+            has_answered: false,
         })
+    }
+}
+
+/// Says why a program did not start.
+fn start_failure(program: &str, error: &io::Error) -> String {
+    let path = Path::new(program);
+    let is_missing = error.kind() == ErrorKind::NotFound;
+    let has_folder = program.contains('/');
+    let with_interpreter = |interpreter| {
+        let program = visible(program);
+        format!("name its interpreter too, as in --node \"{interpreter} {program}\"")
+    };
+    match path.extension().and_then(|extension| extension.to_str()) {
+        _ if is_missing && (program.contains('=') || program == "cd") => {
+            "no shell runs the command; for one, write --node \"sh -c '...'\"".to_owned()
+        }
+        Some("py") if path.is_file() => with_interpreter("python3"),
+        Some("js" | "mjs" | "cjs") if path.is_file() => with_interpreter("node"),
+        _ if is_missing && has_folder => "no such file, or its interpreter is missing".to_owned(),
+        _ if is_missing && path.is_file() => {
+            format!(
+                "it is not in PATH; for the file in this folder, write ./{}",
+                visible(program)
+            )
+        }
+        _ if is_missing => "it is not in PATH".to_owned(),
+        _ if path.is_dir() => {
+            "it is a folder, and --node takes the command that runs the node".to_owned()
+        }
+        _ if error.kind() == ErrorKind::PermissionDenied => {
+            format!("{error}; make it executable, or name its interpreter too")
+        }
+        _ => error.to_string(),
     }
 }
 
@@ -129,9 +192,16 @@ impl Process {
                     let max = MAX_ANSWER >> 20;
                     return invalid(format!("the node's answer is larger than {max} MiB"));
                 }
-                Ok(line) => return Ok(line),
+                Ok(line) => {
+                    self.has_answered = true;
+                    return Ok(line);
+                }
                 Err(RecvTimeoutError::Disconnected) => {
                     return invalid(match self.wait(GRACE) {
+                        Some(status) if status.success() && !self.has_answered => format!(
+                            "the node exited without an answer ({status})\n  \
+                             it must answer requests until its input ends: with a starter library, call the node's `run` last"
+                        ),
                         Some(status) => format!("the node exited without an answer ({status})"),
                         None => "the node closed its standard output without an answer".to_owned(),
                     });

@@ -9,7 +9,7 @@ use concord_node::internal::{
 };
 use foldhash::HashMap;
 use serde::Serialize;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 
@@ -371,7 +371,7 @@ impl<'a> Fields<'a> {
                 ));
             }
             Ok(value) => value,
-            Err(error) => return Err(fields.invalid(format_args!("it is not JSON ({error})"))),
+            Err(error) => return Err(fields.invalid(unreadable(line, &error))),
         };
         if let Value::Object(object) = value {
             fields.0 = object;
@@ -496,6 +496,25 @@ impl<'a> Fields<'a> {
     fn excerpt(&self) -> String {
         excerpt(&String::from_utf8_lossy(self.1))
     }
+}
+
+/// Says why a line has no `Value`. The parser also refuses some valid JSON.
+fn unreadable(line: &[u8], error: &serde_json::Error) -> String {
+    // Skipping a value checks only its grammar.
+    if let Err(error) = serde_json::from_slice::<IgnoredAny>(line) {
+        return format!(
+            "it is not JSON ({error}). If this is debug output, write it to standard error"
+        );
+    }
+    let message = error.to_string();
+    let why = if message.starts_with("recursion limit") {
+        "its lists and objects are nested more than 127 levels deep; keep a tree or a linked list in a flat list or table"
+    } else if message.starts_with("number out of range") {
+        "a number does not fit into a 64-bit float; send it as a string"
+    } else {
+        "a string is not valid Unicode: it has a lone surrogate, or is not in UTF-8"
+    };
+    why.to_owned()
 }
 
 /// Returns whether a valid JSON text has an integer that does not fit into 64 bits. Its value would look like a float.
