@@ -134,7 +134,12 @@ impl Console<'_> {
 
     /// Prints clap's help or error, and returns the exit code. `is_styled` means that all its ANSI sequences are clap's.
     pub(crate) fn usage(&mut self, error: &clap::Error, is_styled: bool) -> u8 {
-        let text = error.render().ansi().to_string();
+        let mut text = error.render().ansi().to_string();
+        if error.kind() == clap::error::ErrorKind::ValueValidation {
+            for (in_rust, plain) in NUMBER_ERRORS {
+                text = text.replace(in_rust, plain);
+            }
+        }
         let text = printable(if is_styled { marked(&text) } else { text });
         let stream = match error.use_stderr() {
             true => &mut self.errors,
@@ -161,6 +166,24 @@ impl Console<'_> {
         })
     }
 }
+
+/// The words in which Rust and clap reject a number, and their replacements.
+const NUMBER_ERRORS: [(&str, &str); 5] = [
+    (
+        "invalid digit found in string",
+        "expected a whole number, in digits only",
+    ),
+    (
+        "cannot parse integer from empty string",
+        "expected a whole number",
+    ),
+    (
+        "number too large to fit in target type",
+        "the number is too large",
+    ),
+    (" is not in ", " is not in the range "),
+    ("..=", " to "),
+];
 
 /// Runs `command` on the standard streams of this process.
 pub fn with_process_console(command: impl FnOnce(&mut Console<'_>) -> u8) -> ExitCode {

@@ -73,7 +73,20 @@ impl Graph {
             }
             return Ok(exit::HOLDS);
         }
-        let (subject, variant) = registry.select_one(&self.name)?;
+        let selected = registry.select_one(&self.name);
+        let (subject, variant) = selected.map_err(|error| {
+            let path = Path::new(&self.name);
+            if path.is_dir() && registry.system(&self.name).is_err() {
+                anyhow!(
+                    "`{}` is a folder; name a model, or one file that `check --out` wrote",
+                    self.name
+                )
+            } else if path.extension() == Some("json".as_ref()) {
+                anyhow!("there is no file {}", self.name)
+            } else {
+                error
+            }
+        })?;
         let max_states = self.max_states as usize;
         let mut picture =
             subject.picture(variant, self.budget.budget(), max_states, self.components);

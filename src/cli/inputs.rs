@@ -79,6 +79,10 @@ impl Inputs {
         let path = if name == "-" {
             self.copy(&name, console.input)?
         } else if file.is_file() {
+            ensure!(
+                !is_counterexample(file),
+                "{name} is a counterexample, not a log or a history; `rerun` replays it, and `graph` draws it"
+            );
             file.to_owned()
         } else {
             let mut pipe = File::open(file).with_context(|| format!("cannot read {name}"))?;
@@ -105,6 +109,14 @@ impl Inputs {
 /// Returns the files of a folder, or else the argument itself.
 pub(crate) fn expand(argument: &Path) -> Result<Vec<PathBuf>> {
     files::expand(&[argument.to_owned()], "logs", is_visible_file)
+}
+
+/// Returns whether a file begins as `check --out` writes it.
+fn is_counterexample(file: &Path) -> bool {
+    let mut head = String::new();
+    // The reader of the log reports a file that cannot be read.
+    let _ = File::open(file).and_then(|file| file.take(64).read_to_string(&mut head));
+    head.starts_with("{\n  \"schema\": \"concord.counterexample/")
 }
 
 fn canonical(file: &Path) -> PathBuf {

@@ -1,6 +1,7 @@
 //! The models of a program, and their selection by name.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Result, anyhow, bail, ensure};
@@ -248,8 +249,37 @@ impl Registry {
     }
 
     fn unknown(&self, what: &str, name: &str, known: Vec<String>) -> anyhow::Error {
-        let (nearest, hint) = (nearest(name, known).join(", "), self.list_hint());
-        anyhow!("there is no {what} `{name}`; did you mean {nearest}? {hint}")
+        let hint = self.list_hint();
+        let path = Path::new(name);
+        // Without an extension or a slash, the name of a file or folder is as likely a misspelled model.
+        let is_path =
+            path.extension().is_some() || name.starts_with(['.', '/']) || name.ends_with('/');
+        if !is_path || !path.exists() {
+            let nearest = nearest(name, known).join(", ");
+            return anyhow!("there is no {what} `{name}`; did you mean {nearest}? {hint}");
+        }
+        let kind = if path.is_dir() { "folder" } else { "file" };
+        let advice = self.advice_on_file(name).unwrap_or(hint);
+        anyhow!("`{name}` is a {kind}, not a {what}; {advice}")
+    }
+
+    /// Returns the flags with which `concord` takes a file that was given in place of a model.
+    fn advice_on_file(&self, file: &str) -> Option<String> {
+        // A program with its own models has no such flags.
+        if !self.has_node() && !self.named.is_empty() {
+            return None;
+        }
+        let command = match Path::new(file).extension()?.to_str()? {
+            "toml" if self.has_node() => return Some(format!("write --scenario {file}")),
+            "toml" => return Some(format!("write --node COMMAND --scenario {file}")),
+            "py" => format!("python3 {file}"),
+            "js" | "mjs" | "cjs" => format!("node {file}"),
+            "go" => "go run .".to_owned(),
+            _ => return None,
+        };
+        Some(format!(
+            "pass the whole command in quotes, as in --node \"{command}\""
+        ))
     }
 
     fn list_hint(&self) -> String {

@@ -202,6 +202,13 @@ fn summary(all: &[Reproduction]) -> String {
     parts.join(", ") + "\n"
 }
 
+/// Returns whether these are the keys of the scenario that applies without a file, which no file can have.
+fn is_default(scenario: &Map<String, Value>) -> bool {
+    scenario
+        .get("crashes")
+        .is_some_and(|value| value == "default")
+}
+
 /// A saved counterexample with its model, if that still exists.
 struct Loaded {
     saved: Saved,
@@ -241,17 +248,20 @@ impl Loaded {
         else {
             return Ok(reproduction);
         };
-        let hint = visible(&format!(
-            "it was found with another scenario, in which {difference}; pass that --scenario"
-        ));
+        let hint = if self.scenario().is_some_and(is_default) {
+            "it was found without a scenario; omit --scenario".to_owned()
+        } else if registry.scenario.as_ref().is_some_and(is_default) {
+            format!("--scenario is missing: it was found with a scenario in which {difference}")
+        } else {
+            format!(
+                "it was found with another scenario, in which {difference}; pass that --scenario"
+            )
+        };
         Ok(match reproduction {
             // The other scenario, and not the code, may have ruled out a step or weakened the property.
-            Reproduction::NotPossible { .. } | Reproduction::NotViolated { .. } => {
-                Reproduction::unusable(hint)
-            }
-            Reproduction::Unusable { step: None, why } => {
-                Reproduction::unusable(format!("{why}; {hint}"))
-            }
+            Reproduction::NotPossible { .. }
+            | Reproduction::NotViolated { .. }
+            | Reproduction::Unusable { step: None, .. } => Reproduction::unusable(visible(&hint)),
             reproduction => reproduction,
         })
     }

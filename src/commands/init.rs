@@ -64,10 +64,19 @@ impl Init {
             files.extend(starter!(".": "scenario.toml"));
             command = format!("{program} check --node \"{node}\" --scenario scenario.toml");
         }
+        if self.directory.is_file() {
+            bail!(
+                "{} is a file; name the folder of the new project",
+                self.directory.display()
+            );
+        }
         for (name, _) in &files {
             let path = self.directory.join(name);
             if path.symlink_metadata().is_ok() {
-                bail!("{} exists, so nothing was written", path.display());
+                bail!(
+                    "{} exists, so nothing was written; name a new folder, and copy what you need from it",
+                    path.display()
+                );
             }
         }
         for (name, text) in &files {

@@ -159,8 +159,14 @@ impl Saved {
     /// Reads a file that `concord check --out` wrote in any release.
     pub fn read(bytes: &[u8]) -> Result<Self, String> {
         let text = decoded(bytes)?;
-        serde_json::from_str(&text)
-            .map_err(|error| format!("not a counterexample `{SCHEMA}`: {error}"))
+        serde_json::from_str(&text).map_err(|error| {
+            // The parser's error helps only if the file was meant to be a counterexample.
+            if text.contains(SCHEMA) {
+                format!("not a counterexample `{SCHEMA}`: {error}")
+            } else {
+                format!("not a counterexample `{SCHEMA}`: expected a file that `check --out` wrote")
+            }
+        })
     }
 
     /// Converts the counterexample for the notice of a run that has not ended. `earlier` is the number of the run's

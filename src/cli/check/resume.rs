@@ -57,7 +57,12 @@ pub struct Resume {
 impl Resume {
     /// Returns the stored check, with these options applied.
     pub fn check(self) -> Result<Check> {
-        let check = read(&self.directory)?.with_context(|| {
+        let check = if self.directory.is_file() {
+            None
+        } else {
+            read(&self.directory)?
+        };
+        let check = check.with_context(|| {
             let directory = self.directory.display();
             format!("{directory} has no {ARGUMENTS}, expected a directory of `check --checkpoint`")
         })?;

@@ -62,7 +62,17 @@ pub(super) fn set_by_name(
     let names: Vec<_> = bounds.iter().map(|(name, _)| *name).collect();
     let bound = bounds.into_iter().find(|(known, _)| *known == name);
     match bound {
-        Some((_, Bound(set))) => set(to).map_err(|why| format!("{name}={to}: {why}")),
+        Some((_, Bound(set))) => set(to).map_err(|why| {
+            // The text of `TryFromIntError`, which any setter may return.
+            let why = why.replace(
+                "out of range integral type conversion attempted",
+                "it is too large",
+            );
+            format!("{name}={to}: {why}")
+        }),
+        None if name == "nodes" && names.contains(&"replicas") => {
+            Err("the number of nodes is the bound `replicas`".to_owned())
+        }
         None if names.is_empty() => Err(format!(
             "it has no parameter `{name}`; declare one with `Check::parameter`"
         )),
