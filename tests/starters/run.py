@@ -84,6 +84,39 @@ LANGUAGES = [
 ]
 
 
+NO_RUN = "call the node's `run` last"
+# The edits of each counter that end a check with exit code 2, and a part of the error.
+MISTAKES: dict[str, list[tuple[Edit, str]]] = {
+    "python": [
+        (("node.run()", ""), NO_RUN),
+        (('@node.on("add")', "@node.on"), "this decorator needs a name"),
+        (
+            (
+                '@node.on("read")',
+                "from collections import OrderedDict\n"
+                "node.on_start(lambda: (start(), node.volatile.update(a=OrderedDict(b=1)))[0])\n"
+                'node.on("add")(lambda msg: node.volatile["a"].move_to_end("b"))\n'
+                '@node.on("read")',
+            ),
+            "the state's OrderedDict is restored as a plain dict",
+        ),
+        (
+            (
+                "def gossip() -> None:",
+                'def gossip() -> None:\n    node.volatile["at"] = __import__("time").time()',
+            ),
+            "timers in place of a clock",
+        ),
+    ],
+    "javascript": [
+        (("node.run();", ""), NO_RUN),
+        (("node.view(value)", "node.view(value())"), "expected a function, not 0"),
+        (('"gossip", ', '"gossip", 100, '), "expected a function, not 100"),
+    ],
+    "go": [(("n.Run()", "error(nil)"), NO_RUN)],
+}
+
+
 @dataclass(frozen=True)
 class Case:
     """A scenario for the fixture, with the property that it violates and parts of the report."""
@@ -109,9 +142,9 @@ CASES = [
         "exception",
         {"calls": [[{"type": "throw"}], []]},
         "no_exception",
-        ("unknown recipient", "nobody", "{source}:"),
+        ("unknown recipient", "nobody", "the nodes are", "n1", "{source}:"),
     ),
-    Case("unknown call", {"calls": [[1], []]}, "no_exception", ("no handler for 1",)),
+    Case("unknown call", {"calls": [[1], []]}, "no_exception", ("no handler for 1", "is one of")),
 ]
 
 GENERATE = {"type": "generate"}
@@ -208,6 +241,18 @@ def check_counter(project: Project) -> Counts:
         project.check("drops_relayed", 1, scenario, "node/crdt")
         project.holds("drops_relayed, two nodes", scenario, "--bound=replicas=2")
     return counts
+
+
+def check_mistakes(project: Project) -> None:
+    """Checks that the error for each mistake in the counter names its cause."""
+    scenario = "--scenario=scenario.toml"
+    interpreter = project.with_command(project.language.command.split()[0])
+    error = interpreter.check("bare interpreter", 2, scenario)
+    project.require("the whole command in quotes" in error, "the quotes are not named", error)
+    for edit, text in MISTAKES[project.language.name]:
+        with project.edited(edit):
+            error = project.check(text, 2, scenario, "node/cluster", "--bound=replicas=2")
+        project.require(text in error, f"the error lacks {text!r}", error)
 
 
 def check_fixture(project: Project, folder: Path, cases: list[Case]) -> Counts:
@@ -396,6 +441,7 @@ def check_language(concord: Path, language: Language) -> Counts:
         printed = subprocess.check_output(init, text=True)
         project.require(language.command in printed, "init prints another command", printed)
         counts = check_counter(project)
+        check_mistakes(project)
         check_simulated_counter(project)
         counts |= check_fixture(project, FIXTURES, CASES)
         check_simulated_choices(project.built())

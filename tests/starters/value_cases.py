@@ -69,6 +69,7 @@ REFUSED: dict[str, list[tuple[str, list[str], str]]] = {
         ("none_key", ANYWHERE, "is None"),
         ("surrogates", ANYWHERE, r"\ud83d\ude00"),
         ("cycle", ANYWHERE, "[0] contains itself"),
+        ("deep", ["send", "volatile"], "is nested too deeply"),
         ("coroutine", ANYWHERE + HANDLERS + INVARIANTS, "type coroutine"),
         ("generator", ANYWHERE + HANDLERS + INVARIANTS, "type generator"),
         ("async_generator", ANYWHERE + HANDLERS + INVARIANTS, "type async_generator"),

@@ -33,6 +33,13 @@ def cycle() -> list[Any]:
     return items
 
 
+def deep() -> list[Any]:
+    items: list[Any] = []
+    for _ in range(200_000):
+        items = [items]
+    return items
+
+
 def fail(error: Exception) -> None:
     raise error
 
@@ -58,6 +65,7 @@ VALUES: dict[str, Callable[[], Any]] = {
     "none_key": lambda: {None: 1},
     "surrogates": lambda: chr(0xD83D) + chr(0xDE00),
     "cycle": cycle,
+    "deep": deep,
     "coroutine": coroutine,
     "generator": generator,
     "async_generator": async_generator,

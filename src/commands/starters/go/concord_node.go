@@ -221,7 +221,7 @@ func (n *Node[D, V]) Send(dest string, body any) error {
 	}
 	call, err := strconv.ParseUint(strings.TrimPrefix(dest, "c"), 10, 64)
 	if err != nil || !strings.HasPrefix(dest, "c") {
-		panic(fmt.Errorf("unknown recipient %q", dest))
+		panic(fmt.Errorf("unknown recipient %q; the nodes are %q", dest, n.ids))
 	}
 	n.replies = append(n.replies, [2]any{call, marshalExactly(body, "body", sent)})
 	return nil
@@ -241,7 +241,7 @@ func (n *Node[D, V]) Reply(msg Message, body any) error {
 // Without one, it has the period that Every gave it, or else may fire at any later time.
 func (n *Node[D, V]) SetTimer(name string, after ...time.Duration) {
 	if n.timerHandlers[name] == nil {
-		panic(fmt.Errorf("unknown timer %q", name))
+		panic(fmt.Errorf("unknown timer %q; register it with OnTimer or Every", name))
 	}
 	n.timers[name] = millisOr(after, n.periodic[name])
 	if n.timers[name] != nil {
@@ -444,7 +444,7 @@ func (n *Node[D, V]) apply(input nodeInput) error {
 	}
 	var body struct{ Type string }
 	if json.Unmarshal(input.Body, &body) != nil || n.handlers[body.Type] == nil {
-		return fmt.Errorf("no handler for %s", input.Body)
+		return fmt.Errorf("no handler for %s; a body must be an object whose type is one of %q", input.Body, sortedKeys(n.handlers))
 	}
 	src := fmt.Sprint("n", input.From)
 	if input.Type == "call" {

@@ -115,7 +115,7 @@ class Node {
    * @param {() => unknown} view
    */
   view(view) {
-    this.#observers.set("view", view);
+    this.#observers.set("view", requireFunction(view));
   }
 
   /**
@@ -123,7 +123,7 @@ class Node {
    * @param {() => Body[]} ops
    */
   ops(ops) {
-    this.#observers.set("ops", ops);
+    this.#observers.set("ops", requireFunction(ops));
   }
 
   /**
@@ -152,7 +152,7 @@ class Node {
   send(dest, body) {
     if (this.nodeIds.includes(dest)) this.#sends.push([this.nodeIds.indexOf(dest), copy(body, ["body"])]);
     else if (/^c\d+$/.test(dest)) this.#replies.push([Number(dest.slice(1)), copy(body, ["body"])]);
-    else throw new Error(`unknown recipient ${JSON.stringify(dest)}`);
+    else throw new Error(`unknown recipient ${show(dest)}; the nodes are ${inspect(this.nodeIds)}`);
   }
 
   /**
@@ -175,7 +175,7 @@ class Node {
    * @param {number} [ms] Without it, the timer has the period that `every` gave it, or else may fire at any later time.
    */
   setTimer(name, ms) {
-    if (!this.#timerHandlers.has(name)) throw new Error(`unknown timer ${JSON.stringify(name)}`);
+    if (!this.#timerHandlers.has(name)) throw new Error(`unknown timer ${show(name)}; register it with onTimer or every`);
     this.#timers.set(name, ms ?? this.#periodic.get(name) ?? null);
     this.#resets.add(name);
   }
@@ -333,7 +333,10 @@ class Node {
       requireFinished(this.#timerHandlers.get(input.name)?.());
     } else {
       const handler = this.#handlers.get(input.body?.type);
-      if (!handler) throw new Error(`no handler for ${JSON.stringify(input.body)}`);
+      if (!handler) {
+        const known = JSON.stringify([...this.#handlers.keys()].sort());
+        throw new Error(`no handler for ${JSON.stringify(input.body)}; a body must be an object whose type is one of ${known}`);
+      }
       const src = input.type === "call" ? `c${input.id}` : `n${input.from}`;
       requireFinished(handler({ src, dest: this.nodeId, body: input.body }));
     }
@@ -394,8 +397,18 @@ function findShared(value, keys, seen) {
  * @param {F} handler
  * @returns {F}
  */
+function requireFunction(handler) {
+  if (typeof handler === "function") return handler;
+  throw new TypeError(`expected a function, not ${show(handler)}`);
+}
+
+/**
+ * @template {Function} F
+ * @param {F} handler
+ * @returns {F}
+ */
 function synchronous(handler) {
-  if (handler.constructor.name !== "AsyncFunction") return handler;
+  if (requireFunction(handler).constructor.name !== "AsyncFunction") return handler;
   throw new TypeError("a handler cannot be async: continue in the handler of a reply or timer");
 }
 
@@ -441,7 +454,7 @@ function requireExactIntegers(text) {
 function copy(value, keys) {
   if (value === null || typeof value === "string" || typeof value === "boolean" || Number.isFinite(value)) return value;
   // concord accepts far fewer levels, so this refuses no valid value.
-  if (keys.length > 500) throw new TypeError(`not JSON data: ${keys.slice(0, 5).join(".")} has a cycle or is too deep`);
+  if (keys.length > 500) throw new TypeError(`${keys.slice(0, 5).join(".")} has a cycle, or far more than the maximum of about 120 levels`);
   /** @type {(problem: string) => TypeError} */
   const invalid = (problem) => new TypeError(`not JSON data: ${keys.join(".")} ${problem}`);
   /** @type {(item: unknown, key: string | number) => any} */

@@ -14,7 +14,7 @@ import math
 import os
 import sys
 import traceback
-from collections.abc import AsyncGenerator, Awaitable, Callable, Generator, Iterator
+from collections.abc import AsyncGenerator, Awaitable, Callable, Generator, Iterable, Iterator
 from dataclasses import dataclass
 from functools import reduce
 from operator import getitem
@@ -74,6 +74,8 @@ class Node:
         self._time: float | None = None
         self._sends: list[tuple[int, Body]] = []
         self._replies: list[tuple[int, Body]] = []
+        # The subclasses of dict and list that a state has had, which may explain an exception.
+        self._subclasses: set[str] = set()
         # The durable and volatile state, the timers and the time of each node of a simulation.
         self._instances: dict[int, tuple[Body, Body, dict[str, float | None], float | None]] = {}
 
@@ -84,7 +86,7 @@ class Node:
 
     def on(self, body_type: str) -> Callable[[Handler], Handler]:
         """Registers the handler of calls and messages whose body has this `type`."""
-        return lambda handler: _register(self._handlers, body_type, handler)
+        return _registrar(self._handlers, body_type)
 
     def on_start(self, hook: Hook) -> Hook:
         """Registers a function that runs at the first start and after each crash. It may send."""
@@ -93,7 +95,7 @@ class Node:
 
     def on_timer(self, name: str) -> Callable[[Hook], Hook]:
         """Registers a one-shot timer, which fires once after `set_timer`."""
-        return lambda hook: _register(self._timer_handlers, name, hook)
+        return _registrar(self._timer_handlers, name)
 
     def every(self, name: str, ms: float | None = None) -> Callable[[Hook], Hook]:
         """Registers a periodic timer, which is set at each start and fires until `cancel_timer`."""
@@ -115,23 +117,23 @@ class Node:
 
         It returns True if it holds, and otherwise False or a reason.
         """
-        return lambda predicate: _register(self._invariants, name, predicate)
+        return _registrar(self._invariants, name)
 
     def history_invariant(self, name: str) -> Callable[[HistoryInvariant], HistoryInvariant]:
         """Registers an invariant on the calls so far, in the order of invocation, and the views.
 
         A call has `id`, `node`, `body` and `invoked`; after its reply also `reply` and `returned`.
         """
-        return lambda predicate: _register(self._history_invariants, name, predicate)
+        return _registrar(self._history_invariants, name)
 
     def send(self, dest: str, body: Body) -> None:
         """Sends a copy of `body` to a node, or to a client as the reply to its call."""
         if dest in self.node_ids:
             self._sends.append((self.node_ids.index(dest), _copy(body, "body")))
-        elif dest[:1] == "c" and dest[1:].isdecimal():
+        elif isinstance(dest, str) and dest[:1] == "c" and dest[1:].isdecimal():
             self._replies.append((int(dest[1:]), _copy(body, "body")))
         else:
-            raise ValueError(f"unknown recipient {dest!r}")
+            raise ValueError(f"unknown recipient {_show(dest)}; the nodes are {self.node_ids}")
 
     def reply(self, msg: Message, body: Body) -> None:
         """Replies to `msg`. To reply in a later step, store `msg.src` and `send` to it."""
@@ -145,7 +147,7 @@ class Node:
         Without them, it has the period that `every` gave it, or else may fire at any later time.
         """
         if name not in self._timer_handlers:
-            raise ValueError(f"unknown timer {name!r}")
+            raise ValueError(f"unknown timer {name!r}; register it with `on_timer` or `every`")
         self._timers[name] = self._periodic.get(name) if ms is None else ms
         self._resets.add(name)
 
@@ -218,6 +220,11 @@ class Node:
         except _Needed as needed:
             return dict(needed.args[0])
         except Exception as error:
+            is_restored = request.get("state") is not None or any(
+                "durable" in step for step in request["inputs"]
+            )
+            if is_restored and isinstance(error, KeyError | AttributeError | TypeError):
+                return _failure(error, self._subclasses)
             return _failure(error)
         if is_live:
             observed["instance"] = instance = request["instance"]
@@ -268,7 +275,8 @@ class Node:
             src = f"c{step['id']}" if step["type"] == "call" else f"n{step['from']}"
             body = step["body"]
             if not isinstance(body, dict) or body.get("type") not in self._handlers:
-                raise LookupError(f"no handler for {json.dumps(body)}")
+                known = f"a body must be a dict whose `type` is one of {sorted(self._handlers)}"
+                raise LookupError(f"no handler for {json.dumps(body)}; {known}")
             _require_finished(self._handlers[body["type"]](Message(src, self.node_id, body)))
 
     def _listed_timers(self) -> Any:
@@ -283,7 +291,11 @@ class Node:
         snapshot = _copy(state, "state", lists=(list,))
         if snapshot != state:
             raise TypeError("not JSON data: the state differs from its copy")
-        if _has_shared(state):
+        containers = _containers(state)
+        subclasses = set(map(type, containers)).difference(_CONTAINERS)
+        self._subclasses.update(subclass.__name__ for subclass in subclasses)
+        # This test is much faster than `_find_shared`.
+        if len(set(map(id, containers))) < len(containers):
             snapshot["$shared"] = list(_find_shared(state, [], {}))
         return snapshot
 
@@ -304,14 +316,14 @@ def _random(seed: int, index: int) -> int:
     return bits ^ bits >> 16
 
 
-def _has_shared(state: Body) -> bool:
-    """Returns whether a list or dict is stored more than once, faster than `_find_shared`."""
+def _containers(state: Body) -> list[Any]:
+    """Returns each list and dict in the state, as often as it is stored."""
     containers: list[Any] = [state]
     for container in containers:
         for item in container.values() if isinstance(container, dict) else container:
             if isinstance(item, _CONTAINERS):
                 containers.append(item)
-    return len(set(map(id, containers))) < len(containers)
+    return containers
 
 
 def _find_shared(value: Any, path: _Path, seen: dict[int, _Path]) -> Iterator[list[_Path]]:
@@ -330,9 +342,16 @@ def _synchronous(function: _Function) -> _Function:
     return function
 
 
-def _register(table: dict[str, _Function], name: str, function: _Function) -> _Function:
-    table[name] = _synchronous(function)
-    return function
+def _registrar(table: dict[str, _Function], name: str) -> Callable[[_Function], _Function]:
+    """Returns the decorator that adds a function to `table`."""
+    if callable(name):
+        raise TypeError('this decorator needs a name, as in @node.on("add") or @node.every("sync")')
+
+    def register(function: _Function) -> _Function:
+        table[name] = _synchronous(function)
+        return function
+
+    return register
 
 
 def _require_finished(result: object) -> None:
@@ -345,6 +364,8 @@ def _copy(value: Any, name: str, lists: tuple[type, ...] = (list, tuple)) -> Any
     """Returns a deep copy. Rejects values that JSON would change, such as the key 1."""
     try:
         copy = _decode(_encode(value))[0]
+    except RecursionError:
+        raise TypeError(f"{name} is nested too deeply; the maximum is about 120 levels") from None
     except (TypeError, ValueError):
         _require_json(value, name, lists)
         raise
@@ -384,8 +405,11 @@ def _show(value: object) -> str:
     return f"a value of type {type(value).__name__}"
 
 
-def _failure(error: Exception) -> Body:
-    return {"assertion" if isinstance(error, AssertionError) else "error": _describe(error)}
+def _failure(error: Exception, subclasses: Iterable[str] = ()) -> Body:
+    text = _describe(error)
+    for name in sorted(subclasses):
+        text += f"\n  note: the state's {name} is restored as a plain dict or list"
+    return {"assertion" if isinstance(error, AssertionError) else "error": text}
 
 
 def _describe(error: Exception) -> str:
