@@ -6,6 +6,7 @@ mod consistency;
 #[expect(dead_code, reason = "the example's `main`")]
 mod counter;
 mod crdt;
+mod mistakes;
 mod node;
 mod store;
 mod time;
@@ -565,7 +566,7 @@ fn rerun_under_another_scenario_confirms_no_fix() {
     let other = project.0.path().join("other");
     fs::write(&other, "calls = [[5, -1], [6]]\nexpect = 2").unwrap();
     assert_ran(&rerun(" --scenario other"), 2, &parts);
-    assert_ran(&rerun(""), 2, &[]);
+    assert_ran(&rerun(""), 2, &["unusable: --scenario is missing"]);
     fs::write(&other, format!("{SMALL}quiesces = true")).unwrap();
     let fixed = project.run(
         "rerun found --expect holds --scenario other",
@@ -617,7 +618,7 @@ fn scenario_encodings_are_accepted_and_errors_explained() {
         ("{ }", "the scenario is empty"),
         ("timer_messages = 0", "must be at least 1"),
         ("timer_messages = 2\nslow_timers = true", "excludes `slow_timers`"),
-        ("crash = 1", "unknown field `crash`"),
+        ("crash = 1", "unknown key `crash`; did you mean `crashes`?"),
         ("{\"nodes\": 9}", "1 to 8 nodes are supported, got 9"),
         ("{\"nodes\": 2, \"nodes\": 3}", "duplicate field `nodes`"),
         ("calls = [1, 2]", "`calls` must be a number, or a list of calls for each node"),
