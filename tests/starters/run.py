@@ -232,7 +232,9 @@ def check_counter(project: Project) -> Counts:
     marked = source.partition("For a first counterexample")[2].splitlines()[1]
     project.require(language.keeps_smaller[0] in marked, "the comment marks another line")
     with project.edited(language.keeps_smaller):
-        project.check("keeps_smaller", 1, scenario)
+        report = project.check("keeps_smaller", 1, scenario, "-v")
+        has_one_name = "a.disk" in report and "n0" not in report
+        project.require(has_one_name, "the report has two names for a node", report)
     with project.edited(language.forgets):
         reliable = [scenario, "node/cluster", "--bound=losses=0", "--bound=duplicates=0"]
         project.check("forgets", 1, *reliable)

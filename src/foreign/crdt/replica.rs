@@ -6,6 +6,7 @@ use std::panic::resume_unwind;
 use std::sync::Arc;
 
 use concord_checker::checker::abort_check;
+use concord_checker::cluster::letter;
 use concord_checker::crdt::Replicated;
 use concord_node::internal::{Answer, Event, Failure, Json};
 
@@ -145,6 +146,7 @@ pub(super) fn required(view: Option<&Json>) -> &Json {
 
 /// Returns the error for a batch without a message for a peer, which would wrongly count as up to date.
 pub(super) fn left_out(sender: u8, peer: u8, source: &str) -> String {
+    let [sender, peer] = [sender, peer].map(letter);
     format!(
         "the CRDT check needs a message to every other node, but node {sender} sends none to node {peer} from {source}"
     )

@@ -35,7 +35,7 @@ var answerOutput = func() *os.File {
 // Body is a convenient type for the body of a message. Any value that marshals to JSON works.
 type Body = map[string]any
 
-// Message is a message from a node such as "n0", or a call from a client such as "c7".
+// Message is a message from a node such as "a" or "n0", or a call from a client such as "c7".
 type Message struct {
 	Src, Dest string
 	Body      json.RawMessage
@@ -58,6 +58,8 @@ type Node[D, V any] struct {
 	Durable D
 	// Volatile is erased by a crash.
 	Volatile V
+	// LetterIDs names the nodes "a", "b", ... as in reports, and not "n0", "n1", ...
+	LetterIDs bool
 
 	handlers          map[string]func(Message) error
 	timerHandlers     map[string]func() error
@@ -204,7 +206,7 @@ func (n *Node[D, V]) HistoryInvariant(name string, predicate func(calls []Operat
 	n.historyInvariants[name] = predicate
 }
 
-// ID returns the name of this node, such as "n0".
+// ID returns the name of this node, such as "a" or "n0".
 func (n *Node[D, V]) ID() string { return n.id }
 
 // NodeIDs returns the names of all nodes, including this one.
@@ -302,7 +304,11 @@ func (n *Node[D, V]) Run() error {
 		}
 		n.ids = nil
 		for index := 0; index < request.Nodes; index++ {
-			n.ids = append(n.ids, fmt.Sprint("n", index))
+			id := fmt.Sprint("n", index)
+			if n.LetterIDs {
+				id = string(rune('a' + index))
+			}
+			n.ids = append(n.ids, id)
 		}
 		if err := encoder.Encode(n.respond(request)); err != nil {
 			return err
@@ -446,7 +452,7 @@ func (n *Node[D, V]) apply(input nodeInput) error {
 	if json.Unmarshal(input.Body, &body) != nil || n.handlers[body.Type] == nil {
 		return fmt.Errorf("no handler for %s; a body must be an object whose type is one of %q", input.Body, sortedKeys(n.handlers))
 	}
-	src := fmt.Sprint("n", input.From)
+	src := n.ids[input.From]
 	if input.Type == "call" {
 		src = fmt.Sprint("c", input.ID)
 	}

@@ -11,6 +11,7 @@ type Counts map[string]map[string]int
 
 func main() {
 	n := NewNode[Counts, struct{}]()
+	n.LetterIDs = true
 
 	n.OnStart(func() error {
 		if n.Durable == nil {

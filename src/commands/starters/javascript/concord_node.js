@@ -14,7 +14,7 @@ const { inspect, types } = require("node:util");
 
 /** @typedef {Record<string, any>} Body */
 /**
- * A message from a node such as "n0", or a call from a client such as "c7".
+ * A message from a node such as "a" or "n0", or a call from a client such as "c7".
  * @typedef {{ src: string, dest: string, body: Body }} Message
  */
 /**
@@ -71,6 +71,12 @@ class Node {
   #replies = [];
   /** @type {Map<number, [Body, Body, Map<string, number | null>, number | undefined]>} The nodes of a simulation. */
   #instances = new Map();
+  #letterIds;
+
+  /** With `letterIds`, the nodes are "a", "b", ... as in reports, and not "n0", "n1", ... */
+  constructor({ letterIds = false } = {}) {
+    this.#letterIds = letterIds;
+  }
 
   /**
    * Registers the handler of calls and messages whose body has this `type`.
@@ -226,7 +232,7 @@ class Node {
     readline.createInterface({ input: process.stdin }).on("line", (line) => {
       const request = JSON.parse(line);
       if (request.protocol !== 1) throw new Error(`unsupported protocol version ${request.protocol}`);
-      this.nodeIds = Array.from({ length: request.nodes }, (_, index) => `n${index}`);
+      this.nodeIds = Array.from({ length: request.nodes }, (_, index) => (this.#letterIds ? String.fromCharCode(97 + index) : `n${index}`));
       this.#needed = this.#seed = this.#time = undefined;
       [this.#choices, this.#drawn] = [[], []];
       const answer = typeof request.invariant === "string" ? this.#check(request, line) : this.#answer(request, line);
@@ -337,7 +343,7 @@ class Node {
         const known = JSON.stringify([...this.#handlers.keys()].sort());
         throw new Error(`no handler for ${JSON.stringify(input.body)}; a body must be an object whose type is one of ${known}`);
       }
-      const src = input.type === "call" ? `c${input.id}` : `n${input.from}`;
+      const src = input.type === "call" ? `c${input.id}` : this.nodeIds[input.from];
       requireFinished(handler({ src, dest: this.nodeId, body: input.body }));
     }
   }

@@ -4,7 +4,7 @@
 
 const { Node } = require("./concord_node.js");
 
-const node = new Node();
+const node = new Node({ letterIds: true });
 
 node.onStart(() => {
   for (const name of node.nodeIds) node.durable[name] ??= { added: 0, removed: 0 };

@@ -25,7 +25,7 @@ Body = dict[str, Any]
 
 @dataclass(frozen=True)
 class Message:
-    """A message from a node such as "n0", or a call from a client such as "c7"."""
+    """A message from a node such as "a" or "n0", or a call from a client such as "c7"."""
 
     src: str
     dest: str
@@ -50,7 +50,9 @@ class _Needed(BaseException):
 class Node:
     """Register handlers with the decorators, then call `run`."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, letter_ids: bool = False) -> None:
+        """With `letter_ids`, the nodes are "a", "b", ... as in reports, and not "n0", "n1", ..."""
+        self._letter_ids = letter_ids
         self.node_id = ""
         self.node_ids: list[str] = []
         # JSON data that survives a crash. It is saved before a step's messages leave.
@@ -178,7 +180,10 @@ class Node:
             request = json.loads(line)
             if request["protocol"] != 1:
                 sys.exit(f"unsupported protocol version {request['protocol']}")
-            self.node_ids = [f"n{index}" for index in range(request["nodes"])]
+            self.node_ids = [
+                chr(ord("a") + index) if self._letter_ids else f"n{index}"
+                for index in range(request["nodes"])
+            ]
             self._seed, self._time, self._choices, self._drawn = None, None, [], []
             is_step = request.get("invariant") is None
             answer = self._answer(request) if is_step else self._check(request)
@@ -272,7 +277,7 @@ class Node:
                 self.cancel_timer(step["name"])
             _require_finished(self._timer_handlers[step["name"]]())
         else:
-            src = f"c{step['id']}" if step["type"] == "call" else f"n{step['from']}"
+            src = f"c{step['id']}" if step["type"] == "call" else self.node_ids[step["from"]]
             body = step["body"]
             if not isinstance(body, dict) or body.get("type") not in self._handlers:
                 known = f"a body must be a dict whose `type` is one of {sorted(self._handlers)}"

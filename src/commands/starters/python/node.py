@@ -2,7 +2,7 @@
 
 from concord_node import Body, Message, Node
 
-node = Node()
+node = Node(letter_ids=True)
 
 
 @node.on_start
