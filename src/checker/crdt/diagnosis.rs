@@ -187,7 +187,7 @@ impl Healing {
         let text = match (are_equal, has_failure) {
             (true, false) => format!("{method} heals it: all read {value}"),
             (true, true) => format!(
-                "{method} does not heal it: all read {value}, but a call fails or a specification is violated"
+                "{method} does not heal it: all read {value}, which violates a specification or follows a failed call"
             ),
             (false, _) => {
                 let reads = (0..)

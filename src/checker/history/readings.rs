@@ -168,7 +168,7 @@ mod tests {
         };
         let report = history.check_readings(false, &Limits::default(), &check);
         let report = report.expect("the first reading conforms");
-        assert!(report.conforms(), "{report}");
+        report.assert_conforms();
         assert!(report.warnings[0].contains("was cut short"), "{report}");
     }
 }
