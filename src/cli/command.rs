@@ -31,7 +31,7 @@ enum Command {
     #[group(skip)]
     Check {
         #[command(flatten)]
-        check: check::Check,
+        check: Box<check::Check>,
         /// Allow stuttering, as TLA+ does: a path may stop wherever no fair action is enabled.
         #[arg(long)]
         may_stop: bool,

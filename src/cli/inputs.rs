@@ -113,10 +113,7 @@ pub(crate) fn expand(argument: &Path) -> Result<Vec<PathBuf>> {
 
 /// Returns whether a file begins as `check --out` writes it.
 fn is_counterexample(file: &Path) -> bool {
-    let mut head = String::new();
-    // The reader of the log reports a file that cannot be read.
-    let _ = File::open(file).and_then(|file| file.take(64).read_to_string(&mut head));
-    head.starts_with("{\n  \"schema\": \"concord.counterexample/")
+    files::head(file).starts_with(b"{\n  \"schema\": \"concord.counterexample/")
 }
 
 fn canonical(file: &Path) -> PathBuf {

@@ -2,10 +2,10 @@
 
 use std::fs::File;
 use std::io::BufReader;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, bail};
 use clap::builder::ArgPredicate;
 use clap::{ArgMatches, Args, Command, FromArgMatches as _};
 use concord_cli::internal::{Registry, parse_seconds};
@@ -28,6 +28,10 @@ pub(super) struct NodeArgs {
     /// Maximum time for one answer of the node, in seconds (by default 10).
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds, requires = "node")]
     node_timeout: Option<Duration>,
+
+    /// A file in place of a model's name, which is what forgotten quotes around the command leave.
+    #[arg(skip)]
+    stray_file: Option<String>,
 }
 
 impl NodeArgs {
@@ -55,7 +59,10 @@ impl NodeArgs {
     pub(super) fn of(matches: &ArgMatches) -> Result<Option<Self>, clap::Error> {
         match matches.subcommand() {
             Some((name, matches)) if SUBCOMMANDS.contains(&name) && matches.contains_id("node") => {
-                Self::from_arg_matches(matches).map(Some)
+                let mut args = Self::from_arg_matches(matches)?;
+                // `graph` takes a counterexample in place of a name.
+                args.stray_file = stray_file(matches).filter(|_| name != "graph");
+                Ok(Some(args))
             }
             _ => Ok(None),
         }
@@ -71,7 +78,14 @@ impl NodeArgs {
     ) -> Result<u8> {
         let command = shlex::split(self.node.as_deref().unwrap_or_default());
         let command = command.context("--node has an unclosed quote")?;
-        let (scenario, interrupt) = (self.scenario()?, console.interrupt.clone());
+        // Started without its script, an interpreter would wait until the timeout.
+        if let ([program], Some(file)) = (&command[..], &self.stray_file) {
+            bail!(
+                "`{file}` is a file, not a model; pass the whole command in quotes, as in --node \"{program} {file}\""
+            );
+        }
+        let scenario = self.scenario()?;
+        let interrupt = console.interrupt.clone();
         let keys = scenario.keys.clone();
         let node = ForeignNode::start(command, scenario, self.node_timeout, interrupt)?;
         let (models, notes) = node.models()?;
@@ -128,4 +142,15 @@ impl NodeArgs {
         };
         flags.into_iter().filter_map(flag).collect()
     }
+}
+
+/// Returns the first name of a model that is a file with an extension, other than a scenario.
+fn stray_file(matches: &ArgMatches) -> Option<String> {
+    let ids = ["names", "name"].into_iter();
+    let names = ids.filter_map(|id| matches.try_get_many::<String>(id).ok().flatten());
+    let is_script = |path: &Path| path.is_file() && path.extension().is_some_and(|it| it != "toml");
+    names
+        .flatten()
+        .find(|name| is_script(name.as_ref()))
+        .cloned()
 }

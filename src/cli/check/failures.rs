@@ -266,7 +266,14 @@ fn simplest_first(done: &Finished) -> Vec<&Counterexample> {
         .filter(is_decisive)
         .collect();
     // Safety violations are easier to read than liveness violations.
-    found.sort_by_key(|found| (found.kind.is_liveness(), found.steps.len()));
+    // Among those, a call without a reply blocks its client's later calls, and so causes the others.
+    found.sort_by_key(|found| {
+        (
+            found.kind.is_liveness(),
+            found.property != "calls_return",
+            found.steps.len(),
+        )
+    });
     found
 }
 

@@ -24,6 +24,33 @@ fn interpreter_without_a_script_is_refused_before_the_timeout() {
 }
 
 #[test]
+fn script_outside_the_quotes_is_refused_whatever_its_interpreter() {
+    let project = Project::new(format!("{SMALL}timeout = 600"));
+    fs::write(project.0.path().join("node.ts"), "").unwrap();
+    for subcommand in ["check", "simulate", "explore"] {
+        let ran = project.run(
+            &format!("{subcommand} --node sort node.ts --scenario scenario"),
+            None,
+        );
+        assert_ran(&ran, 2, &["--node \"sort node.ts\""]);
+    }
+}
+
+#[test]
+fn unanswered_call_is_reported_before_its_consequences() {
+    let script = r#"while read -r line; do echo '{"state":{},"view":0}'; done"#;
+    let ran = check_script("calls = [[1, 1]]\nexpect = 2", script, &[]);
+    assert_ran(
+        &ran,
+        1,
+        &[
+            "calls_return is violated in 1 step (",
+            "expected_value is violated",
+        ],
+    );
+}
+
+#[test]
 fn node_with_the_name_of_an_interpreter_is_accepted() {
     let project = Project::new("calls = 0");
     let node = project.0.path().join("ruby");
