@@ -4,6 +4,7 @@ use std::env::consts::EXE_SUFFIX;
 use std::ffi::OsString;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use clap::builder::Styles;
 use clap::{Command, FromArgMatches};
@@ -45,6 +46,7 @@ pub fn execute<C: FromArgMatches>(
     let file = file.map_or("concord".into(), |file| file.to_string_lossy());
     let program = file.strip_suffix(EXE_SUFFIX).unwrap_or(&file);
     let registry = Registry {
+        saved_files: Arc::default(),
         program: program.to_owned(),
         systems,
         install_hint: None,
@@ -78,6 +80,9 @@ pub fn execute<C: FromArgMatches>(
         check_names(registry.named.iter().map(|model| model as _))?;
         dispatch(command, &registry, console)
     }));
+    if let Ok(files) = registry.saved_files.lock() {
+        files.notes.iter().for_each(|note| console.note(note));
+    }
     let (code, message) = match result.map_err(|panic| SearchError::of_panic(&*panic)) {
         Ok(Ok(code)) => (code, None),
         Ok(Err(error)) if error.is::<OutputError>() => (exit::INTERNAL, Some(format!("{error:#}"))),

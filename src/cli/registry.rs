@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use anyhow::{Result, anyhow, bail, ensure};
@@ -13,6 +14,8 @@ use concord_prove::Proof;
 use serde_json::{Map, Value};
 use strsim::{damerau_levenshtein, jaro_winkler};
 use wildmatch::WildMatch;
+
+use crate::check::saved::SavedFiles;
 
 /// Maximum number of suggestions for an unknown name.
 const MAX_SUGGESTIONS: usize = 3;
@@ -48,6 +51,8 @@ impl Which {
 /// The systems and models that the subcommands operate on.
 #[derive(Clone)]
 pub struct Registry {
+    /// The files in `--out`, which all clones share.
+    pub(crate) saved_files: Arc<Mutex<SavedFiles>>,
     /// The name of the program, for hints and titles.
     pub program: String,
     /// The systems, in report order.
@@ -79,6 +84,7 @@ impl Registry {
         scenario: Map<String, Value>,
     ) -> Self {
         Registry {
+            saved_files: self.saved_files.clone(),
             program: self.program.clone(),
             systems: crate::command::SYSTEMS,
             install_hint: None,

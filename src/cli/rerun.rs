@@ -4,7 +4,9 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 use clap::{Args, ValueEnum};
-use concord_checker::checker::{Explanation, Limits, Reproduction, RerunVerdict, Saved, Verdict};
+use concord_checker::checker::{
+    Abbreviations, Explanation, Limits, Reproduction, RerunVerdict, Saved, Verdict,
+};
 use concord_checker::conformance::records::read_document;
 use concord_checker::readable::visible;
 use concord_checker::registry::Subject;
@@ -106,7 +108,12 @@ impl Rerun {
                     }
                 }
                 Format::Human => {
-                    console.print(self.verdict(&file, &reproduction))?;
+                    let steps = found
+                        .as_ref()
+                        .map_or(&[][..], |it| &it.saved.counterexample.steps);
+                    console.print(
+                        Abbreviations::of(steps, None).apply(&self.verdict(&file, &reproduction)),
+                    )?;
                     // The steps of a fixed bug would read like a failure.
                     let is_fixed = reproduction.verdict() == RerunVerdict::NotReproduced;
                     let is_shown = is_requested || files.len() == 1 && !is_fixed;
@@ -121,6 +128,14 @@ impl Rerun {
                         explanations.extend(explanation);
                     }
                 }
+            }
+            if let Reproduction::NotPossible { text, .. } = &reproduction
+                && self.expect == Expected::Holds
+                && (text.starts_with("call ") || text.contains(" applies "))
+            {
+                console.warning(format_args!(
+                    "{file}: a client's operation is no longer possible, so this file no longer tests the bug; run `check`"
+                ));
             }
             worst = worst.max(self.exit_code(&reproduction));
             all.push(reproduction);

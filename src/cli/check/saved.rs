@@ -1,9 +1,9 @@
 //! Explains counterexamples and saves them to files.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
+use std::sync::PoisonError;
 
 use anyhow::{Context, Result};
 use concord_checker::checker::{Counterexample, Explanation, Notice, Outcome, Saved};
@@ -12,6 +12,14 @@ use concord_checker::registry::Subject;
 
 use crate::files;
 use crate::registry::Registry;
+
+/// The files that one command has saved.
+#[derive(Default)]
+pub(crate) struct SavedFiles {
+    written: BTreeSet<String>,
+    /// A note for each earlier file that was set aside.
+    pub(crate) notes: Vec<String>,
+}
 
 /// The directory of `--out`, with the registry whose counterexamples it receives.
 #[derive(Clone, Copy)]
@@ -35,10 +43,49 @@ impl<'a> Out<'a> {
             explanation.scenario.clone_from(&self.registry.scenario);
         }
         // Runs save from several threads. Two must not find one name free, or read a file that is half written.
-        static SAVING: Mutex<()> = Mutex::new(());
-        let _saving = SAVING.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut files = self
+            .registry
+            .saved_files
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
         let name = self.file_name(&saved.counterexample, earlier);
-        write(&self.directory.join(&name), &saved).map(|()| name)
+        let file = self.directory.join(&name);
+        // A later version from the same command is a better form of the same finding.
+        if files.written.insert(name.clone()) {
+            files
+                .notes
+                .extend(self.set_aside(&name, &saved.counterexample)?);
+        }
+        write(&file, &saved).map(|()| name)
+    }
+
+    /// Copies an existing file into a subfolder, unless it has the steps of `found`. It may be a regression test. Returns
+    /// the note for the user.
+    fn set_aside(self, name: &str, found: &Counterexample) -> Result<Option<String>> {
+        let file = self.directory.join(name);
+        let bytes = fs::read(&file).unwrap_or_default();
+        let has_same_steps = |old: Saved| {
+            let texts = old.counterexample.steps.iter().map(|it| &it.text);
+            texts.eq(found.steps.iter().map(|it| &it.text))
+        };
+        if bytes.is_empty() || Saved::read(&bytes).is_ok_and(has_same_steps) {
+            return Ok(None);
+        }
+        let folder = self.directory.join("replaced");
+        let stem = escape::hashed_file_stem(
+            name.trim_end_matches(".json"),
+            &String::from_utf8_lossy(&bytes),
+        );
+        let kept = folder.join(stem + ".json");
+        // A rename could take the new file of another process of the search, which shares the directory.
+        let copied = fs::create_dir_all(&folder).and_then(|()| fs::write(&kept, &bytes));
+        copied
+            .with_context(|| format!("cannot copy {} to {}", file.display(), folder.display()))?;
+        Ok(Some(format!(
+            "the earlier {} is now {}",
+            file.display(),
+            kept.display()
+        )))
     }
 
     /// Returns a name that replaces no counterexample of another run or property. The models `a/b` and `a-b` would share

@@ -165,6 +165,30 @@ fn pass_names_its_method_and_explains_a_failed_one_only_if_verbose() {
 }
 
 #[test]
+fn out_keeps_an_earlier_counterexample_with_other_steps() {
+    let project = Project::new(SMALL);
+    let found = project.0.path().join("found");
+    let file = found.join("node-cluster-correct-expected_value.json");
+    for _ in 0..2 {
+        assert_ran(&project.check("by_value", "--out found"), 1, &[]);
+        assert!(!found.join("replaced").exists());
+    }
+    let earlier = fs::read(&file).unwrap();
+    let ran = project.check("forgets", "--bound crashes=1 --out found");
+    assert_ran(&ran, 1, &["note: the earlier found/"]);
+    let kept = fs::read_dir(found.join("replaced")).unwrap();
+    let kept: Vec<_> = kept
+        .map(|it| fs::read(it.unwrap().path()).unwrap())
+        .collect();
+    assert!(kept.contains(&earlier) && fs::read(&file).unwrap() != earlier);
+    assert_ran(
+        &project.run("rerun found --scenario scenario", Some("forgets")),
+        0,
+        &[],
+    );
+}
+
+#[test]
 fn violation_does_not_call_the_node_correct() {
     let ran = Project::new(SMALL).check("by_value", "--threads 1");
     assert!(
@@ -206,7 +230,7 @@ fn scenario_properties_hold_or_report_their_values() {
         ("once", "calls = [[1], []]\nlosses = 1\ncrashes = 1", "", 1, &["converges is violated", "a reads 1, b reads 0"]),
         ("operations-once", "calls = [[1, 1], [1]]\nexpect = 3", "", 0, &[]),
         ("operations-once", "calls = [[1, 1], []]\nduplicates = 1", "", 1, &["a reads 2, b reads 3"]),
-        ("snapshot", "calls = [[1], []]\nfast_timers = true", "", 0, &["1 holds"]),
+        ("snapshot", "calls = [[1], []]\nfast_timers = true", "", 0, &["PASS"]),
         // Acknowledgements neither pile up, nor keep their sender's timer from firing.
         ("acknowledges", three, "--max-states 500000", 0, &[]),
         ("offers", "[crdt]", "", 2, &["needs `merges` or `requests`"]),
@@ -360,7 +384,7 @@ fn check_positional_node(extra_fields: &str) -> Ran {
 #[test]
 fn ordered_answers_keep_the_order_of_their_snapshot() {
     let ran = check_positional_node(r#""ordered":true,"#);
-    assert_ran(&ran, 0, &["1 holds"]);
+    assert_ran(&ran, 0, &["PASS"]);
 }
 
 #[test]
