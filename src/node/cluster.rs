@@ -777,7 +777,7 @@ impl Protocol for Adapter {
 
     fn call_text(&self, call: &Call) -> String {
         match call {
-            Call::Body(body) => format!("call {body}"),
+            Call::Body(body) => format!("call {}", body.step_text()),
             Call::Offered => "begin a call".to_owned(),
         }
     }
@@ -787,7 +787,7 @@ impl Protocol for Adapter {
             Tick::Timer(name) | Tick::Timeout(name) => {
                 Input::from(Event::Timer { name: name.clone() }).to_string()
             }
-            Tick::Operation { body, .. } => format!("call {body}"),
+            Tick::Operation { body, .. } => format!("call {}", body.step_text()),
             Tick::Choice(input) => match input.choices.last() {
                 Some(choice) => format!("choose {choice}"),
                 None => "first start".to_owned(),

@@ -97,9 +97,14 @@ impl Json {
         &self.0.text
     }
 
-    /// Returns whether a report can replace the text by a short form: it is an object or a list, and needs no escaping.
-    pub(crate) fn is_abbreviable(&self) -> bool {
-        (self.is_object() || self.is_array()) && visible(self.text()) == self.text()
+    /// Returns the text in a step. It is whole if a report can parse it, to show the fields in which the messages or calls
+    /// of a path differ.
+    pub(crate) fn step_text(&self) -> String {
+        if (self.is_object() || self.is_array()) && visible(self.text()) == self.text() {
+            self.text().to_owned()
+        } else {
+            self.to_string()
+        }
     }
 
     /// Converts the value back to the node's type. `subject` names it in an error.

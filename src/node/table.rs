@@ -151,12 +151,8 @@ impl Table {
 
     /// Returns the text of a message in counterexamples.
     pub(crate) fn describe(&self, message: &Json) -> String {
-        match self.memo().executor.describe(message) {
-            Some(text) => excerpt(&text),
-            // A report parses the whole text, to show the fields in which the messages of a path differ.
-            None if message.is_abbreviable() => message.text().to_owned(),
-            None => message.to_string(),
-        }
+        let text = self.memo().executor.describe(message);
+        text.map_or_else(|| message.step_text(), |text| excerpt(&text))
     }
 
     /// Aborts the check, because the node or the scenario does not fit the model.

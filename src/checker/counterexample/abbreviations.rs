@@ -33,13 +33,15 @@ impl Abbreviations {
     /// Finds the values in the steps and among the messages in flight.
     #[must_use]
     pub fn of(steps: &[Step], explanation: Option<&Explanation>) -> Self {
-        let mut texts: Vec<&str> = steps.iter().map(|step| &*step.text).collect();
-        if let Some(explanation) = explanation {
-            let explained = explanation.steps.iter();
-            texts.extend(explained.clone().filter_map(|it| it.new_text.as_deref()));
-            let states = explained.map(|it| &it.change).chain([&explanation.start]);
-            let in_flight = states.filter_map(|state| state.get(IN_FLIGHT)?.as_array());
-            texts.extend(in_flight.flatten().filter_map(Value::as_str));
+        // The texts are in the order of the path, so that numbered short forms are in the order of sending.
+        let mut texts = Vec::new();
+        texts.extend(explanation.into_iter().flat_map(|it| in_flight(&it.start)));
+        for (index, step) in steps.iter().enumerate() {
+            texts.push(&*step.text);
+            if let Some(explained) = explanation.and_then(|it| it.steps.get(index)) {
+                texts.extend(explained.new_text.as_deref());
+                texts.extend(in_flight(&explained.change));
+            }
         }
         let mut seen = BTreeSet::new();
         let mut kinds = BTreeMap::<String, Vec<Message<'_>>>::new();
@@ -53,19 +55,20 @@ impl Abbreviations {
             }
         }
         let mut abbreviations = Abbreviations::default();
-        for messages in kinds.values() {
+        for messages in kinds.values_mut() {
             abbreviations.add(messages);
         }
         abbreviations
     }
 
     /// Adds the messages of one type.
-    fn add(&mut self, messages: &[Message<'_>]) {
+    fn add(&mut self, messages: &mut [Message<'_>]) {
         let (needed, varying) = distinguishing_paths(messages);
+        truncate_values(messages);
         let mut uses = BTreeMap::<String, usize>::new();
         for message in messages {
             let mut short = message.short_form(&needed, &varying);
-            // Two messages may differ only past the end of a truncated value, or in the order of their keys.
+            // Two messages may differ only in the omitted parts of a value, or in the order of their keys.
             let count = uses.entry(short.clone()).or_default();
             *count += 1;
             if *count > 1 {
@@ -132,13 +135,10 @@ impl<'a> Message<'a> {
     }
 
     /// Returns all fields if they fit. Otherwise returns the `needed` ones, and as many of the `varying` ones as fit.
-    fn short_form(&self, needed: &BTreeSet<&str>, varying: &BTreeSet<&str>) -> String {
-        let shown = self.fields.iter().map(|(path, value)| {
-            let value = readable::cut(value.clone(), MAX_VALUE);
-            match path.as_str() {
-                "" => (path, value),
-                _ => (path, format!("{path}: {value}")),
-            }
+    fn short_form(&self, needed: &BTreeSet<String>, varying: &BTreeSet<String>) -> String {
+        let shown = self.fields.iter().map(|(path, value)| match path.as_str() {
+            "" => (path, value.clone()),
+            _ => (path, format!("{path}: {value}")),
         });
         let width = |text: &str| text.chars().count() + ", ".len();
         let fits = shown.clone().map(|(_, it)| width(&it)).sum::<usize>() <= MAX_FIELDS;
@@ -168,7 +168,7 @@ impl<'a> Message<'a> {
 }
 
 /// Returns a few paths that together tell all messages apart, and all paths at which any two differ.
-fn distinguishing_paths<'a>(messages: &'a [Message<'_>]) -> (BTreeSet<&'a str>, BTreeSet<&'a str>) {
+fn distinguishing_paths(messages: &[Message<'_>]) -> (BTreeSet<String>, BTreeSet<String>) {
     let mut columns = BTreeMap::<&str, Vec<(usize, &str)>>::new();
     for (index, message) in messages.iter().enumerate() {
         for (path, value) in &message.fields {
@@ -184,7 +184,7 @@ fn distinguishing_paths<'a>(messages: &'a [Message<'_>]) -> (BTreeSet<&'a str>, 
         if column.len() == messages.len() && column.iter().all(|(_, it)| *it == column[0].1) {
             continue;
         }
-        varying.insert(path);
+        varying.insert(path.to_owned());
         if class_count == messages.len() {
             continue;
         }
@@ -199,10 +199,62 @@ fn distinguishing_paths<'a>(messages: &'a [Message<'_>]) -> (BTreeSet<&'a str>, 
         }
         if refined.len() > class_count {
             class_count = refined.len();
-            needed.insert(path);
+            needed.insert(path.to_owned());
         }
     }
     (needed, varying)
+}
+
+/// Returns the texts of the messages in flight in a state, or in a change of it.
+fn in_flight(state: &Value) -> impl Iterator<Item = &str> {
+    let packets = state.get(IN_FLIGHT).and_then(Value::as_array);
+    packets.into_iter().flatten().filter_map(Value::as_str)
+}
+
+/// Truncates each long value so that it stays distinct from the other values of its field.
+fn truncate_values(messages: &mut [Message<'_>]) {
+    let mut columns = BTreeMap::<String, BTreeSet<String>>::new();
+    for (path, value) in messages.iter().flat_map(|it| &it.fields) {
+        columns
+            .entry(path.clone())
+            .or_default()
+            .insert(value.clone());
+    }
+    for (path, value) in messages.iter_mut().flat_map(|it| &mut it.fields) {
+        *value = truncate_among(value, &columns[path], MAX_VALUE);
+    }
+}
+
+/// Truncates one of `texts` to `max` characters. If it would then look like another, it keeps its start and the place
+/// where the two differ.
+pub(super) fn truncate_among(text: &String, texts: &BTreeSet<String>, max: usize) -> String {
+    // The longest common prefix is shared with a neighbour in sorted order.
+    let before = texts.range::<String, _>(..text).next_back();
+    let after = texts.range::<String, _>(text..).nth(1);
+    let common = |other: &String| {
+        let pairs = text.chars().zip(other.chars());
+        pairs.take_while(|(one, other)| one == other).count()
+    };
+    let shared = before
+        .into_iter()
+        .chain(after)
+        .map(common)
+        .max()
+        .unwrap_or(0);
+    if shared < max {
+        return readable::cut(text.clone(), max);
+    }
+    // The characters before the difference often name the field.
+    let context = max / 3;
+    let rest = text.chars().skip(shared - context);
+    readable::cut(
+        text.chars()
+            .take(context)
+            .chain(['…'])
+            .chain(rest)
+            .collect(),
+        max,
+    )
 }
 
 /// Appends the innermost fields of a value, each with its path.
@@ -211,6 +263,12 @@ fn flatten(path: String, value: &Value, fields: &mut Vec<(String, String)>) {
         Value::Object(object) if !object.is_empty() => {
             let separator = if path.is_empty() { "" } else { "." };
             for (name, value) in object {
+                // Such a key would look like a path.
+                let name = if name.is_empty() || name.contains(['.', '[', ':']) {
+                    format!("{name:?}")
+                } else {
+                    name.clone()
+                };
                 flatten(format!("{path}{separator}{name}"), value, fields);
             }
         }
@@ -292,6 +350,22 @@ mod tests {
         let sync = |last: u8| json!({"type": "sync", "from": "a", "log": [vec![0; 200], [last]]});
         let expected = ["sync {log[1]: [1], …}", "sync {log[1]: [2], …}"];
         assert_eq!(deliveries(&[sync(1), sync(2)]), expected);
+    }
+
+    #[test]
+    fn long_values_show_the_place_where_they_differ() {
+        let put = |last| json!({"type": "put", "id": format!("550e8400-e29b-41d4-a716-44665544000{last}")});
+        let expected = [
+            r#"put {id: "550e840…655440002"}"#,
+            r#"put {id: "550e840…655440001"}"#,
+        ];
+        assert_eq!(deliveries(&[put(2), put(1)]), expected);
+    }
+
+    #[test]
+    fn key_with_a_dot_differs_from_a_path() {
+        let messages = [json!({"a.b": 1}), json!({"a": {"b": 1}})];
+        assert_eq!(deliveries(&messages), [r#"{"a.b": 1}"#, "{a.b: 1}"]);
     }
 
     #[test]

@@ -66,7 +66,7 @@ impl Cluster {
                 kind.name(),
                 link_text(message, event.peer, event.node)
             ),
-            (_, Some(body), _) => format!("call {body} at {node}"),
+            (_, Some(body), _) => format!("call {} at {node}", body.step_text()),
             (EventKind::Timer | EventKind::Timeout, ..) => {
                 let name = event.name.as_deref().map(str::to_owned);
                 format!("{} at {node}", Input::from(Event::Timer { name }))

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use concord_search::model::{Mark, MarkKind};
 use concord_search::readable;
 
+use super::super::abbreviations::truncate_among;
 use super::Sequence;
 
 /// The width of a character.
@@ -97,7 +98,7 @@ impl<'a> Layout<'a> {
             layout.rows.push(y);
         }
         for message in &mut messages {
-            message.label = abbreviations.apply(&message.label);
+            message.label = readable::visible(&abbreviations.apply(&message.label));
         }
         shorten_labels(&mut messages);
         layout.place_lanes(&messages);
@@ -200,33 +201,12 @@ impl<'a> Layout<'a> {
     }
 }
 
-/// Truncates the labels. One that would then look like another keeps its start and the place where the two differ.
+/// Truncates the labels so that they stay distinct.
 fn shorten_labels(messages: &mut [Message]) {
-    const HEAD: usize = 10;
     let mut texts = BTreeSet::new();
     texts.extend(messages.iter().map(|it| it.label.clone()));
     for message in messages {
-        let text = &message.label;
-        // The longest common prefix is shared with a neighbour in sorted order.
-        let before = texts.range::<String, _>(..text).next_back();
-        let neighbours = before
-            .into_iter()
-            .chain(texts.range::<String, _>(text..).nth(1));
-        let common = |other: &String| {
-            text.chars()
-                .zip(other.chars())
-                .take_while(|(a, b)| a == b)
-                .count()
-        };
-        let shared = neighbours.map(common).max().unwrap_or(0);
-        if shared < MAX_LABEL {
-            message.label = label(text);
-        } else {
-            // A few characters before the difference usually name the field.
-            let rest = text.chars().skip(shared - HEAD);
-            let elided: String = text.chars().take(HEAD).chain(['…']).chain(rest).collect();
-            message.label = label(&elided);
-        }
+        message.label = truncate_among(&message.label, &texts, MAX_LABEL);
     }
 }
 
