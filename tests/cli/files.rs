@@ -55,7 +55,7 @@ fn junit_has_a_suite_per_model_and_a_case_per_run() {
     ];
     assert_eq!(suites, expected);
     assert!(
-        xml.contains("concord check broken/tank@correct --threads 1"),
+        xml.contains("concord check broken/tank --threads 1"),
         "{xml}"
     );
     assert!(xml.contains("fill tank 0"), "{xml}");

@@ -122,15 +122,11 @@ fn warnings_fail_only_a_strict_check() {
 
 #[test]
 fn check_of_tied_operations_says_that_it_covers_each_key_alone() {
-    let write = |key: u8| {
-        let end = key + 1;
-        format!(
-            "{{:process 0 :f :write :value [{} 1] :call {key} :return {end}}}\n",
-            key / 2
-        )
-    };
-    let read = "{:process 1 :f :read :value [0 1] :call 8 :return 9}\n";
-    let ran = folder(&(write(0) + &write(1) + &write(2) + read)).toys("history ~/h --strict");
+    let history = "\
+        {:process 0 :f :write :key 0 :value 1 :call 0 :return 1}\n\
+        {:process 0 :f :read :key 0 :value 1 :call 1 :return 2}\n\
+        {:process 1 :f :write :key 1 :value 1 :call 8 :return 9}\n";
+    let ran = folder(history).toys("history ~/h --strict");
     assert!(
         ran.code == 0 && ran.output.contains("not across keys"),
         "{ran:?}"

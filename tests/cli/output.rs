@@ -15,13 +15,26 @@ fn verbose_table_matches_snapshot() {
 #[test]
 fn default_output_has_one_line_per_system() {
     let ran = toys("check tank pair");
-    let lines = "tank  1 holds, 2 caught\npair  2 hold\nstates compared exactly\nPASS  5 runs, 3 hold, 2 caught in 0.0 s\n";
-    assert_eq!(without_times(&ran.output), lines);
-    let quiet = toys("check tank pair -q");
-    assert_eq!(
-        without_times(&quiet.output),
-        "PASS  5 runs, 3 hold, 2 caught in 0.0 s\n"
-    );
+    let systems = "tank: 1 model holds, 2 variants caught\npair: 2 models hold\n";
+    let claims = "\
+tank/guarded: capacity=3 tanks=2
+  holds within these bounds: 16 states searched
+pair/a: capacity=3 tanks=1
+  holds within these bounds: 4 states searched
+pair/b: capacity=3 tanks=1
+  holds within these bounds: 4 states searched
+PASS  5 runs, 3 hold, 2 caught in 0.0 s
+";
+    assert_eq!(without_times(&ran.output), format!("{systems}{claims}"));
+    assert_eq!(without_times(&toys("check tank pair -q").output), claims);
+}
+
+#[test]
+fn pass_names_the_properties_that_flags_leave() {
+    for flag in ["--safety-only", "--property never_overflows"] {
+        let ran = toys(&format!("check tank pair --no-faults -q {flag}"));
+        assert!(ran.output.contains("; checked: never_overflows"), "{ran:?}");
+    }
 }
 
 #[test]

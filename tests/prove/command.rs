@@ -55,10 +55,7 @@ fn exit_codes_follow_the_verdicts() {
         1,
     );
     assert_contains(&violated, "VIOLATED counter");
-    assert_contains(
-        &violated,
-        "reproduce:  counters prove counter@correct --seed 3",
-    );
+    assert_contains(&violated, "reproduce:  counters prove counter --seed 3");
     let open = command(
         Proof::new::<counter::missing_hint::Counter>("counter"),
         "prove --query-timeout 1",

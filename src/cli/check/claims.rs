@@ -1,10 +1,12 @@
 //! The scope of a pass: the bounds, the method and the restrictions of each model.
 
-use concord_checker::checker::{Assurance, Comparison, Judgement, Run};
+use std::collections::BTreeSet;
+
+use concord_checker::checker::{Assurance, Comparison, Judgement, Run, Verdict};
 use concord_checker::readable::{MAX_COLUMNS, wrap_list};
 
 use super::{Check, Finished, Verbosity};
-use crate::text::{self, DIM, counted};
+use crate::text::{self, DIM, MAX_NAMES, counted};
 
 /// The maximum number of runs whose claims are printed without `--verbose`.
 const MAX_CLAIMS: usize = 3;
@@ -125,6 +127,7 @@ pub(super) fn text(
     } else {
         lines.push(counted_restrictions(&claims));
     }
+    lines.extend(narrowing(check, done));
     if verbosity != Verbosity::Verdict {
         lines.extend(comparison(&claims, is_verbose || check.exact));
         if is_verbose {
@@ -158,13 +161,28 @@ fn counted_restrictions(claims: &[Claim<'_>]) -> String {
     let counts = claims.iter().map(Claim::restriction_count);
     let models = counts.clone().filter(|count| *count > 0).count();
     if models == 0 {
-        return "no restrictions; -v lists the bounds of each model".to_owned();
+        return "each verdict is limited to the bounds of its model, which -v lists".to_owned();
     }
     format!(
-        "restrictions: {} in {}; -v lists them with the bounds of each model",
+        "restrictions: {} in {}; -v lists them, and the bounds that limit each verdict",
         counts.sum::<usize>(),
         counted(models, "model")
     )
+}
+
+/// Names the properties that remain if the command line has left some out.
+fn narrowing(check: &Check, done: &[Finished]) -> Option<String> {
+    let flag = if check.safety_only {
+        "--safety-only skips liveness, such as eventual convergence"
+    } else if !check.property.is_empty() {
+        "--property skips the other properties"
+    } else {
+        return None;
+    };
+    let properties = done.iter().flat_map(|it| &it.outcome.run.properties);
+    let held = properties.filter(|it| it.verdict == Verdict::Holds);
+    let names: BTreeSet<_> = held.map(|it| it.name.as_str()).collect();
+    (!names.is_empty()).then(|| format!("{flag}; checked: {}", text::some(names, MAX_NAMES)))
 }
 
 /// Describes the weakest comparison of states in any search. An exact one assumes nothing, so it needs `is_wanted`.

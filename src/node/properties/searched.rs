@@ -44,7 +44,7 @@ pub(super) fn with_properties(
         check = with_premises(check, &property, scenario.converges && features.has_view);
     }
     if scenario.converges && !features.has_view {
-        let warning = "`converges` is not checked: the node has no `view` at its start; set `converges = false`";
+        let warning = "`converges` is not checked: the node has no `view` at its start; give it one, or set `converges = false`";
         check = check.warn_unless(warning, |_, _| false);
     }
     if has_free_calls && features.has_ops && !features.has_offers {

@@ -34,18 +34,22 @@ fn different_restrictions_are_listed_by_model() {
         model(name, check.restriction(restriction))
     };
     let models = [restricted("p", "no loss"), restricted("q", "no crash")];
+    let plain = |text: String| text.replace("\u{1b}[2m", "").replace("\u{1b}[0m", "");
     let block = |name, restriction| {
         format!(
-            "{name}:\n  holds within these bounds: 9 states searched\n  restrictions: {restriction}\n"
+            "{name}: capacity=2 items=2\n  holds within these bounds: 3 states searched\n  restrictions: {restriction}\n"
         )
     };
     let both = block("p", "no loss") + &block("q", "no crash");
-    assert_contains(&command(&models, "check -q", 0), &both);
+    assert_contains(&plain(command(&models, "check -q", 0)), &both);
 
     let models = ["p", "q", "r", "s"].map(|name| restricted(name, "no loss"));
     let counted = command(&models, "check", 0);
     assert_contains(&counted, "restrictions: 4 in 4 models; -v lists them");
-    assert_contains(&command(&models, "check -v", 0), &block("s", "no loss"));
+    assert_contains(
+        &plain(command(&models, "check -v", 0)),
+        &block("s", "no loss"),
+    );
 }
 
 #[test]

@@ -36,11 +36,13 @@ fn assert_warns<R: concord::crdt::Replicated + 'static>(check: Convergence<R>, w
 }
 
 #[test]
-fn report_lists_restrictions_on_one_line() {
+fn report_wraps_its_restrictions() {
     let report = bag().merges(1, Bag::value).run();
-    let line = "\n  restrictions: at most 2 operations, 1 merge; causal delivery; operations without a message \
-        travel only by sync; no duplicates; no operation arrives after a sync has carried it; no restarts; \
-        a read after every input\n";
+    let line = "
+  restrictions: at most 2 operations, 1 merge; causal delivery;
+    operations without a message travel only by sync; no duplicates;
+    no operation arrives after a sync has carried it; no restarts; a read after every input
+";
     assert!(report.to_string().contains(line), "{report}");
     let report = bag()
         .delivery(Delivery::Any)

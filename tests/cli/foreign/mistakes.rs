@@ -38,15 +38,13 @@ fn script_outside_the_quotes_is_refused_whatever_its_interpreter() {
 
 #[test]
 fn unanswered_call_is_reported_before_its_consequences() {
-    let script = r#"while read -r line; do echo '{"state":{},"view":0}'; done"#;
+    let script = r#"while read -r line; do echo '{"state":{},"view":0,"replies":[]}'; done"#;
     let ran = check_script("calls = [[1, 1]]\nexpect = 2", script, &[]);
-    assert_ran(
-        &ran,
-        1,
-        &[
-            "calls_return is violated in 1 step (",
-            "expected_value is violated",
-        ],
+    assert_ran(&ran, 1, &["expected_value is violated"]);
+    let first = ran.output.lines().find(|it| it.contains("is violated"));
+    assert!(
+        first.is_some_and(|it| it.contains("calls_return")),
+        "{ran:?}"
     );
 }
 

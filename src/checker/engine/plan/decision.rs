@@ -51,7 +51,7 @@ impl Decision<'_> {
         }
         if is_forced {
             let hint =
-                "only correct variants of nodes have a pair invariant, so this run is a search";
+                "a pair invariant needs a `Node` without a seeded bug, so this run is a search";
             self.search.observer.notice(&Notice::Hint(hint.to_owned()));
         }
         self.search(None, models)
