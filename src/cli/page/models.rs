@@ -1,6 +1,6 @@
 //! Renders the HTML page's navigation, and its sections for each model and counterexample.
 
-use concord_checker::checker::{CORRECT, Counterexample, PropertyVerdict, Verdict};
+use concord_checker::checker::{CORRECT, Counterexample, PropertyVerdict, Strategy, Verdict};
 use concord_checker::registry::{Origin, Property, Status, Variant};
 use maud::{Markup, html};
 
@@ -209,7 +209,7 @@ fn property_row(model: &ModelView<'_>, property: &Property) -> Markup {
             td { @if let Some(found) = kind { (found.kind.name()) } }
             td {
                 @if let Some((run, found)) = correct.zip(found) {
-                    (verdict_mark(found.verdict))
+                    (verdict_mark(run, found.verdict))
                     @if found.verdict == Verdict::Violated { (link(run, property.name, name(run))) }
                 } @else if correct.is_some() { span .quiet { "only in variants" } }
             }
@@ -218,8 +218,10 @@ fn property_row(model: &ModelView<'_>, property: &Property) -> Markup {
     }
 }
 
-pub(super) fn verdict_mark(verdict: Verdict) -> Markup {
+/// Renders the verdict on one property of a run.
+pub(super) fn verdict_mark(run: &Run, verdict: Verdict) -> Markup {
     let (class, text) = match verdict {
+        Verdict::Holds if run.outcome.run.is_by(Strategy::Pairs) => ("good", "✓ verified"),
         Verdict::Holds => ("good", "✓ holds"),
         Verdict::Reached => ("good", "✓ reached"),
         Verdict::Violated => ("bad", "✗ violated"),

@@ -24,7 +24,7 @@ pub(super) fn overview(models: &[ModelView<'_>], mode: Mode<'_>) -> Markup {
             @if let [model] = models && let Some(run) = model.correct() {
                 ul .chips aria-label="Properties" {
                     @for property in &run.outcome.run.properties {
-                        li { (property.name) " " (verdict_mark(property.verdict)) }
+                        li { (property.name) " " (verdict_mark(run, property.verdict)) }
                     }
                 }
             }
