@@ -31,11 +31,11 @@ const HEADINGS: [(&str, &str); 7] = [
     ("Storage", "durability resume keep-blocks accept-loss"),
 ];
 
-/// The flags that `-h` omits if a subcommand has more than [`MAX_FLAGS`]. `--help` lists all.
+/// The flags that `-h` only names, if a subcommand has more than [`MAX_FLAGS`].
 const RARE: &str = "\
-    partition deadlock safety-only may-stop strict only-marked-final monotonic-reads initial hidden max-hidden method \
+    faults no-faults partition deadlock safety-only may-stop strict only-marked-final monotonic-reads initial hidden max-hidden method \
     symmetry exact exhaustive fingerprint-seed wide-fingerprints seed keep-going fail-fast checkpoint hosts process workers \
-    query-timeout max-states disk threads max-pipe max-clients cache deadline live-deadline quiet states show hide \
+    query-timeout max-states disk threads max-pipe max-clients cache deadline live-deadline states show hide \
     save-queries trace resume keep-blocks accept-loss cluster batch depth node-timeout operations loss churn partitions \
     reference plot ca cert key";
 
@@ -43,26 +43,54 @@ const RARE: &str = "\
 const MAX_FLAGS: usize = 11;
 
 /// The number of examples that `-h` shows.
-const MAX_EXAMPLES: usize = 3;
+const MAX_EXAMPLES: usize = 2;
 
 /// Lays out the help of each subcommand of `command`.
 pub(crate) fn lay_out(command: Command) -> Command {
-    command.mut_subcommands(|mut subcommand| {
-        if let Some(all) = subcommand.get_after_help().map(ToString::to_string) {
-            let short = first_examples(&all);
-            subcommand = subcommand.after_help(short).after_long_help(all);
-        }
+    command.mut_subcommands(|subcommand| {
         let flags = subcommand.get_arguments().filter(|it| !it.is_positional());
         let is_crowded = flags.count() > MAX_FLAGS;
-        lay_out(subcommand.mut_args(|arg| lay_out_flag(arg, is_crowded)))
+        let subcommand = subcommand.mut_args(|arg| lay_out_flag(arg, is_crowded));
+        let long = subcommand
+            .get_after_help()
+            .map(ToString::to_string)
+            .unwrap_or_default();
+        let parts = rare_flags(&subcommand)
+            .into_iter()
+            .chain(first_examples(&long));
+        let short = parts.collect::<Vec<_>>().join("\n\n");
+        lay_out(
+            subcommand
+                .after_help(unless_empty(short))
+                .after_long_help(unless_empty(long)),
+        )
     })
 }
 
-fn first_examples(help: &str) -> Resettable<StyledStr> {
+fn unless_empty(text: String) -> Resettable<StyledStr> {
+    (!text.is_empty()).then(|| text.into()).into()
+}
+
+/// Lists the names of the flags that `-h` does not describe, in two columns.
+fn rare_flags(command: &Command) -> Option<String> {
+    let rare = command
+        .get_arguments()
+        .filter(|it| it.is_hide_short_help_set() && !it.is_hide_set());
+    let names: Vec<_> = rare
+        .filter_map(|it| Some(format!("--{}", it.get_long()?)))
+        .collect();
+    let mut text = "More flags, which --help describes:".to_owned();
+    for row in names.chunks(2) {
+        let second = row.get(1).map_or("", String::as_str);
+        text += format!("\n      {:<24}{second}", row[0]).trim_end();
+    }
+    (!names.is_empty()).then_some(text)
+}
+
+fn first_examples(help: &str) -> Option<String> {
     let lines = help.lines().take_while(|line| !line.is_empty());
     let lines: Vec<_> = lines.take(1 + MAX_EXAMPLES).collect();
-    let examples = help.starts_with("Examples:").then(|| lines.join("\n"));
-    examples.map(Into::into).into()
+    help.starts_with("Examples:").then(|| lines.join("\n"))
 }
 
 fn lay_out_flag(mut arg: Arg, is_crowded: bool) -> Arg {

@@ -16,8 +16,8 @@ use crate::{Console, exit};
 const EXAMPLES: &str = "\
 Examples:
   concord list                       the names of all models
-  concord list counter/replicated    its bounds, properties and variants
   concord prove --list               the proofs, which this subcommand does not list
+  concord list counter/replicated    its bounds, properties and variants
   concord list 'catalog/*'           several models";
 
 /// List all models, or describe the properties and variants of the named ones.

@@ -73,7 +73,7 @@ def serve(
 
 def help_facts(programs: Programs, command: str) -> Iterator[str]:
     """Lists the arguments of a command and of its subcommands."""
-    result = run(programs, [*command.split(), "-h"])
+    result = run(programs, [*command.split(), "--help"])
     result.check_returncode()
     usage, *sections = re.split(r"\n\n(?=\S)", result.stdout.partition("Usage: ")[2])
     yield f"{command}: accepted"
@@ -84,6 +84,7 @@ def help_facts(programs: Programs, command: str) -> Iterator[str]:
         for entry in re.split(r"\n(?:  (?=\S)| {6}(?=--))", section)[1:]:
             syntax, text = re.split(r"\s{2,}", entry)[0], " ".join(entry.split())
             values = re.findall(r"[^, ]+", "".join(re.findall(r"\[possible values: (.*?)\]", text)))
+            values += re.findall(r"^ +- ([\w-]+)", entry.partition("Possible values:")[2], re.M)
             if section.startswith("Commands:"):
                 if syntax != "help":
                     yield from help_facts(programs, f"{command} {syntax}")

@@ -31,10 +31,24 @@ PASS  5 runs, 3 hold, 2 caught in 0.0 s
 
 #[test]
 fn pass_names_the_properties_that_flags_leave() {
-    for flag in ["--safety-only", "--property never_overflows"] {
-        let ran = toys(&format!("check tank pair --no-faults -q {flag}"));
-        assert!(ran.output.contains("; checked: never_overflows"), "{ran:?}");
-    }
+    let ran = concord(
+        &[
+            "check",
+            "counter/publication@correct",
+            "-q",
+            "--safety-only",
+        ],
+        b"",
+    );
+    assert!(
+        ran.output.contains("--safety-only skips liveness"),
+        "{ran:?}"
+    );
+    let ran = toys("check tank pair --no-faults -q --property never_overflows");
+    assert!(
+        ran.output.contains("; checked: never_overflows\n"),
+        "{ran:?}"
+    );
 }
 
 #[test]
@@ -54,7 +68,7 @@ fn short_help_of_every_subcommand_fits_on_one_screen() {
         let arguments: Vec<_> = words.chain(["-h"]).collect();
         let help = concord(&arguments, b"").output;
         let is_narrow = help.lines().all(|line| line.chars().count() <= 100);
-        assert!(is_narrow && help.lines().count() <= 40, "{help}");
+        assert!(is_narrow && help.lines().count() <= 48, "{help}");
         seen += 1;
         let listed = help.lines().skip_while(|line| *line != "Commands:").skip(1);
         for line in listed.take_while(|line| !line.is_empty()) {
@@ -79,7 +93,8 @@ fn help_leads_to_own_code_and_to_the_proofs() {
     }
     let short = concord(&["check", "-h"], b"").output;
     let long = concord(&["check", "--help"], b"").output;
-    assert!(short.contains("\nLimits:\n") && !short.contains("--fingerprint-seed"));
+    assert!(short.contains("\nLimits:\n") && short.contains("--fingerprint-seed"));
+    assert!(!short.contains("Seed of the fingerprint"));
     assert!(long.contains("guards against collisions") && long.contains("Exit codes"));
 }
 
