@@ -50,7 +50,7 @@ enum Command {
     #[cfg(feature = "systems")]
     List(concord_cli::internal::List),
     Init(init::Init),
-    Check(Check),
+    Check(Box<Check>),
     #[cfg(feature = "proofs")]
     Prove(concord_cli::internal::Prove),
     Resume(Resume),
