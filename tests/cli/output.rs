@@ -31,24 +31,13 @@ PASS  5 runs, 3 hold, 2 caught in 0.0 s
 
 #[test]
 fn pass_names_the_properties_that_flags_leave() {
-    let ran = concord(
-        &[
-            "check",
-            "counter/publication@correct",
-            "-q",
-            "--safety-only",
-        ],
-        b"",
-    );
-    assert!(
-        ran.output.contains("--safety-only skips liveness"),
-        "{ran:?}"
-    );
-    let ran = toys("check tank pair --no-faults -q --property never_overflows");
-    assert!(
-        ran.output.contains("; checked: never_overflows\n"),
-        "{ran:?}"
-    );
+    for (flag, line) in [
+        ("--safety-only", "--safety-only skips liveness"),
+        ("--property=single_writer", "; checked: single_writer\n"),
+    ] {
+        let ran = concord(&["check", "counter/publication@correct", "-q", flag], b"");
+        assert!(ran.output.contains(line), "{ran:?}");
+    }
 }
 
 #[test]
