@@ -102,7 +102,8 @@ fn unknown_key(place: Place, key: &str) -> String {
     if other.keys().iter().any(|known| known == key) {
         return format!("`{key}` {move_it}");
     }
-    let (key, known) = (excerpt(key), place.keys());
+    let key = excerpt(key);
+    let known = place.keys();
     let edits = |known: &&String| strsim::osa_distance(&key, known);
     let hint = match known.iter().min_by_key(edits) {
         Some(nearest) if edits(&nearest) <= MAX_EDITS => format!("did you mean `{nearest}`?"),
