@@ -139,7 +139,7 @@ pub use concord_checker::{Disk, processes};
 
 /// Runs the command line with your own arguments and output streams, and defines its exit codes.
 ///
-/// Most programs need only [`command()`](crate::command()).
+/// A program that uses its own arguments and standard streams calls [`command()`](crate::command()) instead.
 #[cfg(feature = "cli")]
 pub mod cli {
     #[doc(hidden)]

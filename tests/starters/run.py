@@ -292,9 +292,9 @@ def check_live_objects(project: Project) -> None:
     notes = [{"type": "note", "key": key} for key in "zyxw"]
     store_constant, change = {"type": "store_constant"}, {"type": "change"}
     aliasing = [{"type": "share"}, store_constant, change]
-    expect(0, "PASS", [store_constant, change])
+    expect(0, "PASS  1 run, 1 ", [store_constant, change])
     if project.language.restores_exactly:
-        expect(0, "PASS", [*notes, {"type": "publish", "first": "z"}], crashes=1)
+        expect(0, "PASS  1 run, 1 ", [*notes, {"type": "publish", "first": "z"}], crashes=1)
         expect(1, "the first key is z", [*notes, {"type": "publish", "first": "w"}])
         expect(1, "both changed", aliasing)
     else:

@@ -230,7 +230,7 @@ fn scenario_properties_hold_or_report_their_values() {
         ("once", "calls = [[1], []]\nlosses = 1\ncrashes = 1", "", 1, &["converges is violated", "a reads 1, b reads 0"]),
         ("operations-once", "calls = [[1, 1], [1]]\nexpect = 3", "", 0, &[]),
         ("operations-once", "calls = [[1, 1], []]\nduplicates = 1", "", 1, &["a reads 2, b reads 3"]),
-        ("snapshot", "calls = [[1], []]\nfast_timers = true", "", 0, &["PASS"]),
+        ("snapshot", "calls = [[1], []]\nfast_timers = true", "", 0, &["PASS  1 run, 1 "]),
         // Acknowledgements neither pile up, nor keep their sender's timer from firing.
         ("acknowledges", three, "--max-states 500000", 0, &[]),
         ("offers", "[crdt]", "", 2, &["needs `merges` or `requests`"]),
@@ -384,7 +384,7 @@ fn check_positional_node(extra_fields: &str) -> Ran {
 #[test]
 fn ordered_answers_keep_the_order_of_their_snapshot() {
     let ran = check_positional_node(r#""ordered":true,"#);
-    assert_ran(&ran, 0, &["PASS"]);
+    assert_ran(&ran, 0, &["1 holds"]);
 }
 
 #[test]

@@ -174,7 +174,11 @@ fn invalid_timers_and_invariants_get_a_clear_error() {
 #[test]
 fn zero_fractional_null_and_long_durations_are_accepted() {
     let fields = r#""timers":{"a":0,"b":0.25,"c":null,"d":3e11},"timer":true,"reset":["c"]"#;
-    assert_ran(&check_constant_node(ONE_CALL, fields), 0, &["PASS"]);
+    assert_ran(
+        &check_constant_node(ONE_CALL, fields),
+        0,
+        &["PASS  1 run, 1 "],
+    );
 }
 
 #[test]

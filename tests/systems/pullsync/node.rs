@@ -805,7 +805,7 @@ fn a_cancel_has_its_own_deadline() {
 
 /// Covers defect D28 of the specification.
 #[test]
-fn nothing_is_cancelled_if_nothing_was_sent() {
+fn unopened_stream_is_cancelled_only_under_the_defect() {
     for unopened in [Unopened::NothingCanceled, Unopened::ZeroCanceled] {
         let mut rig = Rig::knowing(
             3,
