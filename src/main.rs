@@ -13,6 +13,8 @@ mod commands;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
+    #[cfg(target_os = "linux")]
+    concord_foreign::enable_supervisor();
     #[cfg(feature = "systems")]
     return concord::cli::main(concord::models::SYSTEMS);
     #[cfg(not(feature = "systems"))]

@@ -35,7 +35,7 @@ mod unix {
             )
         }
 
-        fn id(&self) -> Pid {
+        pub(crate) fn id(&self) -> Pid {
             Pid::from_raw(self.0.watchdog.id() as i32)
         }
     }

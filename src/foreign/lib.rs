@@ -12,6 +12,9 @@ mod protocol;
 mod session;
 mod side_messages;
 mod specifications;
+#[cfg(target_os = "linux")]
+mod supervisor;
+mod tree;
 
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, PoisonError};
@@ -31,6 +34,8 @@ use child::{Connection, JsonSnapshots};
 use process::Program;
 use protocol::StepRequest;
 use session::Sessions;
+#[cfg(target_os = "linux")]
+pub use supervisor::enable_supervisor;
 
 /// A running program with its scenario. Dropping it ends the program.
 pub struct ForeignNode {

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind, Read};
 use std::path::Path;
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::ExitStatus;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::RecvTimeoutError;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -14,8 +14,8 @@ use concord_checker::readable::visible;
 use concord_node::internal::excerpt;
 
 use crate::Error;
-use crate::group::Group;
 use crate::pipes::{MAX_ANSWER, Pipes};
+use crate::tree::ProcessTree;
 
 /// The number of bytes of standard error that are kept.
 const STDERR_BYTES: usize = 16 << 10;
@@ -41,8 +41,7 @@ pub(crate) struct Program {
 }
 
 pub(crate) struct Process {
-    child: Child,
-    group: Option<Group>,
+    tree: ProcessTree,
     pipes: Pipes,
     stderr: Arc<Mutex<VecDeque<u8>>>,
     stderr_reader: JoinHandle<()>,
@@ -84,23 +83,20 @@ impl Program {
         let Some((program, arguments)) = self.command.split_first() else {
             return Err(Error::Invalid("the node's command is empty".to_owned()));
         };
-        let mut command = Command::new(program);
-        command.args(arguments).stdin(Stdio::piped());
-        command.stdout(Stdio::piped()).stderr(Stdio::piped());
-        let group = Group::around(&mut command);
-        let mut child = match command.spawn() {
-            Ok(child) => child,
+        let mut tree = match ProcessTree::spawn(program, arguments) {
+            Ok(tree) => tree,
             Err(error) => {
                 let why = start_failure(program, &error);
                 let program = visible(program);
                 return Err(Error::Invalid(format!("cannot start `{program}`: {why}")));
             }
         };
-        let pipes = Pipes::of(&mut child);
+        let pipes = Pipes::of(&mut tree.root);
         let pipes =
             pipes.map_err(|error| Error::Invalid(format!("cannot talk to the node: {error}")))?;
         let stderr = Arc::<Mutex<VecDeque<u8>>>::default();
-        let (mut errors, tail) = (child.stderr.take().expect(PIPED), Arc::clone(&stderr));
+        let mut errors = tree.root.stderr.take().expect(PIPED);
+        let tail = Arc::clone(&stderr);
         let stderr_reader = thread::spawn(move || {
             let mut buffer = [0; 4096];
             while let Ok(length @ 1..) = errors.read(&mut buffer) {
@@ -118,8 +114,7 @@ impl Program {
             Arc::clone(&self.interrupt)
         };
         Ok(Process {
-            child,
-            group,
+            tree,
             pipes,
             stderr,
             stderr_reader,
@@ -207,7 +202,7 @@ impl Process {
                     });
                 }
                 Err(_) if self.interrupt.load(Ordering::Relaxed) => return Err(Error::Interrupted),
-                Err(_) if self.group.as_ref().is_some_and(Group::awaits_terminal) => {
+                Err(_) if self.tree.awaits_terminal() => {
                     self.pipes.streams.close();
                     return invalid(
                         "the node was stopped, because it tried to use the terminal\n  \
@@ -232,18 +227,17 @@ impl Process {
     }
 
     fn wait(&mut self, timeout: Duration) -> Option<ExitStatus> {
-        poll(timeout, || self.child.try_wait().ok().flatten())
+        poll(timeout, || self.tree.status())
     }
 
-    /// Stops the process and its children, and returns the last part of its standard error.
+    /// Stops the process and its descendants, and returns the last part of its standard error.
     pub(crate) fn stop(&mut self) -> String {
         if self.pipes.streams.close() {
             self.wait(GRACE);
         }
-        self.group = None;
+        self.tree.kill();
         // A process that has changed its user may survive the signal, so the wait has a limit.
-        let _ = self.child.kill();
-        self.wait(GRACE);
+        poll(GRACE, || self.tree.root.try_wait().ok().flatten());
         poll(GRACE, || self.stderr_reader.is_finished().then_some(()));
         let mut tail = self.stderr.lock().unwrap_or_else(PoisonError::into_inner);
         String::from_utf8_lossy(tail.make_contiguous()).into_owned()
