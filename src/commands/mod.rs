@@ -4,7 +4,6 @@
 #![warn(clippy::print_stdout, clippy::print_stderr)]
 
 mod completions;
-mod dependency;
 mod foreign;
 mod init;
 #[cfg(not(feature = "systems"))]

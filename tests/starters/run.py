@@ -88,7 +88,7 @@ NO_RUN = "call the node's `run` last"
 # The edits of each counter that end a check with exit code 2, and a part of the error.
 MISTAKES: dict[str, list[tuple[Edit, str]]] = {
     "python": [
-        (("node.run()", ""), NO_RUN),
+        (("node.run()", "pass"), NO_RUN),
         (('@node.on("add")', "@node.on"), "this decorator needs a name"),
         (
             (

@@ -6,6 +6,9 @@ mod consistency;
 #[expect(dead_code, reason = "the example's `main`")]
 mod counter;
 mod crdt;
+#[cfg(target_os = "linux")]
+mod descendants;
+mod init;
 mod mistakes;
 mod node;
 mod store;
@@ -668,88 +671,5 @@ fn scenario_encodings_are_accepted_and_errors_explained() {
         ("faulty_nodes = [2]", "from 0 to 1"),
     ] {
         assert_ran(&Project::new(scenario).check("snapshot", ""), 2, &["cannot use the scenario", why]);
-    }
-}
-
-#[test]
-fn init_overwrites_nothing() {
-    let project = Project::new("");
-    let path = |name| project.0.path().join(name);
-    assert_ran(
-        &project.run("init --language python a", None),
-        0,
-        &["--node \"python3 node.py\""],
-    );
-    assert_ran(
-        &project.run("init --language go a", None),
-        2,
-        &["scenario.toml exists, so nothing was written"],
-    );
-    assert!(path("a/node.py").exists() && !path("a/node.go").exists());
-    assert_ran(
-        &project.run("init --language rust b", None),
-        0,
-        &["cargo run"],
-    );
-    let manifest = fs::read_to_string(path("b/Cargo.toml")).unwrap();
-    assert!(
-        manifest.contains(env!("CARGO_MANIFEST_DIR")) && !manifest.contains('@'),
-        "{manifest}"
-    );
-    assert_ran(
-        &project.run("init --language rust c --sources a", None),
-        2,
-        &["sources are not in"],
-    );
-}
-
-#[test]
-fn init_names_the_rust_package_after_its_folder() {
-    let project = Project::new("");
-    for (folder, name) in [
-        ("register", "register"),
-        ("nested/my_set.v2/", "my_set-v2"),
-        ("2pc", "check-2pc"),
-        ("build", "check-build"),
-        ("concord", "check-concord"),
-        ("λ", "check"),
-    ] {
-        let init = format!("init --language rust {folder}");
-        assert_ran(&project.run(&init, None), 0, &[]);
-        let manifest = project.0.path().join(folder).join("Cargo.toml");
-        let manifest = fs::read_to_string(manifest).unwrap();
-        assert!(
-            manifest.contains(&format!("name = \"{name}\"\n")),
-            "{manifest}"
-        );
-    }
-}
-
-#[test]
-fn init_on_an_unpacked_package_uses_its_sibling_packages() {
-    let project = Project::new("");
-    let path = |name: &str| project.0.path().join(name);
-    let manifest = |folder: &str| {
-        let init = format!("init --language rust {folder} --sources unpacked");
-        assert_ran(&project.run(&init, None), 0, &[]);
-        fs::read_to_string(path(folder).join("Cargo.toml")).unwrap()
-    };
-    fs::create_dir(path("unpacked")).unwrap();
-    fs::write(path("unpacked/Cargo.toml"), "").unwrap();
-    assert!(!manifest("of_checkout").contains("patch"));
-
-    fs::write(path("unpacked/Cargo.toml.orig"), "").unwrap();
-    let patched = manifest("of_package");
-    let (_, table) = patched.split_once("[patch.crates-io]\n").unwrap();
-    let needed = "checker conformance counterexample history node search trace";
-    for (line, name) in table.lines().zip(needed.split(' ')) {
-        let folder = format!("concord-{name}-{}\" }}", env!("CARGO_PKG_VERSION"));
-        assert!(!line.starts_with('#') && line.ends_with(&folder), "{table}");
-    }
-    let packages = include_str!("../../../Cargo.toml").lines();
-    let packages =
-        packages.filter(|line| line.contains(" path = ") && line.contains(" version = "));
-    for name in packages.filter_map(|line| line.split(' ').next()) {
-        assert!(table.contains(&format!("{name} = ")), "{name}: {table}");
     }
 }

@@ -45,4 +45,6 @@ node.on("merge", (msg) => {
   }
 });
 
-node.run();
+if (require.main === module) {
+  node.run();
+}

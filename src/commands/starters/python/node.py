@@ -49,4 +49,5 @@ def merge(msg: Message) -> None:
         ours["removed"] = max(ours["removed"], theirs["removed"])
 
 
-node.run()
+if __name__ == "__main__":
+    node.run()

@@ -16,9 +16,9 @@ import sys
 import traceback
 from collections.abc import AsyncGenerator, Awaitable, Callable, Generator, Iterable, Iterator
 from dataclasses import dataclass
-from functools import reduce
+from functools import cache, reduce
 from operator import getitem
-from typing import Any, TypeVar
+from typing import Any, TextIO, TypeVar
 
 Body = dict[str, Any]
 
@@ -81,10 +81,9 @@ class Node:
         # The durable and volatile state, the timers and the time of each node of a simulation.
         self._instances: dict[int, tuple[Body, Body, dict[str, float | None], float | None]] = {}
 
-        # Only answers may reach standard output, so prints go to standard error.
-        self._output = os.fdopen(os.dup(1), "w", encoding="utf-8")
-        os.dup2(2, 1)
-        sys.stdout = sys.stderr
+        # Under concord, the program may print before `run`. An importing test keeps its output.
+        if "CONCORD_NODE" in os.environ:
+            _reserve_stdout()
 
     def on(self, body_type: str) -> Callable[[Handler], Handler]:
         """Registers the handler of calls and messages whose body has this `type`."""
@@ -176,6 +175,7 @@ class Node:
 
     def run(self) -> None:
         """Answers requests until standard input ends."""
+        output = _reserve_stdout()
         for line in sys.stdin.buffer:
             request = json.loads(line)
             if request["protocol"] != 1:
@@ -189,8 +189,8 @@ class Node:
             answer = self._answer(request) if is_step else self._check(request)
             if self._drawn:
                 answer["choices"] = self._drawn
-            self._output.write(_encode(answer) + "\n")
-            self._output.flush()
+            output.write(_encode(answer) + "\n")
+            output.flush()
 
     def _check(self, request: Body) -> Body:
         name, calls, views = request["invariant"], request.get("calls"), request["views"]
@@ -311,6 +311,15 @@ class Node:
         timers = state["timers"]
         self._timers = timers if isinstance(timers, dict) else dict.fromkeys(timers)
         self._time = None
+
+
+@cache
+def _reserve_stdout() -> TextIO:
+    """Returns the stream for answers, and sends all later prints to standard error."""
+    output = os.fdopen(os.dup(1), "w", encoding="utf-8")
+    os.dup2(2, 1)
+    sys.stdout = sys.stderr
+    return output
 
 
 def _random(seed: int, index: int) -> int:

@@ -8,8 +8,9 @@
 "use strict";
 
 const { AssertionError } = require("node:assert");
+const { realpathSync } = require("node:fs");
 const path = require("node:path");
-const readline = require("node:readline");
+const { pathToFileURL } = require("node:url");
 const { inspect, types } = require("node:util");
 
 /** @typedef {Record<string, any>} Body */
@@ -23,9 +24,18 @@ const { inspect, types } = require("node:util");
  */
 /** @typedef {{ durable: Body, volatile: Body, timers: string[] | Record<string, number | null>, $shared?: string[][][] }} Snapshot */
 
-// Only answers may reach standard output, so prints go to standard error.
-const writeAnswer = process.stdout.write.bind(process.stdout);
-process.stdout.write = process.stderr.write.bind(process.stderr);
+/** @type {((text: string) => void) | undefined} */
+let writeStdout;
+
+/** Returns the function that writes answers, and sends all later prints to standard error. */
+function reserveStdout() {
+  writeStdout ??= process.stdout.write.bind(process.stdout);
+  process.stdout.write = process.stderr.write.bind(process.stderr);
+  return writeStdout;
+}
+
+// Under concord, the program may print before `run`. A test that imports it keeps its output.
+if (process.env.CONCORD_NODE) reserveStdout();
 
 /** Register handlers, then call `run`. */
 class Node {
@@ -229,7 +239,8 @@ class Node {
 
   /** Answers requests until standard input ends. */
   run() {
-    readline.createInterface({ input: process.stdin }).on("line", (line) => {
+    const writeAnswer = reserveStdout();
+    readLines((line) => {
       const request = JSON.parse(line);
       if (request.protocol !== 1) throw new Error(`unsupported protocol version ${request.protocol}`);
       this.nodeIds = Array.from({ length: request.nodes }, (_, index) => (this.#letterIds ? String.fromCharCode(97 + index) : `n${index}`));
@@ -370,6 +381,24 @@ class Node {
     this.#timers = new Map(Array.isArray(state.timers) ? state.timers.map((name) => [name, null]) : Object.entries(state.timers));
     this.#time = undefined;
   }
+}
+
+/**
+ * Calls `handle` for each line of standard input. `readline` would also end a line at U+2028, which JSON allows in strings.
+ * @param {(line: string) => void} handle
+ */
+function readLines(handle) {
+  let unfinished = "";
+  process.stdin.setEncoding("utf8");
+  process.stdin.on("data", (/** @type {string} */ chunk) => {
+    const lines = chunk.split("\n");
+    lines[0] = unfinished + lines[0];
+    unfinished = lines.pop() ?? "";
+    for (const line of lines) handle(line);
+  });
+  process.stdin.on("end", () => {
+    if (unfinished) handle(unfinished);
+  });
 }
 
 /**
@@ -518,11 +547,24 @@ function failure(error) {
  */
 function describe(error) {
   if (!(error instanceof Error)) return typeof error === "string" ? error : inspect(error);
+  const folder = scriptFolder();
+  // The frames of an ES module have URLs.
+  const folderUrl = pathToFileURL(folder).href;
   const frames = (error.stack ?? "")
     .split("\n")
     .filter((line) => /^\s+at .*:\d+\)?$/.test(line) && !line.includes(__filename) && !/[ (]node:/.test(line))
-    .map((line) => `  ${line.trim().replace(__dirname + path.sep, "")}`);
+    .map((line) => `  ${line.trim().replace(folderUrl, "").replace(folder, "")}`);
   return [`${error.name}: ${error.message}`, ...frames.slice(0, 5)].join("\n");
+}
+
+/** Returns the folder of the main script with a final separator. Frames omit it, so that reports are equal on all machines. */
+function scriptFolder() {
+  try {
+    return path.dirname(realpathSync(process.argv[1])) + path.sep;
+  } catch {
+    // The command may name the script without its extension, or have no script.
+    return process.cwd() + path.sep;
+  }
 }
 
 module.exports = { Node };

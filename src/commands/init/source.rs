@@ -1,62 +1,134 @@
-//! Finds the source that a new Rust project gets concord from.
+//! Finds the source that a new project and its workflow get concord from.
 //!
 //! Cargo builds a git or registry installation in its cache, which it may clean at any time and which other machines
 //! lack. A project therefore names the original source, which `cargo install` records in `.crates.toml`.
 
-use std::path::{self, Path};
+use std::path::{self, Path, PathBuf};
 use std::{env, fs};
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail, ensure};
 use concord_cli::Console;
 use serde_json::to_string as quoted; // A JSON string is also a TOML string.
 
-const VERSION: &str = env!("CARGO_PKG_VERSION");
+pub(super) const VERSION: &str = env!("CARGO_PKG_VERSION");
+/// `concord` in the repository, and [`PACKAGED_NAME`] in a packaged crate.
+const PACKAGE: &str = env!("CARGO_PKG_NAME");
+const PACKAGED_NAME: &str = "concord-check";
+
+/// How this program was built.
+enum Build {
+    /// For distribution. This is the URL of the repository that offers the release, or an empty string.
+    Release(&'static str),
+    /// By its user, in this folder.
+    Local(&'static str),
+}
+
+/// A constant, so that a release does not even contain its builder's folder.
+const BUILD: Build = match option_env!("CONCORD_RELEASE") {
+    Some(repository) => Build::Release(repository),
+    None => Build::Local(env!("CARGO_MANIFEST_DIR")),
+};
+
+pub(super) enum Source {
+    /// A checkout or an unpacked package.
+    Folder(PathBuf),
+    /// A folder in Cargo's cache, of an installation that Cargo has no record of.
+    Cache(PathBuf),
+    Git {
+        url: String,
+        commit: Option<String>,
+    },
+    /// The index of a registry, or `None` for crates.io.
+    Registry(Option<String>),
+    /// The URL of a GitHub repository that has a tag and a release for this version.
+    Release(&'static str),
+    /// A release that was built without a repository.
+    Unknown,
+}
 
 /// A dependency on concord, as text for a manifest.
 pub(super) struct Dependency {
     /// The keys that name the source.
-    pub(super) source: String,
+    pub(super) keys: String,
     /// A `[patch]` table, or nothing.
     pub(super) patches: String,
 }
 
-impl Dependency {
-    /// Returns a dependency on the sources that this program was built from.
-    pub(super) fn on_own_sources(console: &mut Console<'_>) -> Result<Self> {
-        let built_from = Path::new(env!("CARGO_MANIFEST_DIR"));
+impl Source {
+    /// Returns the folder or git URL that the user has named, or else the source of this program.
+    pub(super) fn find(named: Option<&Path>) -> Self {
+        if let Some(named) = named {
+            return match named.to_str().and_then(without_credentials) {
+                Some(url) => Self::Git { url, commit: None },
+                None => Self::Folder(named.to_owned()),
+            };
+        }
+        let built_from = match BUILD {
+            Build::Release("") => return Self::Unknown,
+            Build::Release(repository) => return Self::Release(repository),
+            Build::Local(folder) => Path::new(folder),
+        };
         let Some(cargo_home) = cargo_home(built_from) else {
-            return Self::on_folder(built_from);
+            return Self::Folder(built_from.to_owned());
         };
         let program = env::current_exe().and_then(fs::canonicalize);
         let program = program.unwrap_or_default();
         // The second root covers a program that was copied out of the default one.
         let roots = program.ancestors().nth(2).into_iter().chain([cargo_home]);
         let records = roots.filter_map(|root| fs::read_to_string(root.join(".crates.toml")).ok());
-        if let Some(source) = installed_source(&String::from_iter(records), built_from) {
-            let patches = String::new();
-            return Ok(Self { source, patches });
-        }
-        let dependency = Self::on_folder(built_from)?;
-        console.warning(
-            "Cargo has no record of this installation, so the project depends on a folder in Cargo's cache; \
-             name a lasting one with --sources",
-        );
-        Ok(dependency)
+        installed_source(&records.collect::<String>(), built_from)
+            .unwrap_or_else(|| Self::Cache(built_from.to_owned()))
     }
 
-    /// Returns a dependency on a checkout or an unpacked package.
-    pub(super) fn on_folder(folder: &Path) -> Result<Self> {
-        let folder = path::absolute(folder)?;
-        ensure!(
-            folder.join("Cargo.toml").is_file(),
-            "concord's sources are not in {}; name their folder with --sources",
-            folder.display()
-        );
-        Ok(Self {
-            source: format!("path = {}", quoted(&folder)?),
-            patches: patches(&folder)?,
+    pub(super) fn dependency(&self, console: &mut Console<'_>) -> Result<Dependency> {
+        if let Self::Cache(_) = self {
+            console.warning(
+                "Cargo has no record of this installation, so the project depends on a folder in Cargo's cache; \
+                 name a lasting one with --sources",
+            );
+        }
+        let patches = match self {
+            Self::Folder(folder) | Self::Cache(folder) => patches(&path::absolute(folder)?)?,
+            _ => String::new(),
+        };
+        let keys = self.keys()?;
+        Ok(Dependency { keys, patches })
+    }
+
+    /// Returns the keys of a dependency on this source.
+    fn keys(&self) -> Result<String> {
+        let release = format!("package = \"{PACKAGE}\", version = \"{VERSION}\"");
+        Ok(match self {
+            Self::Folder(folder) | Self::Cache(folder) => folder_keys(&path::absolute(folder)?)?,
+            Self::Git { url, commit: None } => format!("git = {}", quoted(url)?),
+            Self::Git {
+                url,
+                commit: Some(commit),
+            } => format!("git = {}, rev = \"{commit}\"", quoted(url)?),
+            Self::Registry(None) => release,
+            Self::Registry(Some(index)) => {
+                format!("{release}, registry-index = {}", quoted(index)?)
+            }
+            Self::Release(url) => format!("git = {}, tag = \"v{VERSION}\"", quoted(url)?),
+            Self::Unknown => bail!(
+                "this build does not know where concord's sources are; name their folder or git URL with --sources"
+            ),
         })
     }
+}
+
+fn folder_keys(folder: &Path) -> Result<String> {
+    let manifest = folder.join("Cargo.toml");
+    ensure!(
+        manifest.is_file(),
+        "concord's sources are not in {}; name their folder or git URL with --sources",
+        folder.display()
+    );
+    let mut keys = format!("path = {}", quoted(folder)?);
+    if fs::read_to_string(manifest)?.contains(&format!("\nname = \"{PACKAGED_NAME}\"")) {
+        keys += &format!(", package = \"{PACKAGED_NAME}\"");
+    }
+    Ok(keys)
 }
 
 /// Returns Cargo's home directory, if `sources` is in its cache.
@@ -66,42 +138,43 @@ fn cargo_home(sources: &Path) -> Option<&Path> {
     cache.ancestors().nth(2).filter(|_| is_cache)
 }
 
-/// Returns the dependency keys for the installation in `records` that was built in the cache folder `built_from`.
+/// Returns the source of the installation in `records` that was built in the cache folder `built_from`.
 ///
 /// A record is a line such as `"concord 1.0.0 (git+URL?branch=main#COMMIT)" = ["concord"]`.
-fn installed_source(records: &str, built_from: &Path) -> Option<String> {
+fn installed_source(records: &str, built_from: &Path) -> Option<Source> {
     // Cargo names a checkout by its abbreviated commit, and an unpacked package by its name and version.
     let folder = built_from.file_name()?.to_str()?;
-    let prefix = format!("\"concord {VERSION} (");
+    let prefix = format!("\"{PACKAGE} {VERSION} (");
     records.lines().find_map(|line| {
         let (source, _) = line.strip_prefix(&prefix)?.rsplit_once(")\"")?;
         match source.split_once('+')? {
             ("git", location) => {
                 let (url, commit) = location.rsplit_once('#')?;
-                let url = manifest_url(url.split('?').next()?)?;
-                let keys = format!("git = {url}, rev = \"{commit}\"");
-                commit.starts_with(folder).then_some(keys)
+                let url = without_credentials(url.split('?').next()?)?;
+                let is_this_build = commit.starts_with(folder);
+                let commit = Some(commit.to_owned());
+                is_this_build.then_some(Source::Git { url, commit })
             }
-            _ if folder != format!("concord-{VERSION}") => None,
+            _ if folder != format!("{PACKAGE}-{VERSION}") => None,
             ("registry", "https://github.com/rust-lang/crates.io-index")
-            | ("sparse", "https://index.crates.io/") => Some(format!("version = \"{VERSION}\"")),
+            | ("sparse", "https://index.crates.io/") => Some(Source::Registry(None)),
             ("registry" | "sparse", _) => {
-                let index = manifest_url(source.trim_start_matches("registry+"))?;
-                Some(format!("version = \"{VERSION}\", registry-index = {index}"))
+                let index = without_credentials(source.trim_start_matches("registry+"))?;
+                Some(Source::Registry(Some(index)))
             }
             _ => None,
         }
     })
 }
 
-/// Quotes a URL without its HTTP credentials, since a manifest is usually committed.
-fn manifest_url(url: &str) -> Option<String> {
+/// Removes the HTTP credentials of a URL, since manifests and workflows are committed. Returns `None` for other text.
+fn without_credentials(url: &str) -> Option<String> {
     let (scheme, rest) = url.split_once("://")?;
     let start = match rest.split('/').next()?.rfind('@') {
         Some(at_sign) if scheme.contains("http") => at_sign + 1,
         _ => 0,
     };
-    quoted(&format!("{scheme}://{}", &rest[start..])).ok()
+    Some(format!("{scheme}://{}", &rest[start..]))
 }
 
 /// Returns a `[patch]` table if `sources` is an unpacked package, which looks for concord's other packages in a registry.
@@ -157,7 +230,9 @@ mod tests {
             "[v1]\n\"concord-other {VERSION} (git+https://other/x#abc1234)\" = [\"other\"]\n\
              \"concord {VERSION} ({source})\" = [\"concord\"]\n"
         );
-        installed_source(&records, Path::new(built_from))
+        installed_source(&records, Path::new(built_from))?
+            .keys()
+            .ok()
     }
 
     #[test]
@@ -197,7 +272,7 @@ mod tests {
                 ", registry-index = \"sparse+http://h/\"",
             ),
         ] {
-            let expected = format!("version = \"{VERSION}\"{index}");
+            let expected = format!("package = \"concord\", version = \"{VERSION}\"{index}");
             assert_eq!(keys(recorded, &package), Some(expected));
         }
     }

@@ -4,7 +4,7 @@
 // not depend on goroutines, clocks, random numbers or the order of a map; use timers, Now and Choose.
 // A simulation does not copy the state, so it must not refer to a global value that handlers change.
 
-package main
+package concord
 
 import (
 	"encoding"
@@ -25,12 +25,20 @@ import (
 	"unicode/utf8"
 )
 
-// Only answers may reach standard output, so prints go to standard error.
+// Under concord, the program may print before Run. A test that imports it keeps its output.
 var answerOutput = func() *os.File {
+	if os.Getenv("CONCORD_NODE") == "" {
+		return nil
+	}
+	return reserveStdout()
+}()
+
+// reserveStdout returns the file for answers, and sends all later prints to standard error.
+func reserveStdout() *os.File {
 	output := os.Stdout
 	os.Stdout = os.Stderr
 	return output
-}()
+}
 
 // Body is a convenient type for the body of a message. Any value that marshals to JSON works.
 type Body = map[string]any
@@ -291,6 +299,9 @@ func (n *Node[D, V]) Assert(condition bool, format string, args ...any) {
 
 // Run answers requests until standard input ends.
 func (n *Node[D, V]) Run() error {
+	if answerOutput == nil {
+		answerOutput = reserveStdout()
+	}
 	decoder, encoder := json.NewDecoder(os.Stdin), json.NewEncoder(answerOutput)
 	for {
 		var request nodeRequest

@@ -1,0 +1,3 @@
+module concord-check
+
+go 1.19

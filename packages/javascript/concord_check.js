@@ -1,0 +1,108 @@
+// @ts-check
+// Runs `concord check` as a test, under `node:test` or any other runner.
+"use strict";
+
+const { AssertionError } = require("node:assert");
+const { spawnSync } = require("node:child_process");
+const fs = require("node:fs");
+const { createRequire } = require("node:module");
+const path = require("node:path");
+
+const [PASS, FAIL, INCONCLUSIVE] = [0, 1, 3];
+
+/**
+ * @typedef {object} CheckOptions
+ * @property {string} [scenario] The scenario's file.
+ * @property {string} [counterexamples] A folder for this test alone. New counterexamples are saved in it, and the saved
+ *   ones are replayed before the search, as regression tests.
+ * @property {string} [cwd] The folder in which the node runs. The other paths are relative to it.
+ * @property {number} [timeout] The number of seconds after which the search is inconclusive. The default is 300.
+ * @property {boolean} [allowInconclusive] Whether a search that reaches a limit passes, with a warning.
+ * @property {string[]} [args] Further arguments of `concord check`, such as `["--bound", "crashes=2"]`.
+ */
+
+/**
+ * Checks a node, and prints the report of a pass. It is synchronous, so a missing `await` cannot hide a failure.
+ * @param {string | string[]} node The command that runs the node, as one string or as a list of words.
+ * @param {CheckOptions} [options]
+ * @returns {void}
+ * @throws {AssertionError} If a property is violated, or the check is inconclusive.
+ * @throws {Error} If the check could not run, for example because the node did not start.
+ */
+function check(node, options = {}) {
+  if (typeof options !== "object") throw new TypeError('the options must be an object, such as { scenario: "scenario.toml" }');
+  const { scenario, counterexamples, cwd = ".", timeout = 300, allowInconclusive = false, args = [], ...unknown } = options;
+  // A misspelled `scenario` would check something else.
+  if (Object.keys(unknown).length > 0) throw new TypeError(`unknown option ${Object.keys(unknown).join(", ")}`);
+  if (!Array.isArray(args)) throw new TypeError("args must be an array of words");
+  if (!fs.statSync(cwd).isDirectory()) throw new Error(`${cwd} is not a folder`);
+  const common = [`--node=${typeof node === "string" ? node : node.map(quote).join(" ")}`];
+  if (scenario !== undefined) common.push(`--scenario=${scenario}`);
+  const search = ["check", ...common, `--timeout=${timeout}`];
+  if (counterexamples !== undefined) {
+    search.push(`--out=${counterexamples}`);
+    // A new counterexample moves an earlier one of the same name to `replaced`.
+    const folders = [counterexamples, path.join(counterexamples, "replaced")];
+    const saved = folders.filter((folder) => hasCounterexamples(path.resolve(cwd, folder)));
+    const replay = ["rerun", ...common, "--expect=holds", "--states=changes", "--", ...saved];
+    if (saved.length > 0) run("the replay of saved counterexamples", replay, cwd, allowInconclusive);
+  }
+  run("the check", [...search, ...args], cwd, allowInconclusive);
+}
+
+/**
+ * @param {string} subject
+ * @param {string[]} args
+ * @param {string} cwd
+ * @param {boolean} allowInconclusive
+ */
+function run(subject, args, cwd, allowInconclusive) {
+  const env = { ...process.env };
+  // The test runner reports a failure, which may also be an expected one.
+  delete env.GITHUB_ACTIONS;
+  const command = process.env.CONCORD_BIN ? path.resolve(process.env.CONCORD_BIN) : (packagedCommand() ?? "concord");
+  const result = spawnSync(command, args, { cwd, env, stdio: ["ignore", "pipe", "pipe"], encoding: "utf8", maxBuffer: Infinity });
+  if (result.error) throw new Error(`cannot start ${command}; install it, or set CONCORD_BIN to its path`, { cause: result.error });
+  const report = (result.stderr + result.stdout).trimEnd();
+  if (result.status === PASS) {
+    console.log(report);
+  } else if (result.status === FAIL) {
+    throw new AssertionError({ message: `${subject} failed\n${report}`, stackStartFn: check });
+  } else if (result.status === INCONCLUSIVE && allowInconclusive) {
+    console.warn(`${subject} is inconclusive\n${report}`);
+  } else if (result.status === INCONCLUSIVE) {
+    const advice = "raise the limit, or pass allowInconclusive: true";
+    throw new AssertionError({ message: `${subject} is inconclusive; ${advice}\n${report}`, stackStartFn: check });
+  } else {
+    throw new Error(`${subject} could not run (${result.signal ?? `exit code ${result.status}`})\n${report}`);
+  }
+}
+
+/**
+ * Returns the path of the command in the installed package for this platform, if there is one.
+ * @returns {string | undefined}
+ */
+function packagedCommand() {
+  const file = `concord-check-${process.platform}-${process.arch}/concord${process.platform === "win32" ? ".exe" : ""}`;
+  try {
+    // This file may be a copy in a project, from which pnpm hides the platform's package.
+    return createRequire(require.resolve("concord-check")).resolve(file);
+  } catch {
+    return undefined;
+  }
+}
+
+/** @param {string} folder */
+function hasCounterexamples(folder) {
+  return fs.existsSync(folder) && fs.readdirSync(folder).some((name) => name.endsWith(".json"));
+}
+
+/**
+ * Quotes a word as `--node` expects on every platform, which is as in a POSIX shell.
+ * @param {string} word
+ */
+function quote(word) {
+  return /^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+}
+
+module.exports = { check, packagedCommand };

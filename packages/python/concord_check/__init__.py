@@ -1,0 +1,107 @@
+"""Runs `concord check` as a test, under pytest, unittest or any other runner."""
+
+from __future__ import annotations
+
+import os
+import shlex
+import shutil
+import subprocess
+import sys
+import warnings
+from collections.abc import Sequence
+from importlib import metadata
+from pathlib import Path
+
+_StrPath = str | os.PathLike[str]
+_PASS, _FAIL, _INCONCLUSIVE = 0, 1, 3
+
+
+def check(
+    node: str | Sequence[_StrPath],
+    *,
+    scenario: _StrPath | None = None,
+    counterexamples: _StrPath | None = None,
+    cwd: _StrPath = ".",
+    timeout: float = 300,
+    allow_inconclusive: bool = False,
+    args: Sequence[str] = (),
+) -> None:
+    """Checks a node, and prints the report of a pass.
+
+    Args:
+        node: The command that runs the node, as one string or as a list of words.
+        scenario: The scenario's file.
+        counterexamples: A folder for this test alone. New counterexamples are saved in it, and the
+            saved ones are replayed before the search, as regression tests.
+        cwd: The folder in which the node runs. The other paths are relative to it.
+        timeout: The number of seconds after which the search is inconclusive.
+        allow_inconclusive: Whether a search that reaches a limit passes, with a warning.
+        args: Further arguments of `concord check`, such as `["--bound", "crashes=2"]`.
+
+    Raises:
+        AssertionError: A property is violated, or the check is inconclusive.
+        RuntimeError: The check could not run, for example because the node did not start.
+    """
+    __tracebackhide__ = True  # pytest then shows the caller's line in place of this function.
+    if isinstance(args, str):
+        raise TypeError(f"args must be a list of words, such as {args.split()}")
+    command = node if isinstance(node, str) else shlex.join(map(os.fspath, node))
+    common = [f"--node={command}"]
+    if scenario is not None:
+        common.append(f"--scenario={os.fspath(scenario)}")
+    search = ["check", *common, f"--timeout={timeout}"]
+    if counterexamples is not None:
+        search.append(f"--out={os.fspath(counterexamples)}")
+        # A new counterexample moves an earlier one of the same name to `replaced`.
+        folders = [Path(counterexamples), Path(counterexamples, "replaced")]
+        saved = [str(folder) for folder in folders if any(Path(cwd, folder).glob("*.json"))]
+        if saved:
+            replay = ["rerun", *common, "--expect=holds", "--states=changes", "--", *saved]
+            _run("the replay of saved counterexamples", replay, cwd, allow_inconclusive)
+    _run("the check", [*search, *args], cwd, allow_inconclusive)
+
+
+def _run(subject: str, arguments: list[str], cwd: _StrPath, allow_inconclusive: bool) -> None:
+    __tracebackhide__ = True
+    result = subprocess.run(
+        [_find_concord(), *arguments],
+        cwd=cwd,
+        # The test runner reports a failure, which may also be an expected one.
+        env={**os.environ, "GITHUB_ACTIONS": "false"} if "GITHUB_ACTIONS" in os.environ else None,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        encoding="utf-8",
+        errors="replace",
+    )
+    report = result.stdout.rstrip()
+    if result.returncode == _PASS:
+        # A report has arrows, which the default encoding of a pipe on Windows lacks.
+        encoding = sys.stdout.encoding or "utf-8"
+        print(report.encode(encoding, "backslashreplace").decode(encoding))
+    elif result.returncode == _FAIL:
+        raise AssertionError(f"{subject} failed\n{report}")
+    elif result.returncode == _INCONCLUSIVE and allow_inconclusive:
+        warnings.warn(f"{subject} is inconclusive\n{report}", stacklevel=3)
+    elif result.returncode == _INCONCLUSIVE:
+        advice = "raise the limit, or pass allow_inconclusive=True"
+        raise AssertionError(f"{subject} is inconclusive; {advice}\n{report}")
+    else:
+        raise RuntimeError(f"{subject} could not run (exit code {result.returncode})\n{report}")
+
+
+def _find_concord() -> str:
+    """Returns the command that `CONCORD_BIN` names, the one of the wheel, or the one in `PATH`."""
+    found = shutil.which(os.environ.get("CONCORD_BIN") or _wheel_command() or "concord")
+    if found is None:
+        raise RuntimeError("cannot find `concord`; install it, or set CONCORD_BIN to its path")
+    return os.path.abspath(found)
+
+
+def _wheel_command() -> str | None:
+    """Finds the wheel's command, which is not in `PATH` unless its environment is activated."""
+    for distribution in metadata.distributions(name="concord-check"):
+        for file in distribution.files or []:
+            if file.stem == "concord" and os.path.isfile(str(file.locate())):
+                return str(file.locate())
+    return None

@@ -1,0 +1,28 @@
+# Checks the node on every commit. A violation fails the job, and so does a search that reaches the timeout.
+name: concord
+
+on: [push, pull_request]
+
+permissions:
+  contents: read
+
+jobs:
+  check:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v7
+      - uses: @SETUP@
+      # If the node has dependencies, install them here too.
+      - run: @INSTALL@
+      - working-directory: @FOLDER@
+        run: >-
+          concord check --node "@NODE@" --scenario scenario.toml --timeout 1500
+          --junit "$RUNNER_TEMP/junit.xml" --out "$RUNNER_TEMP/counterexamples"
+      - uses: actions/upload-artifact@v7
+        if: ${{ !cancelled() }}
+        with:
+          name: concord
+          path: |
+            ${{ runner.temp }}/junit.xml
+            ${{ runner.temp }}/counterexamples
