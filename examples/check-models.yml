@@ -26,7 +26,7 @@ jobs:
       matrix:
         shard: [1, 2, 3, 4]
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - id: rust
         run: |
           rustup toolchain install stable --profile minimal
@@ -49,7 +49,7 @@ jobs:
           cargo run --locked --release --bin "$PROGRAM" -- check
           --partition ${{ matrix.shard }}/${{ strategy.job-total }} --timeout 1500
           --junit junit.xml --out counterexamples
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: ${{ !cancelled() }}
         with:
           name: models-${{ matrix.shard }}

@@ -24,7 +24,7 @@ jobs:
       matrix:
         job: [lints, features, systems, checker, prove, models, starters, tools]
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - run: rustup component add clippy rustfmt
@@ -32,7 +32,7 @@ jobs:
         with:
           key: ${{ matrix.job }}
           cache-on-failure: true
-      # The test of the Redis protocol installs Valkey from conda-forge.
-      - uses: mamba-org/setup-micromamba@v2
-        if: matrix.job == 'models'
+      # Valkey, actionlint and recent releases of Node.js come from conda-forge.
+      - uses: mamba-org/setup-micromamba@v3
+        if: matrix.job == 'models' || matrix.job == 'starters'
       - run: .ci/run ${{ matrix.job }}

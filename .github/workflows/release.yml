@@ -1,0 +1,68 @@
+# Builds the release on each platform, and runs the starters from the built files. The result is a draft on GitHub.
+# Nothing is sent to a package registry.
+name: Release
+
+on:
+  push:
+    tags: ["v*"]
+
+permissions:
+  contents: read
+
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  build:
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 120
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm, macos-15, windows-2025]
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      # The files name this tag in the projects and workflows that they write.
+      - name: Compare the tag with the version
+        run: grep -qxF "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
+      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      - uses: actions/setup-python@v7
+        with:
+          python-version: "3.13"
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 24
+      - uses: actions/setup-go@v7
+        with:
+          go-version: stable
+          cache: false
+      - run: python packages/release.py --repository "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
+      - run: python -m pip install mypy==2.5.0 pytest==9.2.0
+      - run: python -m pytest tests/packages --release target/dist
+      - uses: actions/upload-artifact@v7
+        with:
+          name: ${{ matrix.runner }}
+          path: target/dist
+          if-no-files-found: error
+
+  draft:
+    needs: build
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v8
+        with:
+          path: built
+      # Each platform has also packed the crates and the JavaScript library. The last copy replaces the others.
+      - run: |
+          mkdir dist
+          for folder in built/* built/ubuntu-24.04; do cp "$folder"/* dist; done
+          cd dist
+          sha256sum -- * > ../SHA256SUMS
+      - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --repo "$GITHUB_REPOSITORY" dist/* SHA256SUMS
+        env:
+          GH_TOKEN: ${{ github.token }}

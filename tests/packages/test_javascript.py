@@ -1,0 +1,127 @@
+"""The npm packages, with `node:test`."""
+
+import json
+import sys
+from pathlib import Path
+
+import pytest
+from project import Project, assert_test_lifecycle
+
+OUTCOMES = """
+const assert = require("node:assert");
+const { test } = require("node:test");
+const { check } = require("concord-check");
+
+const limited = { scenario: "scenario.toml", args: ["--max-states", "5"] };
+
+test("an inconclusive check fails", () => {
+  const expected = { name: "AssertionError", message: /is inconclusive/ };
+  assert.throws(() => check("node node.js", limited), expected);
+});
+test("an allowed inconclusive check passes", () => {
+  check("node node.js", { ...limited, allowInconclusive: true });
+});
+test("a missing node is no violation", () => {
+  const expected = { name: "Error", message: /cannot start `missing`/ };
+  assert.throws(() => check("missing", { allowInconclusive: true }), expected);
+});
+test("a misspelled option is refused", () => {
+  assert.throws(() => check("node node.js", { senario: "a" }), /unknown option senario/);
+});
+"""
+
+# Its exception shows how much of a call has arrived.
+ECHO = """
+import { Node } from "concord-check/node";
+
+console.log("starting");
+const node = new Node();
+node.on("echo", (msg) => {
+  throw new Error(`received ${msg.body.text.length} characters`);
+});
+node.run();
+"""
+
+TYPED = """
+import { check } from "concord-check";
+import { type Message, Node } from "concord-check/node";
+
+new Node().on("add", (msg: Message) => msg.src.length);
+check(["node", "node.js"], { allowInconclusive: true });
+// @ts-expect-error
+check("node node.js", { timeout: "long" });
+// @ts-expect-error
+new Node().on(1, () => {});
+"""
+
+
+def install(project: Project, release: Path, module_type: str) -> None:
+    project.write("package.json", json.dumps({"name": "app", "type": module_type}))
+    offline = ["--offline", "--no-audit", "--no-fund"]
+    project.run("npm", "install", "--save-dev", *offline, *release.glob("*.tgz"))
+    # The lock file must be complete, although the packages of the other platforms are missing.
+    project.run("npm", "ci", *offline)
+
+
+def concord(project: Project, *arguments: str, code: int = 0) -> str:
+    return project.run("npx", "--no", "--", "concord", *arguments, code=code)
+
+
+@pytest.mark.parametrize(("module_type", "node"), [("commonjs", "node.js"), ("module", "node.cjs")])
+def test_node_test_finds_the_seeded_bug(
+    project: Project, release: Path, module_type: str, node: str
+) -> None:
+    install(project, release, module_type)
+    printed = concord(project, "init", "--language=javascript", "--bug", "--test", "check")
+    assert f'npx concord check --node "node {node}"' in printed
+    assert_test_lifecycle(
+        project,
+        lambda code: project.run("node", "--test", code=code),
+        node,
+        fix=("Math.min(", "Math.max("),
+    )
+
+
+def test_installed_helper_tells_the_outcomes_apart(project: Project, release: Path) -> None:
+    install(project, release, "commonjs")
+    concord(project, "init", "--language=javascript", ".")
+    project.write("node.test.js", OUTCOMES)
+    assert "# pass 4" in project.run("node", "--test", "--test-reporter=tap")
+
+
+def test_importing_a_node_leaves_the_streams_alone(project: Project, release: Path) -> None:
+    install(project, release, "commonjs")
+    concord(project, "init", "--language=javascript", ".")
+    program = (
+        "const { write } = process.stdout; require('./node.js'); require('concord-check');"
+        "require('concord-check/node'); console.log(write === process.stdout.write);"
+    )
+    assert project.run("node", "--eval", program) == "true\n"
+
+
+def test_es_module_receives_line_separators_in_long_requests(
+    project: Project, release: Path
+) -> None:
+    install(project, release, "module")
+    project.write("echo.js", ECHO)
+    # The request takes several reads, and some of them end within a character.
+    call = {"type": "echo", "text": "a\u2028\u2029" * 30_000}
+    project.write("scenario.json", json.dumps({"calls": [[call]], "converges": False}))
+    report = concord(project, "check", "--node=node echo.js", "--scenario=scenario.json", code=1)
+    assert "received 90000 characters" in report
+    assert "at echo.js:7" in report
+
+
+def test_modules_are_typed(project: Project, release: Path) -> None:
+    install(project, release, "commonjs")
+    files = ["import.mts", "require.cts"]
+    for file in files:
+        project.write(file, TYPED)
+    tsc = ["tsc", "--noEmit", "--strict", "--module", "node16", "--lib", "es2022", *files]
+    assert project.run("npx", "--yes", "--package=typescript@5.9.3", "--", *tsc) == ""
+
+
+def test_missing_platform_package_is_named(project: Project, release: Path) -> None:
+    project.write("package.json", "{}")
+    project.run("npm", "install", "--offline", *release.glob("concord-check-[0-9]*.tgz"))
+    assert f"install the package concord-check-{sys.platform}-" in concord(project, "-V", code=2)

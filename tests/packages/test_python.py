@@ -1,0 +1,81 @@
+"""The wheel, with pytest."""
+
+import sys
+from pathlib import Path
+
+from project import ROOT, Project, assert_test_lifecycle
+
+OUTCOMES = """
+import sys
+import pytest
+from concord_check import check
+
+NODE = [sys.executable, "node.py"]
+LIMITED = {"scenario": "scenario.toml", "args": ["--max-states", "5"]}
+
+def test_inconclusive_check_fails():
+    with pytest.raises(AssertionError, match="is inconclusive"):
+        check(NODE, **LIMITED)
+
+def test_allowed_inconclusive_check_warns():
+    with pytest.warns(match="is inconclusive"):
+        check(NODE, **LIMITED, allow_inconclusive=True)
+
+def test_missing_node_is_no_violation():
+    with pytest.raises(RuntimeError, match="cannot start `missing`"):
+        check("missing", allow_inconclusive=True)
+"""
+
+
+def init(project: Project, wheel: Path, *arguments: str) -> None:
+    project.run(wheel / "concord", "init", "--language=python", *arguments)
+
+
+def test_pytest_finds_the_seeded_bug_with_the_installed_modules(
+    project: Project, wheel: Path
+) -> None:
+    init(project, wheel, "--bug", "--test", "check")
+    (project.folder / "check/concord_node.py").unlink()
+    (project.folder / "check/concord_check.py").unlink()
+    assert_test_lifecycle(
+        project,
+        lambda code: project.run(wheel / "pytest", "-s", code=code),
+        "node.py",
+        fix=("= min(", "= max("),
+    )
+
+
+def test_copied_helper_tells_the_outcomes_apart(project: Project, wheel: Path) -> None:
+    init(project, wheel, "--test", ".")
+    project.write("test_node.py", OUTCOMES)
+    assert "3 passed" in project.run(wheel / "pytest")
+
+
+def test_importing_a_node_leaves_the_streams_alone(project: Project, wheel: Path) -> None:
+    init(project, wheel, ".")
+    program = "import node, sys; assert sys.stdout is sys.__stdout__; print(input())"
+    assert project.run(wheel / "python", "-c", program) == "not a request\n"
+
+
+def test_node_may_print_before_it_runs(project: Project, wheel: Path) -> None:
+    init(project, wheel, "--bug", ".")
+    project.edit("node.py", "@node.on_start", 'print("starting", flush=True)\n@node.on_start')
+    check = ["check", f"--node='{sys.executable}' node.py", "--scenario=scenario.toml", "node/crdt"]
+    assert "violates converges" in project.run(wheel / "concord", *check, code=1)
+
+
+def test_modules_are_typed(project: Project, wheel: Path) -> None:
+    project.write(
+        "typed.py",
+        "import concord_check, concord_node\nconcord_check.check(1)\nconcord_node.Node().on(2)\n",
+    )
+    python = wheel / ("python.exe" if sys.platform == "win32" else "python")
+    mypy = [sys.executable, "-m", "mypy", "--strict", f"--python-executable={python}", "typed.py"]
+    errors = project.run(*mypy, code=1)
+    assert errors.count("[arg-type]") == 2 and "Found 2 errors" in errors
+
+
+def test_command_does_not_contain_the_builders_folder(wheel: Path) -> None:
+    [command] = wheel.glob("concord*")
+    contains_folder = str(ROOT).encode() in command.read_bytes()
+    assert not contains_folder
