@@ -23,6 +23,7 @@ mod program;
 mod registry;
 mod report;
 mod rerun;
+mod shell;
 mod signals;
 mod simulate;
 mod specification;
@@ -48,6 +49,7 @@ pub mod internal {
     pub use crate::program::{EXIT_CODES, execute, refuse, renamed};
     pub use crate::registry::{Registry, Which};
     pub use crate::report::{Page, check_quick};
+    pub use crate::shell::{quote, split};
     pub use crate::signals::on_signal;
     pub use crate::simulate::RandomWalks;
     pub use crate::text::{BOLD, GREEN, RED, WRITABLE, YELLOW, counted, grouped, origin, seconds};

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail};
 use clap::builder::ArgPredicate;
 use clap::{ArgMatches, Args, Command, FromArgMatches as _};
-use concord_cli::internal::{Registry, parse_seconds};
+use concord_cli::internal::{Registry, parse_seconds, quote, split};
 use concord_cli::{Console, exit};
 use concord_foreign::{Error, ForeignNode, Scenario};
 
@@ -76,7 +76,7 @@ impl NodeArgs {
         console: &mut Console<'_>,
         subcommand: impl FnOnce(&Registry, &mut Console<'_>) -> Result<u8>,
     ) -> Result<u8> {
-        let command = shlex::split(self.node.as_deref().unwrap_or_default());
+        let command = split(self.node.as_deref().unwrap_or_default());
         let command = command.context("--node has an unclosed quote")?;
         // Started without its script, an interpreter would wait until the timeout.
         if let ([program], Some(file)) = (&command[..], &self.stray_file) {
@@ -137,9 +137,7 @@ impl NodeArgs {
                     .map(|timeout| timeout.as_secs_f64().to_string()),
             ),
         ];
-        let flag = |(name, value): (_, Option<String>)| {
-            Some(format!(" {name} {}", shlex::try_quote(&value?).ok()?))
-        };
+        let flag = |(name, value): (_, Option<String>)| Some(format!(" {name} {}", quote(&value?)));
         flags.into_iter().filter_map(flag).collect()
     }
 }
