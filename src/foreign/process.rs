@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind, Read};
-use std::path::Path;
+use std::path::{Path, is_separator};
 use std::process::ExitStatus;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::RecvTimeoutError;
@@ -61,7 +61,7 @@ impl Program {
         let name = file.trim_end_matches(".exe");
         let name = name.trim_end_matches(|char: char| char.is_ascii_digit() || char == '.');
         // A compiled node is often a file called `node`. If it fails at its start, its own error must be shown.
-        if !INTERPRETERS.contains(&name) || name == "node" && program.contains('/') {
+        if !INTERPRETERS.contains(&name) || name == "node" && program.contains(is_separator) {
             return Ok(());
         }
         // The name proves nothing, but a node would answer, and an interpreter ends without an answer.
@@ -129,16 +129,23 @@ impl Program {
 fn start_failure(program: &str, error: &io::Error) -> String {
     let path = Path::new(program);
     let is_missing = error.kind() == ErrorKind::NotFound;
-    let has_folder = program.contains('/');
+    let has_folder = program.contains(is_separator);
     let with_interpreter = |interpreter| {
         let program = visible(program);
         format!("name its interpreter too, as in --node \"{interpreter} {program}\"")
     };
     match path.extension().and_then(|extension| extension.to_str()) {
         _ if is_missing && (program.contains('=') || program == "cd") => {
-            "no shell runs the command; for one, write --node \"sh -c '...'\"".to_owned()
+            let hint = if cfg!(windows) {
+                "no shell runs the command; for one, write --node \"cmd /c ...\""
+            } else {
+                "no shell runs the command; for one, write --node \"sh -c '...'\""
+            };
+            hint.to_owned()
         }
-        Some("py") if path.is_file() => with_interpreter("python3"),
+        Some("py") if path.is_file() => {
+            with_interpreter(if cfg!(windows) { "python" } else { "python3" })
+        }
         Some("js" | "mjs" | "cjs") if path.is_file() => with_interpreter("node"),
         _ if is_missing && has_folder => "no such file, or its interpreter is missing".to_owned(),
         _ if is_missing && path.is_file() => {
@@ -146,6 +153,10 @@ fn start_failure(program: &str, error: &io::Error) -> String {
                 "it is not in PATH; for the file in this folder, write ./{}",
                 visible(program)
             )
+        }
+        // Windows appends only `.exe` to the name of a program.
+        None if is_missing && cfg!(windows) => {
+            "it is not in PATH; a batch file needs its extension, as in `npx.cmd`".to_owned()
         }
         _ if is_missing => "it is not in PATH".to_owned(),
         _ if path.is_dir() => {
