@@ -105,7 +105,20 @@ fn missing_feature(subcommand: &str) -> Option<&'static str> {
 
 /// Runs the command with the arguments and standard streams of this process.
 pub fn main(systems: &'static [System]) -> ExitCode {
-    with_process_console(|console| run(systems, std::env::args_os(), console))
+    let command =
+        move || with_process_console(|console| run(systems, std::env::args_os(), console));
+    // The main thread has 1 MiB of stack on Windows, and 8 MiB on Linux and macOS.
+    #[cfg(windows)]
+    if let Ok(thread) = std::thread::Builder::new()
+        .name("main".to_owned())
+        .stack_size(8 << 20)
+        .spawn(command)
+    {
+        return thread
+            .join()
+            .unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+    }
+    command()
 }
 
 /// Runs the command with `arguments`, the first of which is the program name, and returns its exit code.
