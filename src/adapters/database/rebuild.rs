@@ -75,6 +75,10 @@ pub(crate) fn rebuild<K: Kind>(
     let replaced = written.and_then(|()| {
         fs::set_permissions(&temporary, path.metadata()?.permissions())?;
         let evidence = keep_evidence(path)?;
+        // On Windows, only the standard library's rename replaces a file that is still open.
+        #[cfg(windows)]
+        fs::rename(temporary.keep()?, path)?;
+        #[cfg(not(windows))]
         temporary.persist(path)?;
         sync_folder(folder_of(path))?;
         Ok(evidence)
