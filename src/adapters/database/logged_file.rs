@@ -24,10 +24,6 @@ pub(crate) struct LoggedFile(Arc<Inner>);
 struct Inner {
     storage: Box<dyn StorageBackend>,
     /// The file behind `storage`, for the system calls that redb's trait lacks.
-    #[cfg_attr(
-        not(target_os = "linux"),
-        expect(dead_code, reason = "they exist only on Linux")
-    )]
     file: Option<File>,
     wal: Mutex<Option<Wal>>,
     /// The first failed change of the log, after which its state may differ from the file.
