@@ -98,11 +98,11 @@ function hasCounterexamples(folder) {
 }
 
 /**
- * Quotes a word as `--node` expects on every platform, which is as in a POSIX shell.
+ * Quotes a word for `--node`. It uses no backslash, because that escapes nothing on Windows.
  * @param {string} word
  */
 function quote(word) {
-  return /^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+  return /^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'"'"'`)}'`;
 }
 
 module.exports = { check, packagedCommand };

@@ -1,6 +1,5 @@
 //! Formats numbers, bounds and counterexamples for the terminal.
 
-use std::borrow::Cow;
 use std::fmt::Write as _;
 use std::path::Path;
 
@@ -40,9 +39,7 @@ pub const WRITABLE: &str = "a string can be written to";
 
 /// Formats a path as one word of a shell command.
 pub(crate) fn shell_word(path: &Path) -> String {
-    let path = path.to_string_lossy();
-    // Only a NUL byte cannot be quoted, and no file has one in its name.
-    shlex::try_quote(&path).map_or_else(|_| path.to_string(), Cow::into_owned)
+    crate::shell::quote(&path.to_string_lossy())
 }
 
 /// Formats a number with thousands separators: `12,345`.

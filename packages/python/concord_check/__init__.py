@@ -45,7 +45,7 @@ def check(
     __tracebackhide__ = True  # pytest then shows the caller's line in place of this function.
     if isinstance(args, str):
         raise TypeError(f"args must be a list of words, such as {args.split()}")
-    command = node if isinstance(node, str) else shlex.join(map(os.fspath, node))
+    command = node if isinstance(node, str) else shlex.join(os.fspath(word) for word in node)
     common = [f"--node={command}"]
     if scenario is not None:
         common.append(f"--scenario={os.fspath(scenario)}")

@@ -11,6 +11,7 @@ use std::path::{self, Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
 use clap::{Args, ValueEnum};
+use concord_cli::internal::quote;
 use concord_cli::{Console, exit};
 
 use source::Source;
@@ -104,8 +105,7 @@ impl Init {
             Language::Rust => node.to_owned(),
             _ => format!("{launcher}{program} check --node \"{node}\" --scenario scenario.toml"),
         };
-        let directory = self.directory.to_string_lossy();
-        let directory = shlex::try_quote(&directory)?;
+        let directory = quote(&self.directory.to_string_lossy());
         console.print(format_args!(
             "\nCheck it with:\n  cd {directory}\n  {check}\n"
         ))?;

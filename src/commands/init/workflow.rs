@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 use concord_cli::Console;
+use concord_cli::internal::quote;
 use serde_json::to_string as quoted; // A JSON string is also a YAML string.
 
 use super::Language;
@@ -73,7 +74,7 @@ fn install_command(
     let location = match source {
         Source::Release(repository) => format!("{repository}/releases/download/v{VERSION}"),
         Source::Git { url, commit } => {
-            let url = shlex::try_quote(url)?;
+            let url = quote(url);
             let revision = commit.as_ref().map(|commit| format!(" --rev {commit}"));
             let revision = revision.unwrap_or_default();
             return Ok(format!(
