@@ -24,7 +24,7 @@ use protocol::{Design, Replicas};
 type Cluster = cluster::Cluster<Replicas>;
 
 /// Returns the models of clusters that run the current core.
-pub fn models() -> [Precompiled<impl Checkable>; 5] {
+pub fn models() -> [Precompiled<impl Checkable>; 6] {
     let with_losses = |violates, statement| {
         vec![
             handshake(violates, statement),
@@ -59,12 +59,19 @@ pub fn models() -> [Precompiled<impl Checkable>; 5] {
         "In the earlier handshake design, a node remembers only 64 incarnations, so a peer that \
          met none of them wrongly concludes that the node lost its data.",
     );
+    let fifo_variant = VariantOf::mutant(
+        "fifo_delivery",
+        &["causal_exactly_once"],
+        "A message waits only for the earlier messages of its sender, so it can overtake its cause.",
+        |cluster: &mut Cluster| cluster.protocol.design = Design::FifoDelivery,
+    );
     [
         Precompiled::new("causal/backups", backups, backup_variants),
         Precompiled::new("causal/lost_disks", lost_disks, loss_variants),
         Precompiled::new("causal/relay", relay, vec![relay_variant, unfair()]),
         Precompiled::new("causal/restarts", restarts, vec![restart_variant, unfair()]),
         network::model(),
+        Precompiled::new("causal/writers", writers, vec![fifo_variant]),
     ]
 }
 
@@ -143,6 +150,19 @@ fn restarts(budget: Budget) -> Check<Cluster> {
     checked(cluster)
 }
 
+/// Returns the check of `causal/writers`: a message may depend on that of another member, and reach a third node first.
+/// In the full budget, all three nodes write.
+fn writers(budget: Budget) -> Check<Cluster> {
+    let a = [create("A", "1")];
+    let b = [create("B", "2"), delete("A")];
+    let mut cluster = match budget {
+        Budget::Quick => cluster(3, &[&a, &b], 0, 0),
+        Budget::Full => cluster(3, &[&a, &b, &a], 0, 0),
+    };
+    cluster.protocol.checks_order_only = true;
+    checked(cluster)
+}
+
 fn cluster(replicas: usize, programs: &[&[Call]], crashes: u8, data_losses: u8) -> Cluster {
     let bounds = bounds(replicas, programs, crashes, data_losses);
     let protocol = Replicas {
@@ -151,6 +171,7 @@ fn cluster(replicas: usize, programs: &[&[Call]], crashes: u8, data_losses: u8) 
         dialers: replicas,
         syncs_heads: replicas > 2,
         checks_refusals: false,
+        checks_order_only: false,
         fair: true,
     };
     Cluster::new(protocol, bounds, |cluster| claims(properties(cluster)))

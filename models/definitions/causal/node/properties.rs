@@ -35,7 +35,19 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
          disk was not lost. Assumes that two-way links connect the live nodes, directly or through \
          others.",
     );
-    if cluster.bounds.faults.data_losses > 0 {
+    let exactly_once = always!("causal_exactly_once", causal_exactly_once).stated(
+        "A node's delivered messages include all their causal predecessors, and its clock and \
+         sets equal the result of applying each message once.",
+    );
+    if cluster.protocol.checks_order_only {
+        vec![
+            exactly_once.witness("message_waits"),
+            Claim::sometimes("message_waits", |cluster, state| {
+                stores(cluster, state).any(|store| store.waiting().next().is_some())
+            })
+            .stated("A node has received a message before its cause, and has not delivered it."),
+        ]
+    } else if cluster.bounds.faults.data_losses > 0 {
         let mut all = vec![
             always!("convergence", convergence)
                 .stated(
@@ -43,12 +55,7 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
                      restored.",
                 )
                 .witness("fork_merged"),
-            always!("causal_exactly_once", causal_exactly_once)
-                .stated(
-                    "A node's delivered messages include all their causal predecessors, and its \
-                     clock and sets equal the result of applying each message once.",
-                )
-                .witness("fork_merged"),
+            exactly_once.witness("fork_merged"),
             reaches_all.witness("fork_merged"),
             Claim::sometimes("fork_merged", |cluster, state| {
                 stores(cluster, state).all(|store| !store.is_linear())

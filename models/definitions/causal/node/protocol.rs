@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use concord_systems::causal::replica::{Commit, MessageId, Replica, Store, Update};
+use concord_systems::causal::replica::{Commit, Defect, MessageId, Replica, Store, Update};
 use concord_systems::causal::{Clock, FramedRequest, Node, Request, Settings};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -26,6 +26,8 @@ pub(super) struct Replicas {
     pub(super) syncs_heads: bool,
     /// Whether `refusal_is_durable` is checked.
     pub(super) checks_refusals: bool,
+    /// Whether `causal_exactly_once` is the only invariant, and liveness is not checked.
+    pub(super) checks_order_only: bool,
     pub(super) fair: bool,
 }
 
@@ -33,6 +35,7 @@ pub(super) struct Replicas {
 pub(super) enum Design {
     Replica,
     ReusedIncarnation,
+    FifoDelivery,
     Handshake,
 }
 
@@ -163,6 +166,11 @@ pub(super) fn id_text(id: MessageId) -> String {
 impl Replicas {
     fn settings(&self, node: usize) -> &Arc<Settings> {
         &self.handshake.settings[node]
+    }
+
+    fn replica(&self, node: usize, store: Store, incarnation: u64) -> Replica {
+        let defect = (self.design == Design::FifoDelivery).then_some(Defect::FifoDelivery);
+        Replica::new(Arc::clone(self.settings(node)), store, incarnation).with_defect(defect)
     }
 
     fn step_replica(&self, replica: &mut Replica, event: Event<Self>, effects: &mut Effects) {
@@ -302,7 +310,7 @@ impl Protocol for Replicas {
                     Design::ReusedIncarnation => 1,
                     _ => 1 + u64::from(life) * self.handshake.starts,
                 };
-                Core::Replica(Replica::new(Arc::clone(settings), store, incarnation).into())
+                Core::Replica(self.replica(node, store, incarnation).into())
             }
             Disk::Handshake(kept) => {
                 let mut inner = Vec::new();
@@ -328,7 +336,16 @@ impl Protocol for Replicas {
         match (disk, write) {
             (Disk::Replica(store), Write::Update { node, wire, .. }) => {
                 let update = Update::from_bytes(&wire.0);
-                let applied = update.and_then(|it| store.apply(self.settings(node.index()), &it));
+                let applied = update.and_then(|update| {
+                    if self.design != Design::FifoDelivery {
+                        return store.apply(self.settings(node.index()), &update).map(drop);
+                    }
+                    // The journal must be replayed with the defect too, which only a replica has.
+                    let mut replica = self.replica(node.index(), Store::clone(store), 1);
+                    replica.apply(update)?;
+                    **store = replica.store().clone();
+                    Ok(())
+                });
                 applied.expect("a store accepts its own journal");
             }
             (Disk::Handshake(kept), Write::Handshake(write)) => self.handshake.apply(kept, write),

@@ -7,7 +7,8 @@
 //! A message is identified by its member, incarnation and sequence number, so an outdated disk cannot reuse an
 //! identifier. Safety never depends on a replica's knowledge of its peers; that knowledge only selects what to send.
 //!
-//! Models: `causal/backups`, `causal/damage`, `causal/lost_disks`, `causal/relay`, `causal/restarts`.
+//! Models: `causal/backups`, `causal/damage`, `causal/lost_disks`, `causal/network`, `causal/relay`, `causal/restarts`,
+//! `causal/writers`.
 
 mod defect;
 mod history;
