@@ -86,7 +86,10 @@ def record_library(profile: str) -> None:
     )
     docs = Path(metadata["target_directory"], "doc")
     documents = {crate: json.loads((docs / f"{crate}.json").read_text()) for crate in crates}
-    api = Api(documents, read_paths())
+    # The other packages are internal: their items count only where one of these re-exports them.
+    [guard] = (p for p in metadata["packages"] if p["name"] == "concord-api")
+    guarded = {dependency["name"].replace("-", "_") for dependency in guard["dependencies"]}
+    api = Api(documents, [crate for crate in crates if crate in guarded], read_paths())
     (BASELINE / "library.rs").write_text(library.generate(api))
     write_paths(api.guarded_paths())
     cargo("check", "--package=concord-api", f"--profile={profile}")

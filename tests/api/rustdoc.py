@@ -90,12 +90,12 @@ def key_of(crate: Json, item_id: int | str) -> Key:
 
 
 class Api:
-    """The public items of several crates, with re-exports resolved.
+    """The items of several crates that the crates in `roots` export, with re-exports resolved.
 
     A `#[doc(hidden)]` item counts only if its path is `recorded`: an earlier release showed it.
     """
 
-    def __init__(self, crates: dict[str, Json], recorded: set[ItemPath]) -> None:
+    def __init__(self, crates: dict[str, Json], roots: list[str], recorded: set[ItemPath]) -> None:
         if any(crate["format_version"] != FORMAT_VERSION for crate in crates.values()):
             raise Unsupported(f"expected version {FORMAT_VERSION} of rustdoc's JSON format")
         self.crates = crates
@@ -108,7 +108,7 @@ class Api:
         }
         # Every public path of an item, shortest first.
         self.paths: dict[Key, list[ItemPath]] = {}
-        queue: deque[tuple[ItemPath, Key]] = deque(((n,), ("module", (n,))) for n in crates)
+        queue: deque[tuple[ItemPath, Key]] = deque(((n,), ("module", (n,))) for n in roots)
         while queue:
             parent, module = queue.popleft()
             for name, key in self.exports(module, parent):
