@@ -35,6 +35,8 @@ pub use crate::group::ProcessGroup;
 #[doc(hidden)]
 pub use concord_counterexample::abbreviations::Abbreviations;
 pub use concord_counterexample::explanation::{Explained, Explanation, Saved};
+#[doc(hidden)]
+pub use concord_counterexample::format::run_name;
 pub use concord_counterexample::format::{CORRECT, Counterexample, SCHEMA, Step};
 pub use concord_counterexample::rerun::{Reproduction, Rerun, RerunVerdict, Trial};
 pub use concord_counterexample::sequence::Sequence;

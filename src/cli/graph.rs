@@ -7,7 +7,7 @@ use std::thread;
 
 use anyhow::{Context, Result, anyhow, bail};
 use clap::{Args, ValueEnum};
-use concord_checker::checker::{Saved, Sequence};
+use concord_checker::checker::{CORRECT, Saved, Sequence, run_name};
 use concord_checker::conformance::records::read_document;
 
 use crate::options::BudgetName;
@@ -110,8 +110,7 @@ impl Graph {
             )),
             _ => {}
         }
-        let suffix = variant.map(|variant| format!("@{variant}"));
-        let name = format!("{}{}", subject.name(), suffix.unwrap_or_default());
+        let name = run_name(subject.name(), variant.unwrap_or(CORRECT));
         match self.format.unwrap_or(GraphFormat::Dot) {
             GraphFormat::Itf => bail!("`--format itf` needs a counterexample file, not a model"),
             GraphFormat::Dot => console.print(picture.to_dot(&name))?,

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Result;
 use clap::{Args, ValueEnum};
 use concord_checker::checker::{
-    Abbreviations, Explanation, Limits, Reproduction, RerunVerdict, Saved, Verdict,
+    Abbreviations, Explanation, Limits, Reproduction, RerunVerdict, Saved, Verdict, run_name,
 };
 use concord_checker::conformance::records::read_document;
 use concord_checker::readable::visible;
@@ -370,7 +370,7 @@ impl Loaded {
             Reproduction::Unusable { .. } => ("once violated", Some(property)),
             _ => ("once violated", None),
         };
-        let name = recorded.run_name();
+        let name = run_name(&recorded.model, &recorded.variant);
         let steps = explained(recorded, explanation, layout, violates);
         format!("  {BOLD}{name}{BOLD:#} {tense} {BOLD}{property}{BOLD:#}\n{steps}")
     }

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use concord_checker::checker::{CORRECT, Limits};
+use concord_checker::checker::{CORRECT, Limits, run_name};
 
 use crate::prover;
 use crate::report::Report;
@@ -109,10 +109,7 @@ impl Proof {
     /// Returns the name of the proof, followed by `@` and the name of its variant if it has a seeded bug.
     #[must_use]
     pub fn name(&self) -> String {
-        match self.variant {
-            CORRECT => self.name.to_owned(),
-            variant => format!("{}@{variant}", self.name),
-        }
+        run_name(self.name, self.variant)
     }
 
     /// Returns the proof of each `#[variant]` of the type's module. None of them should succeed.

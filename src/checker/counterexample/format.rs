@@ -11,6 +11,16 @@ use super::path::Path;
 /// The variant name of the correct model.
 pub const CORRECT: &str = "correct";
 
+/// Returns the name of a model, followed by `@` and the variant unless that is [`CORRECT`].
+#[doc(hidden)]
+#[must_use]
+pub fn run_name(model: &str, variant: &str) -> String {
+    match variant {
+        CORRECT => model.to_owned(),
+        _ => format!("{model}@{variant}"),
+    }
+}
+
 /// Schema of a saved counterexample.
 pub const SCHEMA: &str = "concord.counterexample/1";
 
@@ -123,16 +133,6 @@ impl Counterexample {
     pub fn file_name(&self) -> String {
         let model = self.model.replace('/', "-");
         escape::file_stem(&format!("{model}-{}-{}", self.variant, self.property)) + ".json"
-    }
-
-    /// Returns the name of the model, followed by `@` and the variant unless that is the correct one.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn run_name(&self) -> String {
-        match &*self.variant {
-            CORRECT => self.model.clone(),
-            variant => format!("{}@{variant}", self.model),
-        }
     }
 
     /// Returns the recorded action of each step.

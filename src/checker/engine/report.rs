@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use concord_counterexample::format::CORRECT;
+use concord_counterexample::format::{CORRECT, run_name};
 use concord_search::model::{Bounds, FairKinds, Kind, Verdict};
 use serde::{Deserialize, Serialize};
 
@@ -109,11 +109,7 @@ impl Run {
 
     /// Returns the model's name, with the variant's if there is one: `counter/replicated@node_keyed`.
     pub fn name(&self) -> String {
-        if self.is_correct() {
-            self.model.clone()
-        } else {
-            format!("{}@{}", self.model, self.variant)
-        }
+        run_name(&self.model, &self.variant)
     }
 
     /// Returns whether the run has this strategy.

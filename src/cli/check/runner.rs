@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use concord_checker::checker::{
-    Assurance, Diagnosis, Estimate, Judgement, Limits, Notice, Observer, Outcome, Progress,
-    SearchError, Stop,
+    Assurance, CORRECT, Diagnosis, Estimate, Judgement, Limits, Notice, Observer, Outcome,
+    Progress, SearchError, Stop, run_name,
 };
 use concord_checker::registry::Budget;
 
@@ -240,8 +240,7 @@ impl<'a> Runner<'a> {
             ..self.limits.clone()
         };
         let subject = &selected.subject;
-        let variant_name = variant.map(|variant| format!("@{variant}"));
-        let name = format!("{}{}", subject.name(), variant_name.unwrap_or_default());
+        let name = run_name(subject.name(), variant.unwrap_or(CORRECT));
         bar.0.set_prefix(printable(format_args!(
             "[{}/{}] {name}",
             at + 1,

@@ -1,7 +1,7 @@
 //! Counterexamples and manual walks: the cause, the replicas' views, a sequence diagram and the list of steps.
 
 use concord_checker::checker::{
-    Abbreviations, Counterexample, Explanation, Saved, Sequence, Step, Walk,
+    Abbreviations, Counterexample, Explanation, Saved, Sequence, Step, Walk, run_name,
 };
 use concord_checker::readable::{escape, lines};
 use maud::{Markup, PreEscaped, html};
@@ -19,7 +19,8 @@ const LEGEND: [&str; 6] = [
 ];
 
 pub(super) fn title(found: &Counterexample) -> String {
-    format!("{} violates {}", found.run_name(), found.property)
+    let name = run_name(&found.model, &found.variant);
+    format!("{name} violates {}", found.property)
 }
 
 /// Renders a counterexample without its title. On a served page, a manual walk can start from any of its steps.
