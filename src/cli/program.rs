@@ -56,7 +56,7 @@ pub fn execute<C: FromArgMatches>(
         proofs: Vec::new(),
         is_proving: false,
     };
-    let (command, junit) = match parse(renamed(parser, program), &arguments, console) {
+    let (command, junit) = match parse(parser, program, &arguments, console) {
         Ok(parsed) => parsed,
         Err(code) => return code,
     };
@@ -107,6 +107,7 @@ pub fn execute<C: FromArgMatches>(
 /// Returns the subcommand and its JUnit file. Otherwise prints the help or the error, and returns the exit code.
 fn parse<C: FromArgMatches>(
     mut parser: Command,
+    program: &str,
     arguments: &[OsString],
     console: &mut Console<'_>,
 ) -> Result<(C, Option<PathBuf>), u8> {
@@ -117,8 +118,11 @@ fn parse<C: FromArgMatches>(
     if !is_styled {
         parser = parser.styles(Styles::plain());
     }
+    // Only help and errors need the layout, so it is computed after a first attempt has ended in one of them.
     let parsed = parser
+        .clone()
         .try_get_matches_from(arguments)
+        .or_else(|_| renamed(parser, program).try_get_matches_from(arguments))
         .and_then(|mut matches| {
             let junit = match matches.subcommand() {
                 Some(("resume", resumed)) => resumed

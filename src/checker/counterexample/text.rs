@@ -88,8 +88,11 @@ pub fn tell_path(
         States::Full => Abbreviations::default(),
         States::Changes | States::None => Abbreviations::of(&found.steps, explanation),
     };
-    let explanation = explanation.map(|it| abbreviations.apply_to(it));
-    let explanation = explanation.as_ref();
+    let conclusion = explanation.map_or(&[][..], |it| &it.conclusion);
+    // Only the changes show abbreviated states, so the other layouts need no copy.
+    let abbreviated = explanation.filter(|_| states == States::Changes);
+    let abbreviated = abbreviated.map(|it| abbreviations.apply_to(it));
+    let explanation = abbreviated.as_ref().or(explanation);
     let state_lines = match (explanation, states) {
         (None, _) | (_, States::None) => Vec::new(),
         (Some(explanation), States::Changes) => {
@@ -161,11 +164,9 @@ pub fn tell_path(
         };
         lines.push(Line::Then(end));
     }
-    if let Some(Explanation { conclusion, .. }) = explanation
-        && !conclusion.is_empty()
-    {
-        let conclusion = conclusion.iter().map(|line| readable::visible(line));
-        lines.extend(conclusion.map(Line::Conclusion));
+    if !conclusion.is_empty() {
+        let conclusion = conclusion.iter().map(|line| abbreviations.apply(line));
+        lines.extend(conclusion.map(|line| Line::Conclusion(readable::visible(&line))));
     } else if let (Some(explanation), States::Changes) = (explanation, states) {
         lines.extend(final_state(explanation, found.kind.is_liveness()));
     }
