@@ -101,6 +101,11 @@ fn with_premises(
                 format!("`{name}` is not checked: it needs a `view`, and `converges = true`");
             check.premise(warning, |_, _| false)
         }
+        Property::Converges => check.premise(
+            "`converges` is vacuous: no two replicas were compared; use at least 2",
+            // A scenario that is written for one node asks for no comparison.
+            |model, _| model.protocol.count > 1 || model.protocol.scenario.node_count() == 1,
+        ),
         Property::Quiesces => check.premise(
             "`quiesces` is vacuous: no message is sent",
             |model, state| !model.nothing_in_flight(state),
