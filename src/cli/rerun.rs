@@ -1,6 +1,7 @@
 //! `concord rerun`: replays saved counterexamples.
 
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use clap::{Args, ValueEnum};
@@ -12,13 +13,28 @@ use concord_checker::readable::visible;
 use concord_checker::registry::Subject;
 use serde_json::{Map, Value};
 
-use crate::options::{Format, StateFilter, StatesShown};
+use crate::options::{Format, StateFilter, StatesShown, parse_seconds};
 use crate::registry::Registry;
 use crate::text::{BOLD, GREEN, Layout, RED, YELLOW, counted, explained};
 use crate::{Console, exit, files};
 
 /// The maximum number of states in the search that confirms that a bug is fixed.
 const MAX_STATES: usize = 5_000_000;
+
+/// The keys of a scenario that describe the network, which `node/crdt` does not use.
+const NETWORK_KEYS: [&str; 11] = [
+    "crashes",
+    "data_losses",
+    "duplicates",
+    "fast_timers",
+    "faulty_nodes",
+    "losses",
+    "order",
+    "partitions",
+    "slow_timers",
+    "timer_firings",
+    "timer_messages",
+];
 
 const EXAMPLES: &str = "\
 Examples:
@@ -42,6 +58,10 @@ pub struct Rerun {
     /// The expected result.
     #[arg(long, value_enum, default_value_t)]
     expect: Expected,
+
+    /// Maximum time for the searches that confirm the fix of a cycle or deadlock, in seconds.
+    #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
+    timeout: Option<Duration>,
 
     /// How much of each state to print. For a fixed bug or several files, steps are printed only with --states, --show or --hide.
     #[arg(long, value_enum)]
@@ -72,6 +92,7 @@ impl Rerun {
         let is_requested = self.states.is_some() || !self.filter.is_empty();
         let (mut worst, mut is_inconclusive) = (exit::HOLDS, false);
         let (mut all, mut explanations) = (Vec::new(), Vec::new());
+        let started = Instant::now();
         for path in &files {
             let file = path.to_string_lossy();
             let found = Loaded::read(registry, path);
@@ -89,7 +110,8 @@ impl Rerun {
             if let (Expected::Holds, Ok(found), RerunVerdict::NotReproduced) =
                 (self.expect, &found, reproduction.verdict())
             {
-                match found.recheck() {
+                let time_left = self.timeout.map(|it| it.saturating_sub(started.elapsed()));
+                match found.recheck(time_left) {
                     Some(Verdict::Violated) => reproduction = Reproduction::OtherPath,
                     Some(Verdict::Unknown) => {
                         is_inconclusive = true;
@@ -290,7 +312,9 @@ impl Loaded {
                 let values = [saved.get(*key), current.get(*key)];
                 let is_replaced = recorded.bounds.get(*key).is_some_and(Value::is_u64)
                     && !values.into_iter().flatten().any(Value::is_array);
-                values[0] != values[1] && !is_replaced
+                let is_unused =
+                    recorded.model == "node/crdt" && NETWORK_KEYS.contains(&key.as_str());
+                values[0] != values[1] && !is_replaced && !is_unused
             })?;
             let value = saved
                 .get(key)
@@ -330,9 +354,10 @@ impl Loaded {
         self.subject.as_ref()?.doubt(&self.saved.counterexample)
     }
 
-    fn recheck(&self) -> Option<Verdict> {
+    fn recheck(&self, timeout: Option<Duration>) -> Option<Verdict> {
         let limits = Limits {
             max_states: Some(MAX_STATES),
+            timeout,
             ..Limits::default()
         };
         self.subject

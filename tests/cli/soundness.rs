@@ -167,6 +167,29 @@ fn rerun_confirms_a_violation_after_the_terminal_state_moves() {
 }
 
 #[test]
+fn rerun_is_inconclusive_if_its_search_reaches_the_timeout() {
+    let models = |end| {
+        [model(
+            "count",
+            count_to(end)
+                .no_deadlock()
+                .terminates_when(|_, count| *count >= 9),
+        )]
+    };
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path().display();
+    command(&models(4), &format!("check --out {folder}"), 1, "");
+    let rerun = format!("rerun {folder} --expect holds");
+    command(&models(100), &rerun, 0, "no longer violated");
+    command(
+        &models(100),
+        &format!("{rerun} --timeout 0.000000001"),
+        3,
+        "was inconclusive",
+    );
+}
+
+#[test]
 fn warnings_are_in_text_and_json_and_fail_under_strict() {
     let models = [model(
         "count",
