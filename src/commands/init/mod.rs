@@ -1,5 +1,6 @@
 //! `concord init`: writes a starter project.
 
+mod manifest;
 mod source;
 mod starter;
 mod workflow;
@@ -65,8 +66,7 @@ impl Init {
         let folder = resolved(&self.directory)?;
         let source = Source::find(self.sources.as_deref());
         let mut starter = Starter::new(self.language, &folder);
-        let node = self.directory.join(&starter.node.name);
-        let only_adds = (self.test || self.ci) && !self.bug && node.exists();
+        let only_adds = (self.test || self.ci) && !self.bug && starter.exists_in(&folder);
 
         let mut files = Vec::new();
         if !only_adds {

@@ -9,8 +9,8 @@ use anyhow::{Context as _, Result, ensure};
 use concord_cli::Console;
 use serde_json::Value;
 
-use super::Language;
 use super::source::Source;
+use super::{Language, manifest};
 
 /// A file of a starter. Its name is relative to the starter's folder.
 #[derive(Clone)]
@@ -21,7 +21,7 @@ pub(super) struct StarterFile {
 
 /// Embeds a file under a name. The path is relative to the package's root.
 macro_rules! embedded {
-    ($name:literal, $path:literal) => {
+    ($name:expr, $path:literal) => {
         StarterFile {
             name: $name.to_owned(),
             text: include_str!(concat!("../../../", $path)).to_owned(),
@@ -32,7 +32,7 @@ macro_rules! embedded {
 pub(super) struct Starter {
     pub(super) language: Language,
     /// The counter, which users replace by their own node.
-    pub(super) node: StarterFile,
+    node: StarterFile,
     /// The files that the node needs in order to run.
     libraries: Vec<StarterFile>,
     /// The test and its helper. A Rust node contains its tests.
@@ -57,7 +57,10 @@ impl Starter {
                         "concord_check.py",
                         "packages/python/concord_check/__init__.py"
                     ),
-                    embedded!("test_node.py", "src/commands/starters/python/test_node.py"),
+                    embedded!(
+                        python_test_name(folder),
+                        "src/commands/starters/python/test_node.py"
+                    ),
                 ],
                 command: "python3 node.py".to_owned(),
                 test_command: "pytest",
@@ -140,6 +143,18 @@ impl Starter {
         }
     }
 
+    /// Returns whether a folder already has this starter, or a node that has grown from it.
+    pub(super) fn exists_in(&self, folder: &Path) -> bool {
+        let node = fs::read(folder.join(&self.node.name)).unwrap_or_default();
+        let node = String::from_utf8_lossy(&node);
+        let has_scenario = folder.join("scenario.toml").is_file();
+        match self.language {
+            Language::Python | Language::Javascript => has_scenario && node.contains("concord"),
+            Language::Go => has_scenario && node.contains("NewNode["),
+            Language::Rust => node.contains("concord::"),
+        }
+    }
+
     /// Returns the files that a check needs.
     pub(super) fn project(
         &self,
@@ -148,19 +163,35 @@ impl Starter {
         has_bug: bool,
         console: &mut Console<'_>,
     ) -> Result<Vec<StarterFile>> {
-        if self.language == Language::Go && is_in_go_module_with_generics(folder) {
-            refuse_go_package(folder)?;
+        if self.language == Language::Go {
+            if is_in_go_module_with_generics(folder) {
+                refuse_go_package(folder)?;
+            } else if folder.ancestors().any(|it| it.join("go.work").is_file()) {
+                console.warning("the starter is a new module in a Go workspace, so run `go work use .` in its folder");
+            }
         }
         let mut node = self.node.clone();
         if has_bug {
             node.text = with_bug(&node.text).context("the starter marks no bug")?;
         }
         let settings = match self.language {
-            Language::Rust => rust_manifest(folder, source, console)?,
+            Language::Rust => StarterFile {
+                name: "Cargo.toml".to_owned(),
+                text: manifest::for_starter(folder, source, console)?,
+            },
             _ => embedded!("scenario.toml", "src/commands/starters/scenario.toml"),
         };
         Ok([self.libraries.clone(), vec![node, settings]].concat())
     }
+}
+
+/// Names the test after its folder, because pytest refuses two test files with one name.
+fn python_test_name(folder: &Path) -> String {
+    let name = folder.file_name().unwrap_or_default().to_string_lossy();
+    format!(
+        "test_concord_{}.py",
+        name.replace(|c: char| !c.is_ascii_alphanumeric(), "_")
+    )
 }
 
 /// Makes the change that a counter's comment suggests, and rewrites the comment so that it describes the fix.
@@ -216,26 +247,4 @@ fn refuse_go_package(folder: &Path) -> Result<()> {
         );
     }
     Ok(())
-}
-
-fn rust_manifest(folder: &Path, source: &Source, console: &mut Console<'_>) -> Result<StarterFile> {
-    let dependency = source.dependency(console)?;
-    let mut manifest = embedded!("Cargo.toml", "src/commands/starters/rust/Cargo.toml.in");
-    manifest.text = manifest
-        .text
-        .replace("@NAME@", &package_name(folder))
-        .replace("@SOURCE@", &dependency.keys);
-    manifest.text += &dependency.patches;
-    Ok(manifest)
-}
-
-/// Names a package after its folder, as `cargo new` does. Names that Cargo would reject get a prefix.
-fn package_name(folder: &Path) -> String {
-    const RESERVED: [&str; 5] = ["build", "concord", "deps", "examples", "incremental"];
-    let name = folder.file_name().unwrap_or_default().to_string_lossy();
-    let name = name.replace(|c: char| !c.is_ascii_alphanumeric() && c != '_', "-");
-    if name.starts_with(|c: char| c.is_ascii_alphabetic()) && !RESERVED.contains(&&*name) {
-        return name;
-    }
-    format!("check-{name}").trim_end_matches('-').to_owned()
 }

@@ -28,7 +28,10 @@ pub(super) fn for_starter(
     let mut relative = ".".to_owned();
     for part in folder.strip_prefix(root)? {
         let part = part.to_string_lossy();
-        name += &format!("-{}", part.replace(|c: char| !c.is_alphanumeric(), "_"));
+        name += &format!(
+            "-{}",
+            part.replace(|c: char| !c.is_alphanumeric() && c != '-', "_")
+        );
         relative += &format!("/{part}");
     }
     let text = match starter.language {

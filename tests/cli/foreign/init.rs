@@ -189,18 +189,74 @@ fn go_starter_joins_a_module_that_has_generics() {
 }
 
 #[test]
+fn go_starter_in_a_workspace_names_the_missing_step() {
+    let project = Project::new("");
+    project.write("go.work", "go 1.19\n");
+    project.init("go check", 0, &["go work use ."]);
+}
+
+#[test]
+fn rust_starter_joins_only_a_workspace_that_lists_it() {
+    let project = Project::new("");
+    project.write(
+        "Cargo.toml",
+        "[workspace]\nmembers = ['./crates/*', 'one']\nexclude = ['crates/apart']\n",
+    );
+    for member in ["crates/new", "one"] {
+        project.init(
+            &format!("rust {member}"),
+            0,
+            &["joins a workspace", "[profile.dev]"],
+        );
+        let manifest = project.read(&format!("{member}/Cargo.toml"));
+        assert!(
+            !manifest.contains("[workspace]") && !manifest.contains("[profile"),
+            "{manifest}"
+        );
+    }
+    for other in ["crates/apart", "crates/new/nested", "two"] {
+        project.init(&format!("rust {other}"), 0, &[]);
+        let manifest = project.read(&format!("{other}/Cargo.toml"));
+        assert!(
+            manifest.contains("[workspace]") && manifest.contains("[profile.dev]"),
+            "{manifest}"
+        );
+    }
+}
+
+#[test]
 fn test_and_workflow_are_added_to_an_existing_starter() {
     let project = Project::new("");
-    project.write("node.py", "# my node\n");
-    project.init("python . --test --ci --bug", 2, &["node.py exists"]);
+    project.init("python a", 0, &[]);
+    project.write("a/node.py", "import concord_node\n");
+    project.init("python a --test --ci --bug", 2, &["node.py exists"]);
     project.init(
-        "python . --test --ci",
+        "python a --test --ci",
         0,
         &["pytest", "no download address"],
     );
-    assert_eq!(project.read("node.py"), "# my node\n");
-    assert!(project.has("test_node.py") && !project.has("scenario.toml"));
-    project.init("python . --ci", 2, &["concord.yml exists"]);
+    assert_eq!(project.read("a/node.py"), "import concord_node\n");
+    assert!(project.has("a/test_concord_a.py"));
+    project.init("python a --ci", 2, &[".yml exists"]);
+}
+
+#[test]
+fn unrelated_file_is_not_taken_for_a_starter() {
+    for (language, file) in [
+        ("python", "node.py"),
+        ("javascript", "node.js"),
+        ("go", "node.go"),
+        ("rust", "src/main.rs"),
+    ] {
+        let project = Project::new("");
+        project.write(file, "");
+        project.init(
+            &format!("{language} . --test --ci"),
+            2,
+            &["exists, so nothing was written"],
+        );
+        assert!(!project.has(".github"));
+    }
 }
 
 #[test]
