@@ -4,7 +4,6 @@
 "use strict";
 
 const { spawn } = require("node:child_process");
-const { isatty } = require("node:tty");
 const { packagedCommand } = require("./concord_check.js");
 
 /**
@@ -18,17 +17,27 @@ function fail(message) {
 }
 
 const command = packagedCommand() ?? fail(`install the package concord-check-${process.platform}-${process.arch} beside concord-check`);
-const child = spawn(command, process.argv.slice(2), { stdio: "inherit" });
+// A second interrupt ends concord without its report. In a session of its own, concord gets Ctrl-C only from here.
+const detached = process.platform !== "win32";
+const env = { ...process.env, CONCORD_EXIT_WITH_PARENT: "1" };
+const child = spawn(command, process.argv.slice(2), { stdio: "inherit", detached, env });
 child.on("error", (error) => fail(`cannot start ${command}: ${error.message}`));
 
-/** @type {NodeJS.Signals[]} */
-const signals = ["SIGHUP", "SIGINT", "SIGTERM"];
-for (const signal of signals) {
+let lastSignalTime = -Infinity;
+for (const signal of /** @type {const} */ (["SIGHUP", "SIGINT", "SIGTERM"])) {
   process.on(signal, () => {
-    // A terminal sends Ctrl-C to both processes, and a second interrupt would end concord without its report.
-    const isFromTerminal = signal === "SIGINT" && [0, 1, 2].some((descriptor) => isatty(descriptor));
-    if (!isFromTerminal) child.kill(signal);
+    // npx and `timeout` repeat a signal that the whole process group has received.
+    if (detached && performance.now() - lastSignalTime > 200) child.kill(signal);
+    lastSignalTime = performance.now();
   });
+}
+
+// npx starts this program through a shell, which does not pass on the signal that ends it.
+if (process.env.npm_command === "exec" || process.env.CONCORD_EXIT_WITH_PARENT) {
+  const parent = process.ppid;
+  setInterval(() => {
+    if (process.ppid !== parent) process.exit(130);
+  }, 100).unref();
 }
 
 child.on("exit", (code, signal) => {

@@ -7,6 +7,7 @@ const { spawnSync } = require("node:child_process");
 const fs = require("node:fs");
 const { createRequire } = require("node:module");
 const path = require("node:path");
+const { fileURLToPath } = require("node:url");
 
 const [PASS, FAIL, INCONCLUSIVE] = [0, 1, 3];
 
@@ -15,15 +16,16 @@ const [PASS, FAIL, INCONCLUSIVE] = [0, 1, 3];
  * @property {string} [scenario] The scenario's file.
  * @property {string} [counterexamples] A folder for this test alone. New counterexamples are saved in it, and the saved
  *   ones are replayed before the search, as regression tests.
- * @property {string} [cwd] The folder in which the node runs. The other paths are relative to it.
- * @property {number} [timeout] The number of seconds after which the search is inconclusive. The default is 300.
+ * @property {string | { href: string }} [cwd] The path or URL of the folder in which the node runs. The other paths are relative to it.
+ * @property {number} [timeout] The maximum time of the replay and of the search, in seconds. A runner cannot interrupt them.
  * @property {boolean} [allowInconclusive] Whether a search that reaches a limit passes, with a warning.
- * @property {string[]} [args] Further arguments of `concord check`, such as `["--bound", "crashes=2"]`.
+ * @property {boolean} [allowWarnings] Whether a search passes despite a warning, such as an unchecked property.
+ * @property {readonly string[]} [args] Further arguments of the search, such as `["--bound", "crashes=2"]`.
  */
 
 /**
  * Checks a node, and prints the report of a pass. It is synchronous, so a missing `await` cannot hide a failure.
- * @param {string | string[]} node The command that runs the node, as one string or as a list of words.
+ * @param {string | readonly string[]} node The command that runs the node, as one string or as a list of words.
  * @param {CheckOptions} [options]
  * @returns {void}
  * @throws {AssertionError} If a property is violated, or the check is inconclusive.
@@ -31,19 +33,20 @@ const [PASS, FAIL, INCONCLUSIVE] = [0, 1, 3];
  */
 function check(node, options = {}) {
   if (typeof options !== "object") throw new TypeError('the options must be an object, such as { scenario: "scenario.toml" }');
-  const { scenario, counterexamples, cwd = ".", timeout = 300, allowInconclusive = false, args = [], ...unknown } = options;
+  const { scenario, counterexamples, cwd: folder = ".", timeout, allowInconclusive = false, allowWarnings, args = [], ...unknown } = options;
   // A misspelled `scenario` would check something else.
   if (Object.keys(unknown).length > 0) throw new TypeError(`unknown option ${Object.keys(unknown).join(", ")}`);
   if (!Array.isArray(args)) throw new TypeError("args must be an array of words");
+  const cwd = typeof folder === "string" ? folder : fileURLToPath(folder.href);
   if (!fs.statSync(cwd).isDirectory()) throw new Error(`${cwd} is not a folder`);
   const common = [`--node=${typeof node === "string" ? node : node.map(quote).join(" ")}`];
   if (scenario !== undefined) common.push(`--scenario=${scenario}`);
-  const search = ["check", ...common, `--timeout=${timeout}`];
+  if (timeout !== undefined) common.push(`--timeout=${timeout}`);
+  // A runner may hide the output of a test that passes, so nobody would see a warning.
+  const search = allowWarnings ? ["check", ...common] : ["check", ...common, "--strict"];
   if (counterexamples !== undefined) {
     search.push(`--out=${counterexamples}`);
-    // A new counterexample moves an earlier one of the same name to `replaced`.
-    const folders = [counterexamples, path.join(counterexamples, "replaced")];
-    const saved = folders.filter((folder) => hasCounterexamples(path.resolve(cwd, folder)));
+    const saved = savedFolders(path.resolve(cwd, counterexamples));
     const replay = ["rerun", ...common, "--expect=holds", "--states=changes", "--", ...saved];
     if (saved.length > 0) run("the replay of saved counterexamples", replay, cwd, allowInconclusive);
   }
@@ -57,7 +60,8 @@ function check(node, options = {}) {
  * @param {boolean} allowInconclusive
  */
 function run(subject, args, cwd, allowInconclusive) {
-  const env = { ...process.env };
+  /** @type {NodeJS.ProcessEnv} */
+  const env = { ...process.env, CONCORD_EXIT_WITH_PARENT: "1" };
   // The test runner reports a failure, which may also be an expected one.
   delete env.GITHUB_ACTIONS;
   const command = process.env.CONCORD_BIN ? path.resolve(process.env.CONCORD_BIN) : (packagedCommand() ?? "concord");
@@ -92,9 +96,16 @@ function packagedCommand() {
   }
 }
 
-/** @param {string} folder */
-function hasCounterexamples(folder) {
-  return fs.existsSync(folder) && fs.readdirSync(folder).some((name) => name.endsWith(".json"));
+/**
+ * Returns the folders in a tree that have counterexamples. A new counterexample moves an earlier one of its name to the
+ * subfolder `replaced`.
+ * @param {string} folder
+ * @returns {string[]}
+ */
+function savedFolders(folder) {
+  const entries = fs.existsSync(folder) ? fs.readdirSync(folder, { withFileTypes: true }) : [];
+  const below = entries.filter((entry) => entry.isDirectory()).flatMap((entry) => savedFolders(path.join(folder, entry.name)));
+  return entries.some((entry) => entry.name.endsWith(".json")) ? [folder, ...below] : below;
 }
 
 /**

@@ -105,6 +105,10 @@ fn missing_feature(subcommand: &str) -> Option<&'static str> {
 
 /// Runs the command with the arguments and standard streams of this process.
 pub fn main(systems: &'static [System]) -> ExitCode {
+    #[cfg(unix)]
+    if std::env::var_os("CONCORD_EXIT_WITH_PARENT").is_some() {
+        exit_with_parent();
+    }
     let command =
         move || with_process_console(|console| run(systems, std::env::args_os(), console));
     // The main thread has 1 MiB of stack on Windows, and 8 MiB on Linux and macOS.
@@ -119,6 +123,23 @@ pub fn main(systems: &'static [System]) -> ExitCode {
             .unwrap_or_else(|panic| std::panic::resume_unwind(panic));
     }
     command()
+}
+
+/// Ends this process soon after its parent. The test helpers and the npm launcher ask for this, because they cannot stop
+/// a search once they are killed.
+#[cfg(unix)]
+fn exit_with_parent() {
+    use std::os::unix::process::parent_id;
+    use std::time::Duration;
+    use std::{process, thread};
+
+    let parent = parent_id();
+    thread::spawn(move || {
+        while parent_id() == parent {
+            thread::sleep(Duration::from_millis(100));
+        }
+        process::exit(concord_cli::exit::INTERRUPTED.into());
+    });
 }
 
 /// Runs the command with `arguments`, the first of which is the program name, and returns its exit code.

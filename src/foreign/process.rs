@@ -224,6 +224,10 @@ impl Process {
                 Err(RecvTimeoutError::Timeout) => {}
             }
         }
+        // A process that the command has left behind may keep the output open.
+        if let Some(status) = self.tree.status().filter(|status| !status.success()) {
+            return invalid(format!("the node exited without an answer ({status})"));
+        }
         let seconds = self.timeout.as_secs_f64();
         self.pipes.streams.close();
         invalid(match self.pipes.line(GRACE) {

@@ -70,5 +70,7 @@ def assert_test_lifecycle(
     assert "the replay of saved counterexamples failed" in run_test(1)
 
     project.edit(f"check/{node}", *fix)
+    # The saved counterexamples remain usable under a larger budget of faults.
+    project.edit("check/scenario.toml", "crashes = 1", "crashes = 2")
     passed = run_test(0)
     assert "no longer" in passed and "PASS" in passed

@@ -1,6 +1,7 @@
 """The Go module and its copies, with `go test`."""
 
 import os
+import sys
 from pathlib import Path
 
 from project import ROOT, Project, assert_test_lifecycle
@@ -75,3 +76,20 @@ def test_imported_helper_tells_the_outcomes_apart(project: Project, wheel: Path)
         "PASS: TestStreams",
     ]:
         assert text in report
+
+
+def test_cached_pass_ends_with_a_change_of_the_node(project: Project, wheel: Path) -> None:
+    start_module(project, wheel, "--test", "node")
+    # The test moves to the module's root, so it does not depend on the node's package.
+    for name in ["concord_check_test.go", "node_test.go", "scenario.toml"]:
+        (project.folder / "node" / name).rename(project.folder / name)
+    project.edit("node_test.go", "go run .", "go run ./node")
+    project.edit("scenario.toml", "nodes = 3", "nodes = 2")
+    project.edit("scenario.toml", ", [], []]", ", []]")
+    if sys.platform != "win32":
+        link = project.folder.with_name("link")
+        link.symlink_to(project.folder)
+        project.environment["PWD"] = str(link)
+    project.run("go", "test", ".")
+    project.edit("node/node.go", 'theirs["removed"] >', 'theirs["removed"] <')
+    assert "violates converges" in project.run("go", "test", ".", code=1)

@@ -21,6 +21,12 @@ test("an inconclusive check fails", () => {
 test("an allowed inconclusive check passes", () => {
   check("node node.js", { ...limited, allowInconclusive: true });
 });
+test("a warning fails unless it is allowed", () => {
+  const viewless = ["node", "--eval", "new (require('concord-check/node').Node)().run()"];
+  require("node:fs").writeFileSync("idle.toml", "calls = [[], []]");
+  assert.throws(() => check(viewless, { scenario: "idle.toml" }), /`converges` is not checked/);
+  check(viewless, { scenario: "idle.toml", allowWarnings: true });
+});
 test("a missing node is no violation", () => {
   const expected = { name: "Error", message: /cannot start `missing`/ };
   assert.throws(() => check("missing", { allowInconclusive: true }), expected);
@@ -86,7 +92,7 @@ def test_installed_helper_tells_the_outcomes_apart(project: Project, release: Pa
     install(project, release, "commonjs")
     concord(project, "init", "--language=javascript", ".")
     project.write("node.test.js", OUTCOMES)
-    assert "# pass 4" in project.run("node", "--test", "--test-reporter=tap")
+    assert "# pass 5" in project.run("node", "--test", "--test-reporter=tap")
 
 
 def test_importing_a_node_leaves_the_streams_alone(project: Project, release: Path) -> None:

@@ -21,6 +21,20 @@ def test_allowed_inconclusive_check_warns():
     with pytest.warns(match="is inconclusive"):
         check(NODE, **LIMITED, allow_inconclusive=True)
 
+def test_warning_fails_unless_allowed(tmp_path):
+    scenario = tmp_path / "idle.toml"
+    scenario.write_text("calls = [[], []]")
+    viewless = [sys.executable, "-c", "import concord_node; concord_node.Node().run()"]
+    with pytest.raises(AssertionError, match="`converges` is not checked"):
+        check(viewless, scenario=scenario)
+    with pytest.warns(match="`converges` is not checked"):
+        check(viewless, scenario=scenario, allow_warnings=True)
+
+def test_disabled_assertions_are_refused(monkeypatch):
+    monkeypatch.setenv("PYTHONOPTIMIZE", "1")
+    with pytest.raises(RuntimeError, match="PYTHONOPTIMIZE"):
+        check(NODE, **LIMITED)
+
 def test_missing_node_is_no_violation():
     with pytest.raises(RuntimeError, match="cannot start `missing`"):
         check("missing", allow_inconclusive=True)
@@ -47,8 +61,8 @@ def test_pytest_finds_the_seeded_bug_with_the_installed_modules(
 
 def test_copied_helper_tells_the_outcomes_apart(project: Project, wheel: Path) -> None:
     init(project, wheel, "--test", ".")
-    project.write("test_node.py", OUTCOMES)
-    assert "3 passed" in project.run(wheel / "pytest")
+    project.write("test_outcomes.py", OUTCOMES)
+    assert "5 passed" in project.run(wheel / "pytest", "test_outcomes.py")
 
 
 def test_importing_a_node_leaves_the_streams_alone(project: Project, wheel: Path) -> None:

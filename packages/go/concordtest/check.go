@@ -23,11 +23,13 @@ type CheckOptions struct {
 	Counterexamples string
 	// Dir is the folder in which the node runs. The other paths are relative to it.
 	Dir string
-	// Timeout is the time after which the search is inconclusive. The default is five minutes.
+	// Timeout is the maximum time of the replay and of the search. Zero means no limit.
 	Timeout time.Duration
 	// AllowInconclusive lets a search that reaches a limit pass.
 	AllowInconclusive bool
-	// Args are further arguments of `concord check`, such as "--bound", "crashes=2".
+	// AllowWarnings lets a search pass despite a warning, such as an unchecked property.
+	AllowWarnings bool
+	// Args are further arguments of the search, such as "--bound", "crashes=2".
 	Args []string
 }
 
@@ -38,14 +40,18 @@ type CheckOptions struct {
 func Check(t testing.TB, node string, options CheckOptions) {
 	t.Helper()
 	trackModuleFiles()
-	if options.Timeout == 0 {
-		options.Timeout = 5 * time.Minute
-	}
 	common := []string{"--node=" + node}
 	if options.Scenario != "" {
 		common = append(common, "--scenario="+options.Scenario)
 	}
-	search := append([]string{"check", fmt.Sprintf("--timeout=%f", options.Timeout.Seconds())}, common...)
+	if options.Timeout != 0 {
+		common = append(common, fmt.Sprintf("--timeout=%f", options.Timeout.Seconds()))
+	}
+	search := append([]string{"check"}, common...)
+	// `go test` hides the log of a test that passes, so nobody would see a warning.
+	if !options.AllowWarnings {
+		search = append(search, "--strict")
+	}
 	if options.Counterexamples != "" {
 		search = append(search, "--out="+options.Counterexamples)
 		if saved := options.savedFolders(); len(saved) > 0 {
@@ -57,19 +63,20 @@ func Check(t testing.TB, node string, options CheckOptions) {
 	options.run(t, "the check", append(search, options.Args...))
 }
 
-// savedFolders returns the folders that have counterexamples.
+// savedFolders returns the folders below Counterexamples that have any. A new counterexample moves
+// an earlier one of its name to the subfolder `replaced`.
 func (options CheckOptions) savedFolders() []string {
-	var saved []string
-	// A new counterexample moves an earlier one of the same name to `replaced`.
-	for _, folder := range []string{options.Counterexamples, filepath.Join(options.Counterexamples, "replaced")} {
-		path := folder
-		if !filepath.IsAbs(folder) {
-			path = filepath.Join(options.Dir, folder)
-		}
-		if files, _ := fs.Glob(os.DirFS(path), "*.json"); len(files) > 0 {
-			saved = append(saved, folder)
-		}
+	root := options.Counterexamples
+	if !filepath.IsAbs(root) {
+		root = filepath.Join(options.Dir, root)
 	}
+	var saved []string
+	_ = fs.WalkDir(os.DirFS(root), ".", func(folder string, _ fs.DirEntry, _ error) error {
+		if files, _ := fs.Glob(os.DirFS(filepath.Join(root, folder)), "*.json"); len(files) > 0 {
+			saved = append(saved, filepath.Join(options.Counterexamples, folder))
+		}
+		return nil
+	})
 	return saved
 }
 
@@ -82,8 +89,9 @@ func (options CheckOptions) run(t testing.TB, subject string, args []string) {
 	}
 	command := exec.Command(program, args...)
 	command.Dir = options.Dir
+	command.Env = append(command.Environ(), "CONCORD_EXIT_WITH_PARENT=1")
 	// The test runner reports a failure, which may also be an expected one.
-	command.Env = append(command.Environ(), "GITHUB_ACTIONS=")
+	command.Env = append(command.Env, "GITHUB_ACTIONS=")
 	output, err := command.CombinedOutput()
 	report := strings.TrimRight(string(output), "\r\n")
 	var exit *exec.ExitError
@@ -117,7 +125,8 @@ func trackModuleFiles() {
 		}
 		root = filepath.Dir(root)
 	}
-	_ = filepath.WalkDir(root, func(_ string, entry fs.DirEntry, err error) error {
+	// Unlike filepath.WalkDir, this also enters a root that is a symbolic link.
+	_ = fs.WalkDir(os.DirFS(root), ".", func(_ string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.IsDir() && entry.Name() == ".git" {
 			return fs.SkipDir
 		}

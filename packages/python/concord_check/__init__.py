@@ -22,8 +22,9 @@ def check(
     scenario: _StrPath | None = None,
     counterexamples: _StrPath | None = None,
     cwd: _StrPath = ".",
-    timeout: float = 300,
+    timeout: float | None = None,
     allow_inconclusive: bool = False,
+    allow_warnings: bool = False,
     args: Sequence[str] = (),
 ) -> None:
     """Checks a node, and prints the report of a pass.
@@ -34,9 +35,10 @@ def check(
         counterexamples: A folder for this test alone. New counterexamples are saved in it, and the
             saved ones are replayed before the search, as regression tests.
         cwd: The folder in which the node runs. The other paths are relative to it.
-        timeout: The number of seconds after which the search is inconclusive.
+        timeout: The maximum time of the replay and of the search, in seconds.
         allow_inconclusive: Whether a search that reaches a limit passes, with a warning.
-        args: Further arguments of `concord check`, such as `["--bound", "crashes=2"]`.
+        allow_warnings: Whether a search passes despite a warning, such as an unchecked property.
+        args: Further arguments of the search, such as `["--bound", "crashes=2"]`.
 
     Raises:
         AssertionError: A property is violated, or the check is inconclusive.
@@ -49,12 +51,15 @@ def check(
     common = [f"--node={command}"]
     if scenario is not None:
         common.append(f"--scenario={os.fspath(scenario)}")
-    search = ["check", *common, f"--timeout={timeout}"]
+    if timeout is not None:
+        common.append(f"--timeout={timeout}")
+    # A runner hides the output of a test that passes, so nobody would see a warning.
+    search = ["check", *common] if allow_warnings else ["check", *common, "--strict"]
     if counterexamples is not None:
         search.append(f"--out={os.fspath(counterexamples)}")
-        # A new counterexample moves an earlier one of the same name to `replaced`.
-        folders = [Path(counterexamples), Path(counterexamples, "replaced")]
-        saved = [str(folder) for folder in folders if any(Path(cwd, folder).glob("*.json"))]
+        # This includes `replaced`, to which a new counterexample moves an earlier one of its name.
+        files = Path(cwd, counterexamples).absolute().rglob("*.json")
+        saved = sorted({str(file.parent) for file in files})
         if saved:
             replay = ["rerun", *common, "--expect=holds", "--states=changes", "--", *saved]
             _run("the replay of saved counterexamples", replay, cwd, allow_inconclusive)
@@ -63,11 +68,13 @@ def check(
 
 def _run(subject: str, arguments: list[str], cwd: _StrPath, allow_inconclusive: bool) -> None:
     __tracebackhide__ = True
+    environment = {**os.environ, "CONCORD_EXIT_WITH_PARENT": "1"}
+    # The test runner reports a failure, which may also be an expected one.
+    environment.pop("GITHUB_ACTIONS", None)
     result = subprocess.run(
         [_find_concord(), *arguments],
         cwd=cwd,
-        # The test runner reports a failure, which may also be an expected one.
-        env={**os.environ, "GITHUB_ACTIONS": "false"} if "GITHUB_ACTIONS" in os.environ else None,
+        env=environment,
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
@@ -79,6 +86,9 @@ def _run(subject: str, arguments: list[str], cwd: _StrPath, allow_inconclusive: 
         # A report has arrows, which the default encoding of a pipe on Windows lacks.
         encoding = sys.stdout.encoding or "utf-8"
         print(report.encode(encoding, "backslashreplace").decode(encoding))
+        for line in report.splitlines():
+            if line.lstrip().startswith("warning:"):
+                warnings.warn(line.strip(), stacklevel=3)
     elif result.returncode == _FAIL:
         raise AssertionError(f"{subject} failed\n{report}")
     elif result.returncode == _INCONCLUSIVE and allow_inconclusive:
@@ -101,7 +111,9 @@ def _find_concord() -> str:
 def _wheel_command() -> str | None:
     """Finds the wheel's command, which is not in `PATH` unless its environment is activated."""
     for distribution in metadata.distributions(name="concord-check"):
-        for file in distribution.files or []:
-            if file.stem == "concord" and os.path.isfile(str(file.locate())):
-                return str(file.locate())
+        recorded = [it.locate() for it in distribution.files or [] if it.stem == "concord"]
+        # `pip install --target` moves the command after it has recorded its path.
+        for path in [*recorded, distribution.locate_file("bin/concord")]:
+            if os.path.isfile(str(path)):
+                return str(path)
     return None

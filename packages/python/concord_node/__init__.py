@@ -175,6 +175,8 @@ class Node:
 
     def run(self) -> None:
         """Answers requests until standard input ends."""
+        if not __debug__ and os.environ.get("PYTHONOPTIMIZE"):
+            sys.exit("PYTHONOPTIMIZE disables the node's `assert` statements; unset it")
         output = _reserve_stdout()
         for line in sys.stdin.buffer:
             request = json.loads(line)

@@ -34,6 +34,15 @@ fn sleeper_exists(project: &Project) -> bool {
     Path::new("/proc").join(pid.trim()).exists()
 }
 
+fn until_sleeper_is_gone(project: &Project, case: &str) {
+    until(|| {
+        if sleeper_exists(project) {
+            return Err(format!("{case}: the sleeper still runs"));
+        }
+        Ok(())
+    });
+}
+
 #[test]
 fn descendants_are_gone_when_the_check_has_failed() {
     for launcher in LAUNCHERS {
@@ -67,11 +76,7 @@ fn descendants_end_when_the_group_of_the_check_is_killed() {
                 .success()
         );
         check.wait().unwrap();
-        until(|| {
-            (!sleeper_exists(&project))
-                .then_some(())
-                .ok_or(format!("{launcher}: still runs"))
-        });
+        until_sleeper_is_gone(&project, launcher);
     }
 }
 
@@ -88,4 +93,26 @@ fn status_of_the_command_is_reported_while_its_daemon_runs() {
         assert_ran(&ran, 2, &["exited without an answer", status]);
         assert!(!sleeper_exists(&project), "{end}");
     }
+}
+
+#[test]
+fn failure_of_the_command_is_reported_while_its_child_holds_the_output() {
+    let project = Project::new("");
+    let ran = ran(&mut check(&project, "sh -c 'sh sleeper & exit 3'", 2));
+    assert_ran(&ran, 2, &["exited without an answer (exit status: 3)"]);
+}
+
+#[test]
+fn check_ends_with_a_parent_that_asks_for_it() {
+    let project = Project::new("");
+    let check = check(&project, "sh sleeper", 600);
+    // The shell exits once the node runs.
+    let mut parent = Command::new("sh");
+    parent.args(["-c", r#""$0" "$@" & until [ -e pid ]; do sleep 0.01; done"#]);
+    parent.arg(check.get_program()).args(check.get_args());
+    parent
+        .env("CONCORD_EXIT_WITH_PARENT", "1")
+        .current_dir(project.0.path());
+    assert!(parent.status().unwrap().success());
+    until_sleeper_is_gone(&project, "the parent's exit");
 }

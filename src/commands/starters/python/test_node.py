@@ -13,4 +13,5 @@ def test_node_converges() -> None:
         scenario="scenario.toml",
         counterexamples="counterexamples",
         cwd=Path(__file__).parent,
+        timeout=300,
     )
