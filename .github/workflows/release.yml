@@ -42,6 +42,10 @@ jobs:
       - run: python packages/release.py --repository "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
       - run: python -m pip install mypy==2.5.0 pytest==9.2.0
       - run: python -m pytest tests/packages --release target/dist
+      - name: Run the archive's command
+        run: |
+          python -c 'import glob, shutil; shutil.unpack_archive(*glob.glob("target/dist/*.zip"), *glob.glob("target/dist/*.tar.gz"), "unpacked")'
+          unpacked/*/concord check counter
       - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.runner }}
@@ -63,6 +67,11 @@ jobs:
           for folder in built/* built/ubuntu-24.04; do cp "$folder"/* dist; done
           cd dist
           sha256sum -- * > ../SHA256SUMS
+      - name: Find the files that the workflows of `init` download
+        run: |
+          tar xf dist/*-x86_64-unknown-linux-gnu.tar.gz
+          for language in python javascript go; do concord-check-*/concord init --language "$language" --ci "$language"; done
+          grep -ohP 'releases/download/[^/]+/\K[^" ]+' ./*/.github/workflows/* | (cd dist && xargs stat --format %n)
       - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --repo "$GITHUB_REPOSITORY" dist/* SHA256SUMS
         env:
           GH_TOKEN: ${{ github.token }}
