@@ -45,7 +45,8 @@ jobs:
       - name: Run the archive's command
         run: |
           python -c 'import glob, shutil; shutil.unpack_archive(*glob.glob("target/dist/*.zip"), *glob.glob("target/dist/*.tar.gz"), "unpacked")'
-          unpacked/*/concord check counter
+          cd unpacked/*/
+          ./concord check counter
       - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.runner }}
@@ -69,8 +70,8 @@ jobs:
           sha256sum -- * > ../SHA256SUMS
       - name: Find the files that the workflows of `init` download
         run: |
-          tar xf dist/*-x86_64-unknown-linux-gnu.tar.gz
-          for language in python javascript go; do concord-check-*/concord init --language "$language" --ci "$language"; done
+          tar xf dist/*-x86_64-unknown-linux-gnu.tar.gz --strip-components 1 --one-top-level=unpacked
+          for language in python javascript go; do unpacked/concord init --language "$language" --ci "$language"; done
           grep -ohP 'releases/download/[^/]+/\K[^" ]+' ./*/.github/workflows/* | (cd dist && xargs stat --format %n)
       - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --repo "$GITHUB_REPOSITORY" dist/* SHA256SUMS
         env:

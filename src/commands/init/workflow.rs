@@ -97,8 +97,9 @@ fn install_command(
     );
     Ok(match language {
         Language::Python => format!("pip install {wheel}"),
+        // From version 12 on, npm refuses a URL without this flag.
         Language::Javascript => format!(
-            "npm install --global {location}/concord-check-{VERSION}.tgz {location}/concord-check-linux-x64-{VERSION}.tgz"
+            "npm install --global --allow-remote=all {location}/concord-check-{VERSION}.tgz {location}/concord-check-linux-x64-{VERSION}.tgz"
         ),
         Language::Go | Language::Rust => format!("pipx install {wheel}"),
     })

@@ -1,4 +1,4 @@
-# Checks the node on every commit. A violation fails the job, and so does a search that reaches the timeout.
+# Checks the node on every commit. A violation fails the job, and so do a warning and a search that reaches the timeout.
 name: concord
 
 on: [push, pull_request]
@@ -17,7 +17,7 @@ jobs:
       - run: @INSTALL@
       - working-directory: @FOLDER@
         run: >-
-          concord check --node "@NODE@" --scenario scenario.toml --timeout 1500
+          concord check --node "@NODE@" --scenario scenario.toml --strict --timeout 1500
           --junit "$RUNNER_TEMP/junit.xml" --out "$RUNNER_TEMP/counterexamples"
       - uses: actions/upload-artifact@v7
         if: ${{ !cancelled() }}
