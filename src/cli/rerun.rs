@@ -21,21 +21,6 @@ use crate::{Console, exit, files};
 /// The maximum number of states in the search that confirms that a bug is fixed.
 const MAX_STATES: usize = 5_000_000;
 
-/// The keys of a scenario that describe the network, which `node/crdt` does not use.
-const NETWORK_KEYS: [&str; 11] = [
-    "crashes",
-    "data_losses",
-    "duplicates",
-    "fast_timers",
-    "faulty_nodes",
-    "losses",
-    "order",
-    "partitions",
-    "slow_timers",
-    "timer_firings",
-    "timer_messages",
-];
-
 const EXAMPLES: &str = "\
 Examples:
   concord check --faults --out counterexamples
@@ -312,8 +297,8 @@ impl Loaded {
                 let values = [saved.get(*key), current.get(*key)];
                 let is_replaced = recorded.bounds.get(*key).is_some_and(Value::is_u64)
                     && !values.into_iter().flatten().any(Value::is_array);
-                let is_unused =
-                    recorded.model == "node/crdt" && NETWORK_KEYS.contains(&key.as_str());
+                // This model has neither the network nor the calls of the scenario.
+                let is_unused = recorded.model == "node/crdt" && *key != "crdt";
                 values[0] != values[1] && !is_replaced && !is_unused
             })?;
             let value = saved

@@ -325,7 +325,7 @@ impl Named {
         }
     }
 
-    /// Returns the verdict under the first budget that has the counterexample's bounds and can take its steps.
+    /// Returns the verdict under the first budget that has the counterexample's bounds, preferring one that can take its steps.
     pub(super) fn check_again(
         &self,
         recorded: &Counterexample,
@@ -334,9 +334,13 @@ impl Named {
         if !recorded.kind.is_liveness() && recorded.property != NO_DEADLOCK {
             return None;
         }
-        let mut models = self.candidates(recorded).ok()?.into_iter();
-        let model = models.find(|model| explain_found(model, recorded).is_some())?;
-        let (model, _) = decode(&model, &recorded.actions(), false).ok()?;
+        let models = self.candidates(recorded).ok()?;
+        let replaying = models
+            .iter()
+            .find(|model| explain_found(model, recorded).is_some());
+        // A renamed timer rules out the steps, but not the bug. The bounds of a walk are too large to search.
+        let fallback = models.first().filter(|_| !recorded.is_simulated());
+        let (model, _) = decode(replaying.or(fallback)?, &recorded.actions(), false).ok()?;
         let model = model.with(|options| options.fails_fast = false);
         let plan = Plan {
             may_prove: true,
