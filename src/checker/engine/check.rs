@@ -370,6 +370,14 @@ impl<M: Model + 'static> Check<M> {
         self
     }
 
+    /// Adds a warning that is known before the search, so that an incomplete search gives it too.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn warn(mut self, warning: &str) -> Self {
+        self.definition.certain_warnings.push(warning.to_owned());
+        self.warn_unless(warning, |_, _| false)
+    }
+
     /// Adds a warning like [`Check::warn_unless`], which applies only if the most recently added property is checked.
     #[must_use]
     pub fn premise(

@@ -48,8 +48,12 @@ pub(super) fn warnings(model: &Description<'_>, explored: &Explored, run: &Run) 
     if run.is_correct() && model.properties.len() == model.premises.len() {
         warnings.push("no property is checked".to_owned());
     }
+    if !run.is_correct() {
+        return warnings;
+    }
     // An incomplete search may lack a trigger, a fault or an action only because it ended early.
-    if !run.is_correct() || !run.complete {
+    if !run.complete {
+        warnings.extend_from_slice(&model.schema().certain_warnings);
         return warnings;
     }
     for (property, trigger) in model.properties.iter().zip(&explored.found) {

@@ -45,7 +45,7 @@ pub(super) fn with_properties(
     }
     if scenario.converges && !features.has_view {
         let warning = "`converges` is not checked: the node has no `view` at its start; give it one, or set `converges = false`";
-        check = check.warn_unless(warning, |_, _| false);
+        check = check.warn(warning);
     }
     if has_free_calls && features.has_ops && !features.has_offers {
         let warning = "no call is made, because the node offers no `ops`; list the calls, or set `calls` to 0";

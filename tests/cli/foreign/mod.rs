@@ -258,6 +258,7 @@ fn scenario_properties_hold_or_report_their_values() {
         ("snapshot", "calls = [[1], []]\ndata_losses = 1\nexpect = 1", "", 1, &["lose_data a"]),
         ("operations-once", "calls = [[], []]\nlosses = 1", "--strict", 1, &["fault never injected: losses=1"]),
         ("register-forwards", "calls = [[{ type = 'write', value = 1 }]]\nlinearizable = 'register'", "--strict", 1, &["no read returns"]),
+        ("register-forwards", register, "--max-states 3", 3, &["`converges` is not checked"]),
         ("snapshot", "calls = [[1], []]", "--bound replicas=1", 0, &["no two replicas were compared"]),
         ("snapshot", "calls = [[1], []]", "--bound replicas=1 --strict", 1, &["no two replicas were compared"]),
         ("register-forwards", register, "", 0, &["`converges` is not checked"]),

@@ -134,6 +134,7 @@ pub struct Definition<M: Model> {
     pub transitions: Vec<(&'static str, TransitionFn<M>)>,
     pub premises: Vec<Premise<M>>,
     pub restrictions: Vec<String>,
+    pub certain_warnings: Vec<String>,
     /// The names of the model's own properties that are checked whenever any other is.
     pub required: &'static [&'static str],
     pub deadlock: bool,
@@ -223,6 +224,7 @@ impl<M: Model + 'static> Definition<M> {
             transitions: Vec::new(),
             premises: Vec::new(),
             restrictions: Vec::new(),
+            certain_warnings: Vec::new(),
             required: &[],
             deadlock: false,
             termination: Vec::new(),
@@ -316,6 +318,7 @@ impl<M: Model + 'static> Definition<M> {
             conditions.push(Condition::Own(predicate));
         }
         schema.restrictions.clone_from(&self.restrictions);
+        schema.certain_warnings.clone_from(&self.certain_warnings);
         schema.limit_predicates(conditions.len());
         conditions
     }

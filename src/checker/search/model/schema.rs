@@ -26,6 +26,8 @@ pub struct Schema {
     pub skipped: Vec<PropertyInfo>,
     /// The warning of each premise. Their predicates follow those of the properties.
     pub premises: Vec<String>,
+    /// The warnings of the premises that no state can satisfy. They also apply to an incomplete search.
+    pub certain_warnings: Vec<String>,
     /// The restrictions that were added through `Check`.
     pub restrictions: Vec<String>,
     pub(super) checks_deadlock: bool,
