@@ -103,9 +103,10 @@ function packagedCommand() {
  * @returns {string[]}
  */
 function savedFolders(folder) {
-  const entries = fs.existsSync(folder) ? fs.readdirSync(folder, { withFileTypes: true }) : [];
-  const below = entries.filter((entry) => entry.isDirectory()).flatMap((entry) => savedFolders(path.join(folder, entry.name)));
-  return entries.some((entry) => entry.name.endsWith(".json")) ? [folder, ...below] : below;
+  if (!fs.statSync(folder, { throwIfNoEntry: false })?.isDirectory()) return [];
+  const names = fs.readdirSync(folder);
+  const below = names.flatMap((name) => savedFolders(path.join(folder, name)));
+  return names.some((name) => name.endsWith(".json")) ? [folder, ...below] : below;
 }
 
 /**

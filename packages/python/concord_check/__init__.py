@@ -58,8 +58,8 @@ def check(
     if counterexamples is not None:
         search.append(f"--out={os.fspath(counterexamples)}")
         # This includes `replaced`, to which a new counterexample moves an earlier one of its name.
-        files = Path(cwd, counterexamples).absolute().rglob("*.json")
-        saved = sorted({str(file.parent) for file in files})
+        tree = os.walk(Path(cwd, counterexamples).absolute(), followlinks=True)
+        saved = [folder for folder, _, names in tree if any(it.endswith(".json") for it in names)]
         if saved:
             replay = ["rerun", *common, "--expect=holds", "--states=changes", "--", *saved]
             _run("the replay of saved counterexamples", replay, cwd, allow_inconclusive)
