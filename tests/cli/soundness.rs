@@ -167,24 +167,6 @@ fn rerun_confirms_a_violation_after_the_terminal_state_moves() {
 }
 
 #[test]
-fn rerun_searches_for_a_deadlock_whose_steps_are_ruled_out() {
-    let models = |end, goal| {
-        [model(
-            "count",
-            count_to(end)
-                .no_deadlock()
-                .terminates_when(move |_, count| *count == goal),
-        )]
-    };
-    let folder = tempfile::tempdir().unwrap();
-    let folder = folder.path().display();
-    command(&models(8, 9), &format!("check --out {folder}"), 1, "");
-    let rerun = format!("rerun {folder} --expect holds");
-    command(&models(2, 9), &rerun, 1, "by other steps");
-    command(&models(2, 2), &rerun, 0, "no longer occurs");
-}
-
-#[test]
 fn rerun_is_inconclusive_if_its_search_reaches_the_timeout() {
     let models = |end| {
         [model(

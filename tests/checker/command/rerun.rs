@@ -37,6 +37,43 @@ fn violation_of_another_invariant_is_no_fix() {
     assert_eq!(changed().rerun(found).verdict, RerunVerdict::Unusable);
 }
 
+/// Counts to 6. Models with different strides share no action and no first step.
+struct Stride(u32);
+
+impl Model for Stride {
+    type State = u32;
+    type Action = u32;
+
+    fn init_states(&self) -> Vec<u32> {
+        vec![0]
+    }
+
+    fn actions(&self, count: &u32, actions: &mut Vec<u32>) {
+        actions.extend((*count < 6).then_some(self.0));
+    }
+
+    fn next_state(&self, count: &u32, stride: u32) -> Option<u32> {
+        Some(count + stride)
+    }
+}
+
+#[test]
+fn deadlock_whose_steps_are_ruled_out_is_searched_for() {
+    let models = |stride, goal| {
+        let check = Check::new(Stride(stride)).no_deadlock();
+        [model(
+            "stride",
+            check.terminates_when(move |_, count| *count == goal),
+        )]
+    };
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().display();
+    command(&models(2, 9), &format!("check --out {path}"), 1);
+    let rerun = format!("rerun {path} --expect holds");
+    assert_contains(&command(&models(3, 9), &rerun, 1), "by other steps");
+    assert_contains(&command(&models(3, 6), &rerun, 0), "no longer occurs");
+}
+
 #[test]
 fn violation_of_an_action_property_before_a_disabled_step_is_no_fix() {
     let (_directory, rerun) = saved(limited(3, 3));
