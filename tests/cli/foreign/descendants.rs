@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 
 use common::served::until;
 
-use super::{Project, assert_ran, ran};
+use super::{Project, assert_ran, ran, send_signal};
 
 /// Records the id of a process that ignores its input and the signals that can be ignored.
 const SLEEPER: &str = "trap '' HUP INT TERM; echo $$ > new; mv new pid; exec sleep 600\n";
@@ -67,14 +67,7 @@ fn descendants_end_when_the_group_of_the_check_is_killed() {
             fs::metadata(project.0.path().join("pid")).map_err(|_| format!("{launcher}: no start"))
         });
         assert!(sleeper_exists(&project), "{launcher}");
-        let kill = format!("kill -s KILL -- -{}", check.id());
-        assert!(
-            Command::new("sh")
-                .args(["-c", &kill])
-                .status()
-                .unwrap()
-                .success()
-        );
+        send_signal("KILL", &format!("-{}", check.id()));
         check.wait().unwrap();
         until_sleeper_is_gone(&project, launcher);
     }
