@@ -1,0 +1,88 @@
+"""Derives all randomness from the seed of the current step."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import random
+import sys
+import uuid
+import weakref
+from typing import Any
+
+from ._failures import is_user_code, stack
+from ._patch import replace
+
+real_bytes = os.urandom
+_seed = random.Random.seed
+_setstate = random.Random.setstate
+_source = random.Random(0)
+# The generators that the program has not seeded, by address and in the order of their creation.
+_unseeded = weakref.WeakValueDictionary[int, random.Random]()
+_identity = 0
+
+is_used_by_import = False
+"""Whether a module of the program has drawn random bytes while it was imported."""
+
+
+def reseed(seed: int, node: int) -> None:
+    """Starts a step. Its numbers do not depend on earlier steps, which shrinking may remove."""
+    _seed(_source, seed << 8 | node)
+    for generator in list(_unseeded.values()):
+        _seed(generator, _source.getrandbits(64))
+
+
+def identify(node: int, incarnation: int) -> None:
+    """Gives each start its own process id, and each node its own hardware address."""
+    global _identity
+    _identity = 1000 + 10 * incarnation + node
+    replace(uuid, getnode=lambda: 0x02_00_00_00_00_01 + node)
+
+
+def fork() -> int:
+    """Forks. Unlike `os.fork`, this keeps a seed that the program has given to `random`."""
+    state = random.getstate()
+    pid = os.fork()
+    if pid == 0:
+        _setstate(random._inst, state)
+    return pid
+
+
+def _random_bytes(size: int, flags: int = 0) -> bytes:
+    global is_used_by_import
+    if not _identity:
+        modules = [frame.f_code for frame in stack() if frame.f_code.co_name == "<module>"]
+        is_used_by_import |= bool(modules) and is_user_code(modules[0].co_filename)
+    return _source.randbytes(size)
+
+
+def _seed_generator(self: random.Random, a: Any = None, version: int = 2) -> None:
+    if a is None:
+        _unseeded[id(self)] = self
+        a = _source.getrandbits(64)
+    else:
+        _unseeded.pop(id(self), None)
+    _seed(self, a, version)
+
+
+def _restore_generator(self: random.Random, state: tuple[Any, ...]) -> None:
+    _unseeded.pop(id(self), None)
+    _setstate(self, state)
+
+
+def install() -> None:
+    for module in os, sys.modules["posix"]:
+        replace(module, urandom=_random_bytes, getrandom=_random_bytes)
+        replace(module, getpid=lambda: _identity or 999, getppid=lambda: 1)
+    random.Random.seed = _seed_generator  # type: ignore[method-assign]
+    random.Random.setstate = _restore_generator  # type: ignore[method-assign]
+    shared = random._inst
+    replace(random, _urandom=_random_bytes, seed=shared.seed, setstate=shared.setstate)
+    random.seed()
+    # Without the system's generator, `uuid1` uses `time` and `random`.
+    vars(uuid).update(_generate_time_safe=None)
+    replace(uuid, getnode=lambda: 0x02_00_00_00_00_00)
+    with contextlib.suppress(ImportError):
+        import _ssl
+
+        replace(_ssl, RAND_bytes=_random_bytes)

@@ -1,0 +1,78 @@
+"""Reports exceptions and refusals, with the frames of the program and its libraries."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import sys
+import traceback
+from collections.abc import Callable, Iterable, Iterator
+from functools import cache
+from types import FrameType
+from typing import NoReturn
+
+from concord_node import Body, _reserve_stdout
+from concord_node import __file__ as _node_library
+
+_RUNTIME = os.path.dirname(__file__) + os.sep
+_STANDARD_LIBRARY = os.path.dirname(os.__file__) + os.sep
+_ROUTER = _RUNTIME + "_router.py"
+_MAX_FRAMES = 5
+_ADDRESS = re.compile(r" at 0x[0-9a-f]+")
+
+
+def _refuse_program(answer: Body) -> NoReturn:
+    """Gives this answer to every request, since a refused import leaves no program to run."""
+    for _ in sys.stdin.buffer:
+        print(json.dumps(answer), file=_reserve_stdout(), flush=True)
+    os._exit(2)
+
+
+exit_with: Callable[[Body], NoReturn] = _refuse_program
+"""Sends a last answer, and ends the process. The process of a node replaces it."""
+
+
+def refuse(subject: str, advice: str = "") -> NoReturn:
+    """Ends the check. This raises no exception, because the program could catch it."""
+    text = f"{subject} cannot be simulated" + (f"; {advice}" if advice else "")
+    exit_with({"unsupported": _with_frames(text, ((it, it.f_lineno) for it in stack()))})
+
+
+def refusal(subject: str, advice: str = "") -> Callable[..., NoReturn]:
+    """Returns a function that refuses every call."""
+    return lambda *_, **__: refuse(subject, advice)
+
+
+def failure(error: BaseException) -> Body:
+    """Returns the answer that reports an exception."""
+    frames = reversed(list(traceback.walk_tb(error.__traceback__)))
+    text = _with_frames(f"{type(error).__name__}: {error}", frames)
+    return {"assertion" if isinstance(error, AssertionError) else "error": text}
+
+
+def stack() -> Iterator[FrameType]:
+    """Yields the running frames from the innermost one, without the callers of `run`."""
+    frame: FrameType | None = sys._getframe(1)
+    while frame is not None and frame.f_code.co_filename != _ROUTER:
+        yield frame
+        frame = frame.f_back
+
+
+@cache
+def is_user_code(file: str) -> bool:
+    """Returns whether a file belongs to the program or to one of its libraries."""
+    if file.startswith((_RUNTIME, "<frozen ")) or file == _node_library:
+        return False
+    return not file.startswith(_STANDARD_LIBRARY) or "-packages" + os.sep in file
+
+
+def _with_frames(text: str, frames: Iterable[tuple[FrameType, int]]) -> str:
+    lines = [
+        f"  at {frame.f_code.co_name} ({os.path.basename(frame.f_code.co_filename)}:{line})"
+        for frame, line in frames
+        if is_user_code(frame.f_code.co_filename)
+    ]
+    # Addresses differ between processes, and concord rejects lone surrogates.
+    text = _ADDRESS.sub("", text).encode(errors="backslashreplace").decode()
+    return "\n".join([text, *lines[:_MAX_FRAMES]])

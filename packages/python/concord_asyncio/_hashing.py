@@ -1,0 +1,51 @@
+"""Hashes objects by serial number, so that the order of a set does not depend on addresses.
+
+This covers the classes that are defined later, if their instances allow weak references.
+"""
+
+from __future__ import annotations
+
+import weakref
+
+from ._patch import replace_in_builtin
+
+_address_hash = object.__hash__
+_last_serial = 0
+
+
+class _Entry(weakref.ref[object]):
+    __slots__ = ("address", "serial")
+    address: int
+    serial: int
+
+
+_entries: dict[int, _Entry] = {}
+
+
+def install() -> None:
+    replace_in_builtin(object, __hash__=_serial_hash)
+
+
+def restart_serials() -> None:
+    """Makes later hashes independent of the work of the process that has forked this one."""
+    global _last_serial
+    _last_serial = 1 << 32
+
+
+def _serial_hash(self: object) -> int:
+    global _last_serial
+    address = id(self)
+    entry = _entries.get(address)
+    if entry is None:
+        try:
+            entry = _Entry(self, _forget)
+        except TypeError:
+            return _address_hash(self)
+        _last_serial += 1
+        entry.address, entry.serial = address, _last_serial
+        _entries[address] = entry
+    return entry.serial
+
+
+def _forget(entry: _Entry) -> None:
+    del _entries[entry.address]

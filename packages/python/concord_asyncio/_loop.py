@@ -1,0 +1,208 @@
+"""asyncio's own selector loop, which runs in steps and leaves its timers to concord."""
+
+from __future__ import annotations
+
+import asyncio
+import functools
+import heapq
+import math
+import re
+import selectors
+import socket
+import threading
+from collections import deque
+from collections.abc import Callable
+from types import CodeType
+from typing import Any, NoReturn
+
+from . import _clock
+from ._failures import is_user_code, refusal, refuse, stack
+from ._patch import replace
+
+# A step may run this many rounds of ready callbacks.
+_MAX_ROUNDS = 20_000
+# concord's longest duration is ten years. A timer beyond it never fires.
+_MAX_MILLISECONDS = 10 * 365 * 24 * 3600 * 1000
+_NOT_IN_WORD = re.compile(r"\W", re.ASCII)
+_SECOND_RUN = "running an event loop", "await the coroutine in `start`"
+
+_set_exception = asyncio.Future.set_exception
+
+
+class _Timer(asyncio.TimerHandle):
+    __slots__ = ("serial", "name", "milliseconds")
+    serial: int
+    name: str
+    milliseconds: float
+
+    def __lt__(self, other: Any) -> bool:
+        # A real clock advances between two calls, so equal delays end in the order of the calls.
+        return (self.when(), self.serial) < (other.when(), other.serial)
+
+
+class _Selector(selectors.PollSelector):
+    def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
+        return super().select(0)
+
+
+class Loop(asyncio.selector_events.BaseSelectorEventLoop):
+    """The event loop of a node."""
+
+    _ready: deque[asyncio.Handle]
+    _scheduled: list[_Timer]
+    _selector: _Selector
+    _run_once: Callable[[], None]
+
+    def __init__(self) -> None:
+        super().__init__(_Selector())
+        self._serial = 0
+        # The exceptions of this step's callbacks, and the tasks that have failed in it.
+        self.failures: list[BaseException | asyncio.Future[Any]] = []
+
+    def enter(self) -> None:
+        """Makes this the running loop for the rest of the process."""
+        self._thread_id = threading.get_ident()
+        asyncio.set_event_loop(self)
+        asyncio._set_running_loop(self)
+
+    def run_until_idle(self) -> None:
+        """Runs until every task waits."""
+        # A timer is due exactly if the clock has reached its deadline.
+        self._clock_resolution = math.ulp(self.time())
+        for _ in range(_MAX_ROUNDS):
+            self._run_once()
+            is_due = self._scheduled and self._scheduled[0].when() <= self.time()
+            if not (self._ready or is_due or self._selector.select()):
+                return
+        raise RuntimeError(f"{self._busy_task()} spins without waiting for a timer or a socket")
+
+    def take_unhandled(self) -> list[BaseException]:
+        """Returns the exceptions of this step that nothing has handled."""
+        errors = []
+        for failure in self.failures:
+            if isinstance(failure, BaseException):
+                errors.append(failure)
+            elif failure._log_traceback and (error := failure.exception()):
+                errors.append(error)
+        self.failures.clear()
+        return errors
+
+    def timers(self) -> dict[str, float]:
+        """Returns the whole duration of each pending timer, by name."""
+        return {
+            timer.name: timer.milliseconds
+            for timer in sorted(self._scheduled)
+            if not timer.cancelled() and timer.milliseconds <= _MAX_MILLISECONDS
+        }
+
+    def expire(self, name: str) -> None:
+        """Advances the clock to a timer's deadline, which concord may not have reached."""
+        for timer in self._scheduled:
+            if timer.name == name:
+                _clock.advance(timer.when())
+
+    def hold_segment(self, deliver: Callable[[], None]) -> Callable[[], None]:
+        """Delays the second part of a segment. Returns the function that cancels the timer."""
+        return self._schedule(_Timer(self.time() + 0.001, deliver, (), self), "segment").cancel
+
+    def call_at(  # type: ignore[override]
+        self, when: float, callback: Callable[..., object], *args: Any, context: Any = None
+    ) -> asyncio.TimerHandle:
+        return self._schedule(_Timer(when, callback, args, self, context), _owner(callback))
+
+    def _schedule(self, timer: _Timer, word: str) -> _Timer:
+        self._serial += 1
+        timer.serial, timer.name = self._serial, f"{word}:{self._serial}"
+        timer.milliseconds = round((timer.when() - self.time()) * 1000, 3)
+        timer._scheduled = True  # type: ignore[attr-defined]
+        heapq.heappush(self._scheduled, timer)
+        return timer
+
+    def _busy_task(self) -> str:
+        for handle in [*self._ready, *self._scheduled]:
+            callback = handle._callback  # type: ignore[attr-defined]
+            task = getattr(callback, "__self__", None)
+            coroutine = task.get_coro() if isinstance(task, asyncio.Task) else None
+            names = [_user_name(callback)]
+            while hasattr(coroutine, "cr_code"):
+                names.append(_user_name(coroutine))
+                coroutine = coroutine.cr_await  # type: ignore[union-attr]
+            if name := next(filter(None, reversed(names)), None):
+                return f"`{name}`"
+        return "a task"
+
+    def call_exception_handler(self, context: dict[str, Any]) -> None:
+        # A future reports here when it is collected. `take_unhandled` covers those that matter.
+        if "exception" in context and "future" not in context:
+            self.failures.append(context["exception"])
+
+    async def getaddrinfo(self, host: Any, port: Any, **options: Any) -> Any:
+        await asyncio.sleep(0)
+        return socket.getaddrinfo(host, port, **options)
+
+    async def getnameinfo(self, sockaddr: Any, flags: int = 0) -> Any:
+        await asyncio.sleep(0)
+        return socket.getnameinfo(sockaddr, flags)
+
+    def add_signal_handler(self, sig: int, callback: object, *args: object) -> None:
+        pass
+
+    def remove_signal_handler(self, sig: int) -> bool:
+        return True
+
+    def _make_self_pipe(self) -> None:
+        """No thread or signal has to wake this loop."""
+
+    def _write_to_self(self) -> None:
+        pass
+
+    def __del__(self) -> None:
+        """This loop ends with its process."""
+
+    def run_in_executor(self, executor: object, func: object, *args: object) -> NoReturn:
+        refuse("an executor", "call the function directly")
+
+    subprocess_exec = subprocess_shell = refusal("a subprocess")
+    create_unix_connection = create_unix_server = refusal("a Unix socket", "use TCP")
+    connect_read_pipe = connect_write_pipe = refusal("a pipe transport")
+    stop = close = refusal("stopping the event loop")
+
+
+def _user_name(function: Any) -> str | None:
+    """Returns the name of a function or a coroutine, unless it is part of Python or the runtime."""
+    while isinstance(function, functools.partial):
+        function = function.func
+    code = getattr(function, "__code__", None) or getattr(function, "cr_code", None)
+    return _code_name(code) if code else None
+
+
+def _code_name(code: CodeType) -> str | None:
+    # Names such as `<lambda>` and `__aenter__` say less than that of the caller.
+    is_named = not code.co_name.startswith("<") and not code.co_name.endswith("__")
+    return code.co_name if is_named and is_user_code(code.co_filename) else None
+
+
+def _owner(callback: object) -> str:
+    """Names a timer after its callback, or else after the function that sets it."""
+    callers = (_code_name(frame.f_code) for frame in stack())
+    name = _user_name(callback) or next(filter(None, callers), "timeout")
+    return _NOT_IN_WORD.sub("_", name.lstrip("_"))
+
+
+def _record_failure(self: asyncio.Future[Any], exception: Any) -> None:
+    _set_exception(self, exception)
+    # The result of `gather` takes over the exceptions of its tasks.
+    if isinstance(self, asyncio.Task) or type(self).__name__ == "_GatheringFuture":
+        loop.failures.append(self)
+
+
+loop = Loop()
+
+
+def install() -> None:
+    asyncio.Future.set_exception = _record_failure  # type: ignore[method-assign]
+    for name in "run_forever", "run_until_complete":
+        setattr(asyncio.BaseEventLoop, name, refusal(*_SECOND_RUN))
+    replace(asyncio, run=refusal("asyncio.run", _SECOND_RUN[1]), new_event_loop=lambda: loop)
+    # A module may get the loop while it is imported. Each node then inherits a copy.
+    asyncio.set_event_loop(loop)
