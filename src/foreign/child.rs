@@ -2,11 +2,12 @@
 
 use std::any::Any;
 use std::fmt::Write as _;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use concord_checker::readable::visible;
 use concord_node::internal::{Answer, Evaluation, Input, Json, Runtime, Snapshots, Status};
-use concord_node::{Context, Error, Key, Node};
+use concord_node::{ConnectionEvent, Context, Error, Key, Node};
+use foldhash::HashMap;
 
 use crate::process::Process;
 use crate::protocol::{self, KnownAnswers, StepRequest};
@@ -67,6 +68,15 @@ impl Node for Child {
         self.forward(context);
     }
 
+    fn connection(
+        &mut self,
+        _: concord_node::Connection,
+        _: ConnectionEvent<Json>,
+        context: &mut Context<Self>,
+    ) {
+        self.forward(context);
+    }
+
     fn timer(&mut self, _: Option<String>, context: &mut Context<Self>) {
         self.forward(context);
     }
@@ -102,6 +112,9 @@ impl Snapshots<Child> for JsonSnapshots {
     }
 }
 
+/// The text of each message, or `None` if that is its JSON.
+type Descriptions = HashMap<Json, Option<String>>;
+
 /// A handle of a running process.
 #[derive(Clone)]
 pub(crate) struct Connection {
@@ -109,6 +122,8 @@ pub(crate) struct Connection {
     /// Whether every answer counts as `ordered`.
     keeps_order: bool,
     answers: Arc<Mutex<KnownAnswers>>,
+    /// The texts of the messages so far, once the program has said that it describes them.
+    descriptions: Arc<OnceLock<Mutex<Descriptions>>>,
 }
 
 impl Connection {
@@ -117,6 +132,7 @@ impl Connection {
             process: Arc::new(Mutex::new(process)),
             keeps_order: false,
             answers: Arc::default(),
+            descriptions: Arc::default(),
         }
     }
 
@@ -127,7 +143,13 @@ impl Connection {
     fn step(&self, request: String, nodes: u8) -> Result<Answer, Error> {
         let line = self.process().ask(request)?;
         let mut answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);
-        (answers.parse(line, nodes, self.keeps_order)).map_err(Error::Invalid)
+        let answer = answers
+            .parse(line, nodes, self.keeps_order)
+            .map_err(Error::Invalid)?;
+        if answer.describes {
+            self.descriptions.get_or_init(Mutex::default);
+        }
+        Ok(answer)
     }
 
     /// Stops the process, and returns the last part of its standard error.
@@ -153,6 +175,23 @@ impl Runtime for Connection {
             keeps_order: true,
             ..self.clone()
         }))
+    }
+
+    fn describe(&self, message: &Json) -> Option<String> {
+        let mut known = self
+            .descriptions
+            .get()?
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let ask = || {
+            let mut process = self.process();
+            // A report must not lose its finding over a text. A late answer would be taken for the next one.
+            let line = process
+                .ask(protocol::describe_request(message))
+                .inspect_err(|_| _ = process.stop());
+            protocol::parse_description(&line.ok()?)
+        };
+        known.entry(message.clone()).or_insert_with(ask).clone()
     }
 
     fn stop_after_error(&self) -> String {

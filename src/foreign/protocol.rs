@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
+use concord_checker::readable::visible_lines;
+use concord_node::ConnectionEvent;
 use concord_node::internal::{
-    Answer, Evaluation, Event, Failure, Input, Json, MAX_OPTIONS, MAX_OUTPUTS, Moment, NEEDS_TIME,
-    Ordered, Status, Timer, Wanted, duration_from_millis, excerpt,
+    Answer, Command, Evaluation, Event, Failure, Input, Json, MAX_OPTIONS, MAX_OUTPUTS, Moment,
+    NEEDS_TIME, Ordered, Status, Timer, Wanted, duration_from_millis, excerpt,
 };
 use foldhash::HashMap;
 use serde::Serialize;
@@ -52,6 +54,8 @@ struct InputFields<'a> {
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     choices: &'a [u8],
     #[serde(skip_serializing_if = "Option::is_none")]
+    connection: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     durable: Option<&'a Json>,
     #[serde(skip_serializing_if = "Option::is_none")]
     from: Option<u8>,
@@ -59,6 +63,8 @@ struct InputFields<'a> {
     id: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
     name: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    port: Option<u16>,
     #[serde(skip_serializing_if = "Option::is_none")]
     seed: Option<u32>,
     /// In milliseconds.
@@ -94,6 +100,23 @@ impl<'a> InputFields<'a> {
             Event::Restart { durable } => {
                 fields.durable = durable.as_ref();
                 "restart"
+            }
+            Event::Connection { connection, event } => {
+                fields.connection = Some(connection.0);
+                match event {
+                    ConnectionEvent::Accept { from, port } => {
+                        fields.from = Some(*from as u8);
+                        fields.port = Some(*port);
+                        "accept"
+                    }
+                    ConnectionEvent::Connected => "connected",
+                    ConnectionEvent::Data(body) => {
+                        fields.body = Some(body);
+                        "data"
+                    }
+                    ConnectionEvent::End => "end",
+                    _ => "reset",
+                }
             }
         };
         fields
@@ -156,6 +179,16 @@ pub(crate) fn invariant_request(evaluation: &Evaluation) -> String {
         request["calls"] = json!(operations.summary());
     }
     request.to_string()
+}
+
+pub(crate) fn describe_request(body: &Json) -> String {
+    // `json!` would sort the keys of an ordered body.
+    format!(r#"{{"describe":{},"protocol":{VERSION}}}"#, body.text())
+}
+
+/// Parses the answer to a request to describe a message. Returns `None` if it has no text.
+pub(crate) fn parse_description(line: &[u8]) -> Option<String> {
+    Fields::parse(line).ok()?.take("text", "a string").ok()?
 }
 
 /// Parses the answer to a step. With `keeps_order`, it counts as `ordered`.
@@ -250,6 +283,9 @@ fn parse_fields(
     if fields.take("needs_time", "true or false")? == Some(true) {
         return Err(NEEDS_TIME.to_owned());
     }
+    if let Some(text) = fields.take::<String>("unsupported", "a string")? {
+        return Err(visible_lines(text.trim_end()));
+    }
     let error = fields.take("error", "a string")?;
     let assertion = fields.take("assertion", "a string")?;
     let failure = (error.map(Failure::Error)).or(assertion.map(Failure::Assertion));
@@ -278,8 +314,15 @@ fn parse_fields(
         _ => return Err(fields.invalid("`ops` must be a list")),
     };
     let is_ordered = fields.take("ordered", "true or false")? == Some(true);
+    let commands = fields.commands(nodes)?;
     let mut answer = Answer {
         has_ops: ops.is_some(),
+        has_connections: commands.is_some(),
+        commands: commands.unwrap_or_default(),
+        describes: fields.take("describes", "true or false")? == Some(true),
+        restrictions: fields
+            .take("restrictions", "a list of strings")?
+            .unwrap_or_default(),
         status: Status {
             state: fields.take("state", "any value")?,
             key: fields.take("key", "any value")?,
@@ -290,7 +333,7 @@ fn parse_fields(
             durable: fields.0.remove("durable").map(Json::new),
             timers,
             ops: sorted_set(ops.unwrap_or_default()),
-            snapshot: None,
+            ..Status::default()
         },
         sends: fields.sends(nodes)?,
         replies: fields.take("replies", "a list of [id, body]")?,
@@ -299,7 +342,7 @@ fn parse_fields(
         ..Answer::default()
     };
     fields.finish()?;
-    let outputs = answer.sends.len() + answer.replies.as_ref().map_or(0, Vec::len);
+    let outputs = answer.output_count();
     if outputs > MAX_OUTPUTS {
         let why = format_args!("one step may have {MAX_OUTPUTS} sends and replies, got {outputs}");
         return Err(fields.invalid(why));
@@ -326,6 +369,14 @@ fn keep_order(answer: &mut Answer, line: &[u8]) {
     let bodies = sends.iter().filter_map(|send| send.elements().last());
     for ((_, body), ordered) in answer.sends.iter_mut().zip(bodies) {
         *body = Json::ordered(ordered);
+    }
+    let listed = fields
+        .field("connections")
+        .map_or(&[][..], Ordered::elements);
+    for (command, listed) in answer.commands.iter_mut().zip(listed) {
+        if let (Command::Write { body, .. }, Some(ordered)) = (command, listed.field("body")) {
+            *body = Json::ordered(ordered);
+        }
     }
 }
 
@@ -465,14 +516,34 @@ impl<'a> Fields<'a> {
 
     fn sends(&mut self, nodes: u8) -> Result<Vec<(u8, Json)>, String> {
         let sends: Option<Vec<(Json, Json)>> = self.take("sends", "a list of [recipient, body]")?;
-        let send = |(to, body): (Json, Json)| match to.as_u64() {
-            Some(to) if to < nodes.into() => Ok((to as u8, body)),
+        let send = |(to, body): (Json, Json)| Ok((self.recipient(&to, nodes)?, body));
+        sends.into_iter().flatten().map(send).collect()
+    }
+
+    fn commands(&mut self, nodes: u8) -> Result<Option<Vec<Command>>, String> {
+        let listed = self.0.remove("connections").unwrap_or_default();
+        let commands: Option<Vec<Command>> = serde_json::from_value(listed).map_err(|error| {
+            let error = excerpt(&error.to_string());
+            self.invalid(format_args!(
+                "`connections` must be a list of commands: {error}"
+            ))
+        })?;
+        for command in commands.iter().flatten() {
+            if let Command::Connect { to, .. } = command {
+                self.recipient(&Json::new(*to), nodes)?;
+            }
+        }
+        Ok(commands)
+    }
+
+    fn recipient(&self, to: &Json, nodes: u8) -> Result<u8, String> {
+        match to.as_u64() {
+            Some(to) if to < nodes.into() => Ok(to as u8),
             _ => Err(self.invalid(format_args!(
                 "it sends to the unknown recipient {to}; the nodes are 0 to {}",
                 nodes - 1
             ))),
-        };
-        sends.into_iter().flatten().map(send).collect()
+        }
     }
 
     /// Fails on an unknown field, which is a typo or a sign of debug output. Null counts as absent.

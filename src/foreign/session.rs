@@ -422,6 +422,7 @@ impl Session {
             ),
             ("view", restored.status.view != replayed.status.view),
             ("sends", sends(&restored) != sends(&replayed)),
+            ("connections", restored.commands != replayed.commands),
             ("timers", restored.status.timers != replayed.status.timers),
             ("replies", replies(&restored) != replies(&replayed)),
         ];

@@ -36,7 +36,9 @@ impl Timing {
     pub(crate) fn deadline(self, clock: &Clock) -> i64 {
         match clock {
             Clock::Timer { duration, .. } => self.expiry(*duration)[1],
-            Clock::Message { .. } => self.max_delay.unwrap_or_default().as_nanos() as i64,
+            Clock::Message { .. } | Clock::Segment { .. } => {
+                self.max_delay.unwrap_or_default().as_nanos() as i64
+            }
         }
     }
 
@@ -44,7 +46,7 @@ impl Timing {
     pub(crate) fn earliest(self, clock: &Clock) -> i64 {
         match clock {
             Clock::Timer { duration, .. } => self.expiry(*duration)[0],
-            Clock::Message { .. } => 0,
+            Clock::Message { .. } | Clock::Segment { .. } => 0,
         }
     }
 }
@@ -62,6 +64,11 @@ pub(crate) enum Clock {
         to: u8,
         body: Json,
     },
+    /// A segment of a connection. No other one of its sender has this number.
+    Segment {
+        from: u8,
+        number: u32,
+    },
 }
 
 impl Clock {
@@ -73,7 +80,9 @@ impl Clock {
     /// Returns the node whose step has started the clock.
     pub(crate) fn owner(&self) -> u8 {
         match self {
-            Clock::Timer { node, .. } | Clock::Message { from: node, .. } => *node,
+            Clock::Timer { node, .. }
+            | Clock::Message { from: node, .. }
+            | Clock::Segment { from: node, .. } => *node,
         }
     }
 
@@ -122,13 +131,13 @@ impl Clocks {
     }
 
     /// Records the effects of a node's step: the `timers` that it has set now, of which it has restarted `resets`, and
-    /// its messages. The first step of a node has happened at any earlier time.
+    /// the clocks of its messages. The first step of a node has happened at any earlier time.
     pub(crate) fn update(
         &mut self,
         owner: u8,
         timers: &[Timer],
         resets: &[Option<String>],
-        sends: impl Iterator<Item = (u8, Json)>,
+        sends: Vec<Clock>,
         is_first: bool,
     ) {
         let timers = Vec::from_iter(timers.iter().filter_map(|timer| {
@@ -148,8 +157,7 @@ impl Clocks {
         }
         let mut started = timers;
         started.retain(|clock| !self.clocks.contains(clock));
-        let from = owner;
-        started.extend(sends.map(|(to, body)| Clock::Message { from, to, body }));
+        started.extend(sends);
         let mut initial = if is_first {
             Initial::Any
         } else {
@@ -167,6 +175,16 @@ impl Clocks {
     pub(crate) fn remove_message(&mut self, clock: &Clock, copy: u8) {
         let first = self.clocks.partition_point(|other| other < clock);
         self.remove(first + usize::from(copy));
+    }
+
+    /// Stops the clock of each segment that is no longer in flight.
+    pub(crate) fn retain_segments(&mut self, in_flight: &[&Clock]) {
+        for index in (0..self.clocks.len()).rev() {
+            let clock = &self.clocks[index];
+            if matches!(clock, Clock::Segment { .. }) && !in_flight.contains(&clock) {
+                self.remove(index);
+            }
+        }
     }
 
     fn remove(&mut self, index: usize) {

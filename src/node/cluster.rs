@@ -7,15 +7,16 @@ use std::fmt::{self, Debug};
 use std::sync::Arc;
 use std::time::Duration;
 
-use concord_checker::checker::Deepening;
+use concord_checker::checker::{Deepening, Mark, MarkKind};
 use concord_checker::cluster::{
-    self, Action, Cause, Effect, Packet, Protocol, Seen, State, call_of,
+    self, Action, Cause, Effect, Packet, Protocol, Seen, State, call_of, letter,
 };
 use concord_checker::readable;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::clocks::{Clock, Clocks, MILLION};
+use crate::connections::{Move, MoveKind, Traffic, UNDECLARED};
 use crate::json::{Json, stable_hash};
 use crate::operations::Operations;
 use crate::properties::{CLOCK_DRIFT, UNMERGED};
@@ -52,6 +53,7 @@ pub struct Adapter {
     pub(crate) records_unknown_outcomes: bool,
     /// Whether retransmissions are merged.
     pub(crate) merges: bool,
+    pub(crate) has_connections: bool,
     pub(crate) timer_coverage: Arc<TimerCoverage>,
 }
 
@@ -135,6 +137,8 @@ pub enum Tick {
     /// Resolves a random choice: holds the pending input with the choice appended. Fairness is per input, so one
     /// handler's choice cannot stand in for another's. An input without choices ends [`Phase::Starting`].
     Choice(Input),
+    /// A step of a connection.
+    Connection(Move),
 }
 
 /// The state that belongs to no node.
@@ -149,6 +153,8 @@ pub struct Ghost {
     pub(crate) has_failed: bool,
     #[serde(skip_serializing_if = "Clocks::is_empty")]
     pub(crate) clocks: Clocks,
+    #[serde(skip_serializing_if = "Traffic::is_empty")]
+    pub(crate) traffic: Traffic,
 }
 
 type Effects = Vec<Effect<Adapter>>;
@@ -164,6 +170,18 @@ impl Adapter {
             nodes: self.count,
             before,
             input,
+        }
+    }
+
+    /// Returns the handler's step within a transition, if it has one.
+    pub(crate) fn step_seen(&self, seen: &Seen<'_, Self>) -> Option<Step> {
+        match seen.cause {
+            Cause::Start => {
+                let machine = Machine::starting(seen.node, seen.disk_before.clone());
+                Some(self.step_of(&machine, seen.disk_before.start()))
+            }
+            Cause::Event(event) => Some(self.step_of(seen.before?, input(event.clone())?)),
+            _ => None,
         }
     }
 
@@ -185,6 +203,9 @@ impl Adapter {
             };
             return;
         };
+        if !self.has_connections && !answer.commands.is_empty() {
+            self.table.abort(UNDECLARED);
+        }
         let by_timer = matches!(step.input.event, Event::Timer { .. });
         let is_repeated =
             (is_repeated || self.repeats(&step)) && step.before.as_ref() == Some(state);
@@ -243,7 +264,8 @@ impl Adapter {
     }
 
     /// Updates the clocks after a transition of a node.
-    fn advance(&self, clocks: &mut Clocks, seen: &Seen<'_, Self>) {
+    fn advance(&self, ghost: &mut Ghost, seen: &Seen<'_, Self>) {
+        let clocks = &mut ghost.clocks;
         let timing = self.scenario.timing();
         let node = seen.node as u8;
         let running = seen.after.filter(|after| !after.has_failed());
@@ -256,30 +278,29 @@ impl Adapter {
         if let Cause::Event(cluster::Event::Tick(Tick::Timeout(name))) = seen.cause {
             clocks.fire(timing, node, name);
         }
+        let segments: Vec<_> = ghost.traffic.clocks().collect();
+        clocks.retain_segments(&segments);
         if running.is_some_and(|after| self.is_busy(after)) {
             return;
         }
-        let input = match (seen.cause, seen.before) {
-            (Cause::Event(event), Some(before)) => {
-                input(event.clone()).map(|input| self.step_of(before, input))
-            }
-            _ => None,
-        };
-        let is_start = input
+        let step = self.step_seen(seen);
+        let is_start = step
             .as_ref()
-            .is_none_or(|step| step.input.event == Event::Start);
-        let reaction = input
+            .is_some_and(|step| step.input.event == Event::Start);
+        let reaction = step
             .filter(|_| has_durations)
             .and_then(|step| self.table.try_react(&step).ok());
         let resets = reaction
             .as_ref()
             .map_or(&[][..], |reaction| &reaction.answer.resets);
-        let sends = seen.effects.iter().filter_map(|effect| match effect {
+        let messages = seen.effects.iter().filter_map(|effect| match effect {
             Effect::Send { to, message } if timing.max_delay.is_some() => {
-                Some((*to as u8, message.body.clone()))
+                Some(Clock::message(node, *to as u8, message))
             }
             _ => None,
         });
+        let new_segments = segments.into_iter().filter(|it| !clocks.all().contains(it));
+        let sends = messages.chain(new_segments.cloned()).collect();
         clocks.update(node, timers, resets, sends, is_start && seen.life == 0);
         clocks.elapse(timing);
     }
@@ -357,6 +378,7 @@ pub(crate) fn input(event: cluster::Event<Adapter>) -> Option<Input> {
         cluster::Event::Tick(Tick::Timer(name) | Tick::Timeout(name)) => Event::Timer { name },
         cluster::Event::Tick(Tick::Operation { id, body }) => Event::Call { id, body },
         cluster::Event::Tick(Tick::Choice(input)) => return Some(input),
+        cluster::Event::Tick(Tick::Connection(taken)) => taken.input()?,
         _ => return None,
     };
     Some(event.into())
@@ -392,6 +414,20 @@ pub(crate) fn displayed_status(status: &Status) -> Value {
         memory["state"] = list.clone();
     }
     memory
+}
+
+impl Disk {
+    /// Returns the input that starts a node from this disk.
+    fn start(&self) -> Input {
+        let event = match self {
+            Disk::Blank => Event::Start,
+            Disk::Durable(durable) => Event::Restart {
+                durable: Some(durable.clone()),
+            },
+            Disk::Whole(_) => Event::Restart { durable: None },
+        };
+        event.into()
+    }
 }
 
 impl Machine {
@@ -433,15 +469,8 @@ impl Protocol for Adapter {
     }
 
     fn start(&self, node: usize, _: u8, disk: &Disk, effects: &mut Effects) -> Machine {
-        let event = match disk {
-            Disk::Blank => Event::Start,
-            Disk::Durable(durable) => Event::Restart {
-                durable: Some(durable.clone()),
-            },
-            Disk::Whole(_) => Event::Restart { durable: None },
-        };
         let mut machine = Machine::starting(node, disk.clone());
-        self.handle(&mut machine, event.into(), false, effects);
+        self.handle(&mut machine, disk.start(), false, effects);
         machine
     }
 
@@ -572,12 +601,65 @@ impl Protocol for Adapter {
     }
 
     fn is_due(&self, state: &State<Self>, node: u8, tick: &Tick) -> bool {
+        if self.scenario.slow_timers && self.is_timer(tick) && self.segment_count(state) > 0 {
+            return false;
+        }
         match tick {
             Tick::Timeout(name) => {
                 (state.ghost().clocks).is_due(self.scenario.timing(), node, name)
             }
             _ => true,
         }
+    }
+
+    fn has_connections(&self) -> bool {
+        self.has_connections
+    }
+
+    fn connection_ticks(
+        &self,
+        state: &State<Self>,
+        node: u8,
+        may_lose: bool,
+        is_cut: &dyn Fn(u8, u8) -> bool,
+    ) -> Vec<Tick> {
+        let moves = self.moves(state, node, may_lose, is_cut);
+        moves.into_iter().map(Tick::Connection).collect()
+    }
+
+    fn is_loss(&self, tick: &Tick) -> bool {
+        matches!(tick, Tick::Connection(taken) if taken.kind.is_loss())
+    }
+
+    fn connections_throttle(&self, state: &State<Self>, node: u8, tick: &Tick, max: u8) -> bool {
+        let (Tick::Timer(name) | Tick::Timeout(name)) = tick else {
+            return false;
+        };
+        self.has_connections && state.ghost().traffic.throttles(&(node, name.clone()), max)
+    }
+
+    fn connection_messages(&self, ghost: &Ghost) -> Vec<String> {
+        ghost
+            .traffic
+            .streams
+            .in_flight(&|body| self.table.describe(body))
+    }
+
+    fn connection_step(&self, tick: &Tick) -> Option<(String, Mark)> {
+        let Tick::Connection(taken) = tick else {
+            return None;
+        };
+        let describe = |body: &Json| self.table.describe(body);
+        let kind = match taken.kind {
+            MoveKind::Deliver => MarkKind::Message,
+            MoveKind::Lose | MoveKind::Drop => MarkKind::Lost,
+            _ => MarkKind::Fault,
+        };
+        let mut mark = Mark::new(kind, letter(taken.to));
+        if let Some(segment) = taken.segment_text(&describe) {
+            mark = mark.from(letter(taken.from)).saying(segment);
+        }
+        Some((taken.text(&describe), mark))
     }
 
     fn observes_removals(&self) -> bool {
@@ -657,7 +739,7 @@ impl Protocol for Adapter {
             Tick::Timer(_) => true,
             // Time stops while a timer with a duration waits, so that would bound the delay of its messages.
             Tick::Timeout(_) => self.scenario.delays_timeouts(),
-            Tick::Operation { .. } | Tick::Choice(_) => false,
+            Tick::Operation { .. } | Tick::Choice(_) | Tick::Connection(_) => false,
         }
     }
 
@@ -666,7 +748,10 @@ impl Protocol for Adapter {
     }
 
     fn observe(&self, ghost: &mut Ghost, seen: &Seen<'_, Self>) {
-        self.advance(&mut ghost.clocks, seen);
+        if self.has_connections {
+            self.carry(&mut ghost.traffic, &ghost.clocks, seen);
+        }
+        self.advance(ghost, seen);
         self.cover_timers(seen);
         ghost.has_failed |= self.scenario.quiesces && seen.after.is_some_and(Machine::has_failed);
         if self.records_unknown_outcomes {
@@ -714,6 +799,7 @@ impl Protocol for Adapter {
             Tick::Operation { .. } => "operation",
             Tick::Choice(input) if input.choices.is_empty() => "start",
             Tick::Choice(_) => "choose",
+            Tick::Connection(taken) => taken.kind.name(),
         }
     }
 
@@ -722,7 +808,12 @@ impl Protocol for Adapter {
     }
 
     fn tick_names(&self) -> Vec<&'static str> {
-        vec!["timer", "timeout", "operation", "choose"]
+        let mut names = vec!["timer", "timeout", "operation", "choose"];
+        if self.has_connections {
+            // The other moves have the kinds of the steps of messages.
+            names.extend([MoveKind::Break, MoveKind::Reset, MoveKind::Hangup].map(MoveKind::name));
+        }
+        names
     }
 
     fn timer_names(&self) -> Vec<&'static str> {
@@ -792,6 +883,7 @@ impl Protocol for Adapter {
                 Some(choice) => format!("choose {choice}"),
                 None => "first start".to_owned(),
             },
+            Tick::Connection(taken) => taken.text(&|body| self.table.describe(body)),
         }
     }
 }
@@ -827,6 +919,9 @@ impl Debug for Ghost {
         }
         if !self.clocks.is_empty() {
             fields.field("clocks", &self.clocks);
+        }
+        if !self.traffic.is_empty() {
+            fields.field("traffic", &self.traffic);
         }
         fields.finish()
     }

@@ -1,4 +1,4 @@
-//! The interface from a handler to the world: messages, replies, timers, the disk and random choices.
+//! The interface from a handler to the world: messages, connections, replies, timers, the disk and random choices.
 
 use std::any::type_name;
 use std::fmt::Display;
@@ -10,6 +10,7 @@ use foldhash::HashMap;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::connections::{Command, Connection, ConnectionEvent};
 use crate::executor::Runtime;
 use crate::json::Json;
 use crate::simulation::Moment;
@@ -89,15 +90,10 @@ impl<N: Node> Context<N> {
 
     /// Sends a message to a node, which may be this one.
     pub fn send(&mut self, to: usize, message: N::Message) {
-        if to >= self.nodes() {
-            let last = self.nodes - 1;
-            self.invalid(format_args!(
-                "the node sends to the unknown recipient {to}; the nodes are 0 to {last}"
-            ));
-        }
+        let to = self.recipient(to);
         if !self.is_replay {
             let message = self.encode(&message, "message");
-            self.answer.sends.push((to as u8, message));
+            self.answer.sends.push((to, message));
         }
     }
 
@@ -198,6 +194,71 @@ impl<N: Node> Context<N> {
     }
 }
 
+/// The methods for connections, which deliver in order and without gaps, or break, as TCP does.
+///
+/// They need [`Node::USES_CONNECTIONS`], and their events arrive at [`Node::connection`]. Using an end that is released
+/// ends the check with an error. The rules are in `docs/use/reference/connections.md`.
+impl<N: Node> Context<N> {
+    /// Begins to open a connection to a node, which is told the `port`, and returns this node's end.
+    ///
+    /// The node may write at once. The first event is [`ConnectionEvent::Connected`] or [`ConnectionEvent::Reset`].
+    pub fn connect(&mut self, to: usize, port: u16) -> Connection {
+        let to = self.recipient(to);
+        // The lowest free number keeps a search finite if the node reconnects forever.
+        let opened = &mut self.answer.status.opened;
+        let used = (0..).step_by(2).map(Connection).zip(&*opened);
+        let index = used.take_while(|(lowest, used)| lowest == *used).count();
+        let connection = Connection(2 * index as u32);
+        opened.insert(index, connection);
+        self.command(Command::Connect {
+            connection,
+            to,
+            port,
+        });
+        connection
+    }
+
+    /// Sends a message on a connection.
+    pub fn write(&mut self, connection: Connection, message: N::Message) {
+        if !self.is_replay {
+            let body = self.encode(&message, "message");
+            self.command(Command::Write { connection, body });
+        }
+    }
+
+    /// Ends writing. The other end gets [`ConnectionEvent::End`] after all messages, and can still answer.
+    pub fn shutdown(&mut self, connection: Connection) {
+        self.command(Command::Shutdown { connection });
+    }
+
+    /// Ends writing, and releases the end. A message that would still arrive at it breaks the connection.
+    pub fn close(&mut self, connection: Connection) {
+        self.release(connection);
+        self.command(Command::Close { connection });
+    }
+
+    /// Breaks a connection, and releases the end.
+    pub fn reset(&mut self, connection: Connection) {
+        self.release(connection);
+        self.command(Command::Reset { connection });
+    }
+
+    /// Makes an end eventually learn of a break even if it only waits, as `SO_KEEPALIVE` does.
+    pub fn keepalive(&mut self, connection: Connection) {
+        self.command(Command::Keepalive { connection });
+    }
+
+    fn command(&mut self, command: Command) {
+        if !self.is_replay {
+            self.answer.commands.push(command);
+        }
+    }
+
+    fn release(&mut self, connection: Connection) {
+        self.answer.status.opened.retain(|it| *it != connection);
+    }
+}
+
 /// The methods for a node that forwards its steps to another process.
 #[doc(hidden)]
 impl<N: Node> Context<N> {
@@ -239,6 +300,7 @@ impl<N: Node> Context<N> {
         if let Some(status) = status {
             answer.status.timers.clone_from(&status.timers);
             answer.status.durable.clone_from(&status.durable);
+            answer.status.opened.clone_from(&status.opened);
         }
         Context {
             node,
@@ -262,14 +324,23 @@ impl<N: Node> Context<N> {
         self.answer.resets.clear();
         self.answer.replies = Some(Vec::new());
         self.answer.has_ops = true;
+        self.answer.has_connections = N::USES_CONNECTIONS;
         let status = &mut self.answer.status;
         match &input.event {
             Event::Timer { name } => status.timers.retain(|timer| timer.name != *name),
             Event::Restart { durable } => {
                 status.timers.clear();
+                status.opened.clear();
                 status.durable.clone_from(durable);
             }
-            Event::Start | Event::Call { .. } | Event::Receive { .. } => {}
+            Event::Connection {
+                connection,
+                event: ConnectionEvent::Reset,
+            } => self.release(*connection),
+            Event::Start
+            | Event::Call { .. }
+            | Event::Receive { .. }
+            | Event::Connection { .. } => {}
         }
     }
 
@@ -310,6 +381,16 @@ impl<N: Node> Context<N> {
     ) -> T {
         json.decode(subject)
             .unwrap_or_else(|error| self.abort(error))
+    }
+
+    fn recipient(&mut self, to: usize) -> u8 {
+        if to >= self.nodes() {
+            let last = self.nodes - 1;
+            self.invalid(format_args!(
+                "the node sends to the unknown recipient {to}; the nodes are 0 to {last}"
+            ));
+        }
+        to as u8
     }
 
     fn invalid(&mut self, why: impl Display) -> ! {

@@ -55,6 +55,11 @@ pub trait Runtime: Send + Sync {
         None
     }
 
+    /// Returns the text of a message, if the runtime has one.
+    fn describe(&self, _message: &Json) -> Option<String> {
+        None
+    }
+
     /// Stops after an error, and returns further lines for its message.
     fn stop_after_error(&self) -> String {
         String::new()
@@ -186,6 +191,10 @@ pub(crate) fn handle<N: Node>(node: Option<N>, event: &Event, context: &mut Cont
             node.receive(usize::from(*from), context.decode(body, "message"), context);
         }
         Event::Timer { name } => node.timer(context.timer_value(name), context),
+        Event::Connection { connection, event } => {
+            let event = event.map(|body| context.decode(body, "message"));
+            node.connection(*connection, event, context);
+        }
     }
     node
 }
@@ -218,7 +227,7 @@ pub(crate) fn conclude(
             ..Answer::default()
         });
     }
-    let outputs = answer.sends.len() + answer.replies.as_ref().map_or(0, Vec::len);
+    let outputs = answer.output_count();
     if outputs > MAX_OUTPUTS {
         return Err(Error::Invalid(format!(
             "one step may have {MAX_OUTPUTS} sends and replies, got {outputs}"

@@ -52,6 +52,7 @@ mod audit;
 mod clocks;
 mod cluster;
 mod compat;
+mod connections;
 mod consistency;
 mod context;
 mod diagnostics;
@@ -74,6 +75,7 @@ mod timer_coverage;
 mod zone;
 
 pub use concord_checker::checker::{Method, Walks};
+pub use connections::{Connection, ConnectionEvent};
 pub use context::Context;
 pub use node::{Key, Node};
 pub use nodes::{Model, Nodes, Operation};
@@ -95,6 +97,7 @@ pub enum Error {
 pub mod internal {
     pub use crate::audit::Audit;
     pub use crate::compat::simplified_check;
+    pub use crate::connections::Command;
     pub use crate::diagnostics::{Diagnostics, Language};
     pub use crate::executor::{Driver, Evaluation, Runtime};
     pub use crate::json::{Json, excerpt};

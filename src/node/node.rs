@@ -5,8 +5,8 @@ use std::fmt::Debug;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::Context;
 use crate::json::Json;
+use crate::{Connection, ConnectionEvent, Context};
 
 /// A node of a distributed system: a deterministic state machine that handles calls, messages and timers.
 ///
@@ -27,6 +27,9 @@ pub trait Node: Sized + 'static {
     /// The part of the node that properties see. Unless the scenario says otherwise, all views must converge.
     type View: Serialize + DeserializeOwned + 'static;
 
+    /// Whether the node opens or accepts [connections](Context::connect).
+    const USES_CONNECTIONS: bool = false;
+
     /// Starts a node. After a crash, [`Context::durable`] returns the value that it saved last.
     fn start(context: &mut Context<Self>) -> Self;
 
@@ -35,6 +38,15 @@ pub trait Node: Sized + 'static {
 
     /// Handles a message from the node with the index `from`.
     fn receive(&mut self, from: usize, message: Self::Message, context: &mut Context<Self>);
+
+    /// Handles an event at one of the node's [connections](Context::connect).
+    fn connection(
+        &mut self,
+        _connection: Connection,
+        _event: ConnectionEvent<Self::Message>,
+        _context: &mut Context<Self>,
+    ) {
+    }
 
     /// Handles the expiry of a timer, which is then no longer set.
     fn timer(&mut self, _timer: Self::Timer, _context: &mut Context<Self>) {}

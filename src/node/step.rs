@@ -7,6 +7,7 @@ use std::time::Duration;
 use concord_checker::cluster::letter;
 use serde::{Deserialize, Serialize, Serializer};
 
+use crate::connections::{Command, Connection, ConnectionEvent};
 use crate::json::{Json, excerpt};
 
 /// The maximum number of messages and replies in one step. It must stay below the cluster model's limit of 255 effects.
@@ -61,6 +62,10 @@ pub enum Event {
         #[serde(skip_serializing_if = "Option::is_none")]
         durable: Option<Json>,
     },
+    Connection {
+        connection: Connection,
+        event: ConnectionEvent<Json>,
+    },
 }
 
 impl From<Event> for Input {
@@ -82,6 +87,12 @@ impl Display for Input {
             Event::Restart {
                 durable: Some(durable),
             } => write!(f, "restart with {durable}"),
+            Event::Connection { connection, event } => write!(
+                f,
+                "receive {} on connection {}",
+                event.text(&Json::to_string),
+                connection.0
+            ),
         }?;
         match &self.choices[..] {
             [] => Ok(()),
@@ -109,6 +120,9 @@ pub struct Status {
     pub timers: Vec<Timer>,
     /// The client operations that the node offers in this state, sorted.
     pub ops: Vec<Json>,
+    /// The ends that a node in Rust has opened and not released, sorted.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub opened: Vec<Connection>,
     #[serde(skip)]
     pub snapshot: Option<Snapshot>,
 }
@@ -123,7 +137,14 @@ pub struct Answer {
     pub replies: Option<Vec<(u32, Json)>>,
     /// The names of the timers whose durations start again in this step.
     pub resets: Vec<Option<String>>,
+    /// The commands for connections, in order.
+    pub commands: Vec<Command>,
     pub has_ops: bool,
+    pub has_connections: bool,
+    /// Whether a program answers requests to describe a message.
+    pub describes: bool,
+    /// The ways in which the node's own environment is gentler than reality.
+    pub restrictions: Vec<String>,
     /// The random choices that a simulated step has made.
     pub choices: Vec<u8>,
     /// The names of the node's own invariants, each with whether it reads the calls.
@@ -131,6 +152,12 @@ pub struct Answer {
 }
 
 impl Answer {
+    /// Returns the number of outputs, whose maximum is [`MAX_OUTPUTS`].
+    #[must_use]
+    pub fn output_count(&self) -> usize {
+        self.sends.len() + self.commands.len() + self.replies.as_ref().map_or(0, Vec::len)
+    }
+
     /// Returns whether the handler ran to its end.
     pub(crate) fn is_done(&self) -> bool {
         self.choose.is_none() && self.failure.is_none()
@@ -188,13 +215,17 @@ impl Debug for Timer {
 
 impl Debug for Status {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Status")
+        let mut fields = f.debug_struct("Status");
+        fields
             .field("state", &self.state)
             .field("key", &self.key)
             .field("view", &self.view)
             .field("durable", &self.durable)
             .field("timers", &self.timers)
-            .field("ops", &self.ops)
-            .finish()
+            .field("ops", &self.ops);
+        if !self.opened.is_empty() {
+            fields.field("opened", &self.opened);
+        }
+        fields.finish()
     }
 }

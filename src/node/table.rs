@@ -151,7 +151,11 @@ impl Table {
 
     /// Returns the text of a message in counterexamples.
     pub(crate) fn describe(&self, message: &Json) -> String {
-        let text = self.memo().executor.describe(message);
+        let memo = self.memo();
+        let text = memo
+            .runtime
+            .describe(message)
+            .or_else(|| memo.executor.describe(message));
         text.map_or_else(|| message.step_text(), |text| excerpt(&text))
     }
 

@@ -204,6 +204,9 @@ impl<P: Protocol> Cluster<P> {
                         actions.push(ActionOf::Tick { node, tick });
                     }
                 }
+                for tick in self.connection_ticks(state, node) {
+                    actions.push(ActionOf::Tick { node, tick });
+                }
                 if open.crashes > 0 {
                     let kept = 0..=host.unsynced().len() as u8;
                     actions.extend(kept.map(|kept| ActionOf::Crash { node, kept }));
@@ -227,6 +230,18 @@ impl<P: Protocol> Cluster<P> {
             actions.push(ActionOf::Partition { node });
         }
         self.outage_actions(state, node, actions);
+    }
+
+    /// Returns the steps of connections that are enabled at a running node.
+    pub(super) fn connection_ticks(&self, state: &State<P>, node: u8) -> Vec<P::Tick> {
+        // Reading the budgets would make the memoized actions of any protocol depend on them.
+        if !self.protocol.has_connections() {
+            return Vec::new();
+        }
+        let may_lose = state.message_faults().losses > 0;
+        let is_cut = |from, to| state.network.is_cut(from, to);
+        self.protocol
+            .connection_ticks(state, node, may_lose, &is_cut)
     }
 
     /// Returns the remaining budgets for the faults of a node, each capped at 1.
@@ -528,9 +543,10 @@ impl<P: Protocol> Cluster<P> {
                 let ticket = protocol.ticket_text(*ticket);
                 format!("{kind} {ticket} of {}", letter(*node))
             }
-            ActionOf::Tick { node, tick } => {
-                format!("{} at {}", protocol.tick_text(tick), letter(*node))
-            }
+            ActionOf::Tick { node, tick } => match protocol.connection_step(tick) {
+                Some((text, _)) => text,
+                None => format!("{} at {}", protocol.tick_text(tick), letter(*node)),
+            },
             ActionOf::Crash { node, kept } => at_rest_text(kind, *node, *kept),
             ActionOf::CrashDuring {
                 action: step,

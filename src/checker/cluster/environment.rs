@@ -104,7 +104,9 @@ impl<P: Protocol> Cluster<P> {
     /// Returns whether a timer waits because a link holds the maximum number of its messages.
     pub(super) fn is_throttled(&self, state: &State<P>, node: u8, tick: &P::Tick) -> bool {
         let max = self.environment.timer_messages;
-        max > 0 && (state.network.throttled(max)).contains(&timer::<P>(node, tick))
+        max > 0
+            && ((state.network.throttled(max)).contains(&timer::<P>(node, tick))
+                || self.protocol.connections_throttle(state, node, tick, max))
     }
 
     pub(super) fn deepenings(&self) -> Vec<Deepening> {

@@ -5,7 +5,7 @@ use std::hash::Hash;
 use std::sync::Arc;
 use std::time::Duration;
 
-use concord_search::model::{Deepening, short_type_name};
+use concord_search::model::{Deepening, Mark, short_type_name};
 use concord_search::readable;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -296,6 +296,54 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
     #[doc(hidden)]
     fn is_due(&self, _state: &State<Self>, _node: u8, _tick: &Self::Tick) -> bool {
         true
+    }
+
+    /// Returns whether the history variables hold connections, whose steps are [ticks](Protocol::connection_ticks).
+    #[doc(hidden)]
+    fn has_connections(&self) -> bool {
+        false
+    }
+
+    /// Returns the steps of connections that are enabled at a running node. `is_cut` takes a sender and a receiver.
+    #[doc(hidden)]
+    fn connection_ticks(
+        &self,
+        _state: &State<Self>,
+        _node: u8,
+        _may_lose: bool,
+        _is_cut: &dyn Fn(u8, u8) -> bool,
+    ) -> Vec<Self::Tick> {
+        Vec::new()
+    }
+
+    /// Returns whether a tick spends one of the losses.
+    #[doc(hidden)]
+    fn is_loss(&self, _tick: &Self::Tick) -> bool {
+        false
+    }
+
+    /// Returns whether the connections of some link hold `max` messages of a node's timer.
+    #[doc(hidden)]
+    fn connections_throttle(
+        &self,
+        _state: &State<Self>,
+        _node: u8,
+        _tick: &Self::Tick,
+        _max: u8,
+    ) -> bool {
+        false
+    }
+
+    /// Returns the texts of the messages in flight on connections.
+    #[doc(hidden)]
+    fn connection_messages(&self, _ghost: &Self::Ghost) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// Returns the text and the mark of a tick that is a step of a connection.
+    #[doc(hidden)]
+    fn connection_step(&self, _tick: &Self::Tick) -> Option<(String, Mark)> {
+        None
     }
 
     /// Returns the bit mask of the nodes that can crash or lose their data, and whose links can fail on the real network.

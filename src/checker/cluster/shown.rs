@@ -67,6 +67,7 @@ impl<P: Protocol> Cluster<P> {
         let packets = state.network.packets().iter();
         let packets =
             packets.map(|it| link_text(&message(&self.protocol, &it.message), it.from, it.to));
+        let packets = packets.chain(self.protocol.connection_messages(&state.ghost));
         let calls = self.bounds.clients.iter().zip(&state.clients);
         let open = calls
             .filter(|(_, at)| at.waiting)
@@ -193,9 +194,12 @@ impl<P: Protocol> Cluster<P> {
                 let node = self.node_of(*client) as u8;
                 at(MarkKind::Local, &node)
             }
+            ActionOf::Tick { node, tick } => match self.protocol.connection_step(tick) {
+                Some((_, mark)) => mark,
+                None => at(MarkKind::Local, node),
+            },
             ActionOf::GiveUp { node, .. }
             | ActionOf::Publish { node, .. }
-            | ActionOf::Tick { node, .. }
             | ActionOf::Heal { node } => at(MarkKind::Local, node),
             ActionOf::Close { node } => at(MarkKind::Stop, node),
             ActionOf::LoseData { node }

@@ -409,6 +409,7 @@ impl<P: Protocol> Cluster<P> {
         };
         match action {
             ActionOf::Call { client, .. } => tally.calls = Some(*client),
+            ActionOf::Tick { tick, .. } if self.protocol.is_loss(tick) => tally.cost.losses = 1,
             ActionOf::Deliver { to, from, message }
             | ActionOf::Damage {
                 to, from, message, ..
@@ -788,6 +789,8 @@ impl<P: Protocol> Cluster<P> {
             ActionOf::Tick { node, tick } => {
                 running(*node).is_some_and(|machine| self.protocol.ticks(machine).contains(tick))
                     && (workload == Workload::Any || self.fires(state, *node, tick))
+                    || running(*node).is_some()
+                        && self.connection_ticks(state, *node).contains(tick)
             }
             ActionOf::Close { node } => running(*node).is_some(),
             ActionOf::Lose { .. }

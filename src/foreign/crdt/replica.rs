@@ -135,6 +135,9 @@ pub(super) fn succeeded(answer: &Answer) -> &Answer {
         Some(Failure::Error(text) | Failure::Assertion(text)) => {
             resume_unwind(Box::new(text.trim_end().to_owned()))
         }
+        None if !answer.commands.is_empty() => abort_check(
+            "the CRDT check supports no connections; remove the scenario's table `crdt`",
+        ),
         None => answer,
     }
 }

@@ -388,7 +388,7 @@ impl<'a> Auditor<'a> {
 
     /// Returns the fields of an answer that the model reads. Their keys are sorted: an order matters only once it has
     /// an effect.
-    fn fields(&self, answer: &Answer) -> [(&'static str, Value); 12] {
+    fn fields(&self, answer: &Answer) -> [(&'static str, Value); 13] {
         let sends = answer.sends.iter().map(|(to, body)| (*to, &**body));
         let sends = sorted_by_key(sends, |(to, body)| {
             (*to, (!self.is_fifo).then(|| body.to_string()))
@@ -407,6 +407,7 @@ impl<'a> Auditor<'a> {
             ("choose", json!(answer.choose)),
             ("view", json!(status.view)),
             ("sends", json!(sends)),
+            ("connections", json!(answer.commands)),
             ("replies", json!(replies)),
             ("timers", json!(status.timers)),
             ("reset", json!(answer.resets)),

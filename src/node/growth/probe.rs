@@ -283,7 +283,7 @@ impl Probe {
         let packets = state.network.packets();
         let mut shared = vec![(
             Part::whole(Place::InFlight),
-            Measures::of_count(packets.len()),
+            Measures::of_count(packets.len() + self.model.protocol.segment_count(state)),
         )];
         let clocks = Measures {
             sum: 0,

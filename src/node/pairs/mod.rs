@@ -132,6 +132,9 @@ impl Pairs {
         if let Some((name, _)) = unsupported {
             return Err(format!("it does not support the bound `{name}`"));
         }
+        if self.adapter.has_connections {
+            return Err("it does not support connections".to_owned());
+        }
         let goals = goals::named(properties, &self.adapter.scenario, &self.shared.features)?;
         let table = (self.shared.diagnostics.new_table)().map_err(|error| first_line(&error))?;
         let adapter = Adapter {

@@ -13,8 +13,9 @@ use concord_checker::cluster::{ActionOf, ClientProgram, Cluster, ClusterBounds, 
 
 use crate::clocks::MILLION;
 use crate::cluster::{Adapter, Call, Tick};
+use crate::connections::UNLIMITED_BUFFERS;
 use crate::consistency::Level;
-use crate::json::Json;
+use crate::json::{Json, excerpt};
 use crate::paths::ended_timers;
 use crate::scenario::MAX_CALLS;
 use crate::table::{Step, Table};
@@ -52,6 +53,9 @@ pub struct Features {
     /// Whether some node's `ops` are not empty.
     pub(crate) has_offers: bool,
     pub has_view: bool,
+    pub(crate) has_connections: bool,
+    /// The ways in which the nodes' own environment is gentler than reality.
+    pub(crate) restrictions: Vec<String>,
     pub predicates: Vec<Predicate>,
 }
 
@@ -64,6 +68,7 @@ impl Features {
     pub fn of(table: &Table, scenario: &Scenario) -> Result<Self, Error> {
         let mut features = Features::default();
         let mut invariants = BTreeSet::new();
+        let mut restrictions = BTreeSet::new();
         for node in 0..scenario.node_count() {
             let mut step = Step::start(node, scenario.node_count());
             while table.try_react(&step)?.answer.choose.is_some() {
@@ -73,8 +78,16 @@ impl Features {
             features.has_ops |= start.has_ops;
             features.has_offers |= !start.status.ops.is_empty();
             features.has_view |= start.status.view.is_some();
+            features.has_connections |= start.has_connections;
+            restrictions.extend(start.restrictions.iter().map(|text| excerpt(text)));
             invariants.extend(start.invariants.iter().cloned());
         }
+        restrictions.extend(
+            features
+                .has_connections
+                .then(|| UNLIMITED_BUFFERS.to_owned()),
+        );
+        features.restrictions = restrictions.into_iter().collect();
         for (name, reads_calls) in invariants {
             features
                 .predicates
@@ -121,6 +134,10 @@ pub(crate) fn check_of(model: Model, features: &Features) -> Check<Model> {
         .may_stop()
         .weakly_fair(|action| matches!(action, ActionOf::Start { .. } | ActionOf::Heal { .. }))
         .strongly_fair(|action| match action {
+            ActionOf::Tick {
+                tick: Tick::Connection(taken),
+                ..
+            } => taken.kind.is_fair(),
             // A timer with a duration need not fire if it is restarted or cancelled instead.
             ActionOf::Tick { tick, .. } => !matches!(tick, Tick::Timeout(_)),
             ActionOf::Call { .. } | ActionOf::Deliver { .. } => true,
@@ -134,6 +151,9 @@ pub(crate) fn check_of(model: Model, features: &Features) -> Check<Model> {
     if has_free_calls {
         let calls = |model: &Model| model.protocol.max_calls.unwrap_or_default() as u64;
         check = check.parameter_fn("calls", calls, set_calls);
+    }
+    for restriction in &features.restrictions {
+        check = check.restriction(restriction);
     }
     searched::with_properties(check, &scenario, features, has_free_calls)
 }
@@ -163,6 +183,7 @@ pub(crate) fn model(table: &Arc<Table>, scenario: &Scenario, features: &Features
                 .any(|consistency| consistency.level != Level::Linearizable),
         records_unknown_outcomes: scenario.expect.is_some(),
         merges: true,
+        has_connections: features.has_connections,
         timer_coverage: Arc::default(),
     };
     let clients = match listed {

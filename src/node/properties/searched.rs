@@ -108,7 +108,7 @@ fn with_premises(
         ),
         Property::Quiesces => check.premise(
             "`quiesces` is vacuous: no message is sent",
-            |model, state| !model.nothing_in_flight(state),
+            |model, state| !Searched { model, state }.is_quiet(),
         ),
         _ => check,
     }
@@ -187,6 +187,7 @@ impl Observation for Searched<'_> {
 
     fn is_quiet(&self) -> bool {
         self.model.nothing_in_flight(self.state)
+            && self.model.protocol.segment_count(self.state) == 0
     }
 
     fn have_calls_returned(&self) -> bool {

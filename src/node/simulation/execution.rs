@@ -7,6 +7,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use concord_checker::checker::abort_check;
 use concord_checker::cluster::token;
 use concord_checker::simulator::{
     Candidate, Effect, Event, EventKind, Execution, Frame, Log, Matching, Random, Scheduler, Setup,
@@ -15,9 +16,10 @@ use concord_checker::simulator::{
 use foldhash::{HashMap, HashSet};
 
 use super::clock::Clock;
-use super::network::{Network, Packet};
+use super::network::{Network, Outputs, Packet};
 use super::{Budgets, Instance, Moment, Plan, Wanted, Workload};
 use crate::cluster::{Call, with_fresh};
+use crate::connections::{Move, UNDECLARED};
 use crate::consistency::Level;
 use crate::json::{Json, stable_hash};
 use crate::operations::Operations;
@@ -58,8 +60,16 @@ pub(super) struct Cluster {
 /// The details of an event that its text needs.
 pub(super) struct Last {
     pub(super) event: Event,
-    pub(super) body: Option<Json>,
+    pub(super) subject: Subject,
     pub(super) has_waited: bool,
+}
+
+/// The thing that an event has handled.
+pub(super) enum Subject {
+    None,
+    Call { body: Json, has_sent: bool },
+    Message(Json),
+    Move(Move),
 }
 
 pub(super) struct Host {
@@ -180,13 +190,13 @@ impl Cluster {
     /// Returns whether a crash of the sender may have kept a message from leaving.
     pub(super) fn may_be_unsent(&self, from: u8, packet: &Packet) -> bool {
         let sender = self.host(from);
-        !sender.is_running && packet.id.step == sender.last_step
+        !sender.is_running && packet.stamp.id.step == sender.last_step
     }
 
     /// Returns the earliest deadline of any timer or message.
     pub(super) fn deadline(&self) -> Option<u64> {
         let timers = self.hosts.iter().flat_map(|host| host.clock.deadlines());
-        let messages = self.network.next_deadlines();
+        let messages = self.network.oldest().filter_map(|(.., it)| it.deadline);
         timers.map(|(_, deadline)| *deadline).chain(messages).min()
     }
 
@@ -233,17 +243,12 @@ impl Cluster {
             ops: matches!(self.plan.workload, Workload::Free(Call::Offered, _)),
             state: self.is_recorded,
         };
-        let is_input = input.is_some();
-        let call = match input {
-            Some(step::Event::Call { id, .. }) => Some(id),
-            _ => None,
-        };
         let host = &mut self.hosts[usize::from(node)];
         let moment = Moment {
             time: host.clock.read(self.now),
             seed: event.seed,
         };
-        let answer = host.instance.step(input, moment, wanted);
+        let answer = host.instance.step(input.clone(), moment, wanted);
         if let Some(failure) = &answer.failure {
             self.fail(node, failure);
             return false;
@@ -261,26 +266,41 @@ impl Cluster {
         let Status {
             timers, durable, ..
         } = &answer.status;
-        let outputs = (node, &host.view, &sends, &replies, timers, durable);
+        let commands = &answer.commands;
+        let outputs = (
+            node, &host.view, &sends, commands, &replies, timers, durable,
+        );
         self.log.outputs.push((self.step, stable_hash(&outputs)));
         host.answer = Rc::clone(&answer);
-        if !is_input {
+        let Some(event) = &input else {
             return false;
-        }
+        };
         host.last_step = self.step;
         host.clock.update_timers(self.now, &answer);
-        self.send(node, &sends);
-        match (&answer.replies, call) {
-            (None, Some(id)) => self.reply(id, &Json::new(())),
+        self.send(
+            node,
+            &Outputs {
+                event,
+                sends: &sends,
+                commands,
+            },
+        );
+        match (&answer.replies, event) {
+            (None, step::Event::Call { id, .. }) => self.reply(*id, &Json::new(())),
             _ => replies.iter().for_each(|(id, body)| self.reply(*id, body)),
         }
-        !answer.sends.is_empty()
+        !(sends.is_empty() && commands.is_empty())
     }
 
-    fn send(&mut self, from: u8, sends: &[&(u8, Json)]) {
+    fn send(&mut self, from: u8, outputs: &Outputs<'_>) {
+        if !self.plan.has_connections && !outputs.commands.is_empty() {
+            abort_check(UNDECLARED);
+        }
         let max_delay = self.plan.scenario.timing().max_delay;
         let deadline = max_delay.map(|delay| self.now.saturating_add(delay.as_nanos() as u64));
-        self.network.send(from, self.step, sends, deadline);
+        if let Err(why) = self.network.send(from, self.step, outputs, deadline) {
+            abort_check(why);
+        }
     }
 
     fn reply(&mut self, id: u32, body: &Json) {
@@ -307,6 +327,7 @@ impl Cluster {
     }
 
     fn crash(&mut self, node: u8, loses_data: bool) {
+        self.network.streams.crash(node);
         let host = &mut self.hosts[usize::from(node)];
         host.is_running = false;
         host.clock.stop_timers();
@@ -402,7 +423,7 @@ impl Cluster {
         } = *event;
         let link = self.network.link(peer, node);
         let index = link
-            .binary_search_by_key(event.messages.first()?, |packet| packet.id)
+            .binary_search_by_key(event.messages.first()?, |packet| packet.stamp.id)
             .ok()?;
         let is_fifo = self.plan.scenario.is_fifo();
         let is_unsent =
@@ -437,8 +458,16 @@ impl Cluster {
         is_faulty && self.budgets.left(event.kind) != Some(0)
     }
 
-    /// Takes an event. Returns `None` if it is not enabled, and otherwise the body of its call or message.
-    fn try_take(&mut self, event: &mut Event, matching: Matching) -> Option<(Option<Json>, bool)> {
+    /// Takes an event, or returns `None` if it is not enabled.
+    fn try_take(&mut self, event: &mut Event, matching: Matching) -> Option<Subject> {
+        if let Some(taken) = self.find_move(event, matching) {
+            self.advance(event);
+            self.network.streams.take(&taken);
+            if let Some(input) = taken.input() {
+                self.handle(event, Some(input));
+            }
+            return Some(Subject::Move(taken));
+        }
         let Event {
             kind, node, peer, ..
         } = *event;
@@ -449,7 +478,7 @@ impl Cluster {
                 let body = self.call_body(event, matching)?;
                 self.advance(event);
                 let has_sent = self.call(event, body.clone());
-                return Some((Some(body), has_sent));
+                return Some(Subject::Call { body, has_sent });
             }
             EventKind::Deliver | EventKind::Duplicate | EventKind::Lose | EventKind::Drop => {
                 let index = self.position(event)?;
@@ -462,7 +491,7 @@ impl Cluster {
                     let body = body.clone();
                     self.handle(event, Some(step::Event::Receive { from: peer, body }));
                 }
-                return Some((Some(body), false));
+                return Some(Subject::Message(body));
             }
             EventKind::Timer | EventKind::Timeout => {
                 let earliest = self.deadline();
@@ -511,7 +540,7 @@ impl Cluster {
             }
             _ => return None,
         }
-        Some((None, false))
+        Some(Subject::None)
     }
 }
 
@@ -533,19 +562,20 @@ impl Execution for Cluster {
         let before = self.now;
         let old_view = self.host(event.node).view.clone();
         let was_running = self.host(event.node).is_running;
-        let Some((body, has_sent)) = self.try_take(event, matching) else {
+        let Some(subject) = self.try_take(event, matching) else {
             return Effect::Disabled;
         };
         self.budgets.spend(event.kind);
         let host = self.host(event.node);
         let has_changed = host.view != old_view || host.is_running != was_running;
+        let has_sent = matches!(subject, Subject::Call { has_sent: true, .. });
         let is_visible = has_changed || has_sent || host.view.is_none();
         if self.is_recorded {
             let event = event.clone();
             let has_waited = self.now > before;
             self.last = Some(Last {
                 event,
-                body,
+                subject,
                 has_waited,
             });
         }
@@ -580,17 +610,16 @@ impl Execution for Cluster {
                     ..Event::new(EventKind::Timeout, node)
                 });
             }
-            for from in 0..self.count() {
-                if let Some(packet) = self.network.link(from, node).front()
-                    && packet.deadline == Some(earliest)
-                {
-                    return Some(Event::with_message(
-                        EventKind::Deliver,
-                        node,
-                        from,
-                        packet.id,
-                    ));
-                }
+            let mut oldest = self.network.oldest();
+            if let Some((from, _, stamp)) =
+                oldest.find(|(_, to, stamp)| *to == node && stamp.deadline == Some(earliest))
+            {
+                return Some(Event::with_message(
+                    EventKind::Deliver,
+                    node,
+                    from,
+                    stamp.id,
+                ));
             }
         }
         None

@@ -61,7 +61,7 @@ pub trait LiveRuntime: Send + Sync {
 /// A live node in this process.
 pub(crate) struct Local<N: Node> {
     node: Option<N>,
-    /// The node's timers and durable value.
+    /// The node's timers, durable value and opened connections.
     status: Status,
     place: [u8; 2],
     runtime: Arc<dyn Runtime>,
@@ -117,6 +117,7 @@ impl<N: Node> Instance for Local<N> {
         let answer = answer.unwrap_or_else(|error| abort_check(error));
         self.status.timers.clone_from(&answer.status.timers);
         self.status.durable.clone_from(&answer.status.durable);
+        self.status.opened.clone_from(&answer.status.opened);
         Rc::new(answer)
     }
 }

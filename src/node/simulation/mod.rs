@@ -2,6 +2,7 @@
 
 mod checks;
 mod clock;
+mod connections;
 mod execution;
 mod instance;
 mod network;
@@ -54,6 +55,7 @@ struct Plan {
     runtime: Arc<dyn LiveRuntime>,
     scenario: Scenario,
     has_view: bool,
+    has_connections: bool,
     properties: Vec<Property>,
     workload: Workload,
     /// The maximum number of each fault. `None` is no maximum.
@@ -93,13 +95,28 @@ impl Budgets {
         }))
     }
 
+    /// Returns the kind whose budget an event spends.
+    fn charged(kind: EventKind) -> EventKind {
+        match kind {
+            EventKind::Break => EventKind::Lose,
+            _ => kind,
+        }
+    }
+
     /// Returns the remaining number of events of a kind, or `None` if it has no maximum.
     fn left(&self, kind: EventKind) -> Option<usize> {
-        self.0.iter().find(|budget| budget.0 == kind)?.2
+        self.0
+            .iter()
+            .find(|budget| budget.0 == Self::charged(kind))?
+            .2
     }
 
     fn spend(&mut self, kind: EventKind) {
-        for (_, _, left) in self.0.iter_mut().filter(|budget| budget.0 == kind) {
+        for (_, _, left) in self
+            .0
+            .iter_mut()
+            .filter(|budget| budget.0 == Self::charged(kind))
+        {
             *left = left.map(|left| left.saturating_sub(1));
         }
     }
@@ -163,6 +180,7 @@ impl NodeSimulator {
             runtime: Arc::clone(&self.runtime),
             scenario: scenario.clone(),
             has_view: self.features.has_view,
+            has_connections: self.features.has_connections,
             properties: self.properties.clone(),
             workload,
             faults: Budgets::new(model.bounds.faults, lifts),
@@ -218,6 +236,7 @@ impl Simulator for NodeSimulator {
         let mut restrictions =
             Vec::from_iter((!limits.is_empty()).then(|| format!("at most {}", limits.join(", "))));
         restrictions.push("one open call per node".to_owned());
+        restrictions.extend_from_slice(&self.features.restrictions);
         restrictions.extend(scenario.walk_restrictions(plan.drift_ppm, self.table.has_durations()));
         restrictions.push(format!(
             "a livelock is suspected after {}",

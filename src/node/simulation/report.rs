@@ -7,8 +7,10 @@ use concord_checker::readable;
 use concord_checker::simulator::{EventKind, Frame};
 use serde_json::Value;
 
-use super::execution::{Cluster, Host, Last};
+use super::execution::{Cluster, Host, Last, Subject};
 use crate::cluster::displayed_status;
+use crate::connections::Describe;
+use crate::json::Json;
 use crate::step::{Event, Input};
 
 impl Cluster {
@@ -16,10 +18,12 @@ impl Cluster {
         let name = |node: u8| letter(node).to_string();
         let hosts = (0..).zip(&self.hosts);
         let pairs = (0..self.count()).flat_map(|to| (0..self.count()).map(move |from| (from, to)));
+        let describe = |body: &Json| self.plan.table.describe(body);
         let in_flight = pairs.clone().flat_map(|(from, to)| {
             let packets = self.network.link(from, to).iter();
-            packets.map(move |packet| link_text(&self.plan.table.describe(&packet.body), from, to))
+            packets.map(move |packet| link_text(&describe(&packet.body), from, to))
         });
+        let in_flight = in_flight.chain(self.network.streams.in_flight(&describe));
         let cut = pairs.filter(|(from, to)| self.network.is_cut(*from, *to));
         let cut = cut.map(|(from, to)| format!("{} -/-> {}", letter(from), letter(to)));
         let unanswered = hosts.clone().filter_map(|(node, host)| {
@@ -46,27 +50,31 @@ impl Cluster {
         let views =
             running.filter_map(|(node, host)| Some((name(node), host.view.clone()??.to_string())));
         let last = self.last.as_ref();
-        let message = last.filter(|last| !last.event.messages.is_empty());
-        let message = message.and_then(|last| Some(self.plan.table.describe(last.body.as_ref()?)));
+        let message = last.and_then(|last| match &last.subject {
+            Subject::Message(body) => Some(describe(body)),
+            Subject::Move(taken) => taken.segment_text(&describe),
+            Subject::Call { .. } | Subject::None => None,
+        });
         Frame {
-            text: last.map_or_else(String::new, |last| self.text(last, message.as_deref())),
+            text: last.map_or_else(String::new, |last| self.text(last, &describe)),
             messages: Vec::from_iter(message),
             state: readable::parts(nodes.chain(others)),
             views: views.collect(),
         }
     }
 
-    fn text(&self, last: &Last, message: Option<&str>) -> String {
+    fn text(&self, last: &Last, describe: Describe<'_>) -> String {
         let event = &last.event;
         let node = letter(event.node);
         let time = Duration::from_nanos(event.time);
-        let mut text = match (event.kind, &last.body, message) {
-            (kind, _, Some(message)) => format!(
+        let mut text = match (event.kind, &last.subject) {
+            (_, Subject::Move(taken)) => taken.text(describe),
+            (kind, Subject::Message(body)) => format!(
                 "{} {}",
                 kind.name(),
-                link_text(message, event.peer, event.node)
+                link_text(&describe(body), event.peer, event.node)
             ),
-            (_, Some(body), _) => format!("call {} at {node}", body.step_text()),
+            (_, Subject::Call { body, .. }) => format!("call {} at {node}", body.step_text()),
             (EventKind::Timer | EventKind::Timeout, ..) => {
                 let name = event.name.as_deref().map(str::to_owned);
                 format!("{} at {node}", Input::from(Event::Timer { name }))

@@ -6,8 +6,8 @@ use concord_checker::simulator::{Candidate, Event, EventKind, Random, Scheduler,
 use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 
-use super::Workload;
 use super::execution::Cluster;
+use super::{Workload, connections};
 use crate::cluster::Call;
 use crate::json::stable_hash;
 use crate::scenario::stem;
@@ -54,6 +54,7 @@ impl Cluster {
 
     pub(super) fn add_candidates(&self, candidates: &mut Vec<Candidate>) {
         self.add_local_candidates(candidates);
+        self.add_move_candidates(candidates);
         let mut add = |kind, node, peer, count| {
             let budget = self.budgets.left(kind);
             if count > 0 && budget != Some(0) {
@@ -125,6 +126,15 @@ impl Cluster {
             .now
             .saturating_add((scheduler.latency() * period) as u64);
         match kind {
+            _ if candidate.label == connections::LABEL => {
+                let mut moves = self.moves();
+                moves.retain(|(it, _)| (it.kind, it.node, it.peer) == (kind, node, peer));
+                let (drawn, _) = moves.swap_remove(scheduler.random().random_range(0..moves.len()));
+                event = Event {
+                    time: event.time,
+                    ..drawn
+                };
+            }
             EventKind::Deliver | EventKind::Duplicate | EventKind::Lose | EventKind::Drop => {
                 let link = self.network.link(peer, node);
                 // The candidate of an intact link has only the message that a crash has kept from leaving.
@@ -135,7 +145,7 @@ impl Cluster {
                     scheduler.message(count)
                 };
                 event.peer = peer;
-                event.messages.push(link[index].id);
+                event.messages.push(link[index].stamp.id);
             }
             EventKind::Partition => {
                 let groups = Vec::from_iter(self.groups());
@@ -164,6 +174,9 @@ impl Cluster {
                 | EventKind::Duplicate
                 | EventKind::Timer
                 | EventKind::Timeout
+                | EventKind::Break
+                | EventKind::Reset
+                | EventKind::Hangup
         );
         if is_input || kind == EventKind::Start {
             event.seed = scheduler.random().random();
@@ -233,12 +246,16 @@ impl Cluster {
             return repair;
         }
         let pairs = (0..self.count()).flat_map(|from| (0..self.count()).map(move |to| (from, to)));
-        let fronts = pairs
-            .filter_map(|(from, to)| Some((self.network.link(from, to).front()?.id, from, to)));
-        let delivery = fronts.min().map(|(id, from, to)| Event {
-            seed,
-            ..Event::with_message(EventKind::Deliver, to, from, id)
+        let fronts = pairs.filter_map(|(from, to)| {
+            Some((self.network.link(from, to).front()?.stamp.id, from, to))
         });
+        let fronts = fronts
+            .min()
+            .map(|(id, from, to)| Event::with_message(EventKind::Deliver, to, from, id));
+        let moves = self.moves().into_iter().filter(|(_, it)| it.kind.is_fair());
+        let fair = fronts.into_iter().chain(moves.map(|(event, _)| event));
+        let oldest = fair.min_by(|one, other| one.messages.cmp(&other.messages));
+        let delivery = oldest.map(|event| Event { seed, ..event });
         let backlog = self.network.backlog();
         let turn = self.turn.get_or_insert(backlog + MAX_TURN);
         if delivery.is_some() && *turn > 0 {

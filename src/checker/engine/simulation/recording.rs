@@ -326,6 +326,7 @@ impl Recording {
         let kind = match event.kind {
             EventKind::Duplicate => MarkKind::Repeated,
             EventKind::Lose | EventKind::Drop => MarkKind::Lost,
+            EventKind::Break | EventKind::Reset | EventKind::Hangup => MarkKind::Fault,
             _ if !event.messages.is_empty() => MarkKind::Message,
             EventKind::Crash | EventKind::LoseData => MarkKind::Crash,
             EventKind::Start => MarkKind::Start,
@@ -338,7 +339,7 @@ impl Recording {
         if kind == MarkKind::Answer {
             return vec![mark.from(letter(event.peer))];
         }
-        if event.messages.is_empty() {
+        if event.messages.is_empty() || kind == MarkKind::Fault {
             return vec![mark];
         }
         let messages = event.messages.iter().zip(&frame.messages);

@@ -65,6 +65,12 @@ pub enum EventKind {
     Heal,
     /// Sets the drift of a node's clock, and the time since its start.
     Clock,
+    /// An end learns that its connection has broken, which counts as a loss.
+    Break,
+    /// An end learns that its connection has broken, which costs no budget.
+    Reset,
+    /// An end sees the sockets of a crashed process close.
+    Hangup,
     /// The faults stop, and fair steps follow until the system has settled.
     Settle,
 }
@@ -104,6 +110,9 @@ impl EventKind {
             EventKind::Partition => "partition",
             EventKind::Heal => "heal",
             EventKind::Clock => "clock",
+            EventKind::Break => "break",
+            EventKind::Reset => "reset",
+            EventKind::Hangup => "hangup",
             EventKind::Settle => "settle",
         };
         name.to_owned()

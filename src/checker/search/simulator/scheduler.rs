@@ -141,7 +141,7 @@ impl Scheduler {
         self.random.random_bool(probability)
     }
 
-    /// Returns the group of the next event, or `None` if there are no candidates.
+    /// Returns the group of the next event, or `None` if the run ends.
     pub(crate) fn pick(&mut self, candidates: &[Candidate]) -> Option<Candidate> {
         self.step += 1;
         if self.happens(Parameter::Flapping, &[0.01, 0.03, 0.1, 0.1, 0.15]) {
@@ -160,7 +160,10 @@ impl Scheduler {
         }
         let index = draw(&mut self.random, &weights);
         self.weights = weights;
-        Some(candidates[index?])
+        let picked = candidates[index?];
+        // An end may never learn of a break, but a run with nothing else to do would always tell it.
+        let is_silent = matches!(picked.kind, EventKind::Reset | EventKind::Hangup) && self.weight(&picked) == RARE;
+        (!is_silent).then_some(picked)
     }
 
     /// Records whether the event of a candidate had a visible effect.
@@ -241,8 +244,9 @@ impl Scheduler {
             Kind::Timer => &[0.02, 0.05, 0.1, 0.2],
             Kind::Timeout => &[0.03, 0.1, 0.3, 1.0],
             Kind::Duplicate | Kind::Lose => &[RARE, 0.01, 0.05, 0.2],
-            Kind::Crash | Kind::LoseData | Kind::Partition => &[RARE, 0.01, 0.05],
+            Kind::Crash | Kind::LoseData | Kind::Partition | Kind::Break => &[RARE, 0.01, 0.05],
             Kind::Drop => &[RARE, 0.3, 3.0],
+            Kind::Reset | Kind::Hangup => &[RARE, 0.03, 0.3, 3.0],
             Kind::Start => &[0.1, 1.0, 10.0],
             Kind::Heal => &[0.01, 0.03, 0.1],
         };

@@ -1,0 +1,83 @@
+//! The moves of connections as the events of a live cluster.
+//!
+//! An event names a segment as it names any message. It names an end by the step that has created it.
+
+use concord_checker::simulator::{Candidate, Event, EventKind, Matching, MessageId};
+
+use super::execution::Cluster;
+use crate::connections::{Conditions, Move, MoveKind};
+
+/// The label that tells the candidates of connections apart from those of other messages.
+pub(super) const LABEL: u64 = 1;
+
+impl Cluster {
+    /// Returns the enabled moves, each with its event.
+    pub(super) fn moves(&self) -> Vec<(Event, Move)> {
+        if !self.plan.has_connections {
+            return Vec::new();
+        }
+        let may_lose = self.budgets.left(EventKind::Lose) != Some(0);
+        let conditions = Conditions {
+            is_running: &|node| self.host(node).is_running,
+            is_cut: &|from, to| self.network.is_cut(from, to),
+            lossy_nodes: if may_lose {
+                self.plan.scenario.faulty_mask()
+            } else {
+                0
+            },
+        };
+        let moves = self.network.streams.moves(&conditions).into_iter();
+        let events = moves.map(|(enabled, stamp)| {
+            let end = || self.network.origin(enabled.to, enabled.connection);
+            let id: MessageId = stamp.map_or_else(end, |stamp| stamp.id);
+            let event = Event::with_message(kind(enabled.kind), enabled.to, enabled.from, id);
+            (event, enabled)
+        });
+        events.collect()
+    }
+
+    pub(super) fn add_move_candidates(&self, candidates: &mut Vec<Candidate>) {
+        for (event, _) in self.moves() {
+            candidates.push(Candidate {
+                peer: event.peer,
+                label: LABEL,
+                budget: self.budgets.left(event.kind),
+                ..Candidate::new(event.kind, event.node)
+            });
+        }
+    }
+
+    /// Returns the enabled move of an event, and updates the event's kind. Whether a fault is free depends on earlier
+    /// events, which shrinking may have removed.
+    pub(super) fn find_move(&self, event: &mut Event, matching: Matching) -> Option<Move> {
+        if event.messages.is_empty() {
+            return None;
+        }
+        let class = |kind| match kind {
+            EventKind::Lose if matching != Matching::Exact => EventKind::Drop,
+            EventKind::Break if matching != Matching::Exact => EventKind::Reset,
+            _ => kind,
+        };
+        let (enabled, found) = self.moves().into_iter().find(|(enabled, _)| {
+            (
+                class(enabled.kind),
+                enabled.node,
+                enabled.peer,
+                &enabled.messages,
+            ) == (class(event.kind), event.node, event.peer, &event.messages)
+        })?;
+        event.kind = enabled.kind;
+        Some(found)
+    }
+}
+
+fn kind(kind: MoveKind) -> EventKind {
+    match kind {
+        MoveKind::Deliver => EventKind::Deliver,
+        MoveKind::Lose => EventKind::Lose,
+        MoveKind::Drop => EventKind::Drop,
+        MoveKind::Break => EventKind::Break,
+        MoveKind::Reset | MoveKind::FairReset => EventKind::Reset,
+        MoveKind::Hangup => EventKind::Hangup,
+    }
+}
