@@ -180,12 +180,18 @@ fn cluster(replicas: usize, programs: &[&[Call]], crashes: u8, data_losses: u8) 
 fn checked(cluster: Cluster) -> Check<Cluster> {
     let has_one_dialer = cluster.protocol.dialers == 1;
     let syncs_heads = cluster.protocol.syncs_heads;
+    let checks_order_only = cluster.protocol.checks_order_only;
     let mut check = Check::precompiled(cluster).documented(properties);
     if has_one_dialer {
         check = check.restriction("only the first node opens connections");
     }
     if syncs_heads {
         check = check.restriction("every write is synced");
+    }
+    if checks_order_only {
+        check = check.restriction(
+            "only causal order and exactly-once delivery are checked, and no liveness",
+        );
     }
     check
 }
