@@ -370,12 +370,18 @@ impl<M: Model + 'static> Check<M> {
         self
     }
 
-    /// Adds a warning that is known before the search, so that an incomplete search gives it too.
+    /// Adds a warning that is known before the search, so that an incomplete search gives it too. With a `property`, it
+    /// applies only if that one is checked.
     #[doc(hidden)]
     #[must_use]
-    pub fn warn(mut self, warning: &str) -> Self {
+    pub fn warn(mut self, property: Option<&'static str>, warning: &str) -> Self {
         self.definition.certain_warnings.push(warning.to_owned());
-        self.warn_unless(warning, |_, _| false)
+        self.definition.premises.push(Premise {
+            property,
+            warning: warning.to_owned(),
+            condition: Condition::Added(Arc::new(|_, _| false)),
+        });
+        self
     }
 
     /// Adds a warning like [`Check::warn_unless`], which applies only if the most recently added property is checked.

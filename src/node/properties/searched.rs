@@ -45,7 +45,7 @@ pub(super) fn with_properties(
     }
     if scenario.converges && !features.has_view {
         let warning = "`converges` is not checked: the node has no `view` at its start; give it one, or set `converges = false`";
-        check = check.warn(warning);
+        check = check.warn(None, warning);
     }
     if has_free_calls && features.has_ops && !features.has_offers {
         let warning = "no call is made, because the node offers no `ops`; list the calls, or set `calls` to 0";
@@ -99,7 +99,7 @@ fn with_premises(
             };
             let warning =
                 format!("`{name}` is not checked: it needs a `view`, and `converges = true`");
-            check.premise(warning, |_, _| false)
+            check.warn(Some(property.name()), &warning)
         }
         Property::Converges => check.premise(
             "`converges` is vacuous: no two replicas were compared; use at least 2",

@@ -226,6 +226,19 @@ fn cloned_and_replayed_nodes_have_equal_state_counts() {
 }
 
 #[test]
+fn incomplete_search_warns_of_an_unchecked_final_view_if_its_level_is_checked() {
+    let scenario = Scenario::standard().calls(1).converges(false);
+    let scenario = scenario.eventual(DataType::Counter);
+    for (property, warns) in [("eventual", true), ("assertions", false)] {
+        let check = Nodes::<Counter<false>>::cloned(scenario.clone()).check();
+        let checked = check.only(property).max_states(3).run();
+        assert_eq!(checked.verdict(property), Verdict::Unknown, "{checked}");
+        let warning = "`eventual_final_view` is not checked";
+        assert_eq!(checked.to_string().contains(warning), warns, "{checked}");
+    }
+}
+
+#[test]
 fn liveness_that_fails_only_at_the_bound_on_firings_is_inconclusive() {
     let scenario = Scenario::without_faults().calls(1).timer_firings(1);
     let checked = Nodes::<Counter<false>>::cloned(scenario).run();

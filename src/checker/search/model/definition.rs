@@ -319,6 +319,9 @@ impl<M: Model + 'static> Definition<M> {
         }
         schema.restrictions.clone_from(&self.restrictions);
         schema.certain_warnings.clone_from(&self.certain_warnings);
+        schema
+            .certain_warnings
+            .retain(|warning| schema.premises.contains(warning));
         schema.limit_predicates(conditions.len());
         conditions
     }
