@@ -2,7 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Read, Write};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 
 use serde_json::json;
 
@@ -101,9 +101,7 @@ fn follow_stops_on_interrupt() {
     // The writer is in the middle of a line.
     fs::write(&path, format!("{HEADER}\n{START}\n{READ}")).unwrap();
     let (child, _errors) = follow(path.to_str().unwrap());
-    let id = child.id().to_string();
-    let killed = Command::new("kill").args(["-INT", &id]).status();
-    assert!(killed.unwrap().success());
+    crate::support::send_signal("INT", &child.id().to_string());
     let (code, output) = ended(child);
     assert_eq!(code, 0, "{output}");
     assert!(output.contains("conforms, 1 step\n"), "{output}");

@@ -7,6 +7,8 @@ use std::process::{Command, Stdio};
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 
+#[cfg(unix)]
+use crate::support::send_signal;
 use crate::support::{command, concord};
 
 const HEADER: &str = r#"{"trace":"concord/1","system":"counter","config":{"nodes":["a"]}}"#;
@@ -186,14 +188,7 @@ fn sigint_exits_130_with_partial_results() {
     let mut output = BufReader::new(child.stdout.take().unwrap());
     // Signals are caught before the first line is printed.
     output.read_line(&mut String::new()).unwrap();
-    let id = child.id().to_string();
-    assert!(
-        Command::new("kill")
-            .args(["-INT", &id])
-            .status()
-            .unwrap()
-            .success()
-    );
+    send_signal("INT", &child.id().to_string());
     let rest: Vec<_> = output.lines().map(Result::unwrap).collect();
     assert_eq!(child.wait().unwrap().code(), Some(130));
     let last = rest.last().unwrap();
@@ -214,9 +209,7 @@ fn ignored_sighup_does_not_stop_the_run() {
         .unwrap();
     let mut output = BufReader::new(child.stdout.take().unwrap());
     output.read_line(&mut String::new()).unwrap();
-    let id = child.id().to_string();
-    let told = Command::new("kill").args(["-HUP", &id]).status().unwrap();
-    assert!(told.success());
+    send_signal("HUP", &child.id().to_string());
     let last = output.lines().map(Result::unwrap).last().unwrap();
     assert!(last.starts_with("PASS"), "{last}");
     assert_eq!(child.wait().unwrap().code(), Some(0));

@@ -114,3 +114,11 @@ impl From<Child> for Ran {
         }
     }
 }
+
+/// Signals a process, or a process group if the id is negative.
+#[cfg(unix)]
+pub(crate) fn send_signal(signal: &str, id: &str) {
+    let kill = format!("kill -s {signal} -- {id}");
+    let status = Command::new("sh").args(["-c", &kill]).status();
+    assert!(status.unwrap().success());
+}

@@ -7,7 +7,8 @@ use std::process::{Command, Stdio};
 
 use common::served::until;
 
-use super::{Project, assert_ran, ran, send_signal};
+use super::{Project, assert_ran, ran};
+use crate::support::send_signal;
 
 /// Records the id of a process that ignores its input and the signals that can be ignored.
 const SLEEPER: &str = "trap '' HUP INT TERM; echo $$ > new; mv new pid; exec sleep 600\n";

@@ -92,14 +92,6 @@ fn ran(command: &mut Command) -> Ran {
     }
 }
 
-/// Signals a process, or a process group if the id is negative.
-#[cfg(target_os = "linux")]
-fn send_signal(signal: &str, id: &str) {
-    let kill = format!("kill -s {signal} -- {id}");
-    let status = Command::new("sh").args(["-c", &kill]).status();
-    assert!(status.unwrap().success());
-}
-
 #[track_caller]
 fn assert_ran(ran: &Ran, code: i32, parts: &[&str]) {
     let text = format!("{}{}", ran.output, ran.errors);
@@ -531,7 +523,7 @@ fn hanging_node_is_killed_when_the_command_exits() {
         let mut check = check.stdout(Stdio::null()).spawn().unwrap();
         let pid = || fs::read_to_string(project.0.path().join("pid")).unwrap_or_default();
         assert!(wait(&|| !pid().is_empty()));
-        send_signal(signal, &check.id().to_string());
+        crate::support::send_signal(signal, &check.id().to_string());
         assert_eq!(check.wait().unwrap().code(), code);
         // An orphan may stay a zombie, if nothing reaps it.
         let stat = || fs::read_to_string(format!("/proc/{}/stat", pid()));
