@@ -87,19 +87,15 @@ impl Source {
                  name a lasting one with --sources",
             );
         }
-        let patches = match self {
-            Self::Folder(folder) | Self::Cache(folder) => patches(&path::absolute(folder)?)?,
-            _ => String::new(),
-        };
-        let keys = self.keys()?;
-        Ok(Dependency { keys, patches })
+        self.to_dependency()
     }
 
-    /// Returns the keys of a dependency on this source.
-    fn keys(&self) -> Result<String> {
+    fn to_dependency(&self) -> Result<Dependency> {
         let release = format!("package = \"{PACKAGE}\", version = \"{VERSION}\"");
-        Ok(match self {
-            Self::Folder(folder) | Self::Cache(folder) => folder_keys(&path::absolute(folder)?)?,
+        let keys = match self {
+            Self::Folder(folder) | Self::Cache(folder) => {
+                return folder_dependency(&path::absolute(folder)?);
+            }
             Self::Git { url, commit: None } => format!("git = {}", quoted(url)?),
             Self::Git {
                 url,
@@ -113,11 +109,13 @@ impl Source {
             Self::Unknown => bail!(
                 "this build does not know where concord's sources are; name their folder or git URL with --sources"
             ),
-        })
+        };
+        let patches = String::new();
+        Ok(Dependency { keys, patches })
     }
 }
 
-fn folder_keys(folder: &Path) -> Result<String> {
+fn folder_dependency(folder: &Path) -> Result<Dependency> {
     let manifest = folder.join("Cargo.toml");
     ensure!(
         manifest.is_file(),
@@ -128,7 +126,8 @@ fn folder_keys(folder: &Path) -> Result<String> {
     if fs::read_to_string(manifest)?.contains(&format!("\nname = \"{PACKAGED_NAME}\"")) {
         keys += &format!(", package = \"{PACKAGED_NAME}\"");
     }
-    Ok(keys)
+    let patches = patches(folder)?;
+    Ok(Dependency { keys, patches })
 }
 
 /// Returns Cargo's home directory, if `sources` is in its cache.
@@ -230,9 +229,8 @@ mod tests {
             "[v1]\n\"concord-other {VERSION} (git+https://other/x#abc1234)\" = [\"other\"]\n\
              \"concord {VERSION} ({source})\" = [\"concord\"]\n"
         );
-        installed_source(&records, Path::new(built_from))?
-            .keys()
-            .ok()
+        let source = installed_source(&records, Path::new(built_from))?;
+        Some(source.to_dependency().ok()?.keys)
     }
 
     #[test]
