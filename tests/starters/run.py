@@ -116,6 +116,17 @@ MISTAKES: dict[str, list[tuple[Edit, str]]] = {
     "go": [(("n.Run()", "error(nil)"), NO_RUN)],
 }
 
+# Expressions in Python whose value differs between runs, with the source that a simulation names.
+NONDETERMINISM = {
+    "list(set('abcdefghijkl'))": "the order of a hash table",
+    "repr(node)": "a memory address",
+    "__import__('time').time()": "the real clock",
+    "__import__('tempfile').mktemp()": "a temporary path",
+    "str(__import__('uuid').uuid4())": "a random generator",
+}
+if sys.platform == "linux":
+    NONDETERMINISM["__import__('os').getpid()"] = "a process id"
+
 
 @dataclass(frozen=True)
 class Case:
@@ -319,6 +330,15 @@ def check_simulated_counter(project: Project) -> None:
         check_live_matches_restored(built, "CRDT", scenario)
 
 
+def check_nondeterministic_walks(project: Project) -> None:
+    for expression, source in NONDETERMINISM.items():
+        with project.edited(('"add_ok"}', f'"add_ok", "tag": {expression}}}')):
+            arguments = [project.scenario(nodes=2), "--seed=1", "--walks=4", "--depth=20"]
+            error = project.run("simulate", source, 2, *arguments)
+        is_explained = "the reply to" in error and f"likely source: {source}" in error
+        project.require(is_explained, f"the error does not name {source}", error)
+
+
 def check_simulated_timers(project: Project) -> None:
     calls = [[GENERATE, {"type": "disarm"}, GENERATE]]
     scenario = project.scenario(calls=calls, crashes=1, settle_steps=20)
@@ -445,6 +465,8 @@ def check_language(concord: Path, language: Language) -> Counts:
         counts = check_counter(project)
         check_mistakes(project)
         check_simulated_counter(project)
+        if language.name == "python":
+            check_nondeterministic_walks(project)
         counts |= check_fixture(project, FIXTURES, CASES)
         check_simulated_choices(project.built())
         counts |= check_fixture(project, TIMED_FIXTURES, TIMED_CASES)

@@ -273,7 +273,7 @@ fn is_counting(differences: &[&Option<Difference>]) -> bool {
 }
 
 /// Returns a value without the order of its lists, and of the words in its strings.
-fn sorted(value: &Value) -> Value {
+pub(super) fn sorted(value: &Value) -> Value {
     match value {
         Value::Array(elements) => {
             sorted_by_key(elements.iter().map(sorted), Value::to_string).into()

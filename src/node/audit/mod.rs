@@ -2,6 +2,7 @@
 //! or key identifies it, and on the input.
 
 mod causes;
+pub(crate) mod sources;
 
 use std::fmt::{self, Display};
 use std::panic::resume_unwind;

@@ -17,7 +17,7 @@ use foldhash::{HashMap, HashSet};
 
 use super::clock::Clock;
 use super::network::{Network, Outputs, Packet};
-use super::{Budgets, Instance, Moment, Plan, Wanted, Workload};
+use super::{Budgets, Instance, Moment, Plan, Wanted, Workload, transcript};
 use crate::cluster::{Call, with_fresh};
 use crate::connections::{Move, UNDECLARED};
 use crate::consistency::Level;
@@ -249,6 +249,7 @@ impl Cluster {
             seed: event.seed,
         };
         let answer = host.instance.step(input.clone(), moment, wanted);
+        transcript::append(&mut self.log.transcript, self.step, node, &answer);
         if let Some(failure) = &answer.failure {
             self.fail(node, failure);
             return false;
@@ -639,6 +640,10 @@ impl Execution for Cluster {
 
     fn log(&self) -> &Log {
         &self.log
+    }
+
+    fn explain_difference(&self, earlier: &Log, step: usize) -> Option<String> {
+        transcript::explain(&self.plan, [earlier, &self.log], step)
     }
 
     fn frame(&self) -> Frame {

@@ -8,6 +8,7 @@ mod instance;
 mod network;
 mod report;
 mod schedule;
+mod transcript;
 
 use std::sync::{Arc, Mutex, PoisonError};
 

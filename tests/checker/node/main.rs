@@ -12,6 +12,7 @@ mod lease;
 mod pairs;
 mod reduction;
 mod restrictions;
+mod sources;
 mod ticks;
 mod twin;
 mod walks;

@@ -41,8 +41,6 @@ const DEFAULT_SHRINK_TIME: Duration = Duration::from_secs(30);
 const WALK_SHARE: f64 = 0.75;
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 
-pub(super) const NONDETERMINISM: &str = "look for an iteration over a hash table, a random generator, a clock, or state that replicas share";
-
 /// A simulation of live replicas.
 pub(super) struct Campaign<'a> {
     pub(super) simulation: &'a Simulation<'a>,
@@ -393,7 +391,13 @@ impl Tally {
 
 /// Replays walks, and unwinds if one differs. The report has the fields of a search's audit.
 fn audit(system: &System<'_>, walks: &[&Walk]) -> AuditReport {
-    walks.iter().for_each(|walk| repeat(system, walk));
+    for walk in walks {
+        if let Some(difference) = recording::difference(system, walk) {
+            refuse(format_args!(
+                "no verdict: the code is not deterministic: {difference}"
+            ));
+        }
+    }
     let steps: usize = walks.iter().map(|walk| walk.script.events.len()).sum();
     let walks = counted(walks.len(), "walk");
     AuditReport {
@@ -406,14 +410,5 @@ fn audit(system: &System<'_>, walks: &[&Walk]) -> AuditReport {
             "repeated_evaluations": 0,
             "cut_short": false,
         }),
-    }
-}
-
-fn repeat(system: &System<'_>, walk: &Walk) {
-    if let Some(step) = system.first_difference(walk) {
-        let text = recording::step_text(system, &walk.script, step);
-        refuse(format_args!(
-            "no verdict: the code is not deterministic: {text} gave other outputs when its walk was repeated\n  {NONDETERMINISM}"
-        ));
     }
 }

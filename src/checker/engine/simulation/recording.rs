@@ -12,15 +12,15 @@ use concord_search::model::{
     Bounds, Checkable, Claim, Description, Kind, Lane, Mark, MarkKind, SearchCode,
 };
 use concord_search::readable::{counted, visible};
-use concord_search::simulator::run::{End, Script, System};
+use concord_search::simulator::run::{End, Script, System, Walk};
 use concord_search::simulator::{
-    Effect, Event, EventKind, Failure, Frame, Matching, REPLICAS, SEED, Scope,
+    Effect, Event, EventKind, Failure, Frame, Matching, NONDETERMINISM, REPLICAS, SEED, Scope,
 };
 use serde::{Deserialize as _, Serialize, Serializer};
 use serde_json::Value;
 use stateright::Model;
 
-use super::campaign::{NONDETERMINISM, isolated, scope};
+use super::campaign::{isolated, scope};
 use crate::cluster::letter;
 use crate::engine::check::Check;
 use crate::engine::findings::Job;
@@ -28,6 +28,9 @@ use crate::engine::findings::Job;
 /// The maximum number of steps of a saved script whose message is sought at other positions, and the number of positions.
 const MAX_SHIFTED_STEPS: usize = 16;
 const MAX_POSITIONS: u8 = 4;
+/// The maximum number of times that a walk is repeated to explain a violation that does not recur. One repetition may
+/// match the walk by chance.
+const MAX_REPETITIONS: usize = 8;
 
 /// The steps of one execution, with the states between them.
 struct Recording {
@@ -50,11 +53,12 @@ struct Position {
     frame: Arc<Frame>,
 }
 
-/// Returns the counterexample of a script that violates a property. Unwinds if it does not do so on new nodes.
+/// Returns the counterexample of a script that is shrunk from `walk`. Unwinds unless it violates `property` on new nodes.
 pub(super) fn save(
     model: &Description<'_>,
     system: &System<'_>,
     job: Job<'_>,
+    walk: &Walk,
     script: &Script,
     property: &str,
 ) -> Saved {
@@ -72,7 +76,7 @@ pub(super) fn save(
                 other.text
             ));
         }
-        refuse_unrepeatable(&format!("`{property}` is violated"));
+        refuse_unrepeatable(system, walk, &format!("`{property}` is violated"));
     }
     let choices = vec![0; recording.frames.len()];
     let model = &recording.describe(model);
@@ -89,9 +93,23 @@ pub(super) fn save(
     }
 }
 
-pub(super) fn refuse_unrepeatable(violation: &str) -> ! {
+pub(super) fn refuse_unrepeatable(system: &System<'_>, walk: &Walk, violation: &str) -> ! {
+    // An error in a repetition must not replace the finding that the code is not deterministic.
+    let found =
+        catch_mistake(|| isolated(|| (0..MAX_REPETITIONS).find_map(|_| difference(system, walk))));
+    let found = found.unwrap_or_default();
+    let explanation = found.as_deref().unwrap_or(NONDETERMINISM);
     refuse(format_args!(
-        "no verdict: the code is not deterministic: a violation does not recur on new nodes: {violation}\n  {NONDETERMINISM}"
+        "no verdict: the code is not deterministic: a violation does not recur on new nodes: {violation}\n  {explanation}"
+    ))
+}
+
+/// Repeats a walk, and describes the first step whose outputs differ, if there is one.
+pub(super) fn difference(system: &System<'_>, walk: &Walk) -> Option<String> {
+    let (step, explanation) = system.first_difference(walk)?;
+    let text = step_text(system, &walk.script, step);
+    Some(format!(
+        "{text} gave other outputs when its walk was repeated\n  {explanation}"
     ))
 }
 
@@ -200,7 +218,7 @@ fn with_position(script: &Script, step: usize, index: u8) -> Script {
 }
 
 /// Describes the step with this number, or the start for 0.
-pub(super) fn step_text(system: &System<'_>, script: &Script, step: usize) -> String {
+fn step_text(system: &System<'_>, script: &Script, step: usize) -> String {
     if step == 0 {
         return "the start".to_owned();
     }

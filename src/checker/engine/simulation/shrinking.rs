@@ -90,15 +90,18 @@ impl Shrinking<'_> {
     }
 
     fn confirmed(&self, script: Option<Script>) -> Script {
-        let script = script
-            .unwrap_or_else(|| recording::refuse_unrepeatable(&self.failure.witness.failure.text));
+        let FirstFailure { walk, witness } = self.failure;
+        let script = script.unwrap_or_else(|| {
+            recording::refuse_unrepeatable(self.system, walk, &witness.failure.text)
+        });
         self.system.confirm(&script);
         script
     }
 
     fn save(&self, script: &Script) -> Saved {
-        let property = self.failure.witness.failure.cause.property;
-        recording::save(self.model, self.system, self.job, script, property)
+        let FirstFailure { walk, witness } = self.failure;
+        let property = witness.failure.cause.property;
+        recording::save(self.model, self.system, self.job, walk, script, property)
     }
 
     fn notice(&self, saved: &Saved) -> Notice {

@@ -22,6 +22,8 @@ pub use scheduler::{Candidate, Random, Scheduler};
 pub const SEED: &str = "simulation_seed";
 /// The bound on the number of nodes.
 pub const REPLICAS: &str = "replicas";
+/// The advice for nondeterminism whose source is unknown.
+pub const NONDETERMINISM: &str = "look for an iteration over a hash table, a random generator, a clock, or state that replicas share";
 
 /// The part of a model that a simulation covers.
 #[derive(Clone)]
@@ -128,6 +130,11 @@ pub trait Execution {
     /// Returns the results so far.
     fn log(&self) -> &Log;
 
+    /// Explains how the outputs of a step differ from those in the log of an earlier execution of the same events.
+    fn explain_difference(&self, _earlier: &Log, _step: usize) -> Option<String> {
+        None
+    }
+
     /// Describes the last event and the state after it.
     fn frame(&self) -> Frame;
 
@@ -174,6 +181,8 @@ pub struct Log {
     pub states: Vec<u64>,
     /// The number of each observed step with a hash of its outputs, which every replay must reproduce.
     pub outputs: Vec<(u32, u64)>,
+    /// The outputs themselves, in a form that only [`Execution::explain_difference`] reads.
+    pub transcript: String,
 }
 
 impl Log {

@@ -3,8 +3,8 @@
 use rand::{RngExt as _, SeedableRng as _};
 
 use super::{
-    Effect, Event, EventKind, Execution, Failure, Log, Matching, Profile, Random, Scheduler, Scope,
-    Setup, Simulator,
+    Effect, Event, EventKind, Execution, Failure, Log, Matching, NONDETERMINISM, Profile, Random,
+    Scheduler, Scope, Setup, Simulator,
 };
 use crate::invalid::{catch_mistake, refuse};
 
@@ -180,23 +180,33 @@ impl<'a> System<'a> {
         });
     }
 
-    /// Replays a walk, and returns the number of the first step whose outputs differ, if there is one.
-    pub fn first_difference(&self, walk: &Walk) -> Option<usize> {
+    /// Replays a walk. Returns the number of the first step whose outputs differ, if there is one, with an explanation.
+    pub fn first_difference(&self, walk: &Walk) -> Option<(usize, String)> {
         let mut run = self.start(&walk.script, false);
-        for (number, event) in (1..).zip(&walk.script.events) {
-            // A failure may show earlier than in the walk, whose checks were deferred.
-            if run.execution.log().has_ended {
-                break;
-            }
-            if run.take(event.clone(), Matching::Exact) == Effect::Disabled {
-                return run.difference(&walk.log).or(Some(number));
-            }
-        }
-        run.execution.check(true);
-        let differs = run.execution.log().has_ended != walk.log.has_ended;
-        run.difference(&walk.log)
-            .or(differs.then_some(run.script.events.len()))
+        let step = repeat(&mut run, walk)?;
+        let explanation = run.execution.explain_difference(&walk.log, step);
+        Some((
+            step,
+            explanation.unwrap_or_else(|| NONDETERMINISM.to_owned()),
+        ))
     }
+}
+
+/// Takes the events of a walk, and returns the number of the first step whose outputs differ, if there is one.
+fn repeat(run: &mut Run, walk: &Walk) -> Option<usize> {
+    for (number, event) in (1..).zip(&walk.script.events) {
+        // A failure may show earlier than in the walk, whose checks were deferred.
+        if run.execution.log().has_ended {
+            break;
+        }
+        if run.take(event.clone(), Matching::Exact) == Effect::Disabled {
+            return run.difference(&walk.log).or(Some(number));
+        }
+    }
+    run.execution.check(true);
+    let differs = run.execution.log().has_ended != walk.log.has_ended;
+    run.difference(&walk.log)
+        .or(differs.then_some(run.script.events.len()))
 }
 
 /// Follows the failures of a walk.

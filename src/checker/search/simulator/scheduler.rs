@@ -162,7 +162,8 @@ impl Scheduler {
         self.weights = weights;
         let picked = candidates[index?];
         // An end may never learn of a break, but a run with nothing else to do would always tell it.
-        let is_silent = matches!(picked.kind, EventKind::Reset | EventKind::Hangup) && self.weight(&picked) == RARE;
+        let is_silent = matches!(picked.kind, EventKind::Reset | EventKind::Hangup)
+            && self.weight(&picked) == RARE;
         (!is_silent).then_some(picked)
     }
 
