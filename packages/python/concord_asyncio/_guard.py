@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import _thread
 import contextlib
 import enum
 import importlib
@@ -21,14 +22,14 @@ _WRITE_FLAGS = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC
 _STREAMS = (os.devnull, "/dev/stdout", "/dev/stderr", ":memory:", "")
 # The keys of these tables are audit events.
 _ESCAPES = {
-    "_thread.start_new_thread": "a thread",
-    "_thread.start_joinable_thread": "a thread",
     "builtins.input": "reading standard input",
     "os.exec": "os.exec",
     "os.kill": "sending a signal",
     "os.killpg": "sending a signal",
     "signal.pthread_kill": "sending a signal",
     "socket.__new__": "a real socket",
+    **dict.fromkeys(["socket.getaddrinfo", "socket.getnameinfo"], "a real name lookup"),
+    **dict.fromkeys(["socket.gethostbyname", "socket.gethostbyaddr"], "a real name lookup"),
     **dict.fromkeys(["os.fork", "os.forkpty"], "a subprocess"),
 }
 # Libraries run these while they are imported, to learn about the system.
@@ -123,6 +124,10 @@ def _wait_for_thread(self: threading.Condition, timeout: float | None = None) ->
 def install() -> None:
     replace(time, sleep=_sleep)
     replace(os, fsync=lambda _: None, fdatasync=lambda _: None, sync=lambda: None)
+    # Threads have no audit event before Python 3.12.
+    thread = refusal("a thread")
+    replace(_thread, start_new=thread, start_new_thread=thread, start_joinable_thread=thread)
+    threading.Thread.start = thread  # type: ignore[method-assign]
     threading.Condition.wait = _wait_for_thread  # type: ignore[method-assign]
     replace(
         signal,
