@@ -1,0 +1,35 @@
+"""Finds seeded bugs with concord."""
+
+from pathlib import Path
+
+from driver import NOTHING_FOUND, UNUSABLE, VIOLATED, Tools
+
+RELIABLE = {"calls": [["first", "second", "third"], []]}
+LOSSY = {**RELIABLE, "losses": 2, "partitions": 1}
+
+
+def test_framing_bug_is_found_and_replayed(tools: Tools, tmp_path: Path) -> None:
+    buggy = "forwarder.py --no-framing"
+    report = tools.simulate(buggy, RELIABLE, f"--out={tmp_path}", code=VIOLATED)
+    assert "violates prefix" in report
+
+    tools.run(tools.concord, "rerun", tmp_path, *tools.options(buggy, RELIABLE))
+    fixed = tools.options("forwarder.py", RELIABLE)
+    tools.run(tools.concord, "rerun", tmp_path, *fixed, "--expect=holds")
+
+
+def test_resending_without_deduplication_is_violated(tools: Tools) -> None:
+    report = tools.simulate("forwarder.py --no-deduplication", LOSSY, code=VIOLATED)
+    assert "violates prefix" in report
+    # The report shows bytes as text, and names a timer after its task.
+    assert r"first\n" in report and "forward:" in report
+
+
+def test_framing_and_deduplication_pass(tools: Tools) -> None:
+    report = tools.simulate("forwarder.py", LOSSY, "--walks=100", code=NOTHING_FOUND)
+    assert "ready tasks run in asyncio's order" in report
+
+
+def test_search_is_refused(tools: Tools) -> None:
+    options = tools.options("forwarder.py", RELIABLE)
+    assert "use `concord simulate`" in tools.run(tools.concord, "check", *options, code=UNUSABLE)

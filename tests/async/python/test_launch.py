@@ -1,0 +1,75 @@
+"""The import of a program, and the end of its processes."""
+
+import contextlib
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from driver import PROGRAMS, Json, Node, Program, Tools
+
+TEMPLATE = """
+import asyncio, random, threading, uuid
+import concord_asyncio
+log = []
+{}
+class App:
+    async def start(self, host): pass
+    def view(self): return log
+concord_asyncio.run(App)
+"""
+
+
+def start_after(tools: Tools, statements: str) -> Json:
+    """Returns the answer to the start of a program that runs these statements at its import."""
+    with contextlib.closing(Program(tools, "-c", TEMPLATE.format(statements))) as program:
+        return Node(program).started
+
+
+def test_import_outside_concord_changes_nothing(tools: Tools) -> None:
+    source = "import sys, time; before = time.time, sys.stdout; import concord_asyncio\n"
+    source += "assert before == (time.time, sys.stdout) and 'asyncio' not in sys.modules"
+    tools.run(tools.python, "-c", source)
+
+
+def test_system_without_fork_is_refused(tools: Tools) -> None:
+    source = "import os; del os.fork; import concord_asyncio"
+    assert "needs os.fork" in tools.run(tools.python, "-c", source, code=1, CONCORD_NODE="1")
+
+
+@pytest.mark.parametrize(
+    ("statement", "subject"),
+    [
+        ("asyncio.run(asyncio.sleep(0))", "asyncio.run"),
+        ("threading.Thread(target=int).start()", "a thread"),
+        ("open('shared', 'w')", "writing 'shared' during an import"),
+    ],
+)
+def test_escape_during_the_import_is_refused(tools: Tools, statement: str, subject: str) -> None:
+    assert start_after(tools, statement)["unsupported"].startswith(subject)
+
+
+def test_loop_and_seed_of_the_import_reach_the_node(tools: Tools) -> None:
+    draw = "lambda: log.append(random.random() == random.Random(3).random())"
+    answer = start_after(tools, f"random.seed(3); asyncio.get_event_loop().call_soon({draw})")
+    assert answer["view"] == [True]
+
+
+def test_random_value_of_the_import_is_a_restriction(tools: Tools, node: Node) -> None:
+    restriction = "random values from the time of import are equal on all nodes"
+    assert restriction in start_after(tools, "NAME = uuid.uuid4()")["restrictions"]
+    assert restriction not in node.started["restrictions"]
+
+
+def test_files_of_a_killed_program_are_removed_later(tools: Tools, tmp_path: Path) -> None:
+    tools = replace(tools, folder=tmp_path)
+    killed, running = (Program(tools, PROGRAMS / "interpreter.py") for _ in range(2))
+    Node(killed)
+    survivor = Node(running)
+    survivor.execute("os.mkdir('kept')")
+    killed.process.kill()
+    killed.close()
+    with contextlib.closing(Program(tools, PROGRAMS / "interpreter.py")) as later:
+        Node(later)
+    assert survivor.evaluate("os.listdir()") == ["kept"]
+    running.close()
+    assert list(tmp_path.iterdir()) == []
