@@ -260,10 +260,7 @@ class Node {
     try {
       requireExactIntegers(line);
       const result = calls ? this.#historyInvariants.get(invariant)?.(calls, views) : this.#invariants.get(invariant)?.(views);
-      if (typeof result === "string") return { holds: false, why: result };
-      if (typeof result === "boolean") return { holds: result };
-      ignoreRejection(result);
-      return { error: `the invariant returned ${show(result)}, not true, false or a reason` };
+      return verdict(result);
     } catch (error) {
       if (!this.#needed) return failure(error);
       this.#needed = undefined;
@@ -381,6 +378,17 @@ class Node {
     this.#timers = new Map(Array.isArray(state.timers) ? state.timers.map((name) => [name, null]) : Object.entries(state.timers));
     this.#time = undefined;
   }
+}
+
+/**
+ * Converts the result of an invariant to its answer.
+ * @param {unknown} result
+ */
+function verdict(result) {
+  if (typeof result === "string") return { holds: false, why: result };
+  if (typeof result === "boolean") return { holds: result };
+  ignoreRejection(result);
+  return { error: `the invariant returned ${show(result)}, not true, false or a reason` };
 }
 
 /**
@@ -567,4 +575,5 @@ function scriptFolder() {
   }
 }
 
-module.exports = { Node };
+// `internal` is for the runtime of asynchronous programs, and may change in any release.
+module.exports = { Node, internal: { copy, random, requireExactIntegers, verdict } };

@@ -1,0 +1,56 @@
+// @ts-check
+// Renders errors and stacks equally on all machines.
+"use strict";
+
+const path = require("node:path");
+const { pathToFileURL } = require("node:url");
+const { inspect } = require("node:util");
+
+const MAX_FRAMES = 5;
+const RUNTIME = [__dirname + path.sep, `${pathToFileURL(__dirname)}/`, path.join(__dirname, "..", "concord_node.js")];
+
+/**
+ * Returns whether a file name or a line of a stack belongs to the program, and not to Node.js or to this runtime.
+ * @param {string} location
+ */
+function isProgram(location) {
+  return !/(^|[ (])node:/.test(location) && !RUNTIME.some((prefix) => location.includes(prefix));
+}
+
+/**
+ * Returns the innermost frames of the program, with the base names of their files.
+ * @param {unknown} stack
+ */
+function frames(stack) {
+  return String(stack)
+    .split("\n")
+    .filter((line) => /^\s+at .*:\d+\)?$/.test(line) && isProgram(line))
+    .slice(0, MAX_FRAMES)
+    .map((line) => `  ${line.trim().replace(/(file:|\b[A-Z]:)?[/\\].*[/\\]/, "")}`);
+}
+
+/**
+ * Returns the answer that reports an error.
+ * @param {unknown} error
+ * @returns {Record<string, string>}
+ */
+function failure(error) {
+  if (!(error instanceof Error)) return { error: typeof error === "string" ? error : inspect(error) };
+  const text = [`${error.name}: ${error.message}`, ...frames(error.stack)].join("\n");
+  return { [error.name === "AssertionError" ? "assertion" : "error"]: text };
+}
+
+/**
+ * Returns the program's frames on the current stack, innermost first.
+ * @returns {NodeJS.CallSite[]}
+ */
+function callers() {
+  const { prepareStackTrace, stackTraceLimit } = Error;
+  Error.prepareStackTrace = (_, sites) => sites;
+  Error.stackTraceLimit = 20;
+  const sites = /** @type {any} */ (new Error().stack);
+  Object.assign(Error, { prepareStackTrace, stackTraceLimit });
+  return sites.filter((/** @type {NodeJS.CallSite} */ site) => isProgram(site.getFileName() ?? "node:"));
+}
+
+module.exports = { callers, failure, frames };

@@ -1,0 +1,230 @@
+// @ts-check
+// The node's directory, and the synchronous functions of `fs`, on which the asynchronous ones are built.
+//
+// The program sees its directory under a fixed path such as `/node-a`. The real one is a temporary folder.
+"use strict";
+
+const fs = require("node:fs");
+const os = require("node:os");
+const path = require("node:path");
+const { fileURLToPath } = require("node:url");
+const { nameOf } = require("./addresses.js");
+const { EPOCH } = require("./clocks.js");
+const { current, isRunning, refuse } = require("./incarnation.js");
+const { replace, wrap } = require("./patch.js");
+const { realPid } = require("./process.js");
+const { below } = require("./random.js");
+
+const PREFIX = "concord-async-";
+const { O_WRONLY, O_RDWR, O_CREAT, O_TRUNC } = fs.constants;
+const { chdir, cwd, kill } = process;
+const temporaryFolder = os.tmpdir();
+
+/** @type {(flags: unknown) => boolean} */
+const opensForWriting = (flags) => (typeof flags === "number" ? (flags & (O_WRONLY | O_RDWR | O_CREAT | O_TRUNC)) !== 0 : /[wa+]/.test(String(flags ?? "")));
+
+/** The functions that take paths. Each leading argument is read, written, opened with flags, or no path. */
+const PATH_ARGUMENTS = {
+  read: ["access", "exists", "lstat", "opendir", "readdir", "readFile", "readlink", "realpath", "stat", "statfs"],
+  write: ["appendFile", "chmod", "chown", "lchown", "lutimes", "mkdir", "rm", "rmdir", "truncate", "unlink", "utimes", "writeFile"],
+  open: ["open"],
+  "read write": ["copyFile", "cp"],
+  "write write": ["link", "rename"],
+  // A link to the outside would let later writes escape.
+  "target write": ["symlink"],
+};
+
+/** @type {string | undefined} The folder of all directories of this process. */
+let root;
+/** @type {Directory | undefined} */
+let workingDirectory;
+/** Whether a function of `fs` is running, whose nested calls already have real paths. */
+let isNested = false;
+
+class Directory {
+  /** @type {string | undefined} */
+  #realPath;
+
+  /** @param {number} node */
+  constructor(node) {
+    this.path = path.resolve(`/node-${nameOf(node)}`);
+  }
+
+  /** Creates the real folder at its first use, makes it the working directory, and returns its path. */
+  enter() {
+    root ??= createRoot();
+    this.#realPath ??= fs.mkdtempSync(root + path.sep);
+    if (workingDirectory !== this) chdir(this.#realPath);
+    workingDirectory = this;
+    return this.#realPath;
+  }
+
+  /**
+   * Replaces the real path in a result or in the message of an error.
+   * @param {unknown} text
+   */
+  conceal(text) {
+    return typeof text === "string" && this.#realPath ? text.replaceAll(this.#realPath, this.path) : text;
+  }
+
+  remove() {
+    if (this.#realPath) removeFolder(this.#realPath);
+  }
+}
+
+/** @param {string} folder */
+function removeFolder(folder) {
+  // Windows cannot remove the working directory.
+  chdir(temporaryFolder);
+  workingDirectory = undefined;
+  fs.rmSync(folder, { recursive: true, force: true });
+}
+
+/** Creates the folder of this process, and removes those of processes that were killed. */
+function createRoot() {
+  for (const name of fs.readdirSync(temporaryFolder)) {
+    const owner = name.match(`^${PREFIX}(\\d+)-\\w{6}$`)?.[1];
+    try {
+      if (owner && !isAlive(Number(owner))) removeFolder(path.join(temporaryFolder, name));
+    } catch {
+      // The folder belongs to another user, or another process is removing it.
+    }
+  }
+  return fs.realpathSync(fs.mkdtempSync(path.join(temporaryFolder, `${PREFIX}${realPid}-`)));
+}
+
+/** @param {number} id */
+function isAlive(id) {
+  try {
+    return kill.call(process, id, 0);
+  } catch (error) {
+    return /** @type {NodeJS.ErrnoException} */ (error).code !== "ESRCH";
+  }
+}
+
+function removeDirectories() {
+  if (root) removeFolder(root);
+}
+
+/**
+ * Returns the argument that the real function gets for a path or a file descriptor.
+ * @param {unknown} file
+ * @param {boolean} isWritten
+ */
+function toReal(file, isWritten) {
+  if (typeof file === "number") return realDescriptor(file);
+  const name = file instanceof URL ? fileURLToPath(file) : Buffer.isBuffer(file) ? file.toString() : file;
+  if (typeof name !== "string" || name === "" || name === os.devNull) return file;
+  if (name === "/dev/stdout" || name === "/dev/stderr") return "/dev/stderr";
+  if (/^\/dev\/(stdin|u?random)$/.test(name)) refuse(`reading ${name}`);
+  const { directory } = current();
+  const absolute = path.resolve(directory.path, name);
+  if (!(absolute + path.sep).startsWith(directory.path + path.sep)) {
+    return isWritten ? refuse(`writing to ${absolute}, outside the node's directory,`) : absolute;
+  }
+  const realPath = directory.enter();
+  // A relative path stays as it is, because errors quote it.
+  return path.isAbsolute(name) || name.includes("..") ? realPath + absolute.slice(directory.path.length) : name;
+}
+
+/** Returns the real descriptors by the program's own numbers, which do not depend on other nodes. */
+function createDescriptors() {
+  /** @type {Map<number, number>} */
+  const descriptors = new Map();
+  current().cleanups.add(() => descriptors.forEach((real) => fs.closeSync(real)));
+  return descriptors;
+}
+
+/** @param {number} descriptor */
+function realDescriptor(descriptor) {
+  if (descriptor === 0) refuse("reading standard input");
+  if (descriptor === 1 || descriptor === 2) return 2;
+  // No process has the highest descriptor, so the real function reports EBADF.
+  return current().local(createDescriptors).get(descriptor) ?? 2 ** 31 - 1;
+}
+
+/**
+ * Wraps a function for the program. The runtime's own calls and nested calls reach the real one.
+ * @param {any} target
+ * @param {string} name
+ * @param {(call: (...args: any[]) => any, args: any[]) => unknown} wrapper
+ */
+function intercept(target, name, wrapper) {
+  wrap(target, name, (call, args) => {
+    if (isNested || !isRunning()) return call(...args);
+    const { directory } = current();
+    isNested = true;
+    try {
+      return normalize(directory.conceal(wrapper(call, args)));
+    } catch (/** @type {any} */ error) {
+      for (const key of ["message", "path", "dest"]) {
+        if (key in error) error[key] = directory.conceal(error[key]);
+      }
+      throw error;
+    } finally {
+      isNested = false;
+    }
+  });
+}
+
+/**
+ * Removes the real times and inode number from the status of a file.
+ * @param {any} result
+ */
+function normalize(result) {
+  if (result?.mtimeMs === undefined) return result;
+  const number = typeof result.ino === "bigint" ? BigInt : Number;
+  for (const time of ["atime", "mtime", "ctime", "birthtime"]) {
+    Object.assign(result, { [time]: new Date(EPOCH), [`${time}Ms`]: number(EPOCH) });
+    if (number === BigInt) result[`${time}Ns`] = BigInt(EPOCH) * 1_000_000n;
+  }
+  return Object.assign(result, { dev: number(0), ino: number(0) });
+}
+
+/**
+ * @param {string} name
+ * @param {string[]} uses
+ * @param {any[]} args
+ */
+function realArguments(name, uses, args) {
+  return args.map((arg, index) => {
+    const use = uses[index];
+    if (use === "target" && /^[/\\]|\.\./.test(String(arg))) refuse(`fs.${name} with an absolute target or ".."`);
+    if (!use || use === "target") return arg;
+    return toReal(arg, use === "write" || (use === "open" && opensForWriting(args[1])));
+  });
+}
+
+function install() {
+  for (const [uses, names] of Object.entries(PATH_ARGUMENTS)) {
+    for (const name of names) {
+      intercept(fs, `${name}Sync`, (call, args) => {
+        const result = call(...realArguments(name, uses.split(" "), args));
+        if (name !== "open") return result;
+        const descriptors = current().local(createDescriptors);
+        let descriptor = 3;
+        while (descriptors.has(descriptor)) descriptor++;
+        descriptors.set(descriptor, result);
+        return descriptor;
+      });
+    }
+  }
+  intercept(fs.realpathSync, "native", (call, [file, options]) => call(toReal(file, false), options));
+  for (const name of ["fchmod", "fchown", "fstat", "ftruncate", "futimes", "read", "readv", "write", "writev"]) {
+    intercept(fs, `${name}Sync`, (call, [descriptor, ...rest]) => call(realDescriptor(descriptor), ...rest));
+  }
+  // A sync only checks its descriptor.
+  for (const name of ["fsyncSync", "fdatasyncSync"]) intercept(fs, name, (_, [descriptor]) => void fs.fstatSync(realDescriptor(descriptor)));
+  intercept(fs, "closeSync", (close, [descriptor]) => {
+    if (descriptor > 2) close(realDescriptor(descriptor));
+    current().local(createDescriptors).delete(descriptor);
+  });
+  intercept(fs, "mkdtempSync", (_, [prefix]) => {
+    const folder = prefix + below(36 ** 6).toString(36).padStart(6, "0");
+    fs.mkdirSync(/** @type {string} */ (toReal(folder, true)));
+    return folder;
+  });
+  replace(process, { cwd: () => (isRunning() && !isNested ? current().directory.path : cwd()) });
+}
+
+module.exports = { Directory, install, removeDirectories };

@@ -1,0 +1,72 @@
+// @ts-check
+// The real `http` runs on the virtual sockets. These patches remove its process-wide state and its real clock.
+"use strict";
+
+const { current } = require("./incarnation.js");
+const { loadBuiltin, replace, whenLoaded, wrap } = require("./patch.js");
+
+/** @param {any} http */
+function makeAgentPrivate(http) {
+  const { options } = http.globalAgent;
+  const createCell = () => ({ agent: new http.Agent(options) });
+  // Both `http.globalAgent` and `http.request` read this property.
+  replace(loadBuiltin("_http_agent"), {
+    get globalAgent() {
+      return current().local(createCell).agent;
+    },
+    set globalAgent(agent) {
+      current().local(createCell).agent = agent;
+    },
+  });
+}
+
+/** @param {any} http */
+function useVirtualDate(http) {
+  wrap(http.OutgoingMessage.prototype, "_storeHeader", (storeHeader, args, message) => {
+    const { sendDate } = message;
+    message.sendDate = false;
+    storeHeader(...args);
+    message.sendDate = sendDate;
+    if (!sendDate || /\r\ndate:/i.test(message._header)) return;
+    message._header = message._header.replace(/\r\n$/, `Date: ${new Date().toUTCString()}\r\n\r\n`);
+  });
+}
+
+/** A native parser keeps its socket, and so the whole node, in memory until it is closed. */
+function closeParsersAtCrash() {
+  const { parsers } = loadBuiltin("_http_common");
+  const createSet = () => {
+    /** @type {Set<any>} */
+    const used = new Set();
+    current().cleanups.add(() => {
+      for (const parser of used) {
+        parser.remove?.();
+        parser.close();
+      }
+    });
+    return used;
+  };
+  // No parser is reused, so none carries state from one node to another.
+  parsers.max = 0;
+  wrap(parsers, "alloc", (alloc) => {
+    const parser = alloc();
+    current().local(createSet).add(parser);
+    return parser;
+  });
+  // `http` closes a parser that the pool rejects.
+  wrap(parsers, "free", (free, [parser]) => {
+    const used = current().local(createSet);
+    wrap(parser, "close", (close) => used.delete(parser) && close());
+    return free(parser);
+  });
+}
+
+function install() {
+  whenLoaded("http", (http) => {
+    makeAgentPrivate(http);
+    useVirtualDate(http);
+    closeParsersAtCrash();
+  });
+}
+
+module.exports = { install };

@@ -1,0 +1,200 @@
+// @ts-check
+// An incarnation is a node from a start to the next crash. It has its own event loop, which runs only during its steps.
+"use strict";
+
+const { callers, failure, frames } = require("./errors.js");
+
+const realSetImmediate = setImmediate;
+const MAX_TASKS_PER_STEP = 100_000;
+/** The queues of the event loop, in the order in which libuv visits them. */
+const PHASES = /** @type {const} */ (["poll", "check", "close"]);
+/** The real resources that may outlast a step: the event loop's own callback, and the pipes of the standard streams. */
+const EXPECTED_RESOURCES = new Set(["Immediate", "PipeWrap", "TTYWrap"]);
+
+/** @type {Incarnation | undefined} */
+let running;
+
+class Incarnation {
+  /** The node's clock, in milliseconds. */
+  now = 0;
+  /** The seed of the current step, and the number of draws from it. */
+  entropy = { seed: 0, draws: 0 };
+  clockReads = 0;
+  /** @type {readonly (string | Function)[]} */
+  tolerated = [];
+  /** @type {Record<string, string> | undefined} The answer that ends the incarnation. */
+  failure;
+  /** @type {Record<"sends" | "replies" | "connections", any[]>} The outputs of the current step. */
+  outputs = { sends: [], replies: [], connections: [] };
+  /** @type {Set<() => void>} These release real resources after a crash, and must not run the program's code. */
+  cleanups = new Set();
+
+  /** @type {Map<() => unknown, any>} */
+  #locals = new Map();
+  /** @type {Record<typeof PHASES[number], (() => void)[]>} */
+  #queues = { poll: [], check: [], close: [] };
+  /** @type {Promise<unknown> | undefined} */
+  #realWork;
+  #wasInterrupted = false;
+
+  /**
+   * @param {number} node
+   * @param {number} nodes
+   * @param {import("./files.js").Directory} directory
+   * @param {number} number The number of earlier incarnations with this directory.
+   * @param {number} time
+   */
+  constructor(node, nodes, directory, number, time) {
+    this.node = node;
+    this.nodes = nodes;
+    this.directory = directory;
+    this.number = number;
+    this.startedAt = time;
+  }
+
+  /**
+   * Returns this incarnation's result of `create`, which runs at the first use.
+   * @template T
+   * @param {() => T} create
+   * @returns {T}
+   */
+  local(create) {
+    if (!this.#locals.has(create)) this.#locals.set(create, create());
+    return this.#locals.get(create);
+  }
+
+  /**
+   * Queues a callback. Like any callback of Node.js, it is followed by all ticks and microtasks.
+   * @param {() => void} task
+   * @param {typeof PHASES[number]} phase
+   */
+  defer(task, phase = "poll") {
+    this.#queues[phase].push(task);
+  }
+
+  /**
+   * Runs real asynchronous work while the event loop stands still, so that its duration has no effect.
+   * @template T
+   * @param {() => Promise<T>} work It must not wait for this event loop.
+   * @returns {Promise<T>}
+   */
+  exclusively(work) {
+    return new Promise((resolve, reject) => {
+      this.defer(() => {
+        this.#realWork = (async () => work())().then(
+          (result) => this.defer(() => resolve(result)),
+          (error) => this.defer(() => reject(error)),
+        );
+      });
+    });
+  }
+
+  /**
+   * Runs the event loop until every task waits, or one has failed.
+   * @returns {Promise<void>}
+   */
+  settle() {
+    running = this;
+    const tasks = this.#tasks();
+    return new Promise((resolve) => {
+      const turn = () => {
+        if (this.#realWork) {
+          this.#realWork.then(() => realSetImmediate(turn));
+          this.#realWork = undefined;
+        } else if (this.#wasInterrupted) {
+          // An exception in a tick leaves the later ticks to the end of the next real callback.
+          this.#wasInterrupted = false;
+          realSetImmediate(turn);
+        } else {
+          const task = this.failure ? undefined : tasks.next().value;
+          if (!task) return resolve(this.#refusePendingWork());
+          realSetImmediate(turn);
+          try {
+            task();
+          } catch (error) {
+            process.emit("uncaughtException", /** @type {Error} */ (error));
+          }
+        }
+      };
+      realSetImmediate(turn);
+    });
+  }
+
+  *#tasks() {
+    let count = 0;
+    while (PHASES.some((phase) => this.#queues[phase].length > 0)) {
+      for (const phase of PHASES) {
+        const batch = this.#queues[phase].splice(0);
+        count += batch.length;
+        yield* batch;
+      }
+      if (count > MAX_TASKS_PER_STEP) {
+        this.unsupported(`a step has run ${MAX_TASKS_PER_STEP} callbacks; a task that polls with setImmediate must use a timer`);
+        return;
+      }
+    }
+  }
+
+  #refusePendingWork() {
+    const resources = /** @type {string[]} */ (/** @type {any} */ (process).getActiveResourcesInfo());
+    const pending = resources.find((type) => !EXPECTED_RESOURCES.has(type));
+    if (pending) this.unsupported(`a real ${pending} is still pending after the step, and cannot be simulated`);
+  }
+
+  /** Notes that an exception has interrupted the ticks and microtasks. */
+  interrupt() {
+    this.#wasInterrupted = true;
+  }
+
+  /**
+   * Ends the step with an error that nothing has handled, unless it is tolerated.
+   * @param {any} error
+   */
+  fail(error) {
+    if (this.tolerated.some((kind) => (typeof kind === "string" ? error?.code === kind : error instanceof kind))) return;
+    this.failure ??= failure(error);
+  }
+
+  /**
+   * Ends the check. This replaces an earlier error, which the same cause may have produced.
+   * @param {string} text
+   */
+  unsupported(text) {
+    if (!this.failure?.unsupported) this.failure = { unsupported: text };
+  }
+
+  /** Stops the incarnation without running any of its code. */
+  crash() {
+    running = undefined;
+    for (const cleanup of this.cleanups) cleanup();
+  }
+}
+
+/** Returns the incarnation whose step is running. */
+function current() {
+  if (!running) throw new Error("no node is running");
+  return running;
+}
+
+function isRunning() {
+  return running !== undefined;
+}
+
+/** Ends the current step. Until the next one, the runtime itself has the real files. */
+function leave() {
+  running = undefined;
+}
+
+/**
+ * Ends the check, even if the program catches the exception.
+ * @param {string} subject
+ * @returns {never}
+ */
+function refuse(subject) {
+  const text = `${subject} cannot be simulated`;
+  const stack = callers().map((site) => `  at ${site}`);
+  current().unsupported([text, ...frames(stack.join("\n"))].join("\n"));
+  throw new Error(text);
+}
+
+module.exports = { Incarnation, current, isRunning, leave, refuse };

@@ -1,0 +1,65 @@
+// @ts-check
+// The entry of the runtime's process. Its arguments are the program's main script and that script's arguments.
+"use strict";
+
+const { readSync, writeSync, writeFileSync } = require("node:fs");
+
+const { exit } = process;
+
+// `net` and `dgram` keep the timers and handles that exist when they are loaded, so the order matters.
+if (/** @type {any} */ (process).moduleLoadList.some((/** @type {string} */ name) => /^NativeModule (net|dgram)$/.test(name))) {
+  throw new Error("the sockets cannot be replaced, because a preloaded module uses them; remove --require and --import");
+}
+require("./process.js").install();
+require("./timers.js").install();
+require("./clocks.js").install();
+require("./random.js").install();
+require("./addresses.js").install();
+require("./udp.js").install();
+require("./tcp.js").install();
+require("./http.js").install();
+require("./files.js").install();
+require("./thread_pool.js").install();
+require("./refusals.js").install();
+
+const { removeDirectories } = require("./files.js");
+const modules = require("./modules.js");
+const { answer } = require("./protocol.js");
+
+/** Yields the lines of standard input. The reads block, because nothing may run between two steps. */
+function* readLines() {
+  const decoder = new TextDecoder();
+  const buffer = Buffer.alloc(1 << 16);
+  let unfinished = "";
+  for (let length = readSync(0, buffer); length > 0; length = readSync(0, buffer)) {
+    const lines = decoder.decode(buffer.subarray(0, length), { stream: true }).split("\n");
+    lines[0] = unfinished + lines[0];
+    unfinished = lines.pop() ?? "";
+    yield* lines;
+  }
+  if (unfinished) yield unfinished;
+}
+
+async function serve() {
+  process.argv.splice(1, 1);
+  await modules.install(process.argv[1]);
+  // This comes last, because it takes the patched objects as the originals.
+  require("./globals.js").install();
+  for (const line of readLines()) {
+    const bytes = Buffer.from(`${JSON.stringify(await answer(line))}\n`);
+    for (let written = 0; written < bytes.length; ) written += writeSync(1, bytes, written);
+  }
+}
+
+serve()
+  .then(
+    () => 0,
+    (error) => {
+      writeFileSync(2, `${error.stack}\n`);
+      return 1;
+    },
+  )
+  .then((status) => {
+    removeDirectories();
+    exit(status);
+  });

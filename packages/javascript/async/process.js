@@ -1,0 +1,72 @@
+// @ts-check
+// Gives each incarnation its own listeners, environment and standard streams, and reports its unhandled errors.
+"use strict";
+
+const { writeFileSync } = require("node:fs");
+const { Readable, Writable } = require("node:stream");
+const { current, isRunning, refuse } = require("./incarnation.js");
+const { replace, wrap } = require("./patch.js");
+
+const realPid = process.pid;
+
+/** Returns a stream to standard error, since standard output carries the answers. */
+function createOutput() {
+  const stream = new Writable({
+    write(chunk, _, done) {
+      writeFileSync(2, chunk);
+      done();
+    },
+  });
+  return Object.assign(stream, { fd: 2 });
+}
+
+function createInput() {
+  return Object.assign(new Readable({ read: () => refuse("reading standard input") }), { fd: 0 });
+}
+
+/**
+ * Makes a property of `process` private to each incarnation.
+ * @param {string} key
+ * @param {() => unknown} create
+ */
+function makePrivate(key, create) {
+  const createCell = () => ({ value: create() });
+  const ownCell = createCell();
+  const cell = () => (isRunning() ? current().local(createCell) : ownCell);
+  Object.defineProperty(process, key, { get: () => cell().value, set: (value) => (cell().value = value) });
+}
+
+/**
+ * Passes an unhandled error to the program's listeners as Node.js does. Without one, the step fails.
+ * @param {(...args: unknown[]) => boolean} emit
+ * @param {unknown[]} args
+ */
+function emitUnhandled(emit, [event, error, origin]) {
+  if (event === "uncaughtException") current().interrupt();
+  try {
+    if (event === "unhandledRejection" && emit(event, error, origin)) return true;
+    if (!emit("uncaughtException", error, event)) current().fail(error);
+  } catch (listenerError) {
+    current().fail(listenerError);
+  }
+  return true;
+}
+
+function install() {
+  const env = { ...process.env };
+  makePrivate("env", () => ({ ...env }));
+  // Node.js watches a signal through a listener of `newListener`. Without it, signal handlers have no effect.
+  makePrivate("_events", () => Object.create(null));
+  makePrivate("_eventsCount", () => 0);
+  makePrivate("stdin", createInput);
+  makePrivate("stdout", createOutput);
+  makePrivate("stderr", createOutput);
+  Object.assign(console, { _stdout: process.stdout, _stderr: process.stderr });
+  replace(process, { pid: 2, ppid: 1 });
+  wrap(process, "emit", (emit, args) => {
+    const isUnhandled = args[0] === "uncaughtException" || args[0] === "unhandledRejection";
+    return isUnhandled && isRunning() ? emitUnhandled(emit, args) : emit(...args);
+  });
+}
+
+module.exports = { install, realPid };

@@ -1,0 +1,187 @@
+// @ts-check
+// Runs the program's class in an incarnation: starts it, applies inputs to it, and reads its view.
+"use strict";
+
+const { copy, random } = require("../concord_node.js").internal;
+const { addressOf } = require("./addresses.js");
+const { redoChanges, undoChanges } = require("./globals.js");
+const { current, leave } = require("./incarnation.js");
+const { loadMain, substitutes } = require("./modules.js");
+const tcp = require("./tcp.js");
+const { schedule } = require("./timers.js");
+const udp = require("./udp.js");
+
+/** Maelstrom's error for a call whose outcome is unknown. */
+const UNKNOWN_OUTCOME = 13;
+
+/** @typedef {import("./incarnation.js").Incarnation} Incarnation */
+/**
+ * @typedef {object} Program
+ * @property {new () => import("../concord_async.js").App} [App]
+ * @property {import("../concord_async.js").RunOptions} options
+ * @property {import("../concord_async.js").App} [app]
+ */
+
+/** @type {() => Program} */
+const createProgram = () => ({ options: {} });
+const program = () => current().local(createProgram);
+
+/** @type {typeof import("../concord_async.js").run} */
+function run(App, options = {}) {
+  const unknown = Object.keys(options).find((key) => !["invariants", "historyInvariants", "describe", "tolerate"].includes(key));
+  if (unknown) current().unsupported(`run has no option ${unknown}`);
+  if (typeof App !== "function") current().unsupported("the first argument of run must be a class");
+  const { tolerate = [] } = options;
+  if (Array.isArray(tolerate) && tolerate.every((kind) => typeof kind === "string" || kind?.prototype)) current().tolerated = tolerate;
+  else current().unsupported("tolerate must be an array of error classes and codes");
+  Object.assign(program(), { App, options });
+}
+
+substitutes.set(require.resolve("../concord_async.js"), Object.freeze({ run }));
+
+/**
+ * Runs a task, and then the event loop until every task waits. Returns the task's result.
+ * @template T
+ * @param {Incarnation} incarnation
+ * @param {() => T} task
+ * @returns {Promise<T | undefined>}
+ */
+async function runTask(incarnation, task) {
+  let result;
+  incarnation.defer(() => {
+    result = task();
+  });
+  redoChanges(incarnation);
+  await incarnation.settle();
+  leave();
+  undoChanges();
+  return result;
+}
+
+/**
+ * Runs one of the program's methods. Its error fails the step even if the program listens for unhandled errors.
+ * @param {() => unknown} method
+ */
+async function supervise(method) {
+  try {
+    await method();
+  } catch (error) {
+    current().fail(error);
+  }
+}
+
+/**
+ * Evaluates the main script, which hands over the class.
+ * @param {Incarnation} incarnation
+ */
+async function load(incarnation) {
+  await runTask(incarnation, () => supervise(loadMain));
+  if (!incarnation.failure && !incarnation.local(createProgram).App) incarnation.unsupported("the main script must call run while it loads");
+}
+
+/** @returns {import("../concord_async.js").Host} */
+function createHost() {
+  const incarnation = current();
+  const { node, nodes, directory, number } = incarnation;
+  const indices = Array.from({ length: nodes }, (_, index) => index);
+  return {
+    node,
+    nodes,
+    peers: indices.filter((index) => index !== node),
+    address: addressOf(node),
+    addresses: indices.map(addressOf),
+    directory: directory.path,
+    incarnation: number,
+    send(to, body) {
+      if (!indices.includes(to)) throw new RangeError(`the recipient must be a node's index below ${nodes}, not ${JSON.stringify(to)}`);
+      incarnation.outputs.sends.push([to, { json: copy(body, ["body"]) }]);
+    },
+  };
+}
+
+/**
+ * Prepares an incarnation for the step of an input.
+ * @param {Incarnation} incarnation
+ * @param {{ time: number, seed?: number }} input
+ */
+function beginStep(incarnation, { time, seed }) {
+  // A timer that fired early has moved the clock ahead of concord's.
+  incarnation.now = Math.max(incarnation.now, time);
+  // Nodes differ even if their seeds are equal or missing.
+  if (typeof seed === "number" || incarnation.entropy.seed === 0) incarnation.entropy = { seed: random(seed ?? 0, incarnation.node), draws: 0 };
+  incarnation.clockReads = 0;
+  incarnation.outputs = { sends: [], replies: [], connections: [] };
+}
+
+/**
+ * @param {Incarnation} incarnation
+ * @param {{ time: number, seed?: number }} input
+ */
+async function start(incarnation, input) {
+  beginStep(incarnation, input);
+  await load(incarnation);
+  await runTask(incarnation, () =>
+    supervise(() => {
+      const state = program();
+      state.app = state.App && new state.App();
+      return state.app?.start(createHost());
+    }),
+  );
+}
+
+/**
+ * @param {"call" | "receive"} name
+ * @param {unknown[]} args
+ */
+function invoke(name, ...args) {
+  const app = /** @type {any} */ (program().app);
+  if (typeof app?.[name] !== "function") throw new TypeError(`the program's class has no method ${name}`);
+  return app[name](...args);
+}
+
+/** @param {{ id: number, body: unknown }} input */
+async function call({ id, body }) {
+  let reply;
+  try {
+    reply = copy((await invoke("call", body)) ?? null, ["reply"]);
+  } catch (error) {
+    current().fail(error);
+    // The client gets this reply only if the error is tolerated.
+    reply = { type: "error", code: UNKNOWN_OUTCOME, text: String(error) };
+  }
+  current().outputs.replies.push([id, reply]);
+}
+
+/**
+ * Applies any input but a restart.
+ * @param {Incarnation} incarnation
+ * @param {any} input
+ */
+async function apply(incarnation, input) {
+  beginStep(incarnation, input);
+  await runTask(incarnation, () => {
+    schedule().started.clear();
+    if (input.type === "call") call(input);
+    else if (input.type === "timer") schedule().fire(input.name);
+    else if (input.type !== "receive") tcp.receive(input);
+    else if ("json" in input.body) supervise(() => invoke("receive", input.from, input.body.json));
+    else udp.receive(input.from, input.body);
+  });
+}
+
+/**
+ * Returns the fields `view` and `ops` of an answer, unless they are skipped.
+ * @param {string[]} skip
+ */
+function observe(skip) {
+  const { app } = program();
+  /** @type {Record<string, unknown>} */
+  const fields = {};
+  if (app?.view && !skip.includes("view")) fields.view = copy(app.view() ?? null, ["view"]);
+  if (skip.includes("ops")) return fields;
+  if (app?.ops) fields.ops = copy(app.ops(), ["ops"]);
+  else if (!app?.call) fields.ops = [];
+  return fields;
+}
+
+module.exports = { apply, load, observe, program, runTask, start };

@@ -1,0 +1,165 @@
+// @ts-check
+// Answers the requests of the node protocol.
+"use strict";
+
+const { requireExactIntegers, verdict } = require("../concord_node.js").internal;
+const { failure } = require("./errors.js");
+const { Directory } = require("./files.js");
+const { Incarnation } = require("./incarnation.js");
+const { apply, load, observe, program, runTask, start } = require("./program.js");
+const { schedule } = require("./timers.js");
+
+const MAX_NODES = 8;
+const RESTRICTIONS = [
+  "ready callbacks run in the runtime's order",
+  "file operations are atomic and keep unsynced writes",
+  "sockets have unlimited buffers",
+  "nodes share the inner state of built-in modules",
+];
+
+/** @type {Map<number, Incarnation>} */
+const instances = new Map();
+/** @type {Incarnation | undefined} A copy of the program that is loaded but not started, for its invariants and `describe`. */
+let observer;
+
+/**
+ * @param {string} line
+ * @returns {Promise<object>}
+ */
+async function answer(line) {
+  const request = JSON.parse(line);
+  if (request.protocol !== 1) throw new Error(`unsupported protocol version ${request.protocol}`);
+  if ("describe" in request) return describe(request.describe);
+  try {
+    requireExactIntegers(line);
+  } catch (error) {
+    return failure(error);
+  }
+  return typeof request.invariant === "string" ? check(request) : step(request);
+}
+
+/** @param {Incarnation | undefined} incarnation */
+function discard(incarnation) {
+  incarnation?.crash();
+  incarnation?.directory.remove();
+}
+
+/** @param {any} request */
+async function step({ node, nodes, inputs, instance, resume, seed, skip }) {
+  if (inputs.some((/** @type {any} */ input) => typeof input.time !== "number")) {
+    return { unsupported: "an asynchronous program needs a clock, which a search does not have; use `concord simulate`" };
+  }
+  let incarnation = instances.get(instance);
+  // An instance returns only after a step that succeeds, so requests after a failure fail too.
+  instances.delete(instance);
+  if (!resume) {
+    discard(incarnation);
+    incarnation = new Incarnation(node, nodes, new Directory(node), 0, 0);
+    await start(incarnation, { time: 0, seed });
+  }
+  if (!incarnation) return { error: "an earlier step of this instance has failed" };
+  for (const input of inputs) {
+    if (incarnation.failure) break;
+    if (input.type === "restart") {
+      incarnation.crash();
+      const time = Math.max(incarnation.now, input.time);
+      incarnation = new Incarnation(node, nodes, incarnation.directory, incarnation.number + 1, time);
+      await start(incarnation, { ...input, time });
+    } else {
+      await apply(incarnation, input);
+    }
+  }
+  const fields = await report(incarnation, skip ?? [], { isStart: !resume, hasStep: !resume || inputs.length > 0 });
+  if (incarnation.failure || typeof instance !== "number") discard(incarnation);
+  else instances.set(instance, incarnation);
+  return incarnation.failure ?? { instance, ...fields };
+}
+
+/**
+ * Returns the fields that describe a node and its last step.
+ * @param {Incarnation} incarnation
+ * @param {string[]} skip
+ * @param {{ isStart: boolean, hasStep: boolean }} request
+ */
+function report(incarnation, skip, { isStart, hasStep }) {
+  return runTask(incarnation, () => {
+    try {
+      const observed = observe(skip);
+      const { timers, reset } = schedule().fields();
+      return { ordered: true, ...observed, timers, ...(hasStep && { ...incarnation.outputs, reset }), ...(isStart && features()) };
+    } catch (error) {
+      // Neither `tolerate` nor a listener applies, because there is no answer without a view.
+      incarnation.failure ??= failure(error);
+    }
+  });
+}
+
+/** Returns the fields that only the answer to a start has. */
+function features() {
+  const { invariants = {}, historyInvariants = {}, tolerate = [] } = program().options;
+  const tolerated = tolerate.map((kind) => (typeof kind === "string" ? kind : kind.name));
+  return {
+    describes: true,
+    invariants: Object.keys(invariants).sort(),
+    history_invariants: Object.keys(historyInvariants).sort(),
+    restrictions: tolerated.length > 0 ? [...RESTRICTIONS, `unhandled ${tolerated.join(", ")} tolerated`] : RESTRICTIONS,
+  };
+}
+
+/**
+ * Runs a function on the options of `run`, and returns its answer.
+ * @param {(options: import("../concord_async.js").RunOptions) => object} evaluate
+ * @returns {Promise<object>}
+ */
+async function withOptions(evaluate) {
+  if (!observer) {
+    observer = new Incarnation(0, MAX_NODES, new Directory(0), 0, 0);
+    await load(observer);
+  }
+  const incarnation = observer;
+  // An answer must not depend on earlier requests.
+  Object.assign(incarnation, { entropy: { seed: 0, draws: 0 }, clockReads: 0 });
+  const result = await runTask(incarnation, () => {
+    try {
+      return evaluate(program().options);
+    } catch (error) {
+      return failure(error);
+    }
+  });
+  if (!incarnation.failure) return result ?? {};
+  discard(incarnation);
+  observer = undefined;
+  return incarnation.failure;
+}
+
+/** @param {any} request */
+function check({ invariant, calls, views }) {
+  return withOptions(({ invariants, historyInvariants }) => {
+    return verdict(calls ? historyInvariants?.[invariant]?.(calls, views) : invariants?.[invariant]?.(views));
+  });
+}
+
+/** @param {any} body A segment, a datagram, or a message of `host.send`. */
+async function describe(body) {
+  if (typeof body === "object" && body !== null && "json" in body) return { text: JSON.stringify(body.json) };
+  const data = typeof body === "string" ? body : body?.data;
+  if (typeof data !== "string") return {};
+  const custom = await withOptions((options) => ({ text: options.describe?.(Buffer.from(data, "latin1")) }));
+  if ("text" in custom && typeof custom.text === "string") return custom;
+  return { text: typeof body === "string" ? quote(data) : `udp ${body.source} -> ${body.port} ${quote(data)}` };
+}
+
+/**
+ * Shows valid UTF-8 as text, and escapes control characters and other bytes.
+ * @param {string} data Each character is a byte.
+ */
+function quote(data) {
+  const text = Buffer.from(data, "latin1").toString();
+  /** @type {Record<string, string>} */
+  const escapes = { "\n": "\\n", "\r": "\\r", "\t": "\\t", "\\": "\\\\" };
+  /** @type {(character: string) => string} */
+  const escape = (character) => escapes[character] ?? `\\x${character.charCodeAt(0).toString(16).padStart(2, "0")}`;
+  return text.includes("\uFFFD") ? data.replace(/[^ -~]|\\/g, escape) : text.replace(/\p{Cc}|\\/gu, escape);
+}
+
+module.exports = { answer };

@@ -1,0 +1,296 @@
+// @ts-check
+// TCP sockets. Each one is an end of a connection of concord.
+"use strict";
+
+const { Ports, addressOf, endpoint, nodeAt } = require("./addresses.js");
+const { Handle, addMethods, uv } = require("./handle.js");
+const { current } = require("./incarnation.js");
+const { binding, replace } = require("./patch.js");
+const { below } = require("./random.js");
+const { Timeout } = require("./timers.js");
+
+/** One segment in this many is read in two parts. */
+const SPLIT_ODDS = 8;
+const ENCODINGS = /** @type {const} */ ({ Utf8: "utf8", Ascii: "ascii", Latin1: "latin1", Ucs2: "ucs2" });
+
+/** `net` reads the results of reads and writes from this array. */
+const { streamBaseState, kReadBytesOrError, kArrayBufferOffset, kBytesWritten, kLastWriteWasAsync } = binding("stream_wrap");
+
+/** @typedef {{ oncomplete: (...args: any[]) => void }} Request */
+
+const createTables = () => ({
+  /** @type {Ports<TCP>} */
+  listeners: new Ports(),
+  /** @type {Map<number, TCP>} The ends that are not released. */
+  ends: new Map(),
+});
+const tables = () => current().local(createTables);
+
+class TCP extends Handle {
+  bytesRead = 0;
+  bytesWritten = 0;
+  /** @type {((error: number, client: TCP) => void) | undefined} */
+  onconnection;
+  /** @type {((buffer?: ArrayBufferLike) => Uint8Array | undefined) | undefined} */
+  onread;
+
+  /** @type {number | undefined} The number of the end, until it is released. */
+  #end;
+  /** @type {Request | undefined} */
+  #connecting;
+  #keepsAlive = false;
+  #isReading = false;
+  /** @type {Uint8Array | undefined} */
+  #userBuffer;
+  /** The bytes that the program can read, one in each character. */
+  #unread = "";
+  /** @type {number | undefined} The end of the stream or the error that follows the unread bytes. */
+  #readError;
+  #hasReadError = false;
+  /** @type {{ bytes: string, timeout: Timeout } | undefined} The second part of a split segment. */
+  #tail;
+
+  constructor() {
+    super("TCPWRAP");
+  }
+
+  /**
+   * @param {string} address
+   * @param {number} port
+   */
+  bind(address, port) {
+    const error = tables().listeners.bindError(address, port);
+    // libuv reports a port that is in use only in `listen`.
+    if (error && error !== uv.UV_EADDRINUSE) return error;
+    this.local = endpoint(address, port || tables().listeners.ephemeral());
+    return 0;
+  }
+
+  listen() {
+    const { port } = /** @type {{ port: number }} */ (this.local);
+    if (tables().listeners.has(port)) return uv.UV_EADDRINUSE;
+    tables().listeners.set(port, this);
+    return 0;
+  }
+
+  /**
+   * @param {Request} request
+   * @param {string} address
+   * @param {number} port
+   */
+  connect(request, address, port) {
+    const to = nodeAt(address);
+    let end = 0;
+    while (tables().ends.has(end)) end += 2;
+    this.#attach(end, this.local?.port ?? tables().listeners.ephemeral(), endpoint(address, port));
+    this.#connecting = request;
+    this.#command("connect", { to, port });
+    if (this.#keepsAlive) this.#command("keepalive");
+    return 0;
+  }
+
+  /** @param {{ connection: number, from: number, port: number }} input */
+  static accept({ connection, from, port }) {
+    const listener = tables().listeners.get(port);
+    const client = new TCP();
+    // The protocol does not carry the port of the opening end.
+    client.#attach(connection, port, endpoint(addressOf(from), tables().listeners.ephemeral()));
+    if (listener) listener.runInAsyncScope(() => listener.onconnection?.(0, client));
+    else client.reset();
+  }
+
+  /**
+   * @param {number} end
+   * @param {number} port
+   * @param {import("./addresses.js").Endpoint} remote
+   */
+  #attach(end, port, remote) {
+    this.#end = end;
+    this.local = endpoint(addressOf(current().node), port);
+    this.remote = remote;
+    tables().ends.set(end, this);
+  }
+
+  #release() {
+    if (this.#end !== undefined) tables().ends.delete(this.#end);
+    this.#end = undefined;
+  }
+
+  /**
+   * @param {string} type
+   * @param {object} [fields]
+   */
+  #command(type, fields) {
+    if (this.#end !== undefined) current().outputs.connections.push({ type, connection: this.#end, ...fields });
+  }
+
+  /** @param {{ type: string, body?: string }} input */
+  receive({ type, body = "" }) {
+    if (type === "reset") this.#release();
+    if (this.#connecting) return this.#finishConnect(type === "connected" ? 0 : uv.UV_ECONNREFUSED);
+    this.#releaseTail();
+    if (type === "data") {
+      const length = below(SPLIT_ODDS) === 0 ? below(body.length) : body.length;
+      this.#unread += body.slice(0, length);
+      if (length < body.length) {
+        this.#tail = { bytes: body.slice(length), timeout: new Timeout(() => this.#releaseTail(), 1, { word: "rest_of_segment" }) };
+      }
+    } else {
+      this.#readError ??= type === "end" ? uv.UV_EOF : uv.UV_ECONNRESET;
+    }
+    this.#deferRead();
+  }
+
+  /** @param {number} status */
+  #finishConnect(status) {
+    const request = this.#connecting;
+    this.#connecting = undefined;
+    if (request) this.defer(() => request.oncomplete(status, this, request, true, true));
+  }
+
+  #releaseTail() {
+    if (!this.#tail) return;
+    this.#unread += this.#tail.bytes;
+    this.#tail.timeout.close();
+    this.#tail = undefined;
+    this.#deferRead();
+  }
+
+  #deferRead() {
+    const isReady = () => this.#isReading && !this.isClosed && (this.#unread || (this.#readError && !this.#hasReadError));
+    if (!isReady()) return;
+    this.defer(() => {
+      if (isReady()) this.#read();
+      this.#deferRead();
+    });
+  }
+
+  #read() {
+    const bytes = Buffer.from(this.#unread.slice(0, this.#userBuffer?.length), "latin1");
+    this.#unread = this.#unread.slice(bytes.length);
+    this.bytesRead += bytes.length;
+    this.#hasReadError = bytes.length === 0;
+    this.#userBuffer?.set(bytes);
+    streamBaseState[kReadBytesOrError] = bytes.length || this.#readError;
+    streamBaseState[kArrayBufferOffset] = 0;
+    // The copy has its own memory, as a real chunk has. With the option `onread`, the result is the next buffer.
+    this.#userBuffer = this.onread?.(new Uint8Array(bytes).buffer) ?? this.#userBuffer;
+  }
+
+  readStart() {
+    this.#isReading = true;
+    this.#deferRead();
+    return 0;
+  }
+
+  readStop() {
+    this.#isReading = false;
+    return 0;
+  }
+
+  /** @param {Uint8Array} buffer */
+  useUserBuffer(buffer) {
+    this.#userBuffer = buffer;
+  }
+
+  /**
+   * @param {unknown} _request
+   * @param {Buffer} bytes
+   */
+  writeBuffer(_request, bytes) {
+    streamBaseState[kBytesWritten] = bytes.length;
+    streamBaseState[kLastWriteWasAsync] = 0;
+    if (this.#end === undefined) return this.#readError === uv.UV_ECONNRESET ? uv.UV_ECONNRESET : uv.UV_EPIPE;
+    this.bytesWritten += bytes.length;
+    const body = bytes.toString("latin1");
+    // An earlier end may have had this number in the same step.
+    const latest = current().outputs.connections.filter(({ type, connection }) => connection === this.#end && type !== "keepalive");
+    if (latest.at(-1)?.type === "write") latest[latest.length - 1].body += body;
+    else if (body) this.#command("write", { body });
+    return 0;
+  }
+
+  /**
+   * @param {unknown} request
+   * @param {any[]} chunks Buffers, or else each chunk followed by its encoding.
+   * @param {boolean} areBuffers
+   */
+  writev(request, chunks, areBuffers) {
+    const buffers = areBuffers ? chunks : chunks.flatMap((chunk, index) => (index % 2 ? [] : [Buffer.from(chunk, chunks[index + 1])]));
+    return this.writeBuffer(request, Buffer.concat(buffers));
+  }
+
+  /** @param {Request} request */
+  shutdown(request) {
+    this.#command("shutdown");
+    this.defer(() => request.oncomplete(0));
+    return 0;
+  }
+
+  /** @param {boolean} isEnabled */
+  setKeepAlive(isEnabled) {
+    if (isEnabled && !this.#keepsAlive) this.#command("keepalive");
+    this.#keepsAlive ||= isEnabled;
+    return 0;
+  }
+
+  /** @param {() => void} [callback] */
+  reset(callback) {
+    this.#command("reset");
+    this.#release();
+    this.close(callback);
+    return 0;
+  }
+
+  /** @param {() => void} [callback] */
+  close(callback) {
+    const { listeners } = tables();
+    if (this.local && listeners.get(this.local.port) === this) listeners.delete(this.local.port);
+    this.#command(this.#unread || this.#tail ? "reset" : "close");
+    this.#release();
+    this.#tail?.timeout.close();
+    this.#finishConnect(uv.UV_ECANCELED);
+    super.close(callback);
+  }
+}
+
+/**
+ * Applies an input of a connection.
+ * @param {any} input
+ */
+function receive(input) {
+  if (input.type === "accept") TCP.accept(input);
+  else tables().ends.get(input.connection)?.receive(input);
+}
+
+/** Replaces the timeout of idle sockets, for which `net` uses internal timers. */
+function installIdleTimeout() {
+  const { Socket } = require("node:net");
+  // `net` refreshes and clears the timeout under this key.
+  const key = /** @type {symbol} */ (Object.getOwnPropertySymbols(new Socket()).find(({ description }) => description === "timeout"));
+  /** @this {any} @param {number} delay @param {() => void} [listener] */
+  Socket.prototype.setTimeout = function (delay, listener) {
+    if (this.destroyed) return this;
+    this.timeout = delay;
+    this[key]?.close();
+    if (delay > 0) this[key] = new Timeout(() => this._onTimeout(), Math.min(delay, 2 ** 31 - 1), { word: "idle_socket" });
+    if (listener) this[delay > 0 ? "once" : "removeListener"]("timeout", listener);
+    return this;
+  };
+}
+
+function install() {
+  addMethods(TCP.prototype, { ignored: ["setNoDelay", "setTypeOfService", "getTypeOfService"], dualStack: ["bind", "connect"] });
+  for (const [name, encoding] of Object.entries(ENCODINGS)) {
+    replace(TCP.prototype, {
+      /** @this {TCP} @param {unknown} request @param {string} text */
+      [`write${name}String`](request, text) {
+        return this.writeBuffer(request, Buffer.from(text, encoding));
+      },
+    });
+  }
+  replace(binding("tcp_wrap"), { TCP });
+  installIdleTimeout();
+}
+
+module.exports = { install, receive };

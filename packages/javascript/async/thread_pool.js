@@ -1,0 +1,262 @@
+// @ts-check
+// The work that Node.js gives to its thread pool. It runs in the order of its submission, within the step.
+"use strict";
+
+const { AsyncResource } = require("node:async_hooks");
+const crypto = require("node:crypto");
+const { EventEmitter } = require("node:events");
+const fs = /** @type {any} */ (require("node:fs"));
+const { current, isRunning } = require("./incarnation.js");
+const { binding, loadBuiltin, replace, wrap } = require("./patch.js");
+
+/** The functions whose result is a number of bytes, to which the asynchronous forms add the buffer. */
+const TRANSFERS = ["read", "readv", "write", "writev"];
+
+/**
+ * Runs synchronous work in a later callback, and passes its result to a callback in the style of Node.js.
+ * @param {() => unknown[]} work
+ * @param {(error: any, ...results: any[]) => void} callback
+ */
+function submit(work, callback) {
+  const complete = AsyncResource.bind(callback);
+  current().defer(() => {
+    let results;
+    try {
+      results = work();
+    } catch (error) {
+      return complete(error);
+    }
+    complete(null, ...results);
+  });
+}
+
+/**
+ * @template T
+ * @param {() => T} work
+ * @returns {Promise<T>}
+ */
+function promise(work) {
+  return new Promise((resolve, reject) => {
+    submit(
+      () => [work()],
+      (error, result) => (error ? reject(error) : resolve(result)),
+    );
+  });
+}
+
+/**
+ * Runs the synchronous form of a function of `fs` with the arguments of an asynchronous form.
+ * @param {string} name
+ * @param {any[]} args
+ */
+function runFileFunction(name, args) {
+  const signal = args.at(-1)?.signal;
+  if (signal?.aborted) {
+    throw Object.assign(new Error("The operation was aborted", { cause: signal.reason }), { name: "AbortError", code: "ABORT_ERR" });
+  }
+  return fs[`${name}Sync`](...args.map((arg) => (arg instanceof FileHandle ? arg.fd : arg)));
+}
+
+/**
+ * Returns the arguments of `readSync` for those of `read`, whose buffer is optional.
+ * @param {any[]} args
+ */
+function withBuffer([descriptor, ...rest]) {
+  if (ArrayBuffer.isView(rest[0])) return [descriptor, ...rest];
+  return [descriptor, rest[0]?.buffer ?? Buffer.alloc(16384), rest[0] ?? {}];
+}
+
+/**
+ * @param {"writeFile" | "appendFile"} name
+ * @param {any[]} args The data may be a stream or another iterable.
+ */
+async function writeFile(name, [file, data, options]) {
+  let whole = data;
+  if (typeof data === "object" && !ArrayBuffer.isView(data)) {
+    const chunks = [];
+    for await (const chunk of data) chunks.push(Buffer.from(chunk, options?.encoding ?? options));
+    whole = Buffer.concat(chunks);
+  }
+  return promise(() => runFileFunction(name, [file, whole, options]));
+}
+
+/** The result of `fs.promises.open`. */
+class FileHandle extends EventEmitter {
+  /** @param {number} fd */
+  constructor(fd) {
+    super();
+    this.fd = fd;
+  }
+
+  /** @param {unknown[]} args */
+  async read(...args) {
+    const actual = withBuffer([this.fd, ...args]);
+    return { bytesRead: await promise(() => fs.readSync(...actual)), buffer: actual[1] };
+  }
+
+  /** @param {unknown[]} args */
+  async readv(...args) {
+    return { bytesRead: await promise(() => fs.readvSync(this.fd, ...args)), buffers: args[0] };
+  }
+
+  /** @param {unknown[]} args */
+  async write(...args) {
+    return { bytesWritten: await promise(() => fs.writeSync(this.fd, ...args)), buffer: args[0] };
+  }
+
+  /** @param {unknown[]} args */
+  async writev(...args) {
+    return { bytesWritten: await promise(() => fs.writevSync(this.fd, ...args)), buffers: args[0] };
+  }
+
+  /** @param {object} [options] */
+  createReadStream(options) {
+    return fs.createReadStream(null, { ...options, ...this.#streamOptions() });
+  }
+
+  /** @param {object} [options] */
+  createWriteStream(options) {
+    return fs.createWriteStream(null, { ...options, ...this.#streamOptions() });
+  }
+
+  #streamOptions() {
+    /** @type {(fd: number, done: (error?: unknown) => void) => void} */
+    const close = (_, done) => void this.close().then(done, done);
+    return { fd: this.fd, fs: { read: fs.read, write: fs.write, writev: fs.writev, fsync: fs.fsync, close } };
+  }
+
+  /** @param {object} [options] */
+  readLines(options) {
+    return loadBuiltin("readline").createInterface({ input: this.createReadStream(options), crlfDelay: Infinity });
+  }
+
+  close() {
+    return promise(() => {
+      if (this.fd === -1) return;
+      fs.closeSync(this.fd);
+      this.fd = -1;
+      this.emit("close");
+    });
+  }
+
+  [Symbol.asyncDispose ?? Symbol.for("nodejs.asyncDispose")]() {
+    return this.close();
+  }
+}
+
+function installFileCallbacks() {
+  const names = Object.keys(fs).filter((name) => `${name}Sync` in fs && name !== "exists");
+  for (const name of names) {
+    wrap(fs, name, (call, args) => {
+      if (!isRunning()) return call(...args);
+      // Only `close` may lack a callback.
+      const callback = typeof args.at(-1) === "function" ? args.pop() : () => {};
+      const actual = name === "read" ? withBuffer(args) : args;
+      submit(() => {
+        const result = runFileFunction(name, actual);
+        if (TRANSFERS.includes(name)) return [result, actual[1]];
+        return result === undefined ? [] : [result];
+      }, callback);
+    });
+  }
+  // Its form for `promisify` calls this function again.
+  wrap(fs, "exists", (_, [file, callback]) => current().defer(() => callback(fs.existsSync(file))));
+  replace(fs.realpath, { native: fs.realpath });
+}
+
+function installFilePromises() {
+  for (const name of Object.keys(fs.promises).filter((name) => `${name}Sync` in fs)) {
+    wrap(fs.promises, name, (call, args) => (isRunning() ? promise(() => runFileFunction(name, args)) : call(...args)));
+  }
+  wrap(fs.promises, "open", (_, [file, flags = "r", mode]) => promise(() => new FileHandle(fs.openSync(file, flags, mode))));
+  for (const name of /** @type {const} */ (["writeFile", "appendFile"])) wrap(fs.promises, name, (_, args) => writeFile(name, args));
+
+  const onDescriptor = { chmod: "fchmod", chown: "fchown", datasync: "fdatasync", stat: "fstat", sync: "fsync", truncate: "ftruncate", utimes: "futimes" };
+  for (const [method, name] of Object.entries({ ...onDescriptor, readFile: "readFile", writeFile: "writeFile", appendFile: "appendFile" })) {
+    replace(FileHandle.prototype, {
+      /** @param {unknown[]} args */
+      [method](...args) {
+        return fs.promises[name]?.(this, ...args) ?? promise(() => runFileFunction(name, [this, ...args]));
+      },
+    });
+  }
+
+  for (const name of ["read", "close"]) {
+    wrap(fs.Dir.prototype, name, (_, [callback], folder) => {
+      const work = () => folder[`${name}Sync`]();
+      return callback ? submit(() => [work()], callback) : promise(work);
+    });
+  }
+  /** @this {import("node:fs").Dir} */
+  async function* entries() {
+    try {
+      for (let entry = await this.read(); entry; entry = await this.read()) yield entry;
+    } finally {
+      await this.close();
+    }
+  }
+  Object.assign(fs.Dir.prototype, { entries, [Symbol.asyncIterator]: entries });
+}
+
+function installCompression() {
+  for (const type of ["Zlib", "BrotliEncoder", "BrotliDecoder", "ZstdCompress", "ZstdDecompress"]) {
+    const prototype = binding("zlib")[type]?.prototype;
+    wrap(prototype, "init", (init, args, handle) => {
+      handle.afterWrite = args.find((arg) => typeof arg === "function");
+      return init(...args);
+    });
+    wrap(prototype, "write", (_, args, handle) => {
+      handle.writeSync(...args);
+      current().defer(() => handle.afterWrite());
+    });
+  }
+}
+
+function installCryptography() {
+  for (const name of ["argon2", "checkPrime", "hkdf", "pbkdf2", "scrypt"]) {
+    wrap(crypto, name, (_, args) => submit(() => [/** @type {any} */ (crypto)[`${name}Sync`](...args.slice(0, -1))], args.at(-1)));
+  }
+  for (const name of ["decapsulate", "diffieHellman", "sign", "verify"]) {
+    wrap(crypto, name, (call, args) => {
+      return typeof args.at(-1) === "function" ? submit(() => [call(...args.slice(0, -1))], args.at(-1)) : call(...args);
+    });
+  }
+}
+
+/** Lets the functions that have no synchronous form use the real threads. */
+function installExclusiveWork() {
+  const subtle = Object.getPrototypeOf(crypto.webcrypto.subtle);
+  /** @type {[unknown, string[]][]} */
+  const methods = [
+    [subtle, Object.keys(subtle)],
+    [Blob.prototype, ["arrayBuffer"]],
+    [/** @type {any} */ (globalThis).WebAssembly, ["compile", "instantiate"]],
+  ];
+  // Some of these functions call each other, and must not wait for the event loop that they have stopped.
+  let isBusy = false;
+  for (const [target, names] of methods) {
+    for (const name of names) {
+      wrap(target, name, (call, args) => {
+        if (isBusy || !isRunning()) return call(...args);
+        return current().exclusively(async () => {
+          isBusy = true;
+          try {
+            return await call(...args);
+          } finally {
+            isBusy = false;
+          }
+        });
+      });
+    }
+  }
+}
+
+function install() {
+  installFileCallbacks();
+  installFilePromises();
+  installCompression();
+  installCryptography();
+  installExclusiveWork();
+}
+
+module.exports = { install };

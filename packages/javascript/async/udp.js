@@ -1,0 +1,105 @@
+// @ts-check
+// UDP sockets. A datagram is a message of concord.
+"use strict";
+
+const { Ports, addressOf, endpoint, nodeAt } = require("./addresses.js");
+const { Handle, addMethods, uv } = require("./handle.js");
+const { current, refuse } = require("./incarnation.js");
+const { binding, replace } = require("./patch.js");
+
+const MAX_DATAGRAM_BYTES = 65507;
+
+/** @typedef {{ source: number, port: number, data: string }} Datagram Each character of `data` is a byte. */
+
+/** @type {() => Ports<UDP>} */
+const createPorts = () => new Ports();
+const ports = () => current().local(createPorts);
+
+class UDP extends Handle {
+  /** @type {((length: number, handle: UDP, data: Buffer, sender: object) => void) | undefined} */
+  onmessage;
+  #bufferBytes = 212992;
+
+  constructor() {
+    super("UDPWRAP");
+  }
+
+  /**
+   * @param {string} address
+   * @param {number} port
+   */
+  bind(address, port) {
+    const error = ports().bindError(address, port);
+    if (error) return error;
+    this.local = endpoint(address, port || ports().ephemeral());
+    ports().set(this.local.port, this);
+    return 0;
+  }
+
+  /**
+   * @param {string} address
+   * @param {number} port
+   */
+  connect(address, port) {
+    nodeAt(address);
+    this.remote = endpoint(address, port);
+    return 0;
+  }
+
+  disconnect() {
+    this.remote = undefined;
+    return 0;
+  }
+
+  /**
+   * @param {unknown} _request
+   * @param {Buffer[]} chunks
+   * @param {number} _count
+   * @param {number} port A connected socket gets no port and no address.
+   * @param {string} address
+   */
+  send(_request, chunks, _count, port, address) {
+    const target = this.remote ?? { address, port };
+    const data = Buffer.concat(chunks).toString("latin1");
+    if (data.length > MAX_DATAGRAM_BYTES) return uv.UV_EMSGSIZE;
+    current().outputs.sends.push([nodeAt(target.address), { source: this.local?.port, port: target.port, data }]);
+    // This tells `dgram` that the send has finished.
+    return data.length + 1;
+  }
+
+  /** @param {number} bytes The new size, or 0. */
+  bufferSize(bytes) {
+    this.#bufferBytes = bytes || this.#bufferBytes;
+    return this.#bufferBytes;
+  }
+
+  /** @param {() => void} [callback] */
+  close(callback) {
+    if (this.local) ports().delete(this.local.port);
+    super.close(callback);
+  }
+}
+
+/**
+ * Delivers a datagram, unless no socket takes it.
+ * @param {number} sender
+ * @param {Datagram} datagram
+ */
+function receive(sender, { source, port, data }) {
+  const socket = ports().get(port);
+  if (!socket) return;
+  const { local, remote } = socket;
+  if (remote && (nodeAt(remote.address) !== sender || remote.port !== source)) return;
+  const address = (local?.family === "IPv6" ? "::ffff:" : "") + addressOf(sender);
+  socket.runInAsyncScope(() => socket.onmessage?.(data.length, socket, Buffer.from(data, "latin1"), endpoint(address, source)));
+}
+
+function install() {
+  const options = ["setBroadcast", "setTTL", "setMulticastTTL", "setMulticastLoopback", "setMulticastInterface"];
+  const ignored = [...options, "recvStart", "recvStop", "getSendQueueSize", "getSendQueueCount"];
+  addMethods(UDP.prototype, { ignored, dualStack: ["bind", "connect", "send"] });
+  for (const name of ["addMembership", "addSourceSpecificMembership"]) replace(UDP.prototype, { [name]: () => refuse("multicast") });
+  replace(binding("udp_wrap"), { UDP });
+}
+
+module.exports = { install, receive };
