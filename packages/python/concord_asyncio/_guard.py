@@ -11,13 +11,11 @@ import signal
 import sys
 import threading
 import time
-from collections.abc import Iterator
 from typing import Any
 
 from ._failures import refusal, refuse
 from ._patch import replace
 
-_MAX_CPU_SECONDS = 5
 _WRITE_FLAGS = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC
 _STREAMS = (os.devnull, "/dev/stdout", "/dev/stderr", ":memory:", "")
 # The keys of these tables are audit events.
@@ -43,8 +41,6 @@ _WRITES = {
 }
 _EVENTS = {*_ESCAPES, *_COMMANDS, *_WRITES, "os.chdir"}
 
-_set_handler = signal.signal
-_set_timer = signal.setitimer
 _wait = threading.Condition.wait
 
 
@@ -69,16 +65,6 @@ def enter_node(directory: str) -> None:
     global _phase, _directory
     os.chdir(directory)
     _phase, _directory = _Phase.NODE, directory + os.sep
-    subject = f"a task that runs for {_MAX_CPU_SECONDS} seconds without waiting"
-    _set_handler(signal.SIGVTALRM, refusal(subject, "the clock stands still during a step"))
-
-
-@contextlib.contextmanager
-def watchdog() -> Iterator[None]:
-    """Refuses code that spins."""
-    _set_timer(signal.ITIMER_VIRTUAL, _MAX_CPU_SECONDS)
-    yield
-    _set_timer(signal.ITIMER_VIRTUAL, 0)
 
 
 def _audit(event: str, arguments: tuple[Any, ...]) -> None:
@@ -88,6 +74,8 @@ def _audit(event: str, arguments: tuple[Any, ...]) -> None:
         refuse(_ESCAPES[event])
     elif event in _WRITES:
         if event == "open" and not arguments[2] & _WRITE_FLAGS:
+            if arguments[0] in ("/dev/random", "/dev/urandom"):
+                refuse(f"reading {arguments[0]}", "use `os.urandom`")
             return
         # The import system caches bytecode.
         if not sys._getframe(1).f_code.co_filename.startswith("<frozen importlib"):

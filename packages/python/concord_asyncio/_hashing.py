@@ -26,10 +26,10 @@ def install() -> None:
     replace_in_builtin(object, __hash__=_serial_hash)
 
 
-def restart_serials() -> None:
-    """Makes later hashes independent of the work of the process that has forked this one."""
+def reseed(seed: int) -> None:
+    """Starts a step. Its hashes do not depend on earlier work, such as the reading of a view."""
     global _last_serial
-    _last_serial = 1 << 32
+    _last_serial = seed
 
 
 def _serial_hash(self: object) -> int:

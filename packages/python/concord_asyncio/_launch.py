@@ -17,8 +17,18 @@ _PACKAGE = os.path.dirname(os.path.abspath(__file__))
 _ADDR_NO_RANDOMIZE = 0x0040000
 # These build on the real sockets, and a `.pth` file may have imported them.
 _REIMPORTED = ("asyncio", "ssl")
-# In this order, because each replaces functions that the imports of the next ones copy.
-_PARTS = ("_hashing", "_clock", "_entropy", "_addresses", "_sockets", "_polling", "_guard", "_loop")
+# The order matters, because a module copies the functions that exist when it is imported.
+_PARTS = (
+    "_hashing",
+    "_watchdog",
+    "_clock",
+    "_entropy",
+    "_addresses",
+    "_sockets",
+    "_polling",
+    "_guard",
+    "_loop",
+)
 
 _is_installed = False
 

@@ -9,6 +9,7 @@ import math
 import re
 import selectors
 import socket
+import sys
 import threading
 from collections import deque
 from collections.abc import Callable
@@ -24,6 +25,8 @@ _MAX_ROUNDS = 20_000
 # concord's longest duration is ten years. A timer beyond it never fires.
 _MAX_MILLISECONDS = 10 * 365 * 24 * 3600 * 1000
 _NOT_IN_WORD = re.compile(r"\W", re.ASCII)
+# Names such as `<lambda>`, `__aenter__` or a library's `sleep` say less than that of the caller.
+_VAGUE_NAME = re.compile(r"<.*>|__.*__|sleep")
 _SECOND_RUN = "running an event loop", "await the coroutine in `start`"
 
 _set_exception = asyncio.Future.set_exception
@@ -52,6 +55,8 @@ class Loop(asyncio.selector_events.BaseSelectorEventLoop):
     _scheduled: list[_Timer]
     _selector: _Selector
     _run_once: Callable[[], None]
+    _asyncgen_firstiter_hook: Callable[[object], None]
+    _asyncgen_finalizer_hook: Callable[[object], None]
 
     def __init__(self) -> None:
         super().__init__(_Selector())
@@ -64,6 +69,7 @@ class Loop(asyncio.selector_events.BaseSelectorEventLoop):
         self._thread_id = threading.get_ident()
         asyncio.set_event_loop(self)
         asyncio._set_running_loop(self)
+        sys.set_asyncgen_hooks(self._asyncgen_firstiter_hook, self._asyncgen_finalizer_hook)
 
     def run_until_idle(self) -> None:
         """Runs until every task waits."""
@@ -91,7 +97,7 @@ class Loop(asyncio.selector_events.BaseSelectorEventLoop):
         """Returns the whole duration of each pending timer, by name."""
         return {
             timer.name: timer.milliseconds
-            for timer in sorted(self._scheduled)
+            for timer in self._scheduled
             if not timer.cancelled() and timer.milliseconds <= _MAX_MILLISECONDS
         }
 
@@ -177,9 +183,9 @@ def _user_name(function: Any) -> str | None:
 
 
 def _code_name(code: CodeType) -> str | None:
-    # Names such as `<lambda>` and `__aenter__` say less than that of the caller.
-    is_named = not code.co_name.startswith("<") and not code.co_name.endswith("__")
-    return code.co_name if is_named and is_user_code(code.co_filename) else None
+    if _VAGUE_NAME.fullmatch(code.co_name) or not is_user_code(code.co_filename):
+        return None
+    return code.co_name
 
 
 def _owner(callback: object) -> str:
@@ -204,5 +210,7 @@ def install() -> None:
     for name in "run_forever", "run_until_complete":
         setattr(asyncio.BaseEventLoop, name, refusal(*_SECOND_RUN))
     replace(asyncio, run=refusal("asyncio.run", _SECOND_RUN[1]), new_event_loop=lambda: loop)
+    if sys.version_info >= (3, 11):  # noqa: UP036 (The package supports 3.10.)
+        asyncio.Runner.run = refusal(*_SECOND_RUN)  # type: ignore[method-assign]
     # A module may get the loop while it is imported. Each node then inherits a copy.
     asyncio.set_event_loop(loop)

@@ -12,7 +12,7 @@ from typing import Any
 
 from concord_node import Body, _copy, _show
 
-from . import _addresses, _clock, _connections, _entropy, _sockets
+from . import _addresses, _clock, _connections, _entropy, _hashing, _sockets
 from ._failures import failure
 from ._loop import loop
 from ._program import Host, Program
@@ -74,6 +74,7 @@ class Node:
     def _step(self, event: Body) -> None:
         _clock.advance(_clock.from_protocol(event["time"]))
         _entropy.reseed(event.get("seed", 0), self._host.node)
+        _hashing.reseed(event.get("seed", 0))
         self._inputs += 1
         if self._inputs % _COLLECTION_PERIOD == 0:
             gc.collect()

@@ -14,7 +14,7 @@ from typing import NoReturn
 
 from concord_node import Body, _encode
 
-from . import _entropy, _failures, _guard, _hashing
+from . import _entropy, _failures, _guard, _watchdog
 
 Handler = Callable[[Body], Body]
 
@@ -85,10 +85,10 @@ def _serve(commands: int, answers: int, directory: str, create: Callable[[], Han
 
         _failures.exit_with = exit_with
         _guard.enter_node(directory)
-        _hashing.restart_serials()
         tempfile.tempdir = directory
         handle = create()
         for line in source:
-            with _guard.watchdog():
-                answer = handle(json.loads(line))
+            _watchdog.start()
+            answer = handle(json.loads(line))
+            _watchdog.stop()
             send(answer)

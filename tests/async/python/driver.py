@@ -13,6 +13,8 @@ Json = dict[str, Any]
 
 PROGRAMS = Path(__file__).resolve().parent / "programs"
 PACKAGES = Path(__file__).resolve().parents[3] / "packages/python"
+# The seeded bugs must not annotate the run that tests them, and cached bytecode halves each launch.
+HIDDEN = ("GITHUB_ACTIONS", "PYTHONDONTWRITEBYTECODE")
 VIOLATED, UNUSABLE, NOTHING_FOUND = 1, 2, 3
 
 
@@ -24,8 +26,7 @@ class Tools:
     """The working directory and the temporary folder of all commands."""
 
     def environment(self, **variables: str) -> dict[str, str]:
-        # The seeded bugs must not annotate the run that tests them.
-        inherited = {key: value for key, value in os.environ.items() if key != "GITHUB_ACTIONS"}
+        inherited = {key: value for key, value in os.environ.items() if key not in HIDDEN}
         return {**inherited, "PYTHONPATH": str(PACKAGES), "TMPDIR": str(self.folder), **variables}
 
     def run(self, *command: str | Path, code: int = 0, **variables: str) -> str:

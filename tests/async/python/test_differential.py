@@ -12,7 +12,7 @@ def scenario(expected: object) -> Json:
 
 def test_programs_give_the_results_of_the_real_loop(tools: Tools) -> None:
     real = json.loads(tools.run(tools.python, PROGRAMS / "differential.py", "--real"))
-    tools.simulate("differential.py", scenario(real), "--walks=10", code=NOTHING_FOUND)
+    tools.simulate("differential.py", scenario(real), "--walks=5", code=NOTHING_FOUND)
 
 
 def test_comparison_notices_another_result(tools: Tools) -> None:

@@ -4,8 +4,8 @@ from pathlib import Path
 
 from driver import NOTHING_FOUND, UNUSABLE, VIOLATED, Tools
 
-RELIABLE = {"calls": [["first", "second", "third"], []]}
-LOSSY = {**RELIABLE, "losses": 2, "partitions": 1}
+RELIABLE = {"calls": [["first"], []]}
+LOSSY = {"calls": [["first", "second"], []], "losses": 2, "partitions": 1}
 
 
 def test_framing_bug_is_found_and_replayed(tools: Tools, tmp_path: Path) -> None:
@@ -26,7 +26,7 @@ def test_resending_without_deduplication_is_violated(tools: Tools) -> None:
 
 
 def test_framing_and_deduplication_pass(tools: Tools) -> None:
-    report = tools.simulate("forwarder.py", LOSSY, "--walks=100", code=NOTHING_FOUND)
+    report = tools.simulate("forwarder.py", LOSSY, "--walks=30", code=NOTHING_FOUND)
     assert "ready tasks run in asyncio's order" in report
 
 

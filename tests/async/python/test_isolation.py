@@ -73,7 +73,7 @@ def test_answers_do_not_depend_on_the_process_or_the_heap(tools: Tools, program:
     used = Node(program, instance=31)
     with contextlib.closing(Program(tools, PROGRAMS / "interpreter.py")) as other:
         fresh = Node(other)
-        used.execute("ballast = [type('Class', (), {})() for _ in range(7)]")
+        used.execute("ballast = {type('Class', (), {})() for _ in range(7)}")
         fresh.execute("ballast = []")
         for source in ORDERS, f"log += [{', '.join(RANDOM)}]":
             assert used.execute(source)["view"] == fresh.execute(source)["view"]

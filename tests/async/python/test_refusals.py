@@ -33,6 +33,7 @@ REFUSALS = {
     "select.poll().poll(1)": "a blocking poll",
     "ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).wrap_bio(ssl.MemoryBIO(), ssl.MemoryBIO())": "TLS",
     "time.sleep(0.001)": "time.sleep",
+    "open('/dev/urandom')": "reading /dev/urandom",
     "input()": "reading standard input",
     "signal.alarm(100)": "signal.alarm",
     "signal.raise_signal(signal.SIGCHLD)": "signal.raise_signal",
@@ -77,3 +78,13 @@ def test_task_that_never_yields_is_refused(node: Node) -> None:
         while True: pass
     """)
     assert "without waiting cannot be simulated" in answer["unsupported"]
+
+
+def test_blocked_task_is_refused(node: Node) -> None:
+    answer = node.execute("""
+        import _signal
+        assert _signal.getitimer(signal.ITIMER_REAL)[1] > 0
+        _signal.setitimer(signal.ITIMER_REAL, 0.05, 0.05)
+        os.read(os.pipe()[0], 1)
+    """)
+    assert answer["unsupported"].startswith("a blocking call cannot be simulated")

@@ -25,7 +25,8 @@ def test_call_returns_after_its_timer(node: Node) -> None:
 
 def test_timers_are_named_after_user_code(node: Node) -> None:
     answer = node.execute("""
-        async def _heartbeat(): await asyncio.sleep(1)
+        async def sleep(): await asyncio.sleep(1)
+        async def _heartbeat(): await sleep()
         async def élection(): await asyncio.wait_for(asyncio.Event().wait(), 2)
         def retry(): pass
         asyncio.get_running_loop().call_later(3, retry)

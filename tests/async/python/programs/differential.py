@@ -80,6 +80,20 @@ async def cancellation(log: Log) -> None:
     log.append(await outcome(inner))
 
 
+async def abandoned_generator(log: Log) -> None:
+    closed = asyncio.Event()
+
+    async def numbers() -> AsyncIterator[int]:
+        try:
+            yield 1
+        finally:
+            await asyncio.sleep(0)
+            closed.set()
+
+    log.append(await anext(numbers()))
+    await closed.wait()
+
+
 async def timeouts(log: Log) -> None:
     log.append(await outcome(asyncio.wait_for(asyncio.sleep(60), 0.01)))
     log.append(await outcome(asyncio.wait_for(asyncio.sleep(0.01, "in time"), 60)))
@@ -210,6 +224,7 @@ async def socket_pair(log: Log) -> None:
 CASES: list[Callable[[Log], Awaitable[None]]] = [
     callback_order,
     cancellation,
+    abandoned_generator,
     timeouts,
     queue_and_lock,
     half_close,
