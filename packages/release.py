@@ -121,7 +121,8 @@ def build_npm_packages(executable: Path, work: Path, out: Path) -> None:
     library = work / "library"
     shutil.copytree(ROOT / "packages/javascript", library)
     tsc = ["tsc", "--allowJs", "--declaration", "--emitDeclarationOnly", "--noCheck"]
-    tsc += ["--target", "es2022", "--module", "node16", "concord_check.js", "concord_node.js"]
+    tsc += ["--target", "es2022", "--module", "node16"]
+    tsc += ["concord_async.js", "concord_check.js", "concord_node.js"]
     run("npm", "exec", "--yes", f"--package={TYPESCRIPT}", "--", *tsc, cwd=library)
     manifest = json.loads((library / "package.json").read_text(encoding="utf-8"))
     # npm never downloads an optional peer. It would look for optional dependencies in the registry,

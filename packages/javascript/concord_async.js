@@ -54,8 +54,10 @@ const run = startRuntime;
 /** Runs the runtime in a new process, because ES modules need flags, and `net` must not have been loaded. */
 function startRuntime() {
   const flags = ["--experimental-vm-modules", "--experimental-import-meta-resolve", "--no-warnings"];
-  // V8 would keep every copy of an ES module in its cache.
-  flags.push("--no-compilation-cache");
+  const [major, minor] = process.versions.node.split(".").map(Number);
+  // Older releases cannot link a copy of an ES module synchronously. The flag makes packages offer their CommonJS files.
+  const linksSynchronously = major > 24 || (major === 24 && minor >= 8) || (major === 22 && minor >= 21);
+  if ("require_module" in process.features && !linksSynchronously) flags.push("--no-experimental-require-module");
   if (process.argv.length < 2 || process.execArgv.some((flag) => /^(-e|-p|--eval|--print)\b/.test(flag))) {
     throw new Error("an asynchronous program must be a file, because each start of a node evaluates it again");
   }

@@ -1,5 +1,5 @@
 // @ts-check
-// Runs `concord check` as a test, under `node:test` or any other runner.
+// Runs `concord check` or `concord simulate` as a test, under `node:test` or any other runner.
 "use strict";
 
 const { AssertionError } = require("node:assert");
@@ -32,8 +32,38 @@ const [PASS, FAIL, INCONCLUSIVE] = [0, 1, 3];
  * @throws {Error} If the check could not run, for example because the node did not start.
  */
 function check(node, options = {}) {
+  const { cwd, args, allowWarnings } = replay(node, options, check);
+  // A runner may hide the output of a test that passes, so nobody would see a warning.
+  const strict = allowWarnings ? [] : ["--strict"];
+  run("the check", ["check", ...strict, ...args], { cwd, caller: check, allowInconclusive: options.allowInconclusive });
+}
+
+/**
+ * Runs random walks, and passes if none violates a property. This proves nothing. The walks end after `timeout`, or as
+ * `args` such as `["--walks", "500"]` say. `allowInconclusive` concerns only the replay.
+ * @param {string | readonly string[]} node
+ * @param {CheckOptions} [options]
+ * @returns {void}
+ * @throws {AssertionError} If a property is violated.
+ * @throws {Error} If the simulation could not run.
+ */
+function simulate(node, options = {}) {
+  const { cwd, args, allowWarnings } = replay(node, options, simulate);
+  // Walks are always inconclusive, and have no `--strict`.
+  const report = run("the simulation", ["simulate", ...args], { cwd, caller: simulate, success: INCONCLUSIVE });
+  const warnings = allowWarnings ? null : report.match(/^\s*warning:.*/gm);
+  if (warnings) throw new AssertionError({ message: ["the simulation has warnings", ...warnings].join("\n"), stackStartFn: simulate });
+}
+
+/**
+ * Replays the saved counterexamples. Returns the settings of the search for new ones.
+ * @param {string | readonly string[]} node
+ * @param {CheckOptions} options
+ * @param {Function} caller
+ */
+function replay(node, options, caller) {
   if (typeof options !== "object") throw new TypeError('the options must be an object, such as { scenario: "scenario.toml" }');
-  const { scenario, counterexamples, cwd: folder = ".", timeout, allowInconclusive = false, allowWarnings, args = [], ...unknown } = options;
+  const { scenario, counterexamples, cwd: folder = ".", timeout, allowInconclusive, allowWarnings, args = [], ...unknown } = options;
   // A misspelled `scenario` would check something else.
   if (Object.keys(unknown).length > 0) throw new TypeError(`unknown option ${Object.keys(unknown).join(", ")}`);
   if (!Array.isArray(args)) throw new TypeError("args must be an array of words");
@@ -42,24 +72,20 @@ function check(node, options = {}) {
   const common = [`--node=${typeof node === "string" ? node : node.map(quote).join(" ")}`];
   if (scenario !== undefined) common.push(`--scenario=${scenario}`);
   if (timeout !== undefined) common.push(`--timeout=${timeout}`);
-  // A runner may hide the output of a test that passes, so nobody would see a warning.
-  const search = allowWarnings ? ["check", ...common] : ["check", ...common, "--strict"];
-  if (counterexamples !== undefined) {
-    search.push(`--out=${counterexamples}`);
-    const saved = savedFolders(path.resolve(cwd, counterexamples));
-    const replay = ["rerun", ...common, "--expect=holds", "--states=changes", "--", ...saved];
-    if (saved.length > 0) run("the replay of saved counterexamples", replay, cwd, allowInconclusive);
-  }
-  run("the check", [...search, ...args], cwd, allowInconclusive);
+  if (counterexamples === undefined) return { cwd, allowWarnings, args: [...common, ...args] };
+  const saved = savedFolders(path.resolve(cwd, counterexamples));
+  const rerun = ["rerun", ...common, "--expect=holds", "--states=changes", "--", ...saved];
+  if (saved.length > 0) run("the replay of saved counterexamples", rerun, { cwd, caller, allowInconclusive });
+  return { cwd, allowWarnings, args: [...common, `--out=${counterexamples}`, ...args] };
 }
 
 /**
+ * Runs concord, and returns its report. `success` is the exit code of a pass.
  * @param {string} subject
  * @param {string[]} args
- * @param {string} cwd
- * @param {boolean} allowInconclusive
+ * @param {{ cwd: string, caller: Function, allowInconclusive?: boolean, success?: number }} options
  */
-function run(subject, args, cwd, allowInconclusive) {
+function run(subject, args, { cwd, caller, allowInconclusive, success = PASS }) {
   /** @type {NodeJS.ProcessEnv} */
   const env = { ...process.env, CONCORD_EXIT_WITH_PARENT: "1" };
   // The test runner reports a failure, which may also be an expected one.
@@ -68,18 +94,19 @@ function run(subject, args, cwd, allowInconclusive) {
   const result = spawnSync(command, args, { cwd, env, stdio: ["ignore", "pipe", "pipe"], encoding: "utf8", maxBuffer: Infinity });
   if (result.error) throw new Error(`cannot start ${command}; install it, or set CONCORD_BIN to its path`, { cause: result.error });
   const report = (result.stderr + result.stdout).trimEnd();
-  if (result.status === PASS) {
+  if (result.status === success) {
     console.log(report);
   } else if (result.status === FAIL) {
-    throw new AssertionError({ message: `${subject} failed\n${report}`, stackStartFn: check });
+    throw new AssertionError({ message: `${subject} failed\n${report}`, stackStartFn: caller });
   } else if (result.status === INCONCLUSIVE && allowInconclusive) {
     console.warn(`${subject} is inconclusive\n${report}`);
   } else if (result.status === INCONCLUSIVE) {
     const advice = "raise the limit, or pass allowInconclusive: true";
-    throw new AssertionError({ message: `${subject} is inconclusive; ${advice}\n${report}`, stackStartFn: check });
+    throw new AssertionError({ message: `${subject} is inconclusive; ${advice}\n${report}`, stackStartFn: caller });
   } else {
     throw new Error(`${subject} could not run (${result.signal ?? `exit code ${result.status}`})\n${report}`);
   }
+  return report;
 }
 
 /**
@@ -117,4 +144,4 @@ function quote(word) {
   return /^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'"'"'`)}'`;
 }
 
-module.exports = { check, packagedCommand };
+module.exports = { check, packagedCommand, simulate };

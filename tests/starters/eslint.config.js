@@ -16,4 +16,5 @@ module.exports = [
       strict: "error",
     },
   },
+  { files: ["**/*.mjs"], languageOptions: { sourceType: "module" } },
 ];

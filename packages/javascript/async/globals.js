@@ -69,7 +69,7 @@ function put(target, key, descriptor) {
   return descriptor ? defineProperty(target, key, descriptor) : deleteProperty(target, key);
 }
 
-/** Records and undoes the changes of the incarnation whose step has ended. */
+/** Records and undoes the changes of the incarnation that ran last. */
 function undoChanges() {
   if (!owner) return;
   const changed = owner.local(createChanges);
@@ -93,6 +93,8 @@ function undoChanges() {
  * @param {Incarnation} incarnation
  */
 function redoChanges(incarnation) {
+  if (owner === incarnation) return;
+  undoChanges();
   owner = incarnation;
   for (const [target, changes] of incarnation.local(createChanges)) {
     for (const [key, descriptor] of changes) put(target, key, descriptor);

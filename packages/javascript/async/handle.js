@@ -9,13 +9,15 @@ const { binding } = require("./patch.js");
 /** @type {Record<string, number>} The error numbers of libuv, which a handle's methods return. */
 const uv = binding("uv");
 
-class Handle extends AsyncResource {
+class Handle {
   fd = -1;
   isClosed = false;
   /** @type {import("./addresses.js").Endpoint | undefined} */
   local;
   /** @type {import("./addresses.js").Endpoint | undefined} */
   remote;
+  /** The asynchronous context of the callbacks. */
+  resource = new AsyncResource(this.constructor.name);
   #hasRef = true;
 
   /**
@@ -24,7 +26,7 @@ class Handle extends AsyncResource {
    * @param {"poll" | "close"} [phase]
    */
   defer(task, phase) {
-    current().defer(() => this.runInAsyncScope(task), phase);
+    current().defer(() => this.resource.runInAsyncScope(task), phase);
   }
 
   /** @param {() => void} [callback] */
@@ -46,7 +48,7 @@ class Handle extends AsyncResource {
   }
 
   getAsyncId() {
-    return this.asyncId();
+    return this.resource.asyncId();
   }
 
   ref() {

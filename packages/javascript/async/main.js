@@ -51,6 +51,8 @@ async function serve() {
   }
 }
 
+// A request that is never answered lets the real event loop end, which must not look like success.
+process.exitCode = 1;
 serve()
   .then(
     () => 0,

@@ -168,6 +168,8 @@ function createEsModule(url) {
   // Only its evaluation shows the names that a CommonJS module exports, so it runs before the ES modules of its graph.
   if (substitutes.has(file) || sourceOf(file).format !== "module") return synthesize(requireFile(file));
   const source = sourceOf(file);
+  // V8 would keep every copy in its cache. As a flag of the process, this would also slow down the built-in modules.
+  if (!source.cachedData) loadBuiltin("v8").setFlagsFromString("--no-compilation-cache");
   const module = new vm.SourceTextModule(source.text, {
     identifier: url,
     cachedData: source.cachedData,
@@ -209,7 +211,7 @@ async function importModule(specifier, parent) {
 
 /** @param {string} file */
 function requireEsModule(file) {
-  if (!vm.SourceTextModule.prototype.hasAsyncGraph) refuse(`in this version of Node.js, requiring the ES module ${path.basename(file)}`);
+  if (!vm.SourceTextModule.prototype.instantiate) refuse(`in this version of Node.js, requiring the ES module ${path.basename(file)}`);
   const root = esModule(pathToFileURL(file).href);
   const graph = new Set([root]);
   for (const module of graph) {
@@ -219,7 +221,7 @@ function requireEsModule(file) {
     for (const next of dependencies) graph.add(next);
   }
   if (root.status === "unlinked") root.instantiate();
-  if (root.hasAsyncGraph()) throw Object.assign(new Error(`${path.basename(file)} has a top-level await`), { code: "ERR_REQUIRE_ASYNC_MODULE" });
+  if (root.hasAsyncGraph?.()) throw Object.assign(new Error(`${path.basename(file)} has a top-level await`), { code: "ERR_REQUIRE_ASYNC_MODULE" });
   noteModule();
   // Without a top-level await, the evaluation ends before the call returns.
   root.evaluate().catch(() => {});

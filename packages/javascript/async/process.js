@@ -33,7 +33,12 @@ function makePrivate(key, create) {
   const createCell = () => ({ value: create() });
   const ownCell = createCell();
   const cell = () => (isRunning() ? current().local(createCell) : ownCell);
-  Object.defineProperty(process, key, { get: () => cell().value, set: (value) => (cell().value = value) });
+  Object.defineProperty(process, key, {
+    get: () => cell().value,
+    set(value) {
+      cell().value = value;
+    },
+  });
 }
 
 /**

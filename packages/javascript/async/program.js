@@ -4,7 +4,7 @@
 
 const { copy, random } = require("../concord_node.js").internal;
 const { addressOf } = require("./addresses.js");
-const { redoChanges, undoChanges } = require("./globals.js");
+const { redoChanges } = require("./globals.js");
 const { current, leave } = require("./incarnation.js");
 const { loadMain, substitutes } = require("./modules.js");
 const tcp = require("./tcp.js");
@@ -54,7 +54,6 @@ async function runTask(incarnation, task) {
   redoChanges(incarnation);
   await incarnation.settle();
   leave();
-  undoChanges();
   return result;
 }
 
@@ -62,12 +61,8 @@ async function runTask(incarnation, task) {
  * Runs one of the program's methods. Its error fails the step even if the program listens for unhandled errors.
  * @param {() => unknown} method
  */
-async function supervise(method) {
-  try {
-    await method();
-  } catch (error) {
-    current().fail(error);
-  }
+function supervise(method) {
+  new Promise((resolve) => resolve(method())).catch((error) => current().fail(error));
 }
 
 /**

@@ -5,6 +5,7 @@
 const { requireExactIntegers, verdict } = require("../concord_node.js").internal;
 const { failure } = require("./errors.js");
 const { Directory } = require("./files.js");
+const { undoChanges } = require("./globals.js");
 const { Incarnation } = require("./incarnation.js");
 const { apply, load, observe, program, runTask, start } = require("./program.js");
 const { schedule } = require("./timers.js");
@@ -70,6 +71,7 @@ async function step({ node, nodes, inputs, instance, resume, seed, skip }) {
     }
   }
   const fields = await report(incarnation, skip ?? [], { isStart: !resume, hasStep: !resume || inputs.length > 0 });
+  undoChanges();
   if (incarnation.failure || typeof instance !== "number") discard(incarnation);
   else instances.set(instance, incarnation);
   return incarnation.failure ?? { instance, ...fields };

@@ -50,10 +50,6 @@ class TCP extends Handle {
   /** @type {{ bytes: string, timeout: Timeout } | undefined} The second part of a split segment. */
   #tail;
 
-  constructor() {
-    super("TCPWRAP");
-  }
-
   /**
    * @param {string} address
    * @param {number} port
@@ -95,7 +91,7 @@ class TCP extends Handle {
     const client = new TCP();
     // The protocol does not carry the port of the opening end.
     client.#attach(connection, port, endpoint(addressOf(from), tables().listeners.ephemeral()));
-    if (listener) listener.runInAsyncScope(() => listener.onconnection?.(0, client));
+    if (listener) listener.resource.runInAsyncScope(() => listener.onconnection?.(0, client));
     else client.reset();
   }
 

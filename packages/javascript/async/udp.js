@@ -20,10 +20,6 @@ class UDP extends Handle {
   onmessage;
   #bufferBytes = 212992;
 
-  constructor() {
-    super("UDPWRAP");
-  }
-
   /**
    * @param {string} address
    * @param {number} port
@@ -91,7 +87,7 @@ function receive(sender, { source, port, data }) {
   const { local, remote } = socket;
   if (remote && (nodeAt(remote.address) !== sender || remote.port !== source)) return;
   const address = (local?.family === "IPv6" ? "::ffff:" : "") + addressOf(sender);
-  socket.runInAsyncScope(() => socket.onmessage?.(data.length, socket, Buffer.from(data, "latin1"), endpoint(address, source)));
+  socket.resource.runInAsyncScope(() => socket.onmessage?.(data.length, socket, Buffer.from(data, "latin1"), endpoint(address, source)));
 }
 
 function install() {
