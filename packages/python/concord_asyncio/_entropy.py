@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import hashlib
 import os
 import random
 import sys
@@ -16,10 +17,11 @@ from ._patch import replace
 real_bytes = os.urandom
 _seed = random.Random.seed
 _setstate = random.Random.setstate
-_source = random.Random(0)
 # The generators that the program has not seeded, by address and in the order of their creation.
 _unseeded = weakref.WeakValueDictionary[int, random.Random]()
 _identity = 0
+_step_seed = 0
+_draws = 0
 
 is_used_by_import = False
 """Whether a module of the program has drawn random bytes while it was imported."""
@@ -27,9 +29,10 @@ is_used_by_import = False
 
 def reseed(seed: int, node: int) -> None:
     """Starts a step. Its numbers do not depend on earlier steps, which shrinking may remove."""
-    _seed(_source, seed << 8 | node)
+    global _step_seed, _draws
+    _step_seed, _draws = seed << 8 | node, 0
     for generator in list(_unseeded.values()):
-        _seed(generator, _source.getrandbits(64))
+        _seed(generator, _next_seed())
 
 
 def identify(node: int, incarnation: int) -> None:
@@ -53,13 +56,19 @@ def _random_bytes(size: int, flags: int = 0) -> bytes:
     if not _identity:
         modules = [frame.f_code for frame in stack() if frame.f_code.co_name == "<module>"]
         is_used_by_import |= bool(modules) and is_user_code(modules[0].co_filename)
-    return _source.randbytes(size)
+    return hashlib.shake_128(b"%d" % _next_seed()).digest(size)
+
+
+def _next_seed() -> int:
+    global _draws
+    _draws += 1
+    return _step_seed << 32 | _draws
 
 
 def _seed_generator(self: random.Random, a: Any = None, version: int = 2) -> None:
     if a is None:
         _unseeded[id(self)] = self
-        a = _source.getrandbits(64)
+        a = _next_seed()
     else:
         _unseeded.pop(id(self), None)
     _seed(self, a, version)

@@ -13,7 +13,6 @@ import sys
 import threading
 from collections import deque
 from collections.abc import Callable
-from types import CodeType
 from typing import Any, NoReturn
 
 from . import _clock
@@ -179,20 +178,20 @@ def _user_name(function: Any) -> str | None:
     while isinstance(function, functools.partial):
         function = function.func
     code = getattr(function, "__code__", None) or getattr(function, "cr_code", None)
-    return _code_name(code) if code else None
+    return _timer_word(code.co_name, code.co_filename) if code else None
 
 
-def _code_name(code: CodeType) -> str | None:
-    if _VAGUE_NAME.fullmatch(code.co_name) or not is_user_code(code.co_filename):
+@functools.cache
+def _timer_word(name: str, file: str) -> str | None:
+    if _VAGUE_NAME.fullmatch(name) or not is_user_code(file):
         return None
-    return code.co_name
+    return _NOT_IN_WORD.sub("_", name.lstrip("_"))
 
 
 def _owner(callback: object) -> str:
     """Names a timer after its callback, or else after the function that sets it."""
-    callers = (_code_name(frame.f_code) for frame in stack())
-    name = _user_name(callback) or next(filter(None, callers), "timeout")
-    return _NOT_IN_WORD.sub("_", name.lstrip("_"))
+    callers = (_timer_word(it.f_code.co_name, it.f_code.co_filename) for it in stack())
+    return _user_name(callback) or next(filter(None, callers), "timeout")
 
 
 def _record_failure(self: asyncio.Future[Any], exception: Any) -> None:

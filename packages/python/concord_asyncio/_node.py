@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import gc
 import inspect
-import json
 import os
 from collections.abc import Callable, Coroutine, Iterator
 from typing import Any
@@ -19,6 +18,11 @@ from ._program import Host, Program
 
 # The collector runs after this many inputs, which is the same point in every replay.
 _COLLECTION_PERIOD = 500
+
+_RESTRICTIONS = [
+    "ready tasks run in asyncio's order",
+    "files keep unsynced writes",
+]
 
 
 class Node:
@@ -41,35 +45,37 @@ class Node:
             incarnation=incarnation,
             send=self._send,
         )
-        self._directory = json.dumps(os.getcwd())[1:-1]
         self._app: Any = None
         self._inputs = 0
         self._replies: list[tuple[int, Any]] = []
         # The loop holds its tasks only weakly.
         self._tasks: set[asyncio.Task[None]] = set()
 
-    def answer(self, command: Body) -> Body:
-        """Applies the command's `input`, if any, and reads the fields in its `observe`."""
+    def answer(self, request: Body) -> Body:
+        """Answers a request that has at most one input. The input `restart` starts the node."""
+        skip = request.get("skip") or ()
+        answer: Body = {}
         try:
-            if "input" in command:
-                self._step(command["input"])
-            observed = {
-                name: _copy(getattr(self._app, name)(), name)
-                for name in command["observe"]
-                if hasattr(self._app, name)
-            }
+            for event in request["inputs"]:
+                self._step(event)
+            for name in "view", "ops":
+                if name not in skip and hasattr(self._app, name):
+                    answer[name] = _copy(getattr(self._app, name)(), name)
         except BaseException as error:
-            return self._without_directory(failure(error))
-        replies, self._replies = self._replies, []
-        sends, _sockets.messages = _sockets.messages, []
-        return {
-            **command["echo"],
-            **self._without_directory({**observed, "replies": replies}),
-            "ordered": True,
-            "timers": loop.timers(),
-            "sends": sends,
-            "connections": _connections.take_commands(),
-        }
+            return failure(error)
+        if request.get("instance") is not None:
+            answer["instance"] = request["instance"]
+        if not request.get("resume"):
+            answer.update(_features(self._program))
+        answer.update(
+            ordered=True,
+            timers=loop.timers(),
+            replies=self._replies,
+            sends=_sockets.messages,
+            connections=_connections.take_commands(),
+        )
+        self._replies, _sockets.messages = [], []
+        return answer
 
     def _step(self, event: Body) -> None:
         _clock.advance(_clock.from_protocol(event["time"]))
@@ -123,12 +129,21 @@ class Node:
             raise ValueError(f"unknown recipient {_show(to)}; use the index of a node")
         _sockets.messages.append((to, {"json": _copy(body, "body")}))
 
-    def _without_directory(self, fields: Body) -> Body:
-        """Hides the absolute path of the node's directory, which differs between processes."""
-        text = json.dumps(fields)
-        if self._directory in text:
-            return dict(json.loads(text.replace(self._directory, os.curdir)))
-        return fields
+
+def _features(program: Program) -> Body:
+    """Returns the fields that only the answer to a start has."""
+    restrictions = _RESTRICTIONS.copy()
+    if program.tolerate:
+        names = ", ".join(error.__name__ for error in program.tolerate)
+        restrictions.append(f"tasks may fail with {names}")
+    if _entropy.is_used_by_import:
+        restrictions.append("random values from the time of import are equal on all nodes")
+    return {
+        "describes": True,
+        "restrictions": restrictions,
+        "invariants": sorted(program.invariants),
+        "history_invariants": sorted(program.history_invariants),
+    }
 
 
 def _leaves(error: BaseException) -> Iterator[BaseException]:

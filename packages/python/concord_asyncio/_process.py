@@ -23,12 +23,12 @@ private_descriptors: set[int] = set()
 
 
 class Process:
-    """A child process. It exits when its parent does, because its commands then end."""
+    """A child process. It exits when its parent does, because its requests then end."""
 
     def __init__(self, directory: str, create_handler: Callable[[], Handler]) -> None:
-        child_input, commands = os.pipe()
+        child_input, requests = os.pipe()
         answers, child_output = os.pipe()
-        private_descriptors.update((commands, answers))
+        private_descriptors.update((requests, answers))
         # A child's collections then skip the inherited objects, and do not copy their pages.
         gc.freeze()
         self._pid = _entropy.fork()
@@ -43,38 +43,49 @@ class Process:
                 os._exit(1)
         os.close(child_input)
         os.close(child_output)
-        self._commands = open(commands, "wb")  # noqa: SIM115
+        self._requests = open(requests, "wb")  # noqa: SIM115
         self._answers = open(answers, "rb")  # noqa: SIM115
 
-    def ask(self, command: Body) -> str:
-        """Returns the line that answers a command."""
+    def ask(self, line: bytes) -> bytes:
+        """Returns the line that answers a request."""
         with contextlib.suppress(BrokenPipeError):
-            self._commands.write(_line(command))
-            self._commands.flush()
-        return self._answers.readline().decode() or '{"error": "the node\'s process exited"}\n'
+            self._requests.write(line)
+            self._requests.flush()
+        return self._answers.readline() or encode_line({"error": "the node's process exited"})
 
     def kill(self) -> None:
         """Ends the process without running any of its code."""
         os.kill(self._pid, signal.SIGKILL)
         # Its locks on files must be gone before the node restarts.
         os.waitpid(self._pid, 0)
-        for pipe in self._commands, self._answers:
+        for pipe in self._requests, self._answers:
             private_descriptors.remove(pipe.fileno())
             with contextlib.suppress(BrokenPipeError):
                 pipe.close()
 
 
-def _line(value: Body) -> bytes:
+def encode_line(value: Body) -> bytes:
     return _encode(value).encode() + b"\n"
 
 
-def _serve(commands: int, answers: int, directory: str, create: Callable[[], Handler]) -> None:
+def _without_path(answer: Body, path: str) -> Body:
+    """Makes a path relative. Network traffic keeps it, because its framing may count bytes."""
+    hidden: Body = json.loads(_encode(answer).replace(path, os.curdir))
+    return hidden | {name: answer[name] for name in ("sends", "connections") if name in answer}
+
+
+def _serve(requests: int, answers: int, directory: str, create: Callable[[], Handler]) -> None:
     for descriptor in private_descriptors:
         os.close(descriptor)
-    with open(commands, "rb") as source, open(answers, "wb") as sink:
+    path = _encode(directory)[1:-1]
+    with open(requests, "rb") as source, open(answers, "wb") as sink:
 
         def send(answer: Body) -> None:
-            sink.write(_line(answer))
+            line = encode_line(answer)
+            # The path of the directory differs between processes.
+            if path.encode() in line:
+                line = encode_line(_without_path(answer, path))
+            sink.write(line)
             sink.flush()
 
         def exit_with(answer: Body) -> NoReturn:
@@ -89,6 +100,6 @@ def _serve(commands: int, answers: int, directory: str, create: Callable[[], Han
         handle = create()
         for line in source:
             _watchdog.start()
-            answer = handle(json.loads(line))
+            answer = handle(json.loads(line.decode()))
             _watchdog.stop()
             send(answer)

@@ -13,20 +13,15 @@ import sys
 from dataclasses import dataclass
 
 import concord_node
-from concord_node import Body, _encode, _reserve_stdout
+from concord_node import Body, _reserve_stdout
 
-from . import _entropy, _guard, _storage, _wire
+from . import _guard, _storage, _wire
 from ._node import Node
-from ._process import Handler, Process, private_descriptors
+from ._process import Handler, Process, encode_line, private_descriptors
 from ._program import Program
 
-_FAILURES = ('{"error"', '{"assertion"', '{"unsupported"')
+_FAILURES = (b'{"error"', b'{"assertion"', b'{"unsupported"')
 _NEEDS_SIMULATION = "an asyncio program needs a clock, which a search lacks; use `concord simulate`"
-_RESTRICTIONS = [
-    "ready tasks run in asyncio's order",
-    "files keep unsynced writes",
-    "sockets have unlimited buffers",
-]
 
 
 def serve(program: Program) -> None:
@@ -34,17 +29,14 @@ def serve(program: Program) -> None:
     _guard.enter_router()
     # Nodes have other working directories, and may still import modules.
     sys.path[:] = map(os.path.abspath, sys.path)
-    output = _reserve_stdout()
+    output = _reserve_stdout().buffer
     with open(os.dup(0), "rb") as requests, _storage.temporary_root() as root:
         with open(os.devnull) as null:
             os.dup2(null.fileno(), 0)
         private_descriptors.update((requests.fileno(), output.fileno()))
         with contextlib.closing(_Router(program, root)) as router:
             for line in requests:
-                request = json.loads(line)
-                if request["protocol"] != 1:
-                    sys.exit(f"unsupported protocol version {request['protocol']}")
-                output.write(router.answer(request))
+                output.write(router.answer(line))
                 output.flush()
 
 
@@ -54,7 +46,7 @@ class _Instance:
     incarnation: int = -1
     process: Process | None = None
     # After a failure, this answers every request that resumes the instance.
-    failure: str | None = None
+    failure: bytes | None = None
 
     def crash(self) -> None:
         if self.process is not None:
@@ -66,7 +58,6 @@ class _Router:
     def __init__(self, program: Program, root: str) -> None:
         self._program = program
         self._root = root
-        self._features = _features(program)
         self._instances: dict[int | None, _Instance] = {}
         # Invariants and descriptions get a process too, because they may change globals.
         self._observer: Process | None = None
@@ -77,24 +68,25 @@ class _Router:
         if self._observer is not None:
             self._observer.kill()
 
-    def answer(self, request: Body) -> str:
+    def answer(self, line: bytes) -> bytes:
+        request = json.loads(line.decode())
+        if request["protocol"] != 1:
+            sys.exit(f"unsupported protocol version {request['protocol']}")
         if "inputs" not in request:
-            return self._observe(request)
+            return self._observe(line)
         inputs, number = request["inputs"], request.get("instance")
         if any(event.get("time") is None for event in inputs):
-            return _encode({"unsupported": _NEEDS_SIMULATION}) + "\n"
-        echo: Body = {} if number is None else {"instance": number}
+            return encode_line({"unsupported": _NEEDS_SIMULATION})
         if not request.get("resume"):
             self._erase(number)
-            echo.update(self._features)
             inputs = [{"type": "restart", "time": 0, "seed": request.get("seed") or 0}, *inputs]
-        observe = [name for name in ("view", "ops") if name not in (request.get("skip") or ())]
-        commands = [{"input": event, "observe": [], "echo": {}} for event in inputs] or [{}]
-        commands[-1].update(observe=observe, echo=echo)
-        instance = self._instances[number]
-        for command in commands:
-            answer = instance.failure or self._run(instance, request, command)
-        return answer
+        elif len(inputs) <= 1:
+            # Nearly all requests take this path, which saves their encoding.
+            return self._run(request, line)
+        # Any input may be a restart, so they go one by one. Only the last one's answer counts.
+        for event in inputs[:-1]:
+            self._run({**request, "inputs": [event], "skip": ["view", "ops"]})
+        return self._run({**request, "inputs": inputs[-1:]})
 
     def _erase(self, number: int | None) -> None:
         if number in self._instances:
@@ -104,8 +96,12 @@ class _Router:
         _storage.make_empty(directory)
         self._instances[number] = _Instance(directory)
 
-    def _run(self, instance: _Instance, request: Body, command: Body) -> str:
-        if "input" in command and command["input"]["type"] == "restart":
+    def _run(self, request: Body, line: bytes | None = None) -> bytes:
+        """Answers a request that has at most one input. `line` is its encoding, if known."""
+        instance = self._instances[request.get("instance")]
+        if instance.failure:
+            return instance.failure
+        if request["inputs"] and request["inputs"][0]["type"] == "restart":
             instance.crash()
             instance.incarnation += 1
             identity = request["node"], request["nodes"], instance.incarnation
@@ -113,34 +109,18 @@ class _Router:
                 instance.directory, lambda: Node(self._program, *identity).answer
             )
         assert instance.process is not None
-        answer = instance.process.ask(command)
+        answer = instance.process.ask(line or encode_line(request))
         if answer.startswith(_FAILURES):
             instance.failure = answer
             instance.crash()
         return answer
 
-    def _observe(self, request: Body) -> str:
+    def _observe(self, line: bytes) -> bytes:
         if self._observer is None:
             directory = os.path.join(self._root, "observer")
             _storage.make_empty(directory)
             self._observer = Process(directory, lambda: _observer(self._program))
-        return self._observer.ask(request)
-
-
-def _features(program: Program) -> Body:
-    """Returns the fields that only the answer to a start has."""
-    restrictions = _RESTRICTIONS.copy()
-    if program.tolerate:
-        names = ", ".join(error.__name__ for error in program.tolerate)
-        restrictions.append(f"tasks may fail with {names}")
-    if _entropy.is_used_by_import:
-        restrictions.append("random values from the time of import are equal on all nodes")
-    return {
-        "describes": True,
-        "restrictions": restrictions,
-        "invariants": sorted(program.invariants),
-        "history_invariants": sorted(program.history_invariants),
-    }
+        return self._observer.ask(line)
 
 
 def _observer(program: Program) -> Handler:
