@@ -3,6 +3,7 @@
 import sys
 from pathlib import Path
 
+import pytest
 from project import ROOT, Project, assert_test_lifecycle
 
 OUTCOMES = """
@@ -40,6 +41,38 @@ def test_missing_node_is_no_violation():
         check("missing", allow_inconclusive=True)
 """
 
+ASYNC_NODE = """
+import asyncio
+import concord_asyncio
+
+class Counter:
+    async def start(self, host):
+        self.count = 0
+
+    async def call(self, body):
+        before = self.count
+        await asyncio.gather(self.increment(), self.increment())
+        assert self.count == before + 2, "lost update"
+
+    async def increment(self):
+        count = self.count
+        await asyncio.sleep(1)
+        self.count = count + 1
+
+    def view(self):
+        return 0
+
+concord_asyncio.run(Counter)
+"""
+
+SIMULATION = """
+import sys
+from concord_check import simulate
+
+def test_counter():
+    simulate([sys.executable, "node.py"], counterexamples="found", args=["--walks=5"])
+"""
+
 
 def init(project: Project, wheel: Path, *arguments: str) -> None:
     project.run(wheel / "concord", "init", "--language=python", *arguments)
@@ -65,6 +98,20 @@ def test_copied_helper_tells_the_outcomes_apart(project: Project, wheel: Path) -
     assert "5 passed" in project.run(wheel / "pytest", "test_outcomes.py")
 
 
+@pytest.mark.skipif(sys.platform == "win32", reason="the runtime needs os.fork")
+def test_simulation_of_asyncio_code_replays_its_counterexample(
+    project: Project, wheel: Path
+) -> None:
+    project.write("node.py", ASYNC_NODE)
+    project.write("test_node.py", SIMULATION)
+    found = project.run(wheel / "pytest", code=1)
+    assert "the simulation failed" in found and "lost update" in found
+    assert "the replay of saved counterexamples failed" in project.run(wheel / "pytest", code=1)
+
+    project.edit("node.py", "= count + 1", "+= 1")
+    assert "no longer" in project.run(wheel / "pytest", "-s")
+
+
 def test_importing_a_node_leaves_the_streams_alone(project: Project, wheel: Path) -> None:
     init(project, wheel, ".")
     program = "import node, sys; assert sys.stdout is sys.__stdout__; print(input())"
@@ -81,12 +128,13 @@ def test_node_may_print_before_it_runs(project: Project, wheel: Path) -> None:
 def test_modules_are_typed(project: Project, wheel: Path) -> None:
     project.write(
         "typed.py",
-        "import concord_check, concord_node\nconcord_check.check(1)\nconcord_node.Node().on(2)\n",
+        "import concord_asyncio, concord_check, concord_node\n"
+        "concord_asyncio.run(0)\nconcord_check.check(1)\nconcord_node.Node().on(2)\n",
     )
     python = wheel / ("python.exe" if sys.platform == "win32" else "python")
     mypy = [sys.executable, "-m", "mypy", "--strict", f"--python-executable={python}", "typed.py"]
     errors = project.run(*mypy, code=1)
-    assert errors.count("[arg-type]") == 2 and "Found 2 errors" in errors
+    assert errors.count("[arg-type]") == 3 and "Found 3 errors" in errors
 
 
 def test_command_does_not_contain_the_builders_folder(wheel: Path) -> None:

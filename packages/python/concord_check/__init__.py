@@ -1,4 +1,4 @@
-"""Runs `concord check` as a test, under pytest, unittest or any other runner."""
+"""Runs a check or a simulation as a test, under pytest, unittest or any other runner."""
 
 from __future__ import annotations
 
@@ -45,6 +45,47 @@ def check(
         RuntimeError: The check could not run, for example because the node did not start.
     """
     __tracebackhide__ = True  # pytest then shows the caller's line in place of this function.
+    options = _replay(node, scenario, counterexamples, cwd, timeout, allow_inconclusive, args)
+    # A runner hides the output of a test that passes, so nobody would see a warning.
+    strict = [] if allow_warnings else ["--strict"]
+    _run("the check", ["check", *strict, *options], cwd, allow_inconclusive)
+
+
+def simulate(
+    node: str | Sequence[_StrPath],
+    *,
+    scenario: _StrPath | None = None,
+    counterexamples: _StrPath | None = None,
+    cwd: _StrPath = ".",
+    timeout: float | None = None,
+    allow_inconclusive: bool = False,
+    allow_warnings: bool = False,
+    args: Sequence[str] = (),
+) -> None:
+    """Runs random walks, and passes if none violates a property. This proves nothing.
+
+    The arguments and exceptions are those of `check`. The walks end after `timeout`, or as `args`
+    such as `["--walks", "500"]` say. `allow_inconclusive` concerns only the replay.
+    """
+    __tracebackhide__ = True
+    options = _replay(node, scenario, counterexamples, cwd, timeout, allow_inconclusive, args)
+    # Walks are always inconclusive, and have no `--strict`.
+    found = _run("the simulation", ["simulate", *options], cwd, success=_INCONCLUSIVE)
+    if found and not allow_warnings:
+        raise AssertionError("\n".join(["the simulation has warnings", *found]))
+
+
+def _replay(
+    node: str | Sequence[_StrPath],
+    scenario: _StrPath | None,
+    counterexamples: _StrPath | None,
+    cwd: _StrPath,
+    timeout: float | None,
+    allow_inconclusive: bool,
+    args: Sequence[str],
+) -> list[str]:
+    """Replays the saved counterexamples, and returns the options of the search for new ones."""
+    __tracebackhide__ = True
     if isinstance(args, str):
         raise TypeError(f"args must be a list of words, such as {args.split()}")
     command = node if isinstance(node, str) else shlex.join(os.fspath(word) for word in node)
@@ -53,20 +94,27 @@ def check(
         common.append(f"--scenario={os.fspath(scenario)}")
     if timeout is not None:
         common.append(f"--timeout={timeout}")
-    # A runner hides the output of a test that passes, so nobody would see a warning.
-    search = ["check", *common] if allow_warnings else ["check", *common, "--strict"]
-    if counterexamples is not None:
-        search.append(f"--out={os.fspath(counterexamples)}")
-        # This includes `replaced`, to which a new counterexample moves an earlier one of its name.
-        tree = os.walk(Path(cwd, counterexamples).absolute(), followlinks=True)
-        saved = [folder for folder, _, names in tree if any(it.endswith(".json") for it in names)]
-        if saved:
-            replay = ["rerun", *common, "--expect=holds", "--states=changes", "--", *saved]
-            _run("the replay of saved counterexamples", replay, cwd, allow_inconclusive)
-    _run("the check", [*search, *args], cwd, allow_inconclusive)
+    if counterexamples is None:
+        return [*common, *args]
+    # This includes `replaced`, to which a new counterexample moves an earlier one of its name.
+    tree = os.walk(Path(cwd, counterexamples).absolute(), followlinks=True)
+    saved = [folder for folder, _, names in tree if any(it.endswith(".json") for it in names)]
+    if saved:
+        replay = ["rerun", *common, "--expect=holds", "--states=changes", "--", *saved]
+        _run("the replay of saved counterexamples", replay, cwd, allow_inconclusive, stacklevel=4)
+    return [*common, f"--out={os.fspath(counterexamples)}", *args]
 
 
-def _run(subject: str, arguments: list[str], cwd: _StrPath, allow_inconclusive: bool) -> None:
+def _run(
+    subject: str,
+    arguments: list[str],
+    cwd: _StrPath,
+    allow_inconclusive: bool = False,
+    *,
+    success: int = _PASS,
+    stacklevel: int = 3,
+) -> list[str]:
+    """Runs concord, and returns its warnings. `success` is the exit code of a pass."""
     __tracebackhide__ = True
     environment = {**os.environ, "CONCORD_EXIT_WITH_PARENT": "1"}
     # The test runner reports a failure, which may also be an expected one.
@@ -82,17 +130,19 @@ def _run(subject: str, arguments: list[str], cwd: _StrPath, allow_inconclusive: 
         errors="replace",
     )
     report = result.stdout.rstrip()
-    if result.returncode == _PASS:
+    if result.returncode == success:
         # A report has arrows, which the default encoding of a pipe on Windows lacks.
         encoding = sys.stdout.encoding or "utf-8"
         print(report.encode(encoding, "backslashreplace").decode(encoding))
-        for line in report.splitlines():
-            if line.lstrip().startswith("warning:"):
-                warnings.warn(line.strip(), stacklevel=3)
+        found = [it for it in map(str.strip, report.splitlines()) if it.startswith("warning:")]
+        for warning in found:
+            warnings.warn(warning, stacklevel=stacklevel)
+        return found
     elif result.returncode == _FAIL:
         raise AssertionError(f"{subject} failed\n{report}")
     elif result.returncode == _INCONCLUSIVE and allow_inconclusive:
-        warnings.warn(f"{subject} is inconclusive\n{report}", stacklevel=3)
+        warnings.warn(f"{subject} is inconclusive\n{report}", stacklevel=stacklevel)
+        return []
     elif result.returncode == _INCONCLUSIVE:
         advice = "raise the limit, or pass allow_inconclusive=True"
         raise AssertionError(f"{subject} is inconclusive; {advice}\n{report}")
