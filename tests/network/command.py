@@ -25,7 +25,10 @@ def scenario_file(case: Case) -> str:
 
 def node_command(case: Case, log: Path, observer: str = "invariants") -> str:
     program = [case.program.__module__, case.program.__name__, case.seed]
-    return shlex.join([sys.executable, "-S", server.__file__, *program, str(log), observer])
+    words = [sys.executable, "-S", server.__file__, *program, str(log), observer]
+    if case.allowed_views is not None:
+        words.append(json.dumps(sorted(case.allowed_views, key=repr)))
+    return shlex.join(words)
 
 
 def is_proved(concord: Path, case: Case) -> bool:
@@ -100,9 +103,10 @@ def report(concord: Path, case: Case, *arguments: str, observer: str = "invarian
     )
 
 
-def check(concord: Path, case: Case) -> Result:
+def check(concord: Path, case: Case, *options: str) -> Result:
     # Far more states than the explorer accepts, so only a wrong model reaches this limit.
-    return report(concord, case, "check", "--threads", "1", "--max-states", "2000000").result
+    limits = ("--threads", "1", "--max-states", "2000000")
+    return report(concord, case, "check", *limits, *options).result
 
 
 def rerun(concord: Path, case: Case, counterexamples: dict[str, Json]) -> dict[str, str]:

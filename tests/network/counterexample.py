@@ -4,20 +4,35 @@ import json
 import re
 from dataclasses import dataclass, replace
 
-from explorer import Event, Move
-from node import Value
+from explorer import Move
+from node import Event, Value
 from server import Json, with_tuples
 
 NANOS_PER_TICK = 1_000_000
 
-STEP = re.compile(r"(.*?)(?:, cut short: (\w+)(?:, unsent outputs ([\d ]+))?)?")
+# A walk lists the choices of a step in its text.
+STEP = re.compile(
+    r"(.*?)(?:, choosing (\[.*\]))?(?:, cut short: (\w+)(?:, unsent outputs ([\d ]+))?)?"
+)
 CHOICE = re.compile(r"choose (\d+) at (\w)")
 MESSAGE = re.compile(r"(deliver|duplicate|lose|drop) (.*) (\w) -> (\w)(?:, copy \d+)?")
 LOCAL = re.compile(r"(first start|timer|call) ?(.*) at (\w)")
 LIFECYCLE = re.compile(r"(start|crash|lose_data) (\w)")
 PARTITION = re.compile(r"partition (.*) (<?)-/-> (.*)")
+SEGMENT = re.compile(
+    r"(deliver|lose|drop) (.*) (\w) -> (\w) on (\w)(\d+)(?:, and all that follows)?"
+)
+CONTROL_SEGMENT = re.compile(r"<(connect|connected|end|reset)(?: to port (\d+))?>")
+END = re.compile(r"(break|reset|hangup) connection (\w)(\d+) at (\w)")
 
 VERBS = {"deliver": "delivery", "lose": "loss", "start": "restart", "lose_data": "data loss"}
+CONNECTION_VERBS = {
+    "drop": "queue drop",
+    "lose": "queue drop as a loss",
+    "reset": "learning",
+    "break": "learning as a loss",
+    "hangup": "hang up",
+}
 
 
 @dataclass(frozen=True)
@@ -55,7 +70,8 @@ def simplified(move: Move) -> Move:
         return move._replace(verb="drop")
     if move.verb in ("first start", "restart"):
         return move._replace(subject=move.subject.me)
-    if move.verb == "call":
+    # The first argument is the id of a call, or the number of an end.
+    if move.verb == "call" or (move.connection and isinstance(move.subject, Event)):
         return move._replace(subject=move.subject._replace(arguments=move.subject.arguments[1:]))
     return move
 
@@ -68,7 +84,27 @@ def parse_body(text: str) -> Value:
     return with_tuples(json.loads(text))
 
 
+def segment_input(segment: str, sender: int, me: int) -> Event:
+    control = CONTROL_SEGMENT.fullmatch(segment)
+    if not control:
+        return Event(me, "data", (parse_body(segment),))
+    if control[1] == "connect":
+        return Event(me, "accept", (sender, int(control[2])))
+    return Event(me, control[1])
+
+
 def parse_action(text: str) -> SavedStep:
+    if match := SEGMENT.fullmatch(text):
+        sender, me = number_of(match[3]), number_of(match[4])
+        name = (number_of(match[5]), int(match[6]))
+        if match[1] != "deliver":
+            return SavedStep(text, Move(CONNECTION_VERBS[match[1]], (sender, me), name), None)
+        event = segment_input(match[2], sender, me)
+        return SavedStep(text, Move(event.handler, event, name), me)
+    if match := END.fullmatch(text):
+        name, me = (number_of(match[2]), int(match[3])), number_of(match[4])
+        event = Event(me, "end" if match[1] == "hangup" else "reset")
+        return SavedStep(text, Move(CONNECTION_VERBS[match[1]], event, name), me)
     if match := MESSAGE.fullmatch(text):
         verb = VERBS.get(match[1], match[1])
         body, sender, me = parse_body(match[2]), number_of(match[3]), number_of(match[4])
@@ -101,7 +137,7 @@ def append_step(steps: list[SavedStep], text: str, time: int | None) -> None:
     """Appends a step, or adds a random choice to the last one."""
     parts = STEP.fullmatch(text)
     assert parts, "the pattern matches any line"
-    action, point, unsent = parts.groups()
+    action, choices, point, unsent = parts.groups()
     if choice := CHOICE.fullmatch(action):
         me = number_of(choice[2])
         # Only the choice of a first start follows no step of its node.
@@ -113,6 +149,8 @@ def append_step(steps: list[SavedStep], text: str, time: int | None) -> None:
         step = replace(step, text=f"{step.text}, {text}", move=move)
     else:
         step = replace(parse_action(action), text=text, time=time)
+    if choices:
+        step = replace(step, move=step.move._replace(choices=parse_body(choices)))
     if point:
         fault = "data loss" if point == "lose_data" else "crash"
         outputs = tuple(int(number) - 1 for number in (unsent or "").split())

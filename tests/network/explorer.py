@@ -12,35 +12,20 @@ import copy
 import itertools
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
-from enum import Enum
 from typing import NamedTuple
 
+import connections
 import register
+from connections import Connections, Name
 from fairness import Constraint, State, StateGraph
-from node import ChoiceNeeded, Node, Step, Value
-from scenario import Case, Result, Scenario, Verdict
-
-
-class Weakening(Enum):
-    """A gentler network than the manual's. Each value starts with the rule that it breaks."""
-
-    MERGE_EQUAL = "1: equal messages merge"
-    TIMERS_IN_ORDER = "2: the messages of timers never reorder"
-    ATOMIC_SENDS = "3: a step sends all its messages or none"
-    ATOMIC_FIRST_START = "3: a first start never crashes"
-    LOSSLESS_PARTITIONS = "4: a partition drops nothing"
-    LOSSLESS_CRASHES = "4: a crash drops nothing"
-    TIMER_WAITS_FOR_NODE = "5: a timer waits for all messages of its node's timers"
-    ONE_TIMER_MESSAGE = "5: only K = 1 is searched"
-    CALLS_IN_TURN = "6: calls are dealt out in turn"
+from node import ChoiceNeeded, Event, Link, Node, Step, Timer, Value
+from scenario import Case, NodeView, Result, Scenario, Verdict
+from weakening import Weakening
 
 
 class TooManyStates(Exception):
     pass
 
-
-Timer = tuple[int, str]
-Link = tuple[int, int]
 
 # The action that lets a millisecond pass. Every fair execution takes it infinitely often.
 TICK = "tick"
@@ -75,6 +60,7 @@ class World(NamedTuple):
     processes: tuple[Process, ...]
     # Of the messages on one link, the older comes first wherever that matters.
     messages: tuple[Message, ...]
+    connections: Connections
     clocks: tuple[Clock, ...]
     # Each firing since its node's start, which is recorded only under `timer_firings`.
     firings: tuple[Timer, ...]
@@ -91,14 +77,6 @@ class World(NamedTuple):
     partitions: int
 
 
-class Event(NamedTuple):
-    """A run of a handler: the name of a method of `Node`, and its arguments after the step."""
-
-    me: int
-    handler: str
-    arguments: tuple[Value, ...] = ()
-
-
 class Outcome(NamedTuple):
     choices: tuple[int, ...]
     process: Process
@@ -109,8 +87,9 @@ class Move(NamedTuple):
     """Describes a transition as the step of a counterexample does."""
 
     verb: str
-    # An `Event`, a node, the links of a partition, or a message's link and body.
+    # An `Event`, a node, the links of a partition, a message's link and body, or a queue's link.
     subject: Value = None
+    connection: Name | None = None
     choices: tuple[int, ...] = ()
     # The fault that cuts the step short, and the outputs that have not left by then. These are
     # numbered from 0, with the messages before the replies.
@@ -144,6 +123,7 @@ class Explorer:
         self.case = case
         self.scenario = case.scenario
         self.weakening = weakening
+        self.rules = connections.Rules(weakening)
         self.nodes = range(case.scenario.nodes)
         self.fifo = case.scenario.order == "fifo"
         self.processes: dict[tuple[str, bool, bool], Process] = {}
@@ -179,6 +159,7 @@ class Explorer:
         return World(
             processes=tuple(self.blank(me) for me in self.nodes),
             messages=(),
+            connections=(),
             clocks=(),
             firings=(),
             cut=frozenset(),
@@ -200,6 +181,7 @@ class Explorer:
 
     def transitions(self, world: World) -> Iterator[Transition]:
         yield from self.message_transitions(world)
+        yield from self.connection_transitions(world)
         yield from self.partition_transitions(world)
         for me, process in enumerate(world.processes):
             for fault, after in self.crashes(world, me):
@@ -219,20 +201,29 @@ class Explorer:
     ) -> Iterator[Transition]:
         """Yields each way in which a step completes, or is cut short by a crash."""
         me = event.me
+        # Messages and segments do not pass their timer on to each other.
+        message_owner = owner if event.handler in ("timeout", "receive") else None
+        segment_owner = owner if event.handler != "receive" else None
         for choices, process, step in self.outcomes(world.processes[me], event):
-            timed = self.with_clocks(world, process.node, step.resets)
-            after = self.apply(timed, me, process, step.sends, step.replies, owner)
+            # Even a step that is cut short gives all its commands.
+            changed = self.rules.after_commands(
+                world.connections, event, step.commands, segment_owner
+            )
+            commanded = world._replace(connections=changed) if step.commands else world
+            timed = self.with_clocks(commanded, process.node, step.resets)
+            after = self.apply(timed, me, process, step.sends, step.replies, message_owner)
             constraint = fair._replace(choices=choices) if fair and choices else fair
-            yield Transition(Move(verb, event, choices), constraint, after)
+            yield Transition(Move(verb, event, choices=choices), constraint, after)
             if not (world.crashes or world.data_losses) or self.weakening == Weakening.ATOMIC_SENDS:
                 continue
             for unsent in self.unsent_outputs(step):
                 sends = [send for index, send in enumerate(step.sends) if index not in unsent]
                 numbered = enumerate(step.replies, len(step.sends))
                 replies = [reply for index, reply in numbered if index not in unsent]
-                after = self.apply(world, me, process, sends, replies, owner)
+                after = self.apply(commanded, me, process, sends, replies, message_owner)
                 for fault, crashed in self.crashes(after, me):
-                    yield Transition(Move(verb, event, choices, fault, unsent), None, crashed)
+                    move = Move(verb, event, choices=choices, fault=fault, unsent=unsent)
+                    yield Transition(move, None, crashed)
 
     def apply(
         self,
@@ -296,6 +287,23 @@ class Explorer:
             return True
         return self.fifo or older.body == message.body
 
+    # Connections, whose rules have a module of their own.
+
+    def connection_transitions(self, world: World) -> Iterator[Transition]:
+        down = [me for me, process in enumerate(world.processes) if not process.up]
+        for change, changed in self.rules.changes(world.connections, world.cut, down):
+            if change.is_loss and not world.losses:
+                continue
+            losses = world.losses - change.is_loss
+            after = world._replace(connections=changed, losses=losses)
+            verb = f"{change.verb} as a loss" if change.is_loss else change.verb
+            subject, name = change.subject, change.connection.name
+            if not isinstance(subject, Event):
+                yield Transition(Move(verb, subject, name), change.fair, after)
+                continue
+            for step in self.run(after, subject, change.owner, verb, change.fair):
+                yield step._replace(move=step.move._replace(connection=name))
+
     # Rule 3.
 
     def crashes(self, world: World, me: int) -> Iterator[tuple[str, World]]:
@@ -304,6 +312,7 @@ class Explorer:
             return
         process = world.processes[me]
         world = world._replace(
+            connections=self.rules.after_crash(world.connections, me),
             clocks=tuple(clock for clock in world.clocks if clock.timer[0] != me),
             firings=tuple(timer for timer in world.firings if timer[0] != me),
             open_calls=replaced(world.open_calls, me, None),
@@ -366,7 +375,7 @@ class Explorer:
     def waits(self, world: World, timer: Timer, has_duration: bool) -> bool:
         scenario = self.scenario
         if scenario.slow_timers:
-            return bool(world.messages)
+            return not is_quiet(world)
         is_exempt = has_duration or scenario.fast_timers or scenario.timer_firings is not None
         if is_exempt and scenario.timer_messages is None:
             return False
@@ -376,7 +385,11 @@ class Explorer:
         if self.weakening == Weakening.ONE_TIMER_MESSAGE:
             maximum = 1
         links = [message.link for message in world.messages if message.owner == timer]
-        return any(links.count(link) >= maximum for link in links)
+        segments = connections.in_flight(world.connections)
+        segment_links = [link for link, segment in segments if segment.owner == timer]
+        if self.weakening == Weakening.SEGMENTS_COUNT_AS_MESSAGES:
+            links += segment_links
+        return any(kind.count(link) >= maximum for kind in (links, segment_links) for link in kind)
 
     # Rule 6.
 
@@ -432,12 +445,15 @@ class Explorer:
         )
         if any(clock.age > clock.duration + self.drift(clock) for clock in clocks):
             return None
-        messages = world.messages
-        if self.scenario.max_delay is not None:
-            messages = tuple(it._replace(age=it.age + (it.link[0] in nodes)) for it in messages)
-            if any(message.age > self.scenario.max_delay for message in messages):
-                return None
-        return world._replace(clocks=clocks, messages=messages)
+        max_delay = self.scenario.max_delay
+        if max_delay is None:
+            return world._replace(clocks=clocks)
+        messages = tuple(it._replace(age=it.age + (it.link[0] in nodes)) for it in world.messages)
+        older = connections.aged(world.connections, nodes)
+        ages = [it.age for it in messages] + [it.age for _, it in connections.in_flight(older)]
+        if any(age > max_delay for age in ages):
+            return None
+        return world._replace(clocks=clocks, messages=messages, connections=older)
 
     def start_ages(self, world: World, me: int) -> list[World]:
         """Returns the worlds in which the first start of a node was 0, 1, 2 or more ticks ago."""
@@ -456,6 +472,10 @@ class Explorer:
 
 def views_of(world: World) -> tuple[Value, ...]:
     return tuple(process.node.view() if process.up else None for process in world.processes)
+
+
+def is_quiet(world: World) -> bool:
+    return not (world.messages or any(connections.in_flight(world.connections)))
 
 
 def has_equal_retransmissions(world: World) -> bool:
@@ -499,10 +519,34 @@ def explore(
     safety |= {"no_exception": True, "assertions": True}
     if case.scenario.linearizable:
         safety["linearizable"] = all(world.history for world in worlds)
-    verdicts = liveness_verdicts(explorer, graph)
+    within_bound = graph.recurring_states()
+    for world in worlds:
+        explorer.require_progress(graph, world, world)
+    recurring = graph.recurring_states()
+    verdicts = liveness_verdicts(case.scenario, recurring, within_bound)
     for name, held in safety.items():
         verdicts[name] = "holds" if held else "violated"
-    return Result(verdicts, views, actions, len(worlds))
+    return Result(
+        verdicts, views, actions, len(worlds), node_views(recurring), node_views(within_bound)
+    )
+
+
+def first_case(generate: Callable[[str], Case], seed: str, sizes: range) -> tuple[Case, Result]:
+    """Returns the first case of this seed whose number of states is in `sizes`."""
+    attempts = (generate(f"{seed}.{attempt}") for attempt in itertools.count())
+    while True:
+        case = next(attempts)
+        try:
+            result = explore(case, max_states=sizes.stop)
+        except TooManyStates:
+            continue
+        if result.states >= sizes.start:
+            return case, result
+
+
+def node_views(worlds: list[World]) -> frozenset[NodeView]:
+    known = (world for world in worlds if not world.unknown_outcome)
+    return frozenset(view for world in known for view in enumerate(views_of(world)))
 
 
 def liveness_goals(scenario: Scenario) -> dict[str, Callable[[World], bool]]:
@@ -517,19 +561,16 @@ def liveness_goals(scenario: Scenario) -> dict[str, Callable[[World], bool]]:
             world.unknown_outcome or set(views_of(world)) == {scenario.expect}
         )
     if scenario.quiesces:
-        goals["quiesces"] = lambda world: not world.messages
+        goals["quiesces"] = is_quiet
     return goals
 
 
-def liveness_verdicts(explorer: Explorer, graph: StateGraph[World]) -> dict[str, Verdict]:
-    """Checks rule 7."""
-    fair_within_bound = graph.recurring_states()
-    for world in graph.states:
-        explorer.require_progress(graph, world, world)
-    fair = graph.recurring_states()
-
+def liveness_verdicts(
+    scenario: Scenario, fair: list[World], fair_within_bound: list[World]
+) -> dict[str, Verdict]:
+    """Checks rule 7 on the worlds that recur."""
     verdicts: dict[str, Verdict] = {}
-    for name, goal in liveness_goals(explorer.scenario).items():
+    for name, goal in liveness_goals(scenario).items():
         if not all(map(goal, fair)):
             verdicts[name] = "violated"
         elif not all(map(goal, fair_within_bound)):

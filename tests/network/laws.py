@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Checks laws that relate concord's verdicts to each other and to the documented network.
 
-CONCORD_SEED selects the random nodes, and CONCORD_SOAK=1 runs 5,000 of them.
+CONCORD_SEED selects the random nodes, and CONCORD_SOAK=1 runs 5,000 of them, and 1,000 more
+that use connections.
 """
 
 import argparse
@@ -18,15 +19,20 @@ from pathlib import Path
 from random import Random
 
 import command
+import server
 from command import Report
+from connected import connected_case
 from counterexample import parse
-from explorer import Explorer, TooManyStates, explore
+from explorer import Explorer, TooManyStates, explore, first_case
 from protocols import broadcasts, timeouts
 from replay import Replay, unrestricted
 from scenario import Case, Result, Scenario, Verdict
 from timed import gentler, harsher, timed_case
 
-NODES = 5000 if os.environ.get("CONCORD_SOAK") == "1" else 30
+SOAK = os.environ.get("CONCORD_SOAK") == "1"
+NODES = 5000 if SOAK else 30
+CONNECTED_NODES = 1000 if SOAK else 2
+CONNECTED_STATES = range(20, 1000 if SOAK else 300)
 # No limit is a time, so that the results do not depend on the machine.
 SEARCH = ("check", "--max-states", "2000")
 WALKS = ("simulate", "node/cluster", "--threads", "1", "--depth", "20")
@@ -43,6 +49,7 @@ class Law(Enum):
     THREADS = "the number of threads changes no verdict"
     RERUN = "`rerun` confirms a counterexample"
     WALKS = "a violation in a walk is no pass in a search"
+    REALITY = "the explorer has the views and violations of a walk"
 
 
 @dataclass(frozen=True)
@@ -194,7 +201,7 @@ class Laws:
         invariants = self.case.new_node(0).invariants()
         verdicts = search.result.verdicts
         names = [name for name in verdicts if verdicts[name] == "holds" or name in invariants]
-        selection = [word for name in names for word in ("--property", name)]
+        selection = [word for name in (*names, server.OBSERVER) for word in ("--property", name)]
         walks = command.report(self.concord, self.case, *WALKS, "--walks", str(count), *selection)
         self.check_rerun(walks)
         # A walk that has not settled in time proves nothing.
@@ -204,8 +211,46 @@ class Laws:
             if "suspected" not in file["explanation"].get("cause", "")
         }
         self.check_inclusion(Law.WALKS, replace(walks, counterexamples=certain), search)
+        self.check_reality(replace(walks, counterexamples=certain))
+        for name in certain.keys() & invariants.keys():
+            self.check_walk_replay(walks, name)
         if "holds" in verdicts.values() and not walks.counterexamples:
             self.decide(Law.WALKS, None)
+
+    def check_walk_replay(self, walks: Report, name: str) -> None:
+        counterexample = parse(walks.counterexamples[name])
+        explorer = Explorer(unrestricted(self.case))
+        # A walk omits the choices of the first starts, and shows the unsent messages of a crash as
+        # drops, which the network does not have.
+        starts = (explorer.first_starts(explorer.before_starts(), me) for me in explorer.nodes)
+        if any(start.move.choices for start in chain(*starts)):
+            return
+        if any(step.move.verb == "drop" for step in counterexample.steps):
+            return
+        replay = Replay(explorer, counterexample, has_merged_copies=False)
+        try:
+            # The times of a walk are no whole milliseconds.
+            reason = replay.search(checks_times=False)
+        except TooManyStates:
+            self.tally.undecided[Law.REPLAY] += 1
+            return
+        self.decide(Law.REPLAY, reason and f"{name}: {reason}", walks)
+
+    def check_reality(self, walks: Report) -> None:
+        # Walks ignore `timer_messages`. The case itself is smaller, and mostly has all they reach.
+        unbounded = replace(self.case.scenario, timer_messages=None, fast_timers=True)
+        for case in (self.case, replace(self.case, scenario=unbounded)):
+            try:
+                expected = explore(case, max_states=MAX_EXPLORER_STATES)
+            except TooManyStates:
+                self.tally.undecided[Law.REALITY] += 1
+                return
+            unreal = [f"the views {view}" for view in walks.result.views - expected.views]
+            passes = expected.verdicts.keys() - expected.failures()
+            unreal += [f"a violation of {name}" for name in passes & walks.counterexamples.keys()]
+            if not unreal:
+                break
+        self.decide(Law.REALITY, f"only a walk has {min(unreal)}" if unreal else None, walks)
 
     def check_all(self, is_thorough: bool) -> Report:
         """Checks the laws, and returns the case's own search.
@@ -281,6 +326,14 @@ def check_random_node(concord: Path, seed: str) -> Tally:
     return laws.tally
 
 
+def check_connected_node(concord: Path, seed: str) -> Tally:
+    case, _ = first_case(connected_case, seed, CONNECTED_STATES)
+    laws = Laws(concord, case)
+    # Walks have their own implementation of connections, so every node takes some.
+    laws.check_walks(laws.check_all(is_thorough=False), 40)
+    return laws.tally
+
+
 def print_errors(errors: list[str]) -> None:
     for error in errors:
         print(f"error: {error}", file=sys.stderr)
@@ -290,6 +343,9 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("concord", type=Path, help="the binary to test")
     parser.add_argument("--nodes", type=int, default=NODES, help="the number of random nodes")
+    parser.add_argument(
+        "--connected", type=int, default=CONNECTED_NODES, help="the number with connections"
+    )
     parser.add_argument("--jobs", type=int, help="the number of processes (default: one per core)")
     options = parser.parse_args()
     concord = options.concord.resolve()
@@ -298,9 +354,12 @@ def main() -> int:
 
     total = Tally()
     seeds = [f"{seed}.{number}" for number in range(options.nodes)]
+    connected_seeds = [f"{seed}.{number}" for number in range(options.connected)]
     with ProcessPoolExecutor(options.jobs) as pool:
         fixed = pool.map(partial(check_fixed_case, concord), FIXED_CASES)
-        for tally in chain(fixed, pool.map(partial(check_random_node, concord), seeds)):
+        timed = pool.map(partial(check_random_node, concord), seeds)
+        connected = pool.map(partial(check_connected_node, concord), connected_seeds)
+        for tally in chain(fixed, timed, connected):
             total.add(tally)
             # A soak takes over an hour of CPU time, so it reports each error at once.
             print_errors(tally.errors)
@@ -310,7 +369,8 @@ def main() -> int:
 
     for law in Law:
         print(f"{total.decided[law]:6} decided, {total.undecided[law]:5} open: {law.value}")
-    print(f"{len(FIXED_CASES)} fixed cases, {len(seeds)} random nodes: {len(total.errors)} errors")
+    nodes = options.nodes + options.connected
+    print(f"{len(FIXED_CASES)} fixed cases, {nodes} random nodes: {len(total.errors)} errors")
     return 1 if total.errors else 0
 
 

@@ -2,12 +2,32 @@
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
-from typing import Any, ClassVar, Self
+from typing import Any, ClassVar, Literal, NamedTuple, Self
 
 # A JSON value with tuples for lists. Only calls and replies are objects.
 Value = Any
 Views = tuple[Value, ...]
 Invariant = Callable[[Views], bool]
+Timer = tuple[int, str]
+Link = tuple[int, int]
+
+
+class Event(NamedTuple):
+    """A run of a handler: the name of a method of `Node`, and its arguments after the step."""
+
+    me: int
+    handler: str
+    arguments: tuple[Value, ...] = ()
+
+
+class Command(NamedTuple):
+    """A command for an end of a connection."""
+
+    type: Literal["connect", "write", "shutdown", "close", "reset", "keepalive"]
+    connection: int
+    to: int = 0
+    port: int = 0
+    body: Value = None
 
 
 class ChoiceNeeded(Exception):
@@ -24,6 +44,7 @@ class Step:
         self.choices = list(choices)
         self.sends: list[tuple[int, Value]] = []
         self.replies: list[tuple[int, Value]] = []
+        self.commands: list[Command] = []
         # The timers whose durations start again.
         self.resets: set[str] = set()
         # A call whose handler neither replies nor defers returns at once.
@@ -43,6 +64,24 @@ class Step:
 
     def reply(self, call: int, body: Value) -> None:
         self.replies.append((call, body))
+
+    def connect(self, connection: int, to: int, port: int = 0) -> None:
+        self.commands.append(Command("connect", connection, to, port))
+
+    def write(self, connection: int, body: Value) -> None:
+        self.commands.append(Command("write", connection, body=body))
+
+    def shutdown(self, connection: int) -> None:
+        self.commands.append(Command("shutdown", connection))
+
+    def close(self, connection: int) -> None:
+        self.commands.append(Command("close", connection))
+
+    def reset(self, connection: int) -> None:
+        self.commands.append(Command("reset", connection))
+
+    def keepalive(self, connection: int) -> None:
+        self.commands.append(Command("keepalive", connection))
 
     def returns_at_once(self) -> bool:
         return not (self.deferred or self.replies)
@@ -102,3 +141,22 @@ class Node:
     def crashed(self) -> Self:
         """Returns this node without its volatile state."""
         return type(self)(self.me, self.size, self.seed, **self.durable())
+
+
+class ConnectionNode(Node):
+    """A node that uses connections. Its handlers are named after their inputs."""
+
+    def accept(self, step: Step, connection: int, sender: int, port: int) -> None:
+        pass
+
+    def connected(self, step: Step, connection: int) -> None:
+        pass
+
+    def data(self, step: Step, connection: int, body: Value) -> None:
+        pass
+
+    def end(self, step: Step, connection: int) -> None:
+        pass
+
+    def reset(self, step: Step, connection: int) -> None:
+        pass

@@ -2,10 +2,10 @@
 
 from dataclasses import dataclass
 
-from explorer import Weakening
 from node import Node
-from protocols import broadcasts, commit, consensus, links, registers
+from protocols import broadcasts, commit, consensus, links, registers, streams
 from scenario import Scenario
+from weakening import Weakening
 
 
 @dataclass(frozen=True)
@@ -154,5 +154,81 @@ PAIRS = [
         "election_safety",
         Scenario(3, 0, timer_messages=2, converges=False),
         (Weakening.TIMER_WAITS_FOR_NODE, Weakening.ONE_TIMER_MESSAGE),
+    ),
+    Pair(
+        streams.ConnectedStream,
+        streams.FifoStream,
+        "delivers_prefix",
+        Scenario(2, 0, "fifo", losses=1, converges=False),
+    ),
+    Pair(
+        streams.TimedStream,
+        streams.TimedMixedStream,
+        "last_is_not_first",
+        Scenario(2, 0, timer_messages=2, converges=False),
+        (Weakening.SEGMENTS_COUNT_AS_MESSAGES,),
+    ),
+    Pair(
+        streams.ExactlyOnce,
+        streams.ResendWithoutDeduplication,
+        "no_duplication",
+        Scenario(2, [["send"], []], losses=1, expect=1),
+        (Weakening.LOSSES_NEVER_BREAK,),
+    ),
+    Pair(
+        streams.ExactlyOnce,
+        streams.WaitWithoutKeepalive,
+        "converges",
+        Scenario(2, [["send"], []], losses=1, expect=1),
+        (Weakening.BREAKS_ARE_NOTICED, Weakening.UNREAD_DATA_IS_NOTICED),
+    ),
+    Pair(
+        streams.AbortWithKeepalive,
+        streams.Abort,
+        "converges",
+        Scenario(2, 0, losses=1),
+        (Weakening.RELIABLE_RESETS,),
+    ),
+    Pair(
+        streams.FencedUpdates,
+        streams.UnfencedUpdates,
+        "versions_grow",
+        Scenario(2, 0, losses=1),
+        (Weakening.SUCCESSOR_SILENCES,),
+    ),
+    Pair(
+        streams.Redial,
+        streams.DialOnce,
+        "converges",
+        Scenario(2, 0, partitions=1),
+        (Weakening.PARTITIONS_NEVER_BREAK,),
+    ),
+    Pair(
+        streams.Redial,
+        streams.DialOnce,
+        "converges",
+        Scenario(2, 0, crashes=1),
+        (Weakening.CONNECT_AWAITS_RESTART,),
+    ),
+    Pair(
+        streams.UploadWithLength,
+        streams.UploadUntilEnd,
+        "file_is_whole",
+        Scenario(2, 0, crashes=1, converges=False),
+        (Weakening.LOSSLESS_BREAKS, Weakening.CLOSED_SURVIVES_CRASH, Weakening.NO_HANG_UP),
+    ),
+    Pair(
+        streams.LingeringClose,
+        streams.AbruptClose,
+        "calls_return",
+        Scenario(2, [["early"], []]),
+        (Weakening.UNREAD_DATA_NEVER_BREAKS,),
+    ),
+    Pair(
+        streams.LingeringClose,
+        streams.AbruptClose,
+        "calls_return",
+        Scenario(2, [["late"], []]),
+        (Weakening.LATE_DATA_NEVER_BREAKS,),
     ),
 ]

@@ -14,7 +14,6 @@ from counterexample import NANOS_PER_TICK, Counterexample
 from explorer import (
     TICK,
     Explorer,
-    Link,
     Move,
     TooManyStates,
     Transition,
@@ -24,7 +23,7 @@ from explorer import (
     views_of,
 )
 from fairness import Constraint, StateGraph
-from node import Value
+from node import Link, Value
 from scenario import Case
 
 MAX_STATES = 3000

@@ -5,24 +5,33 @@ CONCORD_SEED selects the random cases, and CONCORD_SOAK=1 runs more and larger o
 """
 
 import argparse
-import itertools
 import os
 import sys
 from collections.abc import Iterator
 from concurrent.futures import ProcessPoolExecutor
+from dataclasses import replace
 from functools import partial
+from itertools import chain
 from pathlib import Path
+from random import Random
 from typing import NamedTuple
 
 import command
-from explorer import TooManyStates, Weakening, explore
+from connected import connected_case
+from explorer import explore, first_case
 from generated import random_case
+from node import ConnectionNode
 from pairs import PAIRS, Pair
-from scenario import Case, Result
+from scenario import Case, NodeView, Result, Verdict
+from weakening import Weakening
 
 SOAK = os.environ.get("CONCORD_SOAK") == "1"
 CASES = 5000 if SOAK else 200
 MAX_STATES = 20_000 if SOAK else 2000
+CONNECTED_CASES = 1000 if SOAK else 10
+MAX_CONNECTED_STATES = 5000 if SOAK else 500
+# In a smaller case, hardly anything happens on a connection.
+MIN_CONNECTED_STATES = 20
 
 STEPS = ("first start", "call", "delivery", "timer", "restart")
 # The explorer's actions and the verdicts that the random cases must reach.
@@ -32,6 +41,7 @@ REQUIRED = {
     "partition",
     "drop on a cut link",
     "drop at a down node",
+    *("accept", "connected", "data", "end", "learning", "queue drop"),
     *(
         f"{fault}{when}"
         for fault in ("crash", "data loss")
@@ -53,8 +63,9 @@ class Comparison(NamedTuple):
 def differences(case: Case, expected: Result, actual: Result) -> Iterator[str]:
     for name in sorted(expected.verdicts | actual.verdicts):
         verdicts = (expected.verdicts.get(name), actual.verdicts.get(name))
-        # concord judges only the first cycle that it finds, which may hold a slow timer back.
-        is_masked = case.scenario.slow_timers and verdicts == ("violated", "inconclusive")
+        # concord judges only the first cycle that it finds, which may hold a timer back.
+        holds_back = case.scenario.slow_timers or case.scenario.timer_firings
+        is_masked = holds_back and verdicts == ("violated", "inconclusive")
         if verdicts[0] != verdicts[1] and not is_masked:
             yield (
                 f"{name}: {actual.verdicts.get(name)} in concord, "
@@ -69,12 +80,35 @@ def differences(case: Case, expected: Result, actual: Result) -> Iterator[str]:
             yield f"only {checker} reaches {len(views)} views, such as {shortest}"
 
 
+def final_verdict(concord: Path, case: Case, allowed: frozenset[NodeView]) -> Verdict:
+    """Returns whether each node eventually has only allowed views, according to concord."""
+    probe = replace(case, scenario=replace(case.scenario, expect=True), allowed_views=allowed)
+    return command.check(concord, probe, "--property", "expected_value").verdicts["expected_value"]
+
+
+def final_view_differences(concord: Path, case: Case, expected: Result) -> Iterator[str]:
+    """Compares the final views. Most random nodes diverge, so their verdicts say little."""
+    allowed = expected.final_views_within_bound
+    if final_verdict(concord, case, allowed) != "holds":
+        yield f"concord has more final views than the explorer's {len(allowed)}"
+    # Each final view needs a search of its own.
+    views = sorted(expected.final_views, key=repr)
+    for view in Random(case.seed).sample(views, min(len(views), 4 if SOAK else 1)):
+        if final_verdict(concord, case, allowed - {view}) == "holds":
+            yield f"only the explorer has the final view {view}"
+
+
 def compare(concord: Path, case: Case, expected: Result) -> list[str]:
     """Returns concord's differences from the explorer's result, with a command that shows them."""
     lines = list(differences(case, expected, command.check(concord, case)))
-    is_tried = "violated" in expected.verdicts.values() and (SOAK or not case.seed)
-    if is_tried and command.is_proved(concord, case):
-        lines.append("the pair invariant proves it, but the explorer finds a violation")
+    has_connections = issubclass(case.program, ConnectionNode)
+    if has_connections and case.seed and not lines:
+        lines += final_view_differences(concord, case, expected)
+    is_violated = "violated" in expected.verdicts.values()
+    # The pair invariant must decline connections, even where the properties hold.
+    is_tried = (SOAK or not is_violated) if has_connections else is_violated
+    if is_tried and (SOAK or not case.seed) and command.is_proved(concord, case):
+        lines.append("the pair invariant proves it, despite a violation or connections")
     if not lines:
         return []
     lines.append(f"node: {command.node_command(case, Path(os.devnull))}")
@@ -102,15 +136,14 @@ def check_pair(concord: Path, pair: Pair) -> list[str]:
 
 
 def check_random_case(concord: Path, seed: str) -> Comparison:
-    """Compares the first case of this seed that is small enough."""
-    attempts = (random_case(f"{seed}.{attempt}") for attempt in itertools.count())
-    while True:
-        case = next(attempts)
-        try:
-            expected = explore(case, max_states=MAX_STATES)
-        except TooManyStates:
-            continue
-        return Comparison(compare(concord, case, expected), expected)
+    case, expected = first_case(random_case, seed, range(MAX_STATES))
+    return Comparison(compare(concord, case, expected), expected)
+
+
+def check_connected_case(concord: Path, seed: str) -> Comparison:
+    sizes = range(MIN_CONNECTED_STATES, MAX_CONNECTED_STATES)
+    case, expected = first_case(connected_case, seed, sizes)
+    return Comparison(compare(concord, case, expected), expected)
 
 
 def main() -> int:
@@ -128,7 +161,9 @@ def main() -> int:
         for pair_errors in pool.map(partial(check_pair, concord), PAIRS):
             errors += pair_errors
         seeds = [f"{seed}.{number}" for number in range(CASES)]
-        for case_errors, expected in pool.map(partial(check_random_case, concord), seeds):
+        plain = pool.map(partial(check_random_case, concord), seeds)
+        connected = pool.map(partial(check_connected_case, concord), seeds[:CONNECTED_CASES])
+        for case_errors, expected in chain(plain, connected):
             errors += case_errors
             reached |= expected.actions
             reached |= {f"{name} {verdict}" for name, verdict in expected.verdicts.items()}
@@ -137,7 +172,8 @@ def main() -> int:
 
     for error in errors:
         print(f"error: {error}", file=sys.stderr)
-    print(f"{len(PAIRS)} pairs, {CASES} random cases of {states} states: {len(errors)} errors")
+    cases = CASES + CONNECTED_CASES
+    print(f"{len(PAIRS)} pairs, {cases} random cases of {states} states: {len(errors)} errors")
     return 1 if errors else 0
 
 

@@ -6,6 +6,8 @@ from typing import Literal
 from node import Node, Value, Views
 
 Verdict = Literal["holds", "violated", "inconclusive"]
+# A node and its view.
+NodeView = tuple[int, Value]
 
 
 @dataclass(frozen=True)
@@ -38,6 +40,8 @@ class Case:
     program: type[Node]
     scenario: Scenario
     seed: str = ""
+    # If set, the server replaces each view by whether it is among these.
+    allowed_views: frozenset[NodeView] | None = None
 
     def new_node(self, me: int) -> Node:
         return self.program(me, self.scenario.nodes, self.seed)
@@ -51,6 +55,10 @@ class Result:
     # The kinds of the actions taken, and the number of states. These depend on the checker.
     actions: set[str]
     states: int
+    # The views that a fair execution has infinitely often while the outcomes of all calls are
+    # known, and those for which a bound may also hold a timer back. Only the explorer has them.
+    final_views: frozenset[NodeView] = frozenset()
+    final_views_within_bound: frozenset[NodeView] = frozenset()
 
     def failures(self) -> set[str]:
         return {name for name, verdict in self.verdicts.items() if verdict != "holds"}

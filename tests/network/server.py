@@ -1,9 +1,11 @@
 """Serves a test node on the protocol of docs/use/reference/protocol.md.
 
-Usage: server.py MODULE CLASS SEED LOG [OBSERVER]
+Usage: server.py MODULE CLASS SEED LOG [OBSERVER [ALLOWED]]
 
 OBSERVER is the field that lists an invariant which always holds: `invariants` (the default),
 `history_invariants`, or `none`. The invariant appends the views of each state to the file LOG.
+
+ALLOWED is a JSON list of [node, view]. It replaces each view by whether the list has it.
 """
 
 import importlib
@@ -12,7 +14,7 @@ import sys
 import zlib
 from typing import Any, TextIO
 
-from node import ChoiceNeeded, Node, Step, Value
+from node import ChoiceNeeded, Command, ConnectionNode, Node, Step, Value
 
 # An invariant that always holds, so concord asks about the views of every reachable state.
 OBSERVER = "views_are_logged"
@@ -28,12 +30,30 @@ def with_tuples(value: Any) -> Value:
     return value
 
 
+def command_json(command: Command) -> Json:
+    fields = {"connect": ["to", "port"], "write": ["body"]}.get(command.type, [])
+    return {field: getattr(command, field) for field in ["type", "connection", *fields]}
+
+
+def connection_arguments(event: Json) -> tuple[Value, ...]:
+    """Returns the arguments of the handler for a connection's input."""
+    return tuple(event[field] for field in ("connection", "from", "port", "body") if field in event)
+
+
 class Server:
-    def __init__(self, program: type[Node], seed: str, log: TextIO, observer: str) -> None:
+    def __init__(
+        self,
+        program: type[Node],
+        seed: str,
+        log: TextIO,
+        observer: str = "invariants",
+        allowed: str = "null",
+    ) -> None:
         self.program = program
         self.seed = seed
         self.log = log
         self.observer = observer
+        self.allowed = with_tuples(json.loads(allowed))
         # Generated nodes vary in the protocol's options, which must not change any result.
         options = zlib.crc32(seed.encode())
         self.uses_key = program.MAY_USE_KEY and bool(options & 1)
@@ -71,13 +91,16 @@ class Server:
                     node = node.crashed()
                     vars(node).update(event.get("durable", {}))
                     node.recover(step)
+                case handler:
+                    getattr(node, handler)(step, *connection_arguments(event))
         return node, step
 
     def describe(self, node: Node, step: Step) -> Json:
         durations = {name: node.duration(name) for name in node.timers() if name}
+        view = node.view()
         answer: Json = {
             "key" if self.uses_key else "state": vars(node),
-            "view": node.view(),
+            "view": view if self.allowed is None else (node.me, view) in self.allowed,
             "sends": step.sends,
             "timer": "" in node.timers(),
             "timers": durations if any(durations.values()) else list(durations),
@@ -85,6 +108,8 @@ class Server:
             "ops": node.ops(),
             "invariants": list(node.invariants()),
         }
+        if isinstance(node, ConnectionNode):
+            answer["connections"] = [command_json(command) for command in step.commands]
         if self.observer != "none":
             answer.setdefault(self.observer, []).append(OBSERVER)
         if not self.omits_durable:
@@ -95,10 +120,9 @@ class Server:
 
 
 def main() -> None:
-    module, name, seed, path = sys.argv[1:5]
-    observer = sys.argv[5] if sys.argv[5:] else "invariants"
+    module, name, seed, path, *options = sys.argv[1:]
     with open(path, "a") as log:
-        server = Server(getattr(importlib.import_module(module), name), seed, log, observer)
+        server = Server(getattr(importlib.import_module(module), name), seed, log, *options)
         for line in sys.stdin:
             print(json.dumps(server.answer(with_tuples(json.loads(line)))), flush=True)
 
