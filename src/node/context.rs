@@ -202,6 +202,59 @@ impl<N: Node> Context<N> {
     /// Begins to open a connection to a node, which is told the `port`, and returns this node's end.
     ///
     /// The node may write at once. The first event is [`ConnectionEvent::Connected`] or [`ConnectionEvent::Reset`].
+    ///
+    /// # Example
+    ///
+    /// A node that connects again until it has a reply may have its request counted twice:
+    ///
+    /// ```
+    /// # mod concord { pub use {concord_checker::Verdict, concord_node as node}; }
+    /// use concord::Verdict;
+    /// use concord::node::{Connection, ConnectionEvent, Context, Node, Nodes, Scenario};
+    ///
+    /// #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+    /// struct Counter(u8);
+    ///
+    /// fn request(context: &mut Context<Counter>) {
+    ///     let connection = context.connect(0, 80);
+    ///     context.write(connection, ());
+    /// }
+    ///
+    /// impl Node for Counter {
+    ///     type Call = ();
+    ///     type Reply = ();
+    ///     type Message = ();
+    ///     type Timer = ();
+    ///     type View = u8;
+    ///     const USES_CONNECTIONS: bool = true;
+    ///
+    ///     fn start(context: &mut Context<Self>) -> Self {
+    ///         if context.node() == 1 {
+    ///             request(context);
+    ///         }
+    ///         Counter(0)
+    ///     }
+    ///     fn connection(&mut self, end: Connection, event: ConnectionEvent<()>, context: &mut Context<Self>) {
+    ///         match (context.node(), event) {
+    ///             (0, ConnectionEvent::Data(())) => {
+    ///                 self.0 += 1;
+    ///                 context.close(end);
+    ///             }
+    ///             (1, ConnectionEvent::End) => context.close(end),
+    ///             (1, ConnectionEvent::Reset) => request(context),
+    ///             _ => {}
+    ///         }
+    ///     }
+    ///     fn receive(&mut self, _: usize, _: (), _: &mut Context<Self>) {}
+    ///     fn view(&self) -> u8 {
+    ///         self.0
+    ///     }
+    /// }
+    ///
+    /// let scenario = Scenario::without_faults().calls(0).losses(1).converges(false);
+    /// let checked = Nodes::<Counter>::cloned(scenario).invariant("once", |views| views[0] <= Some(1)).run();
+    /// assert_eq!(checked.verdict("once"), Verdict::Violated);
+    /// ```
     pub fn connect(&mut self, to: usize, port: u16) -> Connection {
         let to = self.recipient(to);
         // The lowest free number keeps a search finite if the node reconnects forever.

@@ -6,12 +6,16 @@ use std::os::unix::fs::symlink;
 use super::{Project, SMALL, assert_ran, ran};
 use crate::support::Ran;
 
-/// Checks a node that is this shell script.
-fn check_script(scenario: &str, script: &str, flags: &[&str]) -> Ran {
-    let project = Project::new(scenario);
+/// Runs a subcommand on a node that is this shell script.
+pub(super) fn run_script(project: &Project, arguments: &str, script: &str) -> Ran {
     fs::write(project.0.path().join("node"), script).unwrap();
-    let mut command = project.command("check --scenario scenario", None);
-    ran(command.args(["--node", "sh node"]).args(flags))
+    let mut command = project.command(&format!("{arguments} --scenario scenario"), None);
+    ran(command.args(["--node", "sh node"]))
+}
+
+fn check_script(scenario: &str, script: &str, flags: &[&str]) -> Ran {
+    let arguments = [&["check"], flags].concat().join(" ");
+    run_script(&Project::new(scenario), &arguments, script)
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! `--node` and `init`. The node is this test binary, started again.
 #![cfg(unix)]
 
+mod connections;
 mod consistency;
 #[path = "../../../examples/counter.rs"]
 #[expect(dead_code, reason = "the example's `main`")]
