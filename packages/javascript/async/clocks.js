@@ -61,6 +61,11 @@ function installPerformance() {
     },
     eventLoopUtilization: () => ({ idle: 0, active: 0, utilization: 0 }),
   });
+  replace(Event.prototype, {
+    get timeStamp() {
+      return uptime();
+    },
+  });
   // The timeline of marks and measures belongs to the process.
   for (const name of ["mark", "measure", "timerify"]) wrap(performance, name, () => refuse(`performance.${name}`));
 }

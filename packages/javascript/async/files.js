@@ -17,7 +17,7 @@ const { below } = require("./random.js");
 
 const PREFIX = "concord-async-";
 const { O_WRONLY, O_RDWR, O_CREAT, O_TRUNC } = fs.constants;
-const { chdir, cwd, kill } = process;
+const { cwd, kill } = process;
 const temporaryFolder = os.tmpdir();
 
 /** @type {(flags: unknown) => boolean} */
@@ -25,9 +25,9 @@ const opensForWriting = (flags) => (typeof flags === "number" ? (flags & (O_WRON
 
 /** The functions that take paths. Each leading argument is read, written, opened with flags, or no path. */
 const PATH_ARGUMENTS = {
-  read: ["access", "exists", "lstat", "opendir", "readdir", "readFile", "readlink", "realpath", "stat", "statfs"],
-  write: ["appendFile", "chmod", "chown", "lchown", "lutimes", "mkdir", "rm", "rmdir", "truncate", "unlink", "utimes", "writeFile"],
-  open: ["open"],
+  read: ["access", "exists", "lstat", "opendir", "readdir", "readlink", "realpath", "stat", "statfs"],
+  write: ["appendFile", "chmod", "chown", "lchmod", "lchown", "lutimes", "mkdir", "rm", "rmdir", "truncate", "unlink", "utimes", "writeFile"],
+  open: ["open", "readFile"],
   "read write": ["copyFile", "cp"],
   "write write": ["link", "rename"],
   // A link to the outside would let later writes escape.
@@ -36,8 +36,6 @@ const PATH_ARGUMENTS = {
 
 /** @type {string | undefined} The folder of all directories of this process. */
 let root;
-/** @type {Directory | undefined} */
-let workingDirectory;
 /** Whether a function of `fs` is running, whose nested calls already have real paths. */
 let isNested = false;
 
@@ -50,21 +48,28 @@ class Directory {
     this.path = path.resolve(`/node-${nameOf(node)}`);
   }
 
-  /** Creates the real folder at its first use, makes it the working directory, and returns its path. */
-  enter() {
+  /** Returns the path of the real folder. Creating it only now keeps the starts of most programs fast. */
+  realPath() {
     root ??= createRoot();
     this.#realPath ??= fs.mkdtempSync(root + path.sep);
-    if (workingDirectory !== this) chdir(this.#realPath);
-    workingDirectory = this;
     return this.#realPath;
   }
 
   /**
-   * Replaces the real path in a result or in the message of an error.
-   * @param {unknown} text
+   * Replaces the real path in a string, in an error, or in the entries of a folder.
+   * @param {any} value
+   * @returns {any}
    */
-  conceal(text) {
-    return typeof text === "string" && this.#realPath ? text.replaceAll(this.#realPath, this.path) : text;
+  conceal(value) {
+    if (typeof value === "string") return this.#realPath ? value.replaceAll(this.#realPath, this.path) : value;
+    if (Array.isArray(value)) return value.map((item) => this.conceal(item));
+    if (value instanceof Error || value instanceof fs.Dirent) {
+      for (const key of ["message", "path", "parentPath", "dest"]) {
+        if (Object.hasOwn(value, key)) Reflect.set(value, key, this.conceal(Reflect.get(value, key)));
+      }
+    }
+    if (value instanceof fs.Dir) replace(value, { path: this.conceal(value.path) });
+    return value;
   }
 
   remove() {
@@ -74,9 +79,6 @@ class Directory {
 
 /** @param {string} folder */
 function removeFolder(folder) {
-  // Windows cannot remove the working directory.
-  chdir(temporaryFolder);
-  workingDirectory = undefined;
   fs.rmSync(folder, { recursive: true, force: true });
 }
 
@@ -122,9 +124,7 @@ function toReal(file, isWritten) {
   if (!(absolute + path.sep).startsWith(directory.path + path.sep)) {
     return isWritten ? refuse(`writing to ${absolute}, outside the node's directory,`) : absolute;
   }
-  const realPath = directory.enter();
-  // A relative path stays as it is, because errors quote it.
-  return path.isAbsolute(name) || name.includes("..") ? realPath + absolute.slice(directory.path.length) : name;
+  return directory.realPath() + absolute.slice(directory.path.length);
 }
 
 /** Returns the real descriptors by the program's own numbers, which do not depend on other nodes. */
@@ -156,11 +156,8 @@ function intercept(target, name, wrapper) {
     isNested = true;
     try {
       return normalize(directory.conceal(wrapper(call, args)));
-    } catch (/** @type {any} */ error) {
-      for (const key of ["message", "path", "dest"]) {
-        if (key in error) error[key] = directory.conceal(error[key]);
-      }
-      throw error;
+    } catch (error) {
+      throw directory.conceal(error);
     } finally {
       isNested = false;
     }
@@ -191,11 +188,12 @@ function realArguments(name, uses, args) {
     const use = uses[index];
     if (use === "target" && /^[/\\]|\.\./.test(String(arg))) refuse(`fs.${name} with an absolute target or ".."`);
     if (!use || use === "target") return arg;
-    return toReal(arg, use === "write" || (use === "open" && opensForWriting(args[1])));
+    return toReal(arg, use === "write" || (use === "open" && opensForWriting(name === "open" ? args[1] : args[1]?.flag)));
   });
 }
 
 function install() {
+  const originals = { ...fs };
   for (const [uses, names] of Object.entries(PATH_ARGUMENTS)) {
     for (const name of names) {
       intercept(fs, `${name}Sync`, (call, args) => {
@@ -224,7 +222,12 @@ function install() {
     fs.mkdirSync(/** @type {string} */ (toReal(folder, true)));
     return folder;
   });
-  replace(process, { cwd: () => (isRunning() && !isNested ? current().directory.path : cwd()) });
+  intercept(fs.Dir.prototype, "readSync", (call, args) => call(...args));
+  // Any other function, such as one of a later release, could reach the real files.
+  for (const [name, original] of Object.entries(originals)) {
+    if (name.endsWith("Sync") && Reflect.get(fs, name) === original) intercept(fs, name, () => refuse(`fs.${name.slice(0, -4)}`));
+  }
+  replace(process, { cwd: () => (isRunning() ? current().directory.path : cwd()) });
 }
 
 module.exports = { Directory, install, removeDirectories };

@@ -23,6 +23,7 @@ const PARAMETERS = ["exports", "require", "module", "__filename", "__dirname"];
  */
 
 let mainFile = "";
+let isV8Caching = true;
 /** @type {(specifier: string, parent: string) => string} */
 let resolveImport;
 /** @type {Map<string, object>} The exports that stand in for a file. */
@@ -168,8 +169,11 @@ function createEsModule(url) {
   // Only its evaluation shows the names that a CommonJS module exports, so it runs before the ES modules of its graph.
   if (substitutes.has(file) || sourceOf(file).format !== "module") return synthesize(requireFile(file));
   const source = sourceOf(file);
-  // V8 would keep every copy in its cache. As a flag of the process, this would also slow down the built-in modules.
-  if (!source.cachedData) loadBuiltin("v8").setFlagsFromString("--no-compilation-cache");
+  if (isV8Caching) {
+    // V8 would keep every copy in its cache. As a flag of the process, this would also slow down the built-in modules.
+    loadBuiltin("v8").setFlagsFromString("--no-compilation-cache");
+    isV8Caching = false;
+  }
   const module = new vm.SourceTextModule(source.text, {
     identifier: url,
     cachedData: source.cachedData,
@@ -178,7 +182,8 @@ function createEsModule(url) {
       Object.assign(meta, { url, filename: file, dirname: path.dirname(file), main: file === mainFile, resolve: importResolver(url) });
     },
   });
-  source.cachedData ??= module.createCachedData();
+  // Before Node.js 22, cached code loses the handler of its dynamic imports.
+  if (!source.cachedData && !/\bimport\s*\(/.test(source.text)) source.cachedData = module.createCachedData();
   return module;
 }
 

@@ -14,8 +14,7 @@ const MAX_NODES = 8;
 const RESTRICTIONS = [
   "ready callbacks run in the runtime's order",
   "file operations are atomic and keep unsynced writes",
-  "sockets have unlimited buffers",
-  "nodes share the inner state of built-in modules",
+  "nodes share state inside built-in objects",
 ];
 
 /** @type {Map<number, Incarnation>} */

@@ -16,8 +16,8 @@ const EXPORTS = {
   cluster: ["fork"],
   // These draw from the generator of OpenSSL.
   crypto: ["encapsulate", "generateKey", "generateKeySync", "generateKeyPair", "generateKeyPairSync", "generatePrime", "generatePrimeSync", "publicEncrypt"],
-  fs: ["glob", "globSync", "mkdtempDisposableSync", "openAsBlob", "watch", "watchFile"],
-  "fs/promises": ["glob", "mkdtempDisposable", "watch"],
+  fs: ["openAsBlob", "watch", "watchFile"],
+  "fs/promises": ["glob", "watch"],
   http2: ["connect", "createSecureServer", "createServer"],
   https: ["createServer", "get", "request"],
   inspector: ["open"],

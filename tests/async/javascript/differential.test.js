@@ -1,0 +1,13 @@
+// @ts-check
+"use strict";
+
+const { test } = require("node:test");
+const { assertNoViolation, simulate, temporaryFolder } = require("./drivers.js");
+const behaviours = require("./programs/behaviours.js");
+
+test("each behaviour has the same result on the runtime as on the real Node.js", async () => {
+  const calls = [];
+  for (const [name, behaviour] of Object.entries(behaviours)) calls.push({ name, expected: await behaviour(temporaryFolder()) });
+  // Loopback is faster than the timeouts of the behaviours.
+  assertNoViolation(simulate("differential.js", { calls: [calls], converges: false, max_delay: 1, clock_drift: 0 }, 20));
+});

@@ -1,0 +1,80 @@
+// @ts-check
+"use strict";
+
+const assert = require("node:assert/strict");
+const fs = require("node:fs");
+const path = require("node:path");
+const { test } = require("node:test");
+const { call, converse, start, temporaryFolder } = require("./drivers.js");
+
+// If a refusal failed, each attempt would still reach only loopback or this folder.
+const outside = temporaryFolder();
+const file = JSON.stringify(path.join(outside, "file"));
+const addon = path.join(temporaryFolder(), "addon.node");
+fs.writeFileSync(addon, "");
+
+/** Each subject, and an attempt that is refused with it. */
+const ATTEMPTS = [
+  ["child_process.spawn", 'require("child_process").spawn("true")'],
+  ["child_process.execSync", 'require("node:child_process").execSync("true")'],
+  ["a child process", 'new (require("child_process").ChildProcess)().spawn({ file: "true", stdio: "ignore" })'],
+  ["cluster.fork", 'require("cluster").fork()'],
+  ["worker_threads.Worker", 'new (require("worker_threads").Worker)("", { eval: true })'],
+  ["MessageChannel", "new MessageChannel()"],
+  ["Atomics.wait", "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1)"],
+  ["fetch", 'await fetch("http://127.0.0.1:0")'],
+  ["tls.connect", 'require("tls").connect(0, "127.0.0.1")'],
+  ["https.get", 'require("https").get("https://127.0.0.1:0")'],
+  ["TLS", 'new (require("tls").TLSSocket)(new (require("net").Socket)())'],
+  ["http2.createServer", 'require("http2").createServer()'],
+  ["a Unix socket", `require("net").connect(${file})`],
+  ["the host 127.1.0.3", 'require("net").connect(80, "127.1.0.3")'],
+  ["the host 127.0.0.2", 'require("dgram").createSocket("udp4").send("", 80, "127.0.0.2")'],
+  ["the host c.localhost", 'await require("dns/promises").lookup("c.localhost")'],
+  ["a query to a DNS server", 'const dns = new (require("dns").Resolver)(); dns.setServers(["127.0.0.1"]); dns.resolve4("a", () => {})'],
+  ["multicast", 'require("dgram").createSocket("udp4").addMembership("127.0.0.1")'],
+  ["process.exit", "process.exit(0)"],
+  ["process.kill", "process.kill(process.pid, 0)"],
+  ["process.chdir", 'process.chdir(".")'],
+  ["reading standard input", 'process.stdin.on("data", () => {})'],
+  ["reading standard input", 'require("fs").readFileSync(0)'],
+  ["reading /dev/urandom", 'require("fs").openSync("/dev/urandom")'],
+  ["writing to", `require("fs").writeFileSync(${file}, "")`],
+  ["writing to", `await require("fs/promises").open(${file}, "w")`],
+  ["writing to", `require("fs").createWriteStream(${file})`],
+  ["writing to", `require("fs").writeFileSync("x", ""); require("fs").rename("x", ${file}, () => {})`],
+  ["writing to", `require("fs").readFileSync(${file}, { flag: "w+" })`],
+  ["fs.symlink", `require("fs").symlinkSync(${file}, "link")`],
+  ["fs.watch", 'require("fs").watch(".").close()'],
+  ["crypto.generateKeyPairSync", 'require("crypto").generateKeyPairSync("ed25519")'],
+  ["ECDH.generateKeys", 'require("crypto").createECDH("prime256v1").generateKeys()'],
+  ["crypto.subtle.generateKey", 'await require("crypto").subtle.generateKey({ name: "AES-GCM", length: 128 }, true, ["encrypt"])'],
+  ["vm.runInNewContext", 'require("vm").runInNewContext("Date.now()")'],
+  ["async_hooks.createHook", 'require("async_hooks").createHook({})'],
+  ["the module domain", 'require("domain")'],
+  ["the native addon addon.node", `require(${JSON.stringify(addon)})`],
+  ["a loop that waits for the clock", "for (const end = Date.now() + 1; Date.now() < end; );"],
+  ["a step has run 100000 callbacks", "for (;;) await new Promise(setImmediate);"],
+  // It comes last, because the property stays in the process.
+  ["the permanent property shared", 'Reflect.defineProperty(globalThis, "shared", { value: 1 })'],
+];
+
+const answers = converse(
+  "probe.js",
+  ATTEMPTS.flatMap(([, code]) => [start(), call(`try { ${code} } catch {}`)]),
+);
+
+for (const [index, [subject, code]] of ATTEMPTS.entries()) {
+  test(`the attempt \`${code}\` is refused by name, although it catches the exception`, () => {
+    const answer = answers[2 * index + 1];
+    assert.ok(answer.unsupported?.startsWith(subject), JSON.stringify(answer));
+  });
+}
+
+test("a refusal shows the program's frames", () => {
+  assert.match(answers[1].unsupported, /\n {2}at Probe\.call \(probe\.js:\d+:\d+\)$/);
+});
+
+test("a refused write creates no file", () => {
+  assert.deepEqual(fs.readdirSync(outside), []);
+});

@@ -1,0 +1,157 @@
+// @ts-check
+// Tests through the node protocol, which can choose each input.
+"use strict";
+
+const assert = require("node:assert/strict");
+const { spawnSync } = require("node:child_process");
+const fs = require("node:fs");
+const path = require("node:path");
+const { test } = require("node:test");
+const { call, converse, replyOf, start, step, temporaryFolder } = require("./drivers.js");
+
+const restart = step({ type: "restart" });
+
+test("files survive a crash, are private to a node, and vanish with a data loss", () => {
+  const write = call(`
+    const fs = require("fs");
+    await fs.promises.writeFile("saved", "data");
+    fs.createWriteStream(host.directory + "/buffered").cork();
+    process.on("exit", () => fs.writeFileSync("exit", ""));
+    new Promise((resolve) => setTimeout(resolve, 5)).finally(() => fs.writeFileSync("finally", ""));`);
+  const list = 'return [host.incarnation, ...require("fs").readdirSync(process.cwd())]';
+  const timer = step({ type: "timer", name: "timeout:0", time: 5 });
+  const answers = converse("probe.js", [start(), start(1), write, restart, timer, call(list), call(list, 1), start(), call(list)]);
+  assert.deepEqual(Object.keys(answers[2].timers), ["timeout:0"]);
+  assert.deepEqual(answers[3].timers, {});
+  assert.deepEqual([5, 6, 8].map((index) => replyOf(answers[index])), [[1, "buffered", "saved"], [0], [0]]);
+});
+
+test("the directories of this process and of a killed one are removed", () => {
+  const folder = temporaryFolder();
+  const { pid } = spawnSync("true");
+  fs.mkdirSync(path.join(folder, `concord-async-${pid}-abcdef`));
+  const living = `concord-async-${process.pid}-abcdef`;
+  fs.mkdirSync(path.join(folder, living));
+  converse("probe.js", [start(), call('require("fs").writeFileSync("file", "")')], { env: { TMPDIR: folder } });
+  assert.deepEqual(fs.readdirSync(folder), [living]);
+});
+
+for (const [kind, program, body] of [
+  ["CommonJS", "probe.js", 'return require("./counted.js").increment()'],
+  ["an ES module", "module.mjs", null],
+]) {
+  test(`the globals of ${kind} are private to each start of each node`, () => {
+    const requests = [start(), start(1), call(body), call(body), call(body, 1), call(body), restart, call(body), start(1), call(body, 1)];
+    const answers = converse(String(program), requests).filter((answer) => answer.replies?.length !== 0);
+    assert.deepEqual(answers.map((answer) => [...new Set(replyOf(answer))]), [[1], [2], [1], [3], [1], [1]]);
+  });
+}
+
+test("an ES module gets virtual timers and randomness, and its copies are collected", () => {
+  const starts = Array.from({ length: 1000 }, (_, index) => start(0, index % 2));
+  const answers = converse("module.mjs", starts, { flags: ["--max-old-space-size=24"] });
+  assert.deepEqual(answers[0].timers, { "start:0": 50 });
+  assert.equal(new Set(answers.map(({ view }) => view)).size, 2);
+});
+
+test("equal requests get equal answers in two processes, whatever ran before", () => {
+  const read = `
+    const [crypto, fs, os] = ["crypto", "fs", "os"].map(require);
+    const folder = fs.mkdtempSync(host.directory + "/");
+    return {
+      random: [Math.random(), crypto.randomUUID(), crypto.randomInt(1e9), crypto.randomBytes(8).toString("hex"), folder,
+        ...crypto.getRandomValues(new Uint32Array(1)), crypto.webcrypto.randomUUID()],
+      clocks: [Date.now(), new Date().toISOString(), Date(), new Intl.DateTimeFormat("en", { timeStyle: "long" }).format(),
+        performance.now(), process.uptime(), process.hrtime(), String(process.hrtime.bigint()), os.uptime()],
+      others: [process.pid, os.hostname(), fs.realpathSync("."), fs.opendirSync(".").path,
+        JSON.stringify([fs.readdirSync(".", { withFileTypes: true }), fs.opendirSync(".").readSync()]), fs.openSync(folder), JSON.stringify(fs.statSync(folder)),
+        await fs.promises.readFile(host.directory + "/missing").catch(String)],
+    }`;
+  const requests = [start(), step({ type: "call", id: 0, body: read, time: 1500.5, seed: 7 })];
+  const alone = converse("probe.js", requests);
+  const later = converse("probe.js", [start(1), call(read, 1), start(), call(read), ...requests]);
+  assert.equal(JSON.stringify(later.slice(-2)), JSON.stringify(alone));
+  const [first, other] = [replyOf(alone[1]), replyOf(later[3])];
+  assert.equal(first.clocks[1], "2025-01-01T00:00:01.500Z");
+  for (const kind of ["random", "clocks"]) {
+    for (const [index, value] of first[kind].entries()) assert.notDeepEqual(value, other[kind][index]);
+  }
+});
+
+test("an unhandled error fails its step, unless it is tolerated or has a listener", () => {
+  const attempts = [
+    'require("./tasks.js").replicate()',
+    'process.nextTick(() => require("assert").equal(1, 2))',
+    'setImmediate(() => { throw new Error("late"); })',
+    'process.on("uncaughtException", () => {}); throw new Error("in the call")',
+    "return new Set()",
+    'process.on("unhandledRejection", () => {}); require("./tasks.js").replicate()',
+    'process.nextTick(decodeURI, "%"); Promise.reject({ code: "EXPECTED" }); await new Promise(process.nextTick); return "done"',
+    'decodeURI("%")',
+  ];
+  const all = converse("probe.js", attempts.flatMap((code) => [start(), call(code)]));
+  const answers = all.filter((_, index) => index % 2 === 1);
+  assert.match(answers[0].error, /^RangeError: no quorum\n {2}at (Object\.)?replicate \(tasks\.js:\d+:\d+\)$/);
+  assert.match(answers[1].assertion, /^AssertionError: 1 == 2/);
+  assert.match(answers[2].error, /^Error: late/);
+  assert.match(answers[3].error, /^Error: in the call/);
+  assert.match(answers[4].error, /not JSON data: reply is a value of type Set/);
+  assert.deepEqual(answers.slice(5).map(replyOf), [null, "done", { type: "error", code: 13, text: "URIError: URI malformed" }]);
+  assert.ok(all[0].restrictions.includes("unhandled URIError, EXPECTED tolerated"));
+});
+
+test("a timer is named after its callback or task, and firing one runs all that are due", () => {
+  const fire = step({ type: "timer", name: "heartbeat:0", time: 99 });
+  const [, set, fired, read] = converse("probe.js", [start(), call('require("./tasks.js").startTimers()'), fire, call("return performance.now()")]);
+  assert.deepEqual(set.timers, { "heartbeat:0": 100, "campaign:0": 300, "retry:0": 20, "retry:1": 1 });
+  assert.deepEqual(fired.timers, { "heartbeat:0": 100, "campaign:0": 300, "retry:1": 1 });
+  assert.deepEqual(fired.reset, ["retry:1", "heartbeat:0"]);
+  assert.equal(replyOf(read), 100);
+});
+
+test("describe uses the program's function, and else shows text and escaped bytes", () => {
+  const bodies = ['{"command":"set"}', "caf\u00c3\u00a9\r\n", "\u0000a\u00ff", { source: 1, port: 2, data: "ping" }, { json: { id: 1 } }];
+  const answers = converse("probe.js", bodies.map((describe) => ({ describe })));
+  assert.deepEqual(answers.map(({ text }) => text), ["command set", "café\\r\\n", "\\x00a\\xff", "udp 1 -> 2 ping", '{"id":1}']);
+});
+
+test("a message of host.send reaches receive, and invariants see views and calls", () => {
+  const [started, sent, received, ...verdicts] = converse("probe.js", [
+    start(),
+    call("host.send(host.peers[0], { id: 1 })"),
+    step({ type: "receive", from: 1, body: { json: { id: 1 } } }),
+    { nodes: 2, invariant: "silent", views: [[], [1]] },
+    { nodes: 2, invariant: "uncalled", views: [[], []], calls: [] },
+  ]);
+  assert.deepEqual([started.invariants, started.history_invariants], [["silent"], ["uncalled"]]);
+  assert.deepEqual(sent.sends, [[1, { json: { id: 1 } }]]);
+  assert.deepEqual(received.view, [[1, { id: 1 }]]);
+  assert.deepEqual(verdicts, [{ holds: false, why: "a message has arrived" }, { holds: true }]);
+});
+
+test("a step's writes form one segment, a close with unread data resets, and a released end gets no command", () => {
+  const answers = converse("probe.js", [
+    start(),
+    call('require("net").createServer({ pauseOnConnect: true }, (socket) => (globalThis.socket = socket.on("error", () => {}))).listen(80)'),
+    step({ type: "accept", connection: 1, from: 1, port: 81 }),
+    step({ type: "accept", connection: 1, from: 1, port: 80 }),
+    call('socket.write("a"); socket.setKeepAlive(true); await new Promise(setImmediate); socket.write("ff", "hex")'),
+    step({ type: "data", connection: 1, body: "unread" }),
+    call("socket.destroy()"),
+    step({ type: "accept", connection: 1, from: 1, port: 80 }),
+    step({ type: "reset", connection: 1 }),
+    call('return new Promise((resolve) => socket.end("late").on("error", (error) => resolve(error.code)))'),
+  ]);
+  const commands = answers.flatMap(({ connections }) => connections.map((/** @type {any} */ { type, body }) => body ?? type));
+  assert.deepEqual(commands, ["reset", "a\u00ff", "keepalive", "reset"]);
+  assert.equal(replyOf(answers[9]), "ECONNRESET");
+});
+
+test("importing the module outside concord changes nothing", () => {
+  const program = `
+    const snapshot = () => [setTimeout, Date, Math.random, process.stdout.write, process.emit, require("fs").readFileSync];
+    const before = snapshot();
+    require(${JSON.stringify(require.resolve("../../../packages/javascript/concord_async.js"))});
+    console.log(snapshot().every((value, index) => value === before[index]));`;
+  assert.equal(spawnSync(process.execPath, ["--eval", program], { encoding: "utf8" }).stdout, "true\n");
+});
