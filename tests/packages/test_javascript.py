@@ -48,12 +48,47 @@ node.on("echo", (msg) => {
 node.run();
 """
 
+# A receiver reads the count, waits, and writes it, so it overwrites a concurrent increment.
+ASYNC_APP = """
+import { run } from "concord-check/async";
+import { setTimeout } from "node:timers/promises";
+
+run(class {
+  count = 0;
+  start(host) { this.host = host; }
+  async call() {
+    for (const node of [this.host.node, ...this.host.peers]) this.host.send(node, "increment");
+  }
+  async receive() {
+    const count = this.count;
+    await setTimeout(10);
+    this.count = count + 1;
+  }
+  view() { return this.count; }
+});
+"""
+
+SIMULATION = """
+import { test } from "node:test";
+import { simulate } from "concord-check";
+
+test("the counts converge", () => {
+  const args = ["--walks=30", "--threads=1"];
+  simulate("node app.js", { scenario: "scenario.toml", counterexamples: "saved", args });
+});
+"""
+
 TYPED = """
-import { check } from "concord-check";
+import { check, simulate } from "concord-check";
+import { type Host, run } from "concord-check/async";
 import { type Message, Node } from "concord-check/node";
 
 new Node().on("add", (msg: Message) => msg.src.length);
 check(["node", "node.js"], { allowInconclusive: true });
+simulate("node app.js", { args: ["--walks", "5"] });
+run(class { start(host: Host) { host.send(host.peers[0], 1); } }, { tolerate: [RangeError] });
+// @ts-expect-error
+run(class {});
 // @ts-expect-error
 check("node node.js", { timeout: "long" });
 // @ts-expect-error
@@ -93,6 +128,25 @@ def test_installed_helper_tells_the_outcomes_apart(project: Project, release: Pa
     concord(project, "init", "--language=javascript", ".")
     project.write("node.test.js", OUTCOMES)
     assert "# pass 5" in project.run("node", "--test", "--test-reporter=tap")
+
+
+def test_simulate_finds_and_replays_the_bug_of_an_asynchronous_program(
+    project: Project, release: Path
+) -> None:
+    install(project, release, "module")
+    project.write("app.js", ASYNC_APP)
+    project.write("app.test.js", SIMULATION)
+    project.write("scenario.toml", "calls = [[1], [1]]\nexpect = 2")
+    assert "the simulation failed" in project.run("node", "--test", code=1)
+    assert "the replay of saved counterexamples failed" in project.run("node", "--test", code=1)
+
+    project.edit("app.js", "this.count = count + 1", "this.count += 1")
+    assert "30 walks" in project.run("node", "--test")
+
+    project.write("warns", "#!/bin/sh\necho 'warning: unchecked'\n[ $1 = rerun ] || exit 3\n")
+    (project.folder / "warns").chmod(0o755)
+    project.environment["CONCORD_BIN"] = "warns"
+    assert "the simulation has warnings" in project.run("node", "--test", code=1)
 
 
 def test_importing_a_node_leaves_the_streams_alone(project: Project, release: Path) -> None:

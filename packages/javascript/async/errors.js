@@ -1,5 +1,5 @@
 // @ts-check
-// Renders errors and stacks equally on all machines.
+// Errors and stacks, which must read equally on all machines.
 "use strict";
 
 const path = require("node:path");
@@ -53,4 +53,12 @@ function callers() {
   return sites.filter((/** @type {NodeJS.CallSite} */ site) => isProgram(site.getFileName() ?? "node:"));
 }
 
-module.exports = { callers, failure, frames };
+/**
+ * Returns the error with which Node.js rejects an aborted operation.
+ * @param {AbortSignal} signal
+ */
+function abortError(signal) {
+  return Object.assign(new Error("The operation was aborted", { cause: signal.reason }), { name: "AbortError", code: "ABORT_ERR" });
+}
+
+module.exports = { abortError, callers, failure, frames };

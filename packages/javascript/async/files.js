@@ -17,16 +17,31 @@ const { below } = require("./random.js");
 
 const PREFIX = "concord-async-";
 const { O_WRONLY, O_RDWR, O_CREAT, O_TRUNC } = fs.constants;
+const WRITE_FLAGS = O_WRONLY | O_RDWR | O_CREAT | O_TRUNC;
 const { cwd, kill } = process;
 const temporaryFolder = os.tmpdir();
 
 /** @type {(flags: unknown) => boolean} */
-const opensForWriting = (flags) => (typeof flags === "number" ? (flags & (O_WRONLY | O_RDWR | O_CREAT | O_TRUNC)) !== 0 : /[wa+]/.test(String(flags ?? "")));
+const opensForWriting = (flags) => (typeof flags === "number" ? (flags & WRITE_FLAGS) !== 0 : /[wa+]/.test(String(flags ?? "")));
 
 /** The functions that take paths. Each leading argument is read, written, opened with flags, or no path. */
 const PATH_ARGUMENTS = {
   read: ["access", "exists", "lstat", "opendir", "readdir", "readlink", "realpath", "stat", "statfs"],
-  write: ["appendFile", "chmod", "chown", "lchmod", "lchown", "lutimes", "mkdir", "rm", "rmdir", "truncate", "unlink", "utimes", "writeFile"],
+  write: [
+    "appendFile",
+    "chmod",
+    "chown",
+    "lchmod",
+    "lchown",
+    "lutimes",
+    "mkdir",
+    "rm",
+    "rmdir",
+    "truncate",
+    "unlink",
+    "utimes",
+    "writeFile",
+  ],
   open: ["open", "readFile"],
   "read write": ["copyFile", "cp"],
   "write write": ["link", "rename"],
@@ -212,13 +227,18 @@ function install() {
     intercept(fs, `${name}Sync`, (call, [descriptor, ...rest]) => call(realDescriptor(descriptor), ...rest));
   }
   // A sync only checks its descriptor.
-  for (const name of ["fsyncSync", "fdatasyncSync"]) intercept(fs, name, (_, [descriptor]) => void fs.fstatSync(realDescriptor(descriptor)));
+  for (const name of ["fsyncSync", "fdatasyncSync"])
+    intercept(fs, name, (_, [descriptor]) => void fs.fstatSync(realDescriptor(descriptor)));
   intercept(fs, "closeSync", (close, [descriptor]) => {
     if (descriptor > 2) close(realDescriptor(descriptor));
     current().local(createDescriptors).delete(descriptor);
   });
   intercept(fs, "mkdtempSync", (_, [prefix]) => {
-    const folder = prefix + below(36 ** 6).toString(36).padStart(6, "0");
+    const folder =
+      prefix +
+      below(36 ** 6)
+        .toString(36)
+        .padStart(6, "0");
     fs.mkdirSync(/** @type {string} */ (toReal(folder, true)));
     return folder;
   });

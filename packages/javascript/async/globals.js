@@ -126,11 +126,13 @@ function install() {
   // A new property is permanent by default, and could not be undone.
   const define = Object.defineProperty;
   Object.defineProperty = (target, key, descriptor) => {
-    const isTracked = originals.has(/** @type {object} */ (target)) && getOwnPropertyDescriptor(Object(target), key)?.configurable !== false;
+    const isTracked =
+      originals.has(/** @type {object} */ (target)) && getOwnPropertyDescriptor(Object(target), key)?.configurable !== false;
     return define(target, key, isTracked ? { ...descriptor, configurable: true } : descriptor);
   };
   const classes = [Array, Buffer, Date, Error, EventEmitter, Function, Map, Number, Object, Promise, Set, String, Symbol];
-  for (const target of [globalThis, console, JSON, Math, process, Reflect, ...classes, ...classes.map((type) => type.prototype)]) track(target);
+  for (const target of [globalThis, console, JSON, Math, process, Reflect, ...classes, ...classes.map((type) => type.prototype)])
+    track(target);
 }
 
 module.exports = { install, noteModule, redoChanges, track, undoChanges };

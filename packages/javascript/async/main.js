@@ -47,7 +47,7 @@ async function serve() {
   require("./globals.js").install();
   for (const line of readLines()) {
     const bytes = Buffer.from(`${JSON.stringify(await answer(line))}\n`);
-    for (let written = 0; written < bytes.length; ) written += writeSync(1, bytes, written);
+    for (let written = 0; written < bytes.length;) written += writeSync(1, bytes, written);
   }
 }
 

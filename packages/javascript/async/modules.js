@@ -133,7 +133,16 @@ function requireFile(file, parent) {
   if (format === "module") return requireEsModule(file);
   const { folder, paths } = requireResolver(file);
   /** @type {any} */
-  const module = { id: file === mainFile ? "." : file, filename: file, path: folder, paths: [...paths], exports: {}, parent, children: [], loaded: false };
+  const module = {
+    id: file === mainFile ? "." : file,
+    filename: file,
+    path: folder,
+    paths: [...paths],
+    exports: {},
+    parent,
+    children: [],
+    loaded: false,
+  };
   required[file] = module;
   module.require = requireFor(file, module);
   noteModule();
@@ -226,7 +235,8 @@ function requireEsModule(file) {
     for (const next of dependencies) graph.add(next);
   }
   if (root.status === "unlinked") root.instantiate();
-  if (root.hasAsyncGraph?.()) throw Object.assign(new Error(`${path.basename(file)} has a top-level await`), { code: "ERR_REQUIRE_ASYNC_MODULE" });
+  if (root.hasAsyncGraph?.())
+    throw Object.assign(new Error(`${path.basename(file)} has a top-level await`), { code: "ERR_REQUIRE_ASYNC_MODULE" });
   noteModule();
   // Without a top-level await, the evaluation ends before the call returns.
   root.evaluate().catch(() => {});
@@ -247,7 +257,9 @@ async function loadMain() {
 async function install(script) {
   mainFile = require.resolve(script);
   resolveImport = (await import("./resolve.mjs")).resolve;
-  replace(Module, { createRequire: (/** @type {string | URL} */ file) => requireFor(/^file:/.test(`${file}`) ? fileURLToPath(file) : `${file}`) });
+  replace(Module, {
+    createRequire: (/** @type {string | URL} */ file) => requireFor(/^file:/.test(`${file}`) ? fileURLToPath(file) : `${file}`),
+  });
   wrap(process, "getBuiltinModule", (_, [name]) => (Module.isBuiltin(name) ? builtin(name) : undefined));
 }
 

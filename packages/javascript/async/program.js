@@ -71,7 +71,8 @@ function supervise(method) {
  */
 async function load(incarnation) {
   await runTask(incarnation, () => supervise(loadMain));
-  if (!incarnation.failure && !incarnation.local(createProgram).App) incarnation.unsupported("the main script must call run while it loads");
+  if (!incarnation.failure && !incarnation.local(createProgram).App)
+    incarnation.unsupported("the main script must call run while it loads");
 }
 
 /** @returns {import("../concord_async.js").Host} */
@@ -103,7 +104,8 @@ function beginStep(incarnation, { time, seed }) {
   // A timer that fired early has moved the clock ahead of concord's.
   incarnation.now = Math.max(incarnation.now, time);
   // Nodes differ even if their seeds are equal or missing.
-  if (typeof seed === "number" || incarnation.entropy.seed === 0) incarnation.entropy = { seed: random(seed ?? 0, incarnation.node), draws: 0 };
+  if (typeof seed === "number" || incarnation.entropy.seed === 0)
+    incarnation.entropy = { seed: random(seed ?? 0, incarnation.node), draws: 0 };
   incarnation.clockReads = 0;
   incarnation.outputs = { sends: [], replies: [], connections: [] };
 }

@@ -15,7 +15,16 @@ const EXPORTS = {
   child_process: ["exec", "execFile", "execFileSync", "execSync", "fork", "spawn", "spawnSync"],
   cluster: ["fork"],
   // These draw from the generator of OpenSSL.
-  crypto: ["encapsulate", "generateKey", "generateKeySync", "generateKeyPair", "generateKeyPairSync", "generatePrime", "generatePrimeSync", "publicEncrypt"],
+  crypto: [
+    "encapsulate",
+    "generateKey",
+    "generateKeySync",
+    "generateKeyPair",
+    "generateKeyPairSync",
+    "generatePrime",
+    "generatePrimeSync",
+    "publicEncrypt",
+  ],
   fs: ["openAsBlob", "watch", "watchFile"],
   "fs/promises": ["glob", "watch"],
   http2: ["connect", "createSecureServer", "createServer"],

@@ -6,6 +6,7 @@ const { AsyncResource } = require("node:async_hooks");
 const crypto = require("node:crypto");
 const { EventEmitter } = require("node:events");
 const fs = /** @type {any} */ (require("node:fs"));
+const { abortError } = require("./errors.js");
 const { current, isRunning } = require("./incarnation.js");
 const { binding, loadBuiltin, replace, wrap } = require("./patch.js");
 
@@ -51,9 +52,7 @@ function promise(work) {
  */
 function runFileFunction(name, args) {
   const signal = args.at(-1)?.signal;
-  if (signal?.aborted) {
-    throw Object.assign(new Error("The operation was aborted", { cause: signal.reason }), { name: "AbortError", code: "ABORT_ERR" });
-  }
+  if (signal?.aborted) throw abortError(signal);
   return fs[`${name}Sync`](...args.map((arg) => (arg instanceof FileHandle ? arg.fd : arg)));
 }
 
@@ -171,8 +170,21 @@ function installFilePromises() {
   wrap(fs.promises, "open", (_, [file, flags = "r", mode]) => promise(() => new FileHandle(fs.openSync(file, flags, mode))));
   for (const name of /** @type {const} */ (["writeFile", "appendFile"])) wrap(fs.promises, name, (_, args) => writeFile(name, args));
 
-  const onDescriptor = { chmod: "fchmod", chown: "fchown", datasync: "fdatasync", stat: "fstat", sync: "fsync", truncate: "ftruncate", utimes: "futimes" };
-  for (const [method, name] of Object.entries({ ...onDescriptor, readFile: "readFile", writeFile: "writeFile", appendFile: "appendFile" })) {
+  const onDescriptor = {
+    chmod: "fchmod",
+    chown: "fchown",
+    datasync: "fdatasync",
+    stat: "fstat",
+    sync: "fsync",
+    truncate: "ftruncate",
+    utimes: "futimes",
+  };
+  for (const [method, name] of Object.entries({
+    ...onDescriptor,
+    readFile: "readFile",
+    writeFile: "writeFile",
+    appendFile: "appendFile",
+  })) {
     replace(FileHandle.prototype, {
       /** @param {unknown[]} args */
       [method](...args) {

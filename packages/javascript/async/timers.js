@@ -7,7 +7,7 @@ const path = require("node:path");
 const timers = require("node:timers");
 const timerPromises = require("node:timers/promises");
 const { promisify } = require("node:util");
-const { callers } = require("./errors.js");
+const { abortError, callers } = require("./errors.js");
 const { current } = require("./incarnation.js");
 const { replace } = require("./patch.js");
 
@@ -191,11 +191,6 @@ function setImmediate(callback, ...args) {
     if (!immediate.isCleared) immediate.invoke();
   }, "check");
   return immediate;
-}
-
-/** @param {AbortSignal} signal */
-function abortError(signal) {
-  return Object.assign(new Error("The operation was aborted", { cause: signal.reason }), { name: "AbortError", code: "ABORT_ERR" });
 }
 
 /**

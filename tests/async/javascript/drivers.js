@@ -72,7 +72,8 @@ function concord(args, program, scenario) {
 }
 
 /** @type {(program: string, scenario: object, walks: number, ...args: string[]) => ReturnType<typeof concord>} */
-const simulate = (program, scenario, walks, ...args) => concord(["simulate", "--threads=1", `--walks=${walks}`, ...args], program, scenario);
+const simulate = (program, scenario, walks, ...args) =>
+  concord(["simulate", "--threads=1", `--walks=${walks}`, ...args], program, scenario);
 
 /** @param {ReturnType<typeof concord>} result */
 function assertNoViolation({ status, report }) {

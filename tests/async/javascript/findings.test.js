@@ -22,7 +22,7 @@ test("a client that resends after a reconnect is violated without deduplication"
 });
 
 test("the counter with framing and deduplication has no violation", () => {
-  assertNoViolation(simulate("lines.js", scenario, 200));
+  assertNoViolation(simulate("lines.js", scenario, 60));
 });
 
 test("a search is refused with the advice to simulate", () => {

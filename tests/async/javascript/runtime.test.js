@@ -23,7 +23,10 @@ test("files survive a crash, are private to a node, and vanish with a data loss"
   const answers = converse("probe.js", [start(), start(1), write, restart, timer, call(list), call(list, 1), start(), call(list)]);
   assert.deepEqual(Object.keys(answers[2].timers), ["timeout:0"]);
   assert.deepEqual(answers[3].timers, {});
-  assert.deepEqual([5, 6, 8].map((index) => replyOf(answers[index])), [[1, "buffered", "saved"], [0], [0]]);
+  assert.deepEqual(
+    [5, 6, 8].map((index) => replyOf(answers[index])),
+    [[1, "buffered", "saved"], [0], [0]],
+  );
 });
 
 test("the directories of this process and of a killed one are removed", () => {
@@ -43,7 +46,10 @@ for (const [kind, program, body] of [
   test(`the globals of ${kind} are private to each start of each node`, () => {
     const requests = [start(), start(1), call(body), call(body), call(body, 1), call(body), restart, call(body), start(1), call(body, 1)];
     const answers = converse(String(program), requests).filter((answer) => answer.replies?.length !== 0);
-    assert.deepEqual(answers.map((answer) => [...new Set(replyOf(answer))]), [[1], [2], [1], [3], [1], [1]]);
+    assert.deepEqual(
+      answers.map((answer) => [...new Set(replyOf(answer))]),
+      [[1], [2], [1], [3], [1], [1]],
+    );
   });
 }
 
@@ -52,6 +58,13 @@ test("an ES module gets virtual timers and randomness, and its copies are collec
   const answers = converse("module.mjs", starts, { flags: ["--max-old-space-size=24"] });
   assert.deepEqual(answers[0].timers, { "start:0": 50 });
   assert.equal(new Set(answers.map(({ view }) => view)).size, 2);
+});
+
+test("requiring an ES module gives a private copy, or is refused in releases that cannot link it", () => {
+  const increment = call('return require("./counted.mjs").increment()[0]');
+  const answers = converse("probe.js", [start(), increment, start(), increment]);
+  if (Number.parseInt(process.versions.node) < 22) assert.match(answers[1].unsupported, /requiring the ES module counted\.mjs/);
+  else assert.deepEqual([answers[1], answers[3]].map(replyOf), [1, 1]);
 });
 
 test("equal requests get equal answers in two processes, whatever ran before", () => {
@@ -89,7 +102,10 @@ test("an unhandled error fails its step, unless it is tolerated or has a listene
     'process.nextTick(decodeURI, "%"); Promise.reject({ code: "EXPECTED" }); await new Promise(process.nextTick); return "done"',
     'decodeURI("%")',
   ];
-  const all = converse("probe.js", attempts.flatMap((code) => [start(), call(code)]));
+  const all = converse(
+    "probe.js",
+    attempts.flatMap((code) => [start(), call(code)]),
+  );
   const answers = all.filter((_, index) => index % 2 === 1);
   assert.match(answers[0].error, /^RangeError: no quorum\n {2}at (Object\.)?replicate \(tasks\.js:\d+:\d+\)$/);
   assert.match(answers[1].assertion, /^AssertionError: 1 == 2/);
@@ -102,7 +118,12 @@ test("an unhandled error fails its step, unless it is tolerated or has a listene
 
 test("a timer is named after its callback or task, and firing one runs all that are due", () => {
   const fire = step({ type: "timer", name: "heartbeat:0", time: 99 });
-  const [, set, fired, read] = converse("probe.js", [start(), call('require("./tasks.js").startTimers()'), fire, call("return performance.now()")]);
+  const [, set, fired, read] = converse("probe.js", [
+    start(),
+    call('require("./tasks.js").startTimers()'),
+    fire,
+    call("return performance.now()"),
+  ]);
   assert.deepEqual(set.timers, { "heartbeat:0": 100, "campaign:0": 300, "retry:0": 20, "retry:1": 1 });
   assert.deepEqual(fired.timers, { "heartbeat:0": 100, "campaign:0": 300, "retry:1": 1 });
   assert.deepEqual(fired.reset, ["retry:1", "heartbeat:0"]);
@@ -111,8 +132,14 @@ test("a timer is named after its callback or task, and firing one runs all that 
 
 test("describe uses the program's function, and else shows text and escaped bytes", () => {
   const bodies = ['{"command":"set"}', "caf\u00c3\u00a9\r\n", "\u0000a\u00ff", { source: 1, port: 2, data: "ping" }, { json: { id: 1 } }];
-  const answers = converse("probe.js", bodies.map((describe) => ({ describe })));
-  assert.deepEqual(answers.map(({ text }) => text), ["command set", "café\\r\\n", "\\x00a\\xff", "udp 1 -> 2 ping", '{"id":1}']);
+  const answers = converse(
+    "probe.js",
+    bodies.map((describe) => ({ describe })),
+  );
+  assert.deepEqual(
+    answers.map(({ text }) => text),
+    ["command set", "café\\r\\n", "\\x00a\\xff", "udp 1 -> 2 ping", '{"id":1}'],
+  );
 });
 
 test("a message of host.send reaches receive, and invariants see views and calls", () => {
@@ -132,7 +159,9 @@ test("a message of host.send reaches receive, and invariants see views and calls
 test("a step's writes form one segment, a close with unread data resets, and a released end gets no command", () => {
   const answers = converse("probe.js", [
     start(),
-    call('require("net").createServer({ pauseOnConnect: true }, (socket) => (globalThis.socket = socket.on("error", () => {}))).listen(80)'),
+    call(
+      'require("net").createServer({ pauseOnConnect: true }, (socket) => (globalThis.socket = socket.on("error", () => {}))).listen(80)',
+    ),
     step({ type: "accept", connection: 1, from: 1, port: 81 }),
     step({ type: "accept", connection: 1, from: 1, port: 80 }),
     call('socket.write("a"); socket.setKeepAlive(true); await new Promise(setImmediate); socket.write("ff", "hex")'),
