@@ -10,6 +10,7 @@ before all other modules. Elsewhere, importing it has no effect.
 from __future__ import annotations
 
 import os
+import sys
 from collections.abc import Callable, Iterable, Mapping
 
 from concord_node import HistoryInvariant, Invariant
@@ -40,6 +41,8 @@ def run(
         describe: Returns the text that reports show for the bytes of a segment or a datagram.
         tolerate: The exceptions with which a task or a callback may fail.
     """
+    if "CONCORD_NODE" not in os.environ:
+        sys.exit("this program is a node; run it with `concord simulate --node COMMAND`")
     _launch.require_runtime()
     # This import needs the runtime.
     from ._router import serve

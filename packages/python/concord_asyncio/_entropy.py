@@ -22,9 +22,10 @@ _unseeded = weakref.WeakValueDictionary[int, random.Random]()
 _identity = 0
 _step_seed = 0
 _draws = 0
+_initial_state: object = None
 
 is_used_by_import = False
-"""Whether a module of the program has drawn random bytes while it was imported."""
+"""Whether a module of the program has drawn a random value while it was imported."""
 
 
 def reseed(seed: int, node: int) -> None:
@@ -40,6 +41,12 @@ def identify(node: int, incarnation: int) -> None:
     global _identity
     _identity = 1000 + 10 * incarnation + node
     replace(uuid, getnode=lambda: 0x02_00_00_00_00_01 + node)
+
+
+def end_import() -> None:
+    """Notes whether the import has used the generator behind the functions of `random`."""
+    global is_used_by_import
+    is_used_by_import |= id(random._inst) in _unseeded and random.getstate() != _initial_state
 
 
 def fork() -> int:
@@ -80,6 +87,7 @@ def _restore_generator(self: random.Random, state: tuple[Any, ...]) -> None:
 
 
 def install() -> None:
+    global _initial_state
     for module in os, sys.modules["posix"]:
         replace(module, urandom=_random_bytes, getrandom=_random_bytes)
         replace(module, getpid=lambda: _identity or 999, getppid=lambda: 1)
@@ -88,6 +96,7 @@ def install() -> None:
     shared = random._inst
     replace(random, _urandom=_random_bytes, seed=shared.seed, setstate=shared.setstate)
     random.seed()
+    _initial_state = random.getstate()
     # Without the system's generator, `uuid1` uses `time` and `random`.
     vars(uuid).update(_generate_time_safe=None)
     replace(uuid, getnode=lambda: 0x02_00_00_00_00_00)

@@ -63,6 +63,9 @@ class Node:
                     answer[name] = _copy(getattr(self._app, name)(), name)
         except BaseException as error:
             return failure(error)
+        if not hasattr(self._app, "call"):
+            # Without this field, concord would make its default calls.
+            answer["ops"] = []
         if request.get("instance") is not None:
             answer["instance"] = request["instance"]
         if not request.get("resume"):

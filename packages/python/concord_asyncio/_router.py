@@ -15,7 +15,7 @@ from dataclasses import dataclass
 import concord_node
 from concord_node import Body, _reserve_stdout
 
-from . import _guard, _storage, _wire
+from . import _entropy, _guard, _storage, _wire
 from ._node import Node
 from ._process import Handler, Process, encode_line, private_descriptors
 from ._program import Program
@@ -27,6 +27,7 @@ _NEEDS_SIMULATION = "an asyncio program needs a clock, which a search lacks; use
 def serve(program: Program) -> None:
     """Answers requests until standard input ends."""
     _guard.enter_router()
+    _entropy.end_import()
     # Nodes have other working directories, and may still import modules.
     sys.path[:] = map(os.path.abspath, sys.path)
     output = _reserve_stdout().buffer

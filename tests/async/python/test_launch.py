@@ -31,6 +31,14 @@ def test_import_outside_concord_changes_nothing(tools: Tools) -> None:
     tools.run(tools.python, "-c", source)
 
 
+def test_run_outside_concord_is_refused(tools: Tools) -> None:
+    assert "concord simulate" in tools.run(tools.python, "-c", TEMPLATE.format(""), code=1)
+
+
+def test_node_without_a_call_method_offers_no_calls(tools: Tools) -> None:
+    assert start_after(tools, "")["ops"] == []
+
+
 def test_system_without_fork_is_refused(tools: Tools) -> None:
     source = "import os; del os.fork; import concord_asyncio"
     assert "needs os.fork" in tools.run(tools.python, "-c", source, code=1, CONCORD_NODE="1")
@@ -54,9 +62,10 @@ def test_loop_and_seed_of_the_import_reach_the_node(tools: Tools) -> None:
     assert answer["view"] == [True]
 
 
-def test_random_value_of_the_import_is_a_restriction(tools: Tools, node: Node) -> None:
+@pytest.mark.parametrize("draw", ["uuid.uuid4()", "random.random()"])
+def test_random_value_of_the_import_is_a_restriction(tools: Tools, node: Node, draw: str) -> None:
     restriction = "random values from the time of import are equal on all nodes"
-    assert restriction in start_after(tools, "NAME = uuid.uuid4()")["restrictions"]
+    assert restriction in start_after(tools, f"NAME = {draw}")["restrictions"]
     assert restriction not in node.started["restrictions"]
 
 

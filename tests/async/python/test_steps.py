@@ -148,3 +148,14 @@ def test_skipped_view_is_not_read(program: Program, node: Node) -> None:
     call = {"type": "call", "id": 0, "body": "log.append(b'not JSON')", "time": 0}
     answer = program.ask(node=0, nodes=2, instance=0, resume=True, inputs=[call], skip=["view"])
     assert answer["instance"] == 0 and "view" not in answer
+
+
+def test_answer_to_several_inputs_has_the_outputs_of_the_last(program: Program) -> None:
+    inputs = [
+        {"type": "call", "id": 0, "body": "os.mkdir('saved')", "time": 0},
+        {"type": "restart", "time": 0},
+        {"type": "call", "id": 1, "body": "host.send(1, 0)", "time": 0},
+        {"type": "call", "id": 2, "body": "[host.incarnation, *os.listdir()]", "time": 0},
+    ]
+    answer = program.ask(node=0, nodes=2, inputs=inputs)
+    assert answer["replies"] == [[2, [1, "saved"]]] and answer["sends"] == []
