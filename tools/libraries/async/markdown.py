@@ -1,0 +1,111 @@
+"""Renders results.md."""
+
+import statistics
+from collections.abc import Iterable
+
+from benchmark import BUG_SECONDS, Bug, OtherBug, Search, Survey
+from releases import Library
+
+_METHOD = f"""\
+# Historical bugs of asynchronous libraries
+
+This file is the output of:
+
+    python3 tools/libraries/async/run.py target/release/concord
+
+Each library runs unmodified, through one file in [glue](glue) and one in [scenarios](scenarios).
+The glue offers ordinary operations, but its author had read the reports. [The bugs](bugs.toml) were
+chosen before any run, among libraries that need no threads.
+
+`concord simulate` runs on one thread with its default flags, except that only the CPU time limits
+it. That time includes all child processes. At the limit, concord is interrupted, and its report may
+take further seconds. If a run ends with another finding, the next seed gets the remaining time.
+
+A finding counts as the reported bug if it matches the bug's signature, and if `concord rerun` does
+not reproduce it on the fixed release. It counts as *shrunk* only if the shrinker has ended by
+itself within {BUG_SECONDS} CPU seconds.
+
+On a fixed or current release, the first finding is shrunk, and `--keep-going` gets the remaining
+time. A finding is a *false alarm* unless it is a listed bug that the release still has, or matches
+[another bug](findings.toml) that [a plain program](plain) confirms on that release. Only the first
+walk of each cause is examined, so a real bug can hide a false alarm.
+"""
+
+
+def render(
+    libraries: list[Library], searches: list[Search], fixed: list[Survey], current: list[Survey]
+) -> str:
+    new = {bug for survey in current for bug in survey.explained if isinstance(bug, OtherBug)}
+    found = sum(search.finding is not None for search in searches)
+    shrunk = sum(search.is_shrunk for search in searches)
+    alarms = sum(len(survey.unexplained) for survey in fixed)
+    glue = statistics.median(library.glue_lines for library in libraries)
+    goals: list[list[object]] = [
+        [
+            f"bugs found and shrunk within {BUG_SECONDS} CPU seconds",
+            "three in four (all)",
+            f"{shrunk} of {len(searches)}; {found - shrunk} more found, but not fully shrunk",
+        ],
+        ["false alarms on the fixed releases", "none", f"{alarms} on {len(fixed)} releases"],
+        ["median lines of glue, without blanks and comments", "at most 40", f"{glue:g}"],
+        ["new findings in current releases, confirmed by a plain program", "(3)", len(new)],
+    ]
+    surveyed = ["release", "CPU seconds", "walks", "findings"]
+    sections = {
+        "Goals": _table(["", "goal (moonshot)", "result"], goals),
+        "Bugs": _table(
+            ["bug", "buggy", "fixed", "result", "CPU seconds", "steps to find", "length", "note"],
+            map(search_row, searches),
+        ),
+        "Fixed releases": _table(surveyed, map(survey_row, fixed)),
+        "Current releases": _table(surveyed, map(survey_row, current)),
+        "New findings": _table(
+            ["library", "program", "bug"],
+            sorted([bug.library, _link(bug), bug.summary] for bug in new),
+        ),
+        "Glue": _table(
+            ["library", "lines", "note"], ([it.name, it.glue_lines, it.note] for it in libraries)
+        ),
+    }
+    return _METHOD + "".join(f"\n## {title}\n\n{text}" for title, text in sections.items())
+
+
+def search_row(search: Search) -> list[object]:
+    bug, finding = search.bug, search.finding
+    notes = [f"`{' '.join(bug.flags)}`"] if bug.flags else []
+    if search.seeds > 1:
+        notes.append(f"{search.seeds} seeds")
+    if search.simulation.error:
+        notes.append(search.simulation.error)
+    elif not finding:
+        notes.append(f"{search.simulation.walks} walks with the last seed")
+    return [
+        _link(bug),
+        bug.buggy,
+        bug.fixed or "none",
+        "shrunk" if search.is_shrunk else "found" if finding else "**missed**",
+        f"{search.cpu_seconds:.0f}",
+        f"{finding.steps_to_find:,}" if finding else "",
+        len(finding.steps) if finding else "",
+        "; ".join([*notes, bug.note] if bug.note else notes),
+    ]
+
+
+def survey_row(survey: Survey) -> list[object]:
+    findings = [*map(_link, survey.explained), *(f"**{text}**" for text in survey.unexplained)]
+    seconds = f"{survey.cpu_seconds:.0f}"
+    return [survey.release, seconds, f"{survey.walks:,}", ", ".join(findings) or "none"]
+
+
+def line(cells: Iterable[object]) -> str:
+    return "| " + " | ".join(" ".join(str(cell).split()) for cell in cells) + " |"
+
+
+def _table(header: list[str], rows: Iterable[Iterable[object]]) -> str:
+    return "\n".join([line(header), "|---" * len(header) + "|", *map(line, rows)]) + "\n"
+
+
+def _link(bug: Bug | OtherBug) -> str:
+    if isinstance(bug, Bug):
+        return f"[{bug.name}]({bug.report})"
+    return f"[{bug.program}](plain/{bug.program})"

@@ -1,0 +1,12 @@
+// The driver installs these libraries, in several releases, so their types are unknown here.
+declare module "@hocuspocus/*";
+declare module "@markwylde/*";
+declare module "@teamwork/*";
+declare module "memdown";
+declare module "server/*";
+declare module "sharedb";
+declare module "sharedb/*";
+declare module "swim";
+declare module "ws";
+declare module "y-websocket";
+declare module "yjs";

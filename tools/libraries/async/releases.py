@@ -1,0 +1,98 @@
+"""Reads the libraries of the benchmark, and installs their releases."""
+
+import os
+import shlex
+import shutil
+import subprocess
+import sys
+import tomllib
+from dataclasses import dataclass, field
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+ROOT = HERE.parents[2]
+CACHE = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "async-bugs"
+
+
+@dataclass(frozen=True)
+class Library:
+    name: str
+    glue: str
+    packages: list[str]
+    current: str
+    companions: dict[str, list[str]] = field(default_factory=dict)
+    stubs: list[str] = field(default_factory=list)
+    note: str = ""
+
+    @property
+    def is_python(self) -> bool:
+        return self.glue.endswith(".py")
+
+    @property
+    def glue_lines(self) -> int:
+        """The number of lines of the glue that are neither blank nor a comment."""
+        lines = [line.strip() for line in (HERE / "glue" / self.glue).read_text().splitlines()]
+        comments = ("#", '"""', "//", "/*", "*")
+        return sum(1 for line in lines if line and not line.startswith(comments))
+
+
+@dataclass(frozen=True)
+class Release:
+    library: Library
+    version: str
+
+    def __str__(self) -> str:
+        return f"{self.library.name} {self.version}"
+
+    @property
+    def directory(self) -> Path:
+        return CACHE / f"{self.library.name}-{self.version}"
+
+    def command(self, program: Path) -> list[str]:
+        """Returns the command that runs a program with this release and concord's runtime."""
+        if self.library.is_python:
+            path = os.pathsep.join([str(self.directory), str(ROOT / "packages/python")])
+            return ["env", f"PYTHONPATH={path}", sys.executable, str(program)]
+        return ["env", f"NODE_PATH={self.directory / 'node_modules'}", "node", str(program)]
+
+    @property
+    def node_flags(self) -> list[str]:
+        """The flags that make concord run this release."""
+        node = shlex.join(self.command(HERE / "glue" / self.library.glue))
+        return ["--node", node, "--scenario", str(HERE / f"scenarios/{self.library.name}.toml")]
+
+    def install(self) -> None:
+        """Installs the release, unless the cache has exactly its packages."""
+        packages = [package.format(self.version) for package in self.library.packages]
+        packages += self.library.companions.get(self.version, [])
+        stamp = self.directory / "installed"
+        if stamp.exists() and stamp.read_text().split() == packages:
+            return
+        shutil.rmtree(self.directory, ignore_errors=True)
+        self.directory.mkdir(parents=True)
+        if self.library.is_python:
+            pip = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check"]
+            subprocess.run([*pip, "--no-deps", "--target", self.directory, *packages], check=True)
+        else:
+            npm = [
+                "npm",
+                "install",
+                "--ignore-scripts",
+                "--no-audit",
+                "--no-fund",
+                "--loglevel=error",
+            ]
+            subprocess.run(
+                [*npm, "--prefix", self.directory, *packages], check=True, stdout=sys.stderr
+            )
+            modules = self.directory / "node_modules"
+            (modules / "concord-check").symlink_to(ROOT / "packages/javascript")
+            for stub in self.library.stubs:
+                shutil.rmtree(modules / stub)
+                (modules / f"{stub}.js").touch()
+        stamp.write_text("\n".join(packages))
+
+
+def read_libraries() -> dict[str, Library]:
+    tables = tomllib.loads((HERE / "libraries.toml").read_text())
+    return {name: Library(name, **table) for name, table in tables.items()}

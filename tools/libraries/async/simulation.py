@@ -1,0 +1,81 @@
+"""Runs concord on a release, and reads its findings."""
+
+import json
+import re
+import shutil
+import subprocess
+from dataclasses import asdict, dataclass
+from pathlib import Path
+
+from cpu import Measurement, measure
+from releases import CACHE, Release
+
+
+@dataclass(frozen=True)
+class Finding:
+    property: str
+    cause: str
+    steps: list[str]
+    steps_to_find: int
+    file: Path
+
+    def matches(self, signature: str) -> bool:
+        text = "\n".join([self.property, self.cause, *self.steps])
+        return re.search(signature, text, re.DOTALL) is not None
+
+
+@dataclass(frozen=True)
+class Simulation:
+    findings: list[Finding]
+    walks: int
+    cpu_seconds: float
+    interrupted: bool
+    error: str | None = None
+
+
+@dataclass(frozen=True)
+class Concord:
+    path: Path
+    resume: bool
+    """Whether to reuse the simulations of an earlier run."""
+
+    def simulate(
+        self, release: Release, flags: list[str], max_cpu_seconds: float, shrink: bool = True
+    ) -> Simulation:
+        release.install()
+        out = CACHE / "runs" / "_".join([release.directory.name, *flags, f"{max_cpu_seconds:.0f}"])
+        saved = out / "measurement"
+        if self.resume and saved.exists():
+            return _read(Measurement(**json.loads(saved.read_text())), out)
+        shutil.rmtree(out, ignore_errors=True)
+        out.mkdir(parents=True)
+        command = [str(self.path), "simulate", "--threads=1", "--format=json", f"--out={out}"]
+        # Without a timeout, the shrinking would end after 30 seconds of wall time.
+        command += ["--timeout=86400", *flags, *release.node_flags]
+
+        def should_stop(cpu_seconds: float) -> bool:
+            # concord saves a counterexample soon after the shrinking has begun.
+            return cpu_seconds >= max_cpu_seconds or (not shrink and any(out.iterdir()))
+
+        measurement = measure(command, should_stop)
+        saved.write_text(json.dumps(asdict(measurement)))
+        return _read(measurement, out)
+
+    def is_gone(self, finding: Finding, release: Release) -> bool:
+        """Returns whether the counterexample no longer occurs on another release."""
+        release.install()
+        command = [str(self.path), "rerun", "--format=json", str(finding.file), *release.node_flags]
+        output = subprocess.run(command, capture_output=True, text=True).stdout
+        return bool(json.loads(output)["verdict"] == "not_reproduced")
+
+
+def _read(run: Measurement, out: Path) -> Simulation:
+    if run.code == 2 or not run.stdout:
+        error = f"exit code {run.code}: {run.stderr.strip()}"
+        return Simulation([], 0, run.cpu_seconds, run.interrupted, error)
+    sampled = json.loads(run.stdout)["simulation"]["sampled"]
+    findings = [
+        Finding(it["property"], it["cause"], it["steps"], it["steps_to_find"], out / it["file"])
+        for it in sampled["findings"]
+    ]
+    return Simulation(findings, sampled["walks"], run.cpu_seconds, run.interrupted)
