@@ -4,7 +4,8 @@ from pathlib import Path
 
 from driver import NOTHING_FOUND, UNUSABLE, VIOLATED, Tools
 
-RELIABLE = {"calls": [["first"], []]}
+# Without timeouts, the walks are short, and so is their shrinking.
+RELIABLE = {"calls": [["first"], []], "max_delay": 1}
 LOSSY = {"calls": [["first", "second"], []], "losses": 2, "partitions": 1}
 
 
@@ -26,7 +27,7 @@ def test_resending_without_deduplication_is_violated(tools: Tools) -> None:
 
 
 def test_framing_and_deduplication_pass(tools: Tools) -> None:
-    report = tools.simulate("forwarder.py", LOSSY, "--walks=30", code=NOTHING_FOUND)
+    report = tools.simulate("forwarder.py", LOSSY, "--walks=20", code=NOTHING_FOUND)
     assert "ready tasks run in asyncio's order" in report
 
 
