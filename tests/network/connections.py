@@ -16,7 +16,7 @@ OPENER, ACCEPTOR = SIDES = (0, 1)
 
 # The node that has opened a connection, and the lowest number that was free there.
 Name = tuple[int, int]
-# An end is "reset" once it has sent or received a reset, or has learned of a break.
+# An end is "reset" by that command or by that input.
 Released = Literal["closed", "reset", "crashed"]
 
 
@@ -167,9 +167,9 @@ class Rules:
         if command.type == "shutdown":
             return connection
         has_unread = end.awaits("data") and self.weakening != Weakening.UNREAD_DATA_NEVER_BREAKS
-        if command.type == "close" and not has_unread:
-            return self.released(connection, side, "closed")
-        return self.released(self.sent(connection, side, Segment("reset", owner)), side, "reset")
+        if command.type == "reset" or has_unread:
+            connection = self.sent(connection.broken(), side, Segment("reset", owner))
+        return self.released(connection, side, "reset" if command.type == "reset" else "closed")
 
     def sent(self, connection: Connection, side: int, segment: Segment) -> Connection:
         receiver = connection.ends[1 - side]
