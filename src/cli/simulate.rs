@@ -384,6 +384,9 @@ impl RandomWalks {
                 output += &(text::wrap(&format!("  {what}: {names}"), 4, terminal) + "\n");
             }
         }
+        for warning in sampled.iter().flat_map(|it| &it.warnings) {
+            output += &(text::wrap(&format!("  warning: {warning}"), 4, terminal) + "\n");
+        }
         output
     }
 }

@@ -14,6 +14,8 @@ from pathlib import Path
 
 _StrPath = str | os.PathLike[str]
 _PASS, _FAIL, _INCONCLUSIVE = 0, 1, 3
+# The starts of the lines that say that a run has exercised less than it seems to.
+_WARNINGS = ("warning:", "never taken:")
 
 
 def check(
@@ -134,7 +136,7 @@ def _run(
         # A report has arrows, which the default encoding of a pipe on Windows lacks.
         encoding = sys.stdout.encoding or "utf-8"
         print(report.encode(encoding, "backslashreplace").decode(encoding))
-        found = [it for it in map(str.strip, report.splitlines()) if it.startswith("warning:")]
+        found = [it for it in map(str.strip, report.splitlines()) if it.startswith(_WARNINGS)]
         for warning in found:
             warnings.warn(warning, stacklevel=stacklevel)
         return found

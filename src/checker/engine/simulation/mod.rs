@@ -148,7 +148,13 @@ impl Simulation<'_> {
             simulator: simulator.expect("the plan has live walks"),
         };
         let clock = self.clock();
-        let sample = campaign.run(&clock);
+        let mut sample = campaign.run(&clock);
+        if self.is_alone {
+            sample
+                .sampling
+                .warnings
+                .clone_from(&model.schema().certain_warnings);
+        }
         let actions = vec![0; model.compiled.kinds];
         let mut findings = self.findings(model, &sample.covered, &actions, &clock);
         for (index, property) in model.properties.iter().enumerate() {
