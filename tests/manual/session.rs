@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::env;
 use std::fs;
 use std::net::TcpListener;
+use std::os::unix::fs::symlink;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
@@ -58,6 +59,14 @@ impl Session {
             fs::create_dir_all(copy.parent().expect("it is in the folder")).expect("a new folder");
             fs::copy(root().join(file), copy).expect("the file is there");
         }
+        // The pages assume that the packages are installed.
+        let modules = folder.path().join("node_modules");
+        fs::create_dir(&modules).expect("a new folder");
+        symlink(
+            root().join("packages/javascript"),
+            modules.join("concord-check"),
+        )
+        .expect("a new link");
         Self {
             nodes: Vec::new(),
             explorers: Vec::new(),
@@ -147,6 +156,7 @@ impl Session {
         shell.args(["-c", script]).current_dir(&self.directory);
         shell
             .env("PATH", path.expect("folders without colons"))
+            .env("PYTHONPATH", root().join("packages/python"))
             .env("NO_COLOR", "1");
         // The seeded violations must not annotate a CI run.
         shell
