@@ -14,6 +14,7 @@ NANOS_PER_TICK = 1_000_000
 STEP = re.compile(
     r"(.*?)(?:, choosing (\[.*\]))?(?:, cut short: (\w+)(?:, unsent outputs ([\d ]+))?)?"
 )
+WALK_TIME = re.compile(r" \(at [^)]*\)")
 CHOICE = re.compile(r"choose (\d+) at (\w)")
 MESSAGE = re.compile(r"(deliver|duplicate|lose|drop) (.*) (\w) -> (\w)(?:, copy \d+)?")
 LOCAL = re.compile(r"(first start|timer|call) ?(.*) at (\w)")
@@ -135,7 +136,7 @@ def parse_action(text: str) -> SavedStep:
 
 def append_step(steps: list[SavedStep], text: str, time: int | None) -> None:
     """Appends a step, or adds a random choice to the last one."""
-    parts = STEP.fullmatch(text)
+    parts = STEP.fullmatch(WALK_TIME.sub("", text))
     assert parts, "the pattern matches any line"
     action, choices, point, unsent = parts.groups()
     if choice := CHOICE.fullmatch(action):
