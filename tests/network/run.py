@@ -68,13 +68,16 @@ class Comparison(NamedTuple):
 
 
 def differences(case: Case, expected: Result, actual: Result) -> Iterator[str]:
+    scenario = case.scenario
+    has_connections = issubclass(case.program, ConnectionNode)
+    # concord judges only the first cycle that it finds, which may hold a timer back.
+    holds_back = scenario.slow_timers or (has_connections and scenario.timer_firings)
+    # To the explorer, even a due timer that nothing holds back can stop time.
+    may_stop_time = has_connections and scenario.clock_drift is not None
     for name in sorted(expected.verdicts | actual.verdicts):
         verdicts = (expected.verdicts.get(name), actual.verdicts.get(name))
-        # concord judges only the first cycle that it finds, which may hold a timer back.
-        holds_back = case.scenario.slow_timers or case.scenario.timer_firings
         is_masked = holds_back and verdicts == ("violated", "inconclusive")
-        # To the explorer, even a due timer that nothing holds back can stop time.
-        stops_time = case.scenario.clock_drift is not None and verdicts == ("inconclusive", "holds")
+        stops_time = may_stop_time and verdicts == ("inconclusive", "holds")
         if verdicts[0] != verdicts[1] and not (is_masked or stops_time):
             yield (
                 f"{name}: {actual.verdicts.get(name)} in concord, "
