@@ -52,7 +52,7 @@ class Search:
 
     @property
     def is_shrunk(self) -> bool:
-        return self.finding is not None and not self.simulation.interrupted
+        return self.finding is not None and self.finding.is_shrunk
 
 
 @dataclass(frozen=True)

@@ -2,16 +2,17 @@
 """Searches for historical bugs of asynchronous libraries, and writes results.md."""
 
 import argparse
+import shutil
 import sys
 from pathlib import Path
 
 import markdown
 from benchmark import BUG_SECONDS, Benchmark, Survey, read_bugs, read_other_bugs
-from releases import HERE, Release, read_libraries
+from releases import CACHE, HERE, Release, read_libraries
 from simulation import Concord
 
-# One bug for each language, and a number of walks that finds it.
-QUICK = {"pycrdt-websocket#142": 8, "sharedb#327": 8}
+QUICK_BUGS = ["pycrdt-websocket#142", "sharedb#327"]
+QUICK_WALKS = 5
 
 
 def main() -> int:
@@ -22,10 +23,12 @@ def main() -> int:
     parser.add_argument("--seconds", type=float, default=300, help="CPU time per fixed release")
     parser.add_argument("--resume", action="store_true", help="reuse finished simulations")
     arguments = parser.parse_args()
-    concord = Concord(arguments.concord.resolve(), arguments.resume)
+    concord = Concord(arguments.concord.resolve(), CACHE / ("quick" if arguments.quick else "runs"))
+    if not arguments.resume:
+        shutil.rmtree(concord.runs, ignore_errors=True)
     benchmark = Benchmark(concord, read_libraries(), read_bugs(), read_other_bugs())
     if arguments.quick:
-        results = [check_quickly(benchmark, name, walks) for name, walks in QUICK.items()]
+        results = [check_quickly(benchmark, name) for name in QUICK_BUGS]
         return 0 if all(results) else 1
     if arguments.only not in [None, *benchmark.libraries, *(bug.name for bug in benchmark.bugs)]:
         parser.error(f"unknown library or bug {arguments.only!r}")
@@ -58,16 +61,15 @@ def run(benchmark: Benchmark, only: str | None, seconds: float) -> str:
     return markdown.render(libraries, searches, fixed, current)
 
 
-def check_quickly(benchmark: Benchmark, name: str, walks: int) -> bool:
-    """Returns whether a few walks show the bug in its release, and nothing in the fixed one."""
+def check_quickly(benchmark: Benchmark, name: str) -> bool:
+    """Returns whether concord finds the bug in its release, and nothing in a few walks of the fix."""
     bug = next(bug for bug in benchmark.bugs if bug.name == name)
     assert bug.fixed is not None
-    flags = [f"--walks={walks}"]
     simulate = benchmark.concord.simulate
-    buggy = simulate(benchmark.release(bug, bug.buggy), flags, BUG_SECONDS, shrink=False)
-    fixed = simulate(benchmark.release(bug, bug.fixed), flags, BUG_SECONDS)
+    buggy = simulate(benchmark.release(bug, bug.buggy), [], BUG_SECONDS, shrink=False)
+    fixed = simulate(benchmark.release(bug, bug.fixed), [f"--walks={QUICK_WALKS}"], BUG_SECONDS)
     is_found = any(benchmark.shows(finding, bug) for finding in buggy.findings)
-    is_fixed = fixed.walks == walks and not fixed.findings
+    is_fixed = fixed.walks == QUICK_WALKS and not fixed.findings
     print(f"{name}: {'found' if is_found else f'NOT FOUND: {buggy}'} in {bug.buggy}")
     print(f"{name}: {'no finding' if is_fixed else f'SURPRISE: {fixed}'} in {bug.fixed}")
     return is_found and is_fixed

@@ -8,7 +8,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from cpu import Measurement, measure
-from releases import CACHE, Release
+from releases import Release
 
 
 @dataclass(frozen=True)
@@ -18,6 +18,7 @@ class Finding:
     steps: list[str]
     steps_to_find: int
     file: Path
+    is_shrunk: bool
 
     def matches(self, signature: str) -> bool:
         text = "\n".join([self.property, self.cause, *self.steps])
@@ -29,23 +30,23 @@ class Simulation:
     findings: list[Finding]
     walks: int
     cpu_seconds: float
-    interrupted: bool
     error: str | None = None
 
 
 @dataclass(frozen=True)
 class Concord:
+    """Runs each simulation once, and keeps its files in the folder `runs`."""
+
     path: Path
-    resume: bool
-    """Whether to reuse the simulations of an earlier run."""
+    runs: Path
 
     def simulate(
         self, release: Release, flags: list[str], max_cpu_seconds: float, shrink: bool = True
     ) -> Simulation:
         release.install()
-        out = CACHE / "runs" / "_".join([release.directory.name, *flags, f"{max_cpu_seconds:.0f}"])
+        out = self.runs / "_".join([release.directory.name, *flags, f"{max_cpu_seconds:.0f}"])
         saved = out / "measurement"
-        if self.resume and saved.exists():
+        if saved.exists():
             return _read(Measurement(**json.loads(saved.read_text())), out)
         shutil.rmtree(out, ignore_errors=True)
         out.mkdir(parents=True)
@@ -72,10 +73,13 @@ class Concord:
 def _read(run: Measurement, out: Path) -> Simulation:
     if run.code == 2 or not run.stdout:
         error = f"exit code {run.code}: {run.stderr.strip()}"
-        return Simulation([], 0, run.cpu_seconds, run.interrupted, error)
+        return Simulation([], 0, run.cpu_seconds, error)
     sampled = json.loads(run.stdout)["simulation"]["sampled"]
-    findings = [
-        Finding(it["property"], it["cause"], it["steps"], it["steps_to_find"], out / it["file"])
-        for it in sampled["findings"]
-    ]
-    return Simulation(findings, sampled["walks"], run.cpu_seconds, run.interrupted)
+    findings = []
+    for index, it in enumerate(sampled["findings"]):
+        # Findings are shrunk in order, and only an uninterrupted run announces the next one.
+        later = sampled["findings"][index + 1 :]
+        is_shrunk = not run.interrupted or any(other["file"] in run.stderr for other in later)
+        fields = {name: it[name] for name in ("property", "cause", "steps", "steps_to_find")}
+        findings.append(Finding(**fields, file=out / it["file"], is_shrunk=is_shrunk))
+    return Simulation(findings, sampled["walks"], run.cpu_seconds)

@@ -29,22 +29,25 @@ class App {
   }
 
   /** @param {{type: string, index: number, value: string}} body */
-  call({ type, index, value }) {
+  async call({ type, index, value }) {
     if (type === "insert") this.text.insert(index, value);
     if (type === "delete") this.text.delete(index, 1);
     if (type === "pause") this.provider.disconnect();
     if (type === "pause") setTimeout(() => this.provider.connect(), 1000);
+    while (type === "flush" && this.provider.hasUnsyncedChanges) {
+      await new Promise((resolve) => setTimeout(resolve, 1000));
+    }
   }
 
   view() {
-    return { text: this.text.toString(), unsynced: this.provider?.hasUnsyncedChanges ?? false };
+    return this.text.toString();
   }
 
   ops() {
     const indices = [...Array(this.text.length + 1).keys()];
     const inserts = indices.map((index) => ({ type: "insert", index, value: "$fresh" }));
     const deletes = indices.slice(0, -1).map((index) => ({ type: "delete", index }));
-    return this.provider ? [...inserts, ...deletes, { type: "pause" }] : [];
+    return this.provider ? [...inserts, ...deletes, { type: "pause" }, { type: "flush" }] : [];
   }
 }
 
