@@ -39,7 +39,8 @@ def render(
     found = sum(search.finding is not None for search in searches)
     shrunk = sum(search.is_shrunk for search in searches)
     alarms = sum(len(survey.unexplained) for survey in fixed)
-    glue = statistics.median(library.glue_lines for library in libraries)
+    code = statistics.median(library.code_lines for library in libraries)
+    lines = statistics.median(len(library.lines) for library in libraries)
     goals: list[list[object]] = [
         [
             f"bugs found and shrunk within {BUG_SECONDS} CPU seconds",
@@ -47,7 +48,11 @@ def render(
             f"{shrunk} of {len(searches)}; {found - shrunk} more found, but not fully shrunk",
         ],
         ["false alarms on the fixed releases", "none", f"{alarms} on {len(fixed)} releases"],
-        ["median lines of glue, without blanks and comments", "at most 40", f"{glue:g}"],
+        [
+            "median lines of glue",
+            "at most 40",
+            f"{code:g}; {lines:g} with blank lines and comments",
+        ],
         ["new findings in current releases, confirmed by a plain program", "(3)", len(new)],
     ]
     surveyed = ["release", "CPU seconds", "walks", "findings"]
@@ -64,7 +69,8 @@ def render(
             sorted([bug.library, _link(bug), bug.summary] for bug in new),
         ),
         "Glue": _table(
-            ["library", "lines", "note"], ([it.name, it.glue_lines, it.note] for it in libraries)
+            ["library", "lines of code", "note"],
+            ([it.name, it.code_lines, it.note] for it in libraries),
         ),
     }
     return _METHOD + "".join(f"\n## {title}\n\n{text}" for title, text in sections.items())

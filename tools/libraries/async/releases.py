@@ -1,6 +1,7 @@
 """Reads the libraries of the benchmark, and installs their releases."""
 
 import os
+import re
 import shlex
 import shutil
 import subprocess
@@ -29,11 +30,13 @@ class Library:
         return self.glue.endswith(".py")
 
     @property
-    def glue_lines(self) -> int:
-        """The number of lines of the glue that are neither blank nor a comment."""
-        lines = [line.strip() for line in (HERE / "glue" / self.glue).read_text().splitlines()]
-        comments = ("#", '"""', "//", "/*", "*")
-        return sum(1 for line in lines if line and not line.startswith(comments))
+    def lines(self) -> list[str]:
+        return (HERE / "glue" / self.glue).read_text().splitlines()
+
+    @property
+    def code_lines(self) -> int:
+        """The number of lines of the glue that are neither blank nor only a comment."""
+        return sum(not re.fullmatch(r'\s*((#|"""|//).*|/\*.*\*/)?', line) for line in self.lines)
 
 
 @dataclass(frozen=True)

@@ -62,7 +62,7 @@ def run(benchmark: Benchmark, only: str | None, seconds: float) -> str:
 
 
 def check_quickly(benchmark: Benchmark, name: str) -> bool:
-    """Returns whether concord finds the bug in its release, and nothing in a few walks of the fix."""
+    """Returns whether concord finds the bug, and nothing in a few walks of the fixed release."""
     bug = next(bug for bug in benchmark.bugs if bug.name == name)
     assert bug.fixed is not None
     simulate = benchmark.concord.simulate
