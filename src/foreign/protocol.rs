@@ -65,6 +65,8 @@ struct InputFields<'a> {
     name: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     port: Option<u16>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    refused: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     seed: Option<u32>,
     /// In milliseconds.
@@ -101,7 +103,12 @@ impl<'a> InputFields<'a> {
                 fields.durable = durable.as_ref();
                 "restart"
             }
-            Event::Connection { connection, event } => {
+            Event::Connection {
+                connection,
+                event,
+                is_refusal,
+            } => {
+                fields.refused = *is_refusal;
                 fields.connection = Some(connection.0);
                 match event {
                     ConnectionEvent::Accept { from, port } => {

@@ -389,6 +389,7 @@ impl<N: Node> Context<N> {
             Event::Connection {
                 connection,
                 event: ConnectionEvent::Reset,
+                ..
             } => self.release(*connection),
             Event::Start
             | Event::Call { .. }

@@ -191,7 +191,9 @@ pub(crate) fn handle<N: Node>(node: Option<N>, event: &Event, context: &mut Cont
             node.receive(usize::from(*from), context.decode(body, "message"), context);
         }
         Event::Timer { name } => node.timer(context.timer_value(name), context),
-        Event::Connection { connection, event } => {
+        Event::Connection {
+            connection, event, ..
+        } => {
             let event = event.map(|body| context.decode(body, "message"));
             node.connection(*connection, event, context);
         }

@@ -65,6 +65,8 @@ pub enum Event {
     Connection {
         connection: Connection,
         event: ConnectionEvent<Json>,
+        /// Whether a reset answers a connect that was refused, and has not timed out.
+        is_refusal: bool,
     },
 }
 
@@ -87,7 +89,9 @@ impl Display for Input {
             Event::Restart {
                 durable: Some(durable),
             } => write!(f, "restart with {durable}"),
-            Event::Connection { connection, event } => write!(
+            Event::Connection {
+                connection, event, ..
+            } => write!(
                 f,
                 "receive {} on connection {}",
                 event.text(&Json::to_string),

@@ -148,7 +148,7 @@ class Rules:
                 ]
                 accepts = event.handler == "accept" and event.arguments[0] == command.connection
                 if accepts and command.type == "reset":
-                    changed[index] = changed[index].dropped(OPENER)
+                    changed[index] = changed[index].with_fields(OPENER, queue=())
                 changed[index] = self.after_command(changed[index], side, command, owner)
             connections = canonical(changed)
         return connections
@@ -293,7 +293,8 @@ class Rules:
                 is_loss=is_loss or (end.awaits("reset") and not is_free),
             )
         if end.status == "live":
-            is_required = connection.is_broken and (
+            awaits_answer = end.awaits("reset") and not end.is_connected
+            is_required = (connection.is_broken and not awaits_answer) and (
                 end.notices_break
                 or not end.is_connected
                 or self.weakening == Weakening.BREAKS_ARE_NOTICED
@@ -303,5 +304,5 @@ class Rules:
                 Event(end.node, "reset", (end.number,)),
                 self.released(connection, side, "reset"),
                 connection.constraint(("learning", end.node, end.number), is_required),
-                is_loss=is_loss,
+                is_loss=is_loss or (awaits_answer and not is_free),
             )

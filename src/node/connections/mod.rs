@@ -94,6 +94,9 @@ pub struct Move {
     pub(crate) connection: Connection,
     /// The input of the end, or the first of the dropped segments.
     pub(crate) event: ConnectionEvent<Json>,
+    /// Whether the event is the reset of a connect that the other node has refused, or for which it is down.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_refusal: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -150,6 +153,7 @@ impl Move {
         (!self.kind.drops()).then(|| crate::step::Event::Connection {
             connection: self.connection,
             event: self.event.clone(),
+            is_refusal: self.is_refusal,
         })
     }
 

@@ -80,6 +80,18 @@ impl<T> Streams<T> {
         })
     }
 
+    /// Returns the stamps in each queue of a link.
+    pub(crate) fn queues(
+        &self,
+        from: u8,
+        to: u8,
+    ) -> impl Iterator<Item = impl Iterator<Item = &T> + Clone> {
+        let directions = self.directions();
+        let own = directions
+            .filter(move |(_, sender, receiver)| (sender.node, receiver.node) == (from, to));
+        own.map(|(.., receiver)| receiver.queue.iter().map(|(_, stamp)| stamp))
+    }
+
     /// Returns the stamps of the segments that a node has sent.
     pub(crate) fn stamps_mut(&mut self, from: u8) -> impl Iterator<Item = &mut T> {
         let receivers = self.0.iter_mut().flat_map(|stream| {
@@ -131,7 +143,12 @@ impl<T> Streams<T> {
                         (MoveKind::Hangup, _) => (ConnectionEvent::End, None),
                         _ => (ConnectionEvent::Reset, None),
                     };
+                    let is_answered =
+                        kind == MoveKind::Deliver || stream.awaits_restart(conditions);
                     let enabled = Move {
+                        is_refusal: end.is_connecting()
+                            && event == ConnectionEvent::Reset
+                            && is_answered,
                         kind,
                         name: stream.name,
                         is_opener: side == OPENER,
@@ -178,14 +195,12 @@ impl<T> Streams<T> {
         if let Event::Connection {
             connection,
             event: ConnectionEvent::Accept { .. },
+            ..
         } = *event
+            && !commands.contains(&Command::Reset { connection })
             && let Some((stream, side)) = self.find(node, connection)
         {
-            if commands.contains(&Command::Reset { connection }) {
-                stream.sever(1 - side);
-            } else {
-                stream.send(side, ConnectionEvent::Connected, stamp);
-            }
+            stream.send(side, ConnectionEvent::Connected, stamp);
         }
         for command in commands {
             self.execute_one(node, command, stamp).map_err(|why| {
@@ -228,8 +243,7 @@ impl<T> Streams<T> {
                 stream.close(side, stamp);
             }
             (Command::Reset { .. }, Some((stream, side))) => {
-                stream.send(side, ConnectionEvent::Reset, stamp);
-                stream.abandon(side, Phase::Aborted);
+                stream.reset(side, stamp);
             }
             (Command::Keepalive { .. }, Some((stream, side))) => {
                 stream.ends[side].must_learn = true
@@ -304,15 +318,19 @@ impl<T> Streams<T> {
 }
 
 impl<T> Stream<T> {
+    /// Returns whether the connection waits to be accepted by a node that is down.
+    fn awaits_restart(&self, conditions: &Conditions<'_>) -> bool {
+        let acceptor = &self.ends[ACCEPTOR];
+        acceptor.phase == Phase::Pending && !(conditions.is_running)(acceptor.node)
+    }
+
     /// Returns the kinds of the moves that are enabled at an end that is not released.
     fn enabled(&self, side: usize, conditions: &Conditions<'_>) -> [Option<MoveKind>; 4] {
         let end = &self.ends[side];
         let peer = &self.ends[1 - side];
         let is_cut = (conditions.is_cut)(peer.node, end.node);
-        let acceptor = &self.ends[ACCEPTOR];
-        let is_obstructed = is_cut
-            || (conditions.is_cut)(end.node, peer.node)
-            || acceptor.phase == Phase::Pending && !(conditions.is_running)(acceptor.node);
+        let is_obstructed =
+            is_cut || (conditions.is_cut)(end.node, peer.node) || self.awaits_restart(conditions);
         let fault = |is_free: bool, free, counted| {
             if is_free || is_obstructed {
                 return Some(free);
@@ -325,17 +343,19 @@ impl<T> Stream<T> {
             Phase::Pending => !is_obstructed,
             _ => !is_cut,
         };
-        let reset = match end.phase {
-            Phase::Pending => None,
-            Phase::Connecting(_) if self.is_broken => Some(MoveKind::FairReset),
-            _ if self.is_broken && end.must_learn => Some(MoveKind::FairReset),
-            _ => fault(self.is_broken, MoveKind::Reset, MoveKind::Break),
-        };
         // TCP sends a reset only once, but it takes a fault to lose it.
         let awaits_reset = end
             .queue
             .back()
             .is_some_and(|(last, _)| *last == ConnectionEvent::Reset);
+        let reset = match end.phase {
+            Phase::Pending => None,
+            // Without a fault, a connect gets its answer before it times out.
+            Phase::Connecting(_) if awaits_reset => fault(false, MoveKind::Reset, MoveKind::Break),
+            Phase::Connecting(_) if self.is_broken => Some(MoveKind::FairReset),
+            _ if self.is_broken && end.must_learn => Some(MoveKind::FairReset),
+            _ => fault(self.is_broken, MoveKind::Reset, MoveKind::Break),
+        };
         let awaits_end = matches!(end.phase, Phase::Open(_)) && !end.has_received_end;
         let can_hang_up = peer.phase == Phase::Crashed && awaits_end && !has_segments;
         [
@@ -372,6 +392,16 @@ impl<T> Stream<T> {
         if !std::mem::replace(&mut self.ends[side].has_shut_down, true) {
             self.send(side, ConnectionEvent::End, stamp);
         }
+    }
+
+    fn reset(&mut self, side: usize, stamp: &mut dyn FnMut(u8) -> T) {
+        let peer = &mut self.ends[1 - side];
+        // A refusal discards what the accepting step has written.
+        if peer.is_connecting() && !peer.is_next(&ConnectionEvent::Connected) {
+            peer.queue.clear();
+        }
+        self.send(side, ConnectionEvent::Reset, stamp);
+        self.abandon(side, Phase::Aborted);
     }
 
     fn close(&mut self, side: usize, stamp: &mut dyn FnMut(u8) -> T) {
@@ -433,6 +463,16 @@ impl<T> End<T> {
 
     fn is(&self, node: u8, connection: Connection) -> bool {
         self.node == node && self.connection() == Some(connection)
+    }
+
+    fn is_connecting(&self) -> bool {
+        matches!(self.phase, Phase::Connecting(_))
+    }
+
+    fn is_next(&self, segment: &ConnectionEvent<Json>) -> bool {
+        self.queue
+            .front()
+            .is_some_and(|(first, _)| first == segment)
     }
 
     fn is_released(&self) -> bool {

@@ -47,6 +47,20 @@ impl Cluster {
         }
     }
 
+    /// Returns the delivery of the first segment of the queue in which an event's segment waits.
+    pub(super) fn blocking_delivery(&self, event: &Event) -> Option<Event> {
+        let wanted = event
+            .messages
+            .first()
+            .filter(|_| event.kind == EventKind::Deliver)?;
+        let mut queues = self.network.streams.queues(event.peer, event.node);
+        let queue = queues.find(|queue| queue.clone().skip(1).any(|stamp| stamp.id == *wanted));
+        let first = queue?.next()?;
+        Some(Event::with_message(
+            event.kind, event.node, event.peer, first.id,
+        ))
+    }
+
     /// Returns the enabled move of an event, and updates the event's kind. Whether a fault is free depends on earlier
     /// events, which shrinking may have removed.
     pub(super) fn find_move(&self, event: &mut Event, matching: Matching) -> Option<Move> {

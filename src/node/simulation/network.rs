@@ -98,6 +98,7 @@ impl Network {
         if let Event::Connection {
             connection,
             event: ConnectionEvent::Accept { .. },
+            ..
         } = outputs.event
         {
             created.push(*connection);
