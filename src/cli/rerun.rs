@@ -6,11 +6,12 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use clap::{Args, ValueEnum};
 use concord_checker::checker::{
-    Abbreviations, Explanation, Limits, Reproduction, RerunVerdict, Saved, Verdict, run_name,
+    Abbreviations, CORRECT, Explanation, Limits, Reproduction, RerunVerdict, Saved, Verdict, Walks,
+    run_name,
 };
 use concord_checker::conformance::records::read_document;
 use concord_checker::readable::visible;
-use concord_checker::registry::Subject;
+use concord_checker::registry::{Budget, CheckOptions, Subject};
 use serde_json::{Map, Value};
 
 use crate::options::{Format, StateFilter, StatesShown, parse_seconds};
@@ -20,6 +21,9 @@ use crate::{Console, exit, files};
 
 /// The maximum number of states in the search that confirms that a bug is fixed.
 const MAX_STATES: usize = 5_000_000;
+/// The maximum number of the walks that confirm it for a simulated counterexample, and their maximum time.
+const WALKS: u64 = 200;
+const WALK_TIME: Duration = Duration::from_secs(10);
 
 const EXAMPLES: &str = "\
 Examples:
@@ -96,7 +100,13 @@ impl Rerun {
                 (self.expect, &found, reproduction.verdict())
             {
                 let time_left = self.timeout.map(|it| it.saturating_sub(started.elapsed()));
-                match found.recheck(time_left) {
+                let is_ruled_out = matches!(reproduction, Reproduction::NotPossible { .. });
+                let verdict = if is_ruled_out && found.saved.counterexample.is_simulated() {
+                    found.walk_again(registry, time_left)
+                } else {
+                    found.recheck(time_left)
+                };
+                match verdict {
                     Some(Verdict::Violated) => reproduction = Reproduction::OtherPath,
                     Some(Verdict::Unknown) => {
                         is_inconclusive = true;
@@ -348,6 +358,26 @@ impl Loaded {
         self.subject
             .as_ref()?
             .recheck(&self.saved.counterexample, &limits)
+    }
+
+    /// Seeks the violation with new walks. Any new timer or message rules out the steps of a walk, but not its bug.
+    fn walk_again(&self, registry: &Registry, timeout: Option<Duration>) -> Option<Verdict> {
+        let recorded = &self.saved.counterexample;
+        let mut subject = registry.find(&recorded.model)?;
+        let mut options = CheckOptions::default();
+        options.only = vec![recorded.property.clone()];
+        subject.set_options(&options).ok()?;
+        let limits = Limits {
+            timeout: Some(timeout.map_or(WALK_TIME, |timeout| timeout.min(WALK_TIME))),
+            ..Limits::default()
+        };
+        let variant = Some(&*recorded.variant).filter(|variant| *variant != CORRECT);
+        let simulated =
+            subject.simulate(variant, Budget::Quick, Walks::mixed(1, WALKS), &limits, &())?;
+        let mut found = simulated.outcome.counterexamples.iter();
+        found
+            .any(|it| it.property == recorded.property)
+            .then_some(Verdict::Violated)
     }
 
     /// Returns the explanation that the current model computes, or the saved one if it cannot.

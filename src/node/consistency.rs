@@ -46,7 +46,7 @@ impl From<String> for Unchecked {
 }
 
 /// A condition on the successful operations. A level is vacuous if no execution meets it.
-type Premise = fn(&[Operation]) -> bool;
+pub(crate) type Premise = fn(&[Operation]) -> bool;
 
 impl Level {
     /// Returns the key in the scenario, which also names the safety property.

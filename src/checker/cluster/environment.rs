@@ -15,6 +15,10 @@ use super::state::State;
 /// The name of the bound on the messages of one timer on one link.
 pub(super) const TIMER_MESSAGES: &str = "timer_messages";
 
+/// The restriction that a crash cannot fall between two writes of a step, nor between an output and a later write.
+#[doc(hidden)]
+pub const ATOMIC_WRITES: &str = "a step's writes precede its crash";
+
 /// The network of a cluster.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Environment {
@@ -200,10 +204,7 @@ impl<P: Protocol> Cluster<P> {
                 is_simplified && (crashes || occurred("partition")),
                 "crashes and partitions drop no messages",
             ),
-            (
-                self.is_real() && crashes,
-                "a step's writes precede its crash",
-            ),
+            (self.is_real() && crashes, ATOMIC_WRITES),
             (has_atomic_start, "no crash during a first start"),
         ];
         let applying = restrictions.iter().filter(|(applies, _)| *applies);

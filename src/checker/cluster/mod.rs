@@ -53,6 +53,8 @@ mod transition;
 
 pub use actions::{Action, ActionOf, letter};
 pub use bounds::{ClientProgram, ClusterBounds, Faults, Links, Order, Publications, Timers};
+#[doc(hidden)]
+pub use environment::ATOMIC_WRITES;
 pub use network::{Network, Packet};
 pub use protocol::{Cause, Effect, Event, Protocol, Seen, call_of, changing, token};
 pub use replica::{Outbox, Replica, Replicas, replicas};

@@ -164,7 +164,9 @@ impl Reproduction {
     pub fn message(&self) -> Option<String> {
         match self {
             Reproduction::Confirmed => None,
-            Reproduction::OtherPath => Some("by other steps, which `check` shows".to_owned()),
+            Reproduction::OtherPath => {
+                Some("by other steps, which `check` or `simulate` shows".to_owned())
+            }
             Reproduction::StatesDiffer { step, changes } => {
                 let place = match step {
                     Some(step) => format!("from step {} on", step + 1),

@@ -21,7 +21,7 @@ use std::time::{Duration, Instant};
 
 use concord_checker::Check;
 use concord_checker::checker::{Attempt, Bounds, Checkable as _, Limits, Proof, Prover};
-use concord_checker::cluster::ClusterBounds;
+use concord_checker::cluster::{ATOMIC_WRITES, ClusterBounds};
 
 use self::pause::Pause;
 use self::system::System;
@@ -176,7 +176,7 @@ impl Pairs {
         proof.audited_steps = audit.map_err(|error| first_line(&error))?.repeated;
         let mut restrictions = self.adapter.scenario.proof_restrictions();
         let crashes = self.bounds.faults.crashes > 0;
-        restrictions.extend(crashes.then(|| "a step's writes precede its crash".to_owned()));
+        restrictions.extend(crashes.then(|| ATOMIC_WRITES.to_owned()));
         Ok(Attempt::Proved(proof, restrictions))
     }
 }

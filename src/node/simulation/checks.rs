@@ -7,7 +7,7 @@ use concord_checker::readable::counted;
 
 use super::Workload;
 use super::execution::{Cluster, MAX_TIME};
-use crate::consistency::{Consistency, Level};
+use crate::consistency::{Consistency, Level, successful};
 use crate::executor::Evaluation;
 use crate::json::{Json, stable_hash};
 use crate::operations::Operations;
@@ -87,6 +87,12 @@ impl Cluster {
             self.check_safety(|property| matches!(property, Property::Consistent(_)));
             let levels = self.unchecked_levels.take().into_iter();
             self.log.undecided.extend(levels.map(Level::name));
+            let calls = successful(&self.operations);
+            for (warning, holds) in self.plan.premises(&self.properties) {
+                if !self.log.reached.contains(&warning) && holds(&calls) {
+                    self.log.reached.push(warning);
+                }
+            }
         }
     }
 

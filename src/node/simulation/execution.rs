@@ -517,7 +517,8 @@ impl Cluster {
                 self.advance(event);
                 self.restart(event);
             }
-            EventKind::Read if host.is_running && host.view.is_none() => {
+            // The view may be known already: a replay that checks more properties than its walk skips no read.
+            EventKind::Read if host.is_running => {
                 self.advance(event);
                 self.handle(event, None);
             }
@@ -592,7 +593,7 @@ impl Execution for Cluster {
 
     fn overdue(&self, event: &Event) -> Option<Event> {
         if event.kind != EventKind::Timeout {
-            return None;
+            return self.blocking_delivery(event);
         }
         let host = self.hosts.get(usize::from(event.node))?;
         let wanted = host

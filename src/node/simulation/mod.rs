@@ -13,7 +13,7 @@ mod transcript;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use concord_checker::checker::Bounds;
-use concord_checker::cluster::Faults;
+use concord_checker::cluster::{ATOMIC_WRITES, Faults};
 use concord_checker::readable::counted;
 use concord_checker::simulator::{EventKind, Execution, Profile, Scope, Setup, Simulator};
 
@@ -24,6 +24,7 @@ use self::execution::Cluster;
 use crate::Scenario;
 use crate::clocks::MILLION;
 use crate::cluster::Call;
+use crate::consistency::{Level, Premise};
 use crate::properties::table::{ASSERTIONS, NO_EXCEPTION, Property};
 use crate::properties::{CLOCK_DRIFT, Features, UNMERGED, bounded_model};
 use crate::scenario::MAX_CALLS;
@@ -65,6 +66,16 @@ struct Plan {
     /// Whether a property reads the calls and replies.
     records_operations: bool,
     records_sessions: bool,
+}
+
+impl Plan {
+    /// Returns the premises of the consistency levels among the selected properties, each after its warning.
+    fn premises(&self, selected: &[&str]) -> impl Iterator<Item = (&'static str, Premise)> {
+        let levels = self.scenario.consistencies().map(|it| it.level);
+        levels
+            .filter(|level| selected.contains(&level.name()))
+            .flat_map(Level::premises)
+    }
 }
 
 enum Workload {
@@ -238,11 +249,17 @@ impl Simulator for NodeSimulator {
             Vec::from_iter((!limits.is_empty()).then(|| format!("at most {}", limits.join(", "))));
         restrictions.push("one open call per node".to_owned());
         restrictions.extend_from_slice(&self.features.restrictions);
+        restrictions.extend(
+            kinds
+                .contains(&EventKind::Crash)
+                .then(|| ATOMIC_WRITES.to_owned()),
+        );
         restrictions.extend(scenario.walk_restrictions(plan.drift_ppm, self.table.has_durations()));
         restrictions.push(format!(
             "a livelock is suspected after {}",
             counted(settle_steps, "fair step")
         ));
+        let premises = plan.premises(&scope.properties);
         Profile {
             nodes: nodes..=if has_open_nodes {
                 nodes.max(MAX_DRAWN_NODES)
@@ -253,6 +270,7 @@ impl Simulator for NodeSimulator {
             kinds,
             settle_steps,
             lifted,
+            premises: premises.map(|(warning, _)| warning).collect(),
             is_audited: scenario.audit,
             restrictions,
         }

@@ -13,6 +13,7 @@ mod lease;
 mod pairs;
 mod reduction;
 mod restrictions;
+mod simulate;
 mod sources;
 mod ticks;
 mod twin;

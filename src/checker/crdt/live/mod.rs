@@ -182,6 +182,7 @@ impl Simulator for LiveSimulator {
             kinds: kinds.into_iter().filter(|it| it.0).map(|it| it.1).collect(),
             settle_steps: 0,
             lifted,
+            premises: Vec::new(),
             is_audited: !options.skips_audit,
             restrictions,
         }

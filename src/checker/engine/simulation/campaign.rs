@@ -148,6 +148,9 @@ impl Campaign<'_> {
         }
 
         let mut sample = tally.sample;
+        if self.simulation.is_alone {
+            sample.sampling.warnings = self.warnings(system, &sample);
+        }
         let time = limits
             .timeout
             .unwrap_or_else(|| stopwatch.elapsed() + DEFAULT_SHRINK_TIME);
@@ -188,6 +191,21 @@ impl Campaign<'_> {
             observer.notice(&Notice::Hint(hint));
         }
         sample
+    }
+
+    /// Returns the ways in which the walks have checked less than they seem to.
+    fn warnings(&self, system: &System<'_>, sample: &Sample) -> Vec<String> {
+        let mut warnings = self.model.schema().certain_warnings.clone();
+        if sample.sampling.walks == 0 {
+            warnings.push("no walk has ended, so nothing is checked".to_owned());
+        } else if sample.sampling.findings.is_empty() {
+            for premise in &system.profile.premises {
+                if !sample.reached.contains(premise) {
+                    warnings.push((*premise).to_owned());
+                }
+            }
+        }
+        warnings
     }
 
     fn walk(&self, system: &System<'_>, clock: &Clock<'_>, tally: &mut Tally) {

@@ -148,13 +148,7 @@ impl Simulation<'_> {
             simulator: simulator.expect("the plan has live walks"),
         };
         let clock = self.clock();
-        let mut sample = campaign.run(&clock);
-        if self.is_alone {
-            sample
-                .sampling
-                .warnings
-                .clone_from(&model.schema().certain_warnings);
-        }
+        let sample = campaign.run(&clock);
         let actions = vec![0; model.compiled.kinds];
         let mut findings = self.findings(model, &sample.covered, &actions, &clock);
         for (index, property) in model.properties.iter().enumerate() {

@@ -66,6 +66,8 @@ pub struct Profile {
     pub is_audited: bool,
     /// The ways in which the runs are gentler than reality.
     pub restrictions: Vec<String>,
+    /// The warnings that apply unless some run lists them in [`Log::reached`].
+    pub premises: Vec<&'static str>,
 }
 
 /// The parameters of one execution.
@@ -112,7 +114,8 @@ pub trait Execution {
     /// Takes an event, and updates it to what has happened.
     fn take(&mut self, event: &mut Event, matching: Matching) -> Effect;
 
-    /// Returns an event that must come first, because its deadline precedes the time at which `event` can happen.
+    /// Returns an event that must come first: its deadline precedes the time at which `event` can happen, or it delivers
+    /// an earlier segment of the same connection.
     fn overdue(&self, _event: &Event) -> Option<Event> {
         None
     }
@@ -173,7 +176,7 @@ pub struct Log {
     pub has_ended: bool,
     /// The properties that a bound has kept from being checked.
     pub undecided: Vec<&'static str>,
-    /// The `sometimes` properties that have held.
+    /// The `sometimes` properties and the [premises](Profile::premises) that have held.
     pub reached: Vec<&'static str>,
     /// The number of operations or calls.
     pub operations: usize,

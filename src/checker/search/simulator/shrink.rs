@@ -92,13 +92,15 @@ pub fn shrink(
     // A system that merely settles slowly looks like a livelock under a short limit.
     let limits = successors(Some(SHORT_SETTLE), |limit| limit.checked_mul(8));
     let limits = limits.take_while(|limit| *limit < full).chain([full]);
-    let (mut script, end) = limits.into_iter().find_map(|limit| {
+    let Replay {
+        whole: mut script,
+        scripted,
+        end,
+    } = limits.into_iter().find_map(|limit| {
         shrinker.script = original.clone();
         shrinker.settle_steps = Some(limit);
         shrinker.minimize();
-        shrinker.settle_steps = Some(full);
-        let replay = shrinker.replay(shrinker.script.nodes, &shrinker.edits())?;
-        Some((replay.whole, replay.end))
+        shrinker.confirm(full)
     })?;
     if !witness.is_liveness {
         // The fair steps have lengthened the script, and only further attempts could make up for that.
@@ -115,12 +117,7 @@ pub fn shrink(
         return Some(shrinker.script);
     }
     if matches!(end, End::CutOff(_)) {
-        script
-            .events
-            .truncate(shrinker.script.events.len() + SHOWN_STEPS);
-        let short = std::mem::replace(&mut shrinker.script, script);
-        let replay = shrinker.replay(short.nodes, &shrinker.edits());
-        script = replay.map_or(short, |_| shrinker.script);
+        script.events.truncate(scripted);
         script.events.push(Event::new(EventKind::Settle, 0));
     }
     Some(script)
@@ -163,6 +160,28 @@ impl Shrinker<'_> {
         self.simplify();
     }
 
+    /// Replays the script with the whole limit of fair steps. That of a livelock first gets the steps that a report shows.
+    fn confirm(&mut self, limit: usize) -> Option<Replay> {
+        let nodes = self.script.nodes;
+        let edits = self.edits();
+        self.settle_steps = Some(SHOWN_STEPS);
+        let short = self.is_liveness.then(|| self.replay(nodes, &edits));
+        self.settle_steps = Some(limit);
+        if let Some(Replay {
+            whole,
+            scripted,
+            end: End::CutOff(_),
+        }) = short.flatten()
+        {
+            let shown = whole.events.into_iter().take(scripted + SHOWN_STEPS);
+            let shown: Vec<_> = shown.map(|event| Some((event, 0))).collect();
+            if let Some(replay) = self.replay(nodes, &shown) {
+                return Some(replay);
+            }
+        }
+        self.replay(nodes, &edits)
+    }
+
     fn edits(&self) -> Vec<Edit> {
         let events = self.script.events.iter();
         events.map(|event| Some((event.clone(), 0))).collect()
@@ -195,7 +214,8 @@ impl Shrinker<'_> {
                 if had_messages && event.messages.is_empty() {
                     return Effect::Disabled;
                 }
-                // Time cannot pass a deadline, so the removal of one firing would otherwise disable all later ones.
+                // Time cannot pass a deadline, nor a segment the one before it, so the removal of one step would
+                // otherwise disable all later ones.
                 while run.script.events.len() < edits.len()
                     && let Some(overdue) = run.execution.overdue(&event)
                 {

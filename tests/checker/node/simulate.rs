@@ -1,0 +1,128 @@
+//! The warnings of `simulate`, and the replay of its counterexamples after a change of the code.
+
+use std::fs;
+
+use concord_checker::check::Named;
+use concord_checker::history::Model;
+use concord_checker::model;
+use concord_node::{Context, Node, Nodes, Scenario};
+use serde_json::{Value, json};
+
+use crate::command;
+
+/// A register that announces each write once, and so diverges after a loss.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+struct Announcer(bool);
+
+#[derive(Clone, Copy)]
+enum Announces {
+    AtOnce,
+    Later,
+    /// Fixes the bug, because the write has no effect.
+    Never,
+}
+
+impl Node for Announcer {
+    type Call = Value;
+    type Reply = Value;
+    type Message = ();
+    type Timer = ();
+    type View = bool;
+
+    fn start(_: &mut Context<Self>) -> Self {
+        Announcer(false)
+    }
+
+    fn call(&mut self, id: u32, _: Value, context: &mut Context<Self>) {
+        match context.config() {
+            Announces::AtOnce => self.timer((), context),
+            Announces::Later => context.set_timer((), None),
+            Announces::Never => {}
+        }
+        context.reply(id, json!({ "type": "write_ok" }));
+    }
+
+    fn timer(&mut self, (): (), context: &mut Context<Self>) {
+        self.0 = true;
+        context.broadcast(());
+    }
+
+    fn receive(&mut self, _: usize, (): (), _: &mut Context<Self>) {
+        self.0 = true;
+    }
+
+    fn view(&self) -> bool {
+        self.0
+    }
+}
+
+fn one_write() -> Scenario {
+    let write = json!({ "type": "write", "value": 1 });
+    Scenario::without_faults().clients([vec![write], vec![]])
+}
+
+fn models(announces: Announces, scenario: Scenario) -> Vec<Named> {
+    let nodes = Nodes::<Announcer>::cloned(scenario).config(announces);
+    vec![model("announcer", nodes.check())]
+}
+
+/// Returns a folder with the counterexample of a lost announcement.
+fn lost_announcement() -> tempfile::TempDir {
+    let folder = tempfile::tempdir().unwrap();
+    let arguments = format!("simulate announcer --out {}", folder.path().display());
+    let models = models(Announces::AtOnce, one_write().losses(1));
+    command(models, &arguments, 1);
+    folder
+}
+
+#[test]
+fn simulation_warns_if_it_checks_less_than_it_seems_to() {
+    let simulate = |scenario, flags: &str| {
+        let arguments = format!("simulate announcer {flags}");
+        command(models(Announces::AtOnce, scenario), &arguments, 3)
+    };
+    let plain = simulate(one_write().crashes(1).converges(false), "--walks 5");
+    assert!(!plain.contains("warning"), "{plain}");
+    assert!(plain.contains("writes precede its crash"), "{plain}");
+
+    let linearizable = one_write().linearizable(Model::Register);
+    let causal = one_write().causal(Model::Register).converges(false);
+    for (text, warning) in [
+        (simulate(linearizable, "--walks 5"), "no read returns"),
+        (simulate(causal, "--walks 5"), "`causal_final_view` is not"),
+        (simulate(one_write(), "--timeout 1e-9"), "no walk has ended"),
+    ] {
+        assert!(text.contains(warning), "{text}");
+    }
+}
+
+#[test]
+fn rerun_walks_again_if_a_new_timer_rules_out_the_saved_steps() {
+    let folder = lost_announcement();
+    let rerun = format!("rerun --expect holds {}", folder.path().display());
+    let text = command(models(Announces::Later, one_write().losses(1)), &rerun, 1);
+    assert!(text.contains("by other steps"), "{text}");
+    command(models(Announces::Never, one_write().losses(1)), &rerun, 0);
+}
+
+#[test]
+fn saved_read_of_a_known_view_replays() {
+    let folder = lost_announcement();
+    let file = fs::read_dir(&folder)
+        .unwrap()
+        .next()
+        .unwrap()
+        .unwrap()
+        .path();
+    let mut saved: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
+    let steps = saved["steps"].as_array_mut().unwrap();
+    let mut read = steps[steps.len() - 1].clone();
+    read["action"] = json!({ "kind": "read", "node": 0 });
+    read["text"] = "read a".into();
+    steps.push(read);
+    saved.as_object_mut().unwrap().remove("explanation");
+    fs::write(&file, saved.to_string()).unwrap();
+
+    let models = models(Announces::AtOnce, one_write().losses(1));
+    command(models, &format!("rerun {}", file.display()), 0);
+}
