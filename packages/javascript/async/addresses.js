@@ -6,6 +6,7 @@ const { current, refuse } = require("./incarnation.js");
 const { binding, replace, whenLoaded } = require("./patch.js");
 
 const FIRST_EPHEMERAL_PORT = 49152;
+const LOOPBACK = /^((::ffff:)?127\.0\.0\.1|::1)$/i;
 const OWN_ADDRESS = /^(127\.0\.0\.1|0\.0\.0\.0|::1?)$/;
 
 /** @param {number} node */
@@ -25,6 +26,15 @@ function nodeAt(host) {
     if (name === addressOf(index) || name === nameOf(index)) return index;
   }
   return refuse(`the host ${host}, which is none of the ${nodes} nodes,`);
+}
+
+/**
+ * Returns whether a socket with this local address can exchange packets with a node.
+ * @param {Endpoint | undefined} local
+ * @param {number} node
+ */
+function reaches(local, node) {
+  return node === current().node || !LOOPBACK.test(local?.address ?? "");
 }
 
 /**
@@ -92,4 +102,4 @@ function install() {
   });
 }
 
-module.exports = { Ports, addressOf, endpoint, install, nameOf, nodeAt };
+module.exports = { Ports, addressOf, endpoint, install, nameOf, nodeAt, reaches };

@@ -2,7 +2,7 @@
 // TCP sockets. Each one is an end of a connection of concord.
 "use strict";
 
-const { Ports, addressOf, endpoint, nodeAt } = require("./addresses.js");
+const { Ports, addressOf, endpoint, nodeAt, reaches } = require("./addresses.js");
 const { Handle, addMethods, uv } = require("./handle.js");
 const { current } = require("./incarnation.js");
 const { binding, replace } = require("./patch.js");
@@ -76,6 +76,7 @@ class TCP extends Handle {
    */
   connect(request, address, port) {
     const to = nodeAt(address);
+    if (!reaches(this.local, to)) return uv.UV_EINVAL;
     let end = 0;
     while (tables().ends.has(end)) end += 2;
     this.#attach(end, this.local?.port ?? tables().listeners.ephemeral(), endpoint(address, port));
@@ -91,7 +92,7 @@ class TCP extends Handle {
     const client = new TCP();
     // The protocol does not carry the port of the opening end.
     client.#attach(connection, port, endpoint(addressOf(from), tables().listeners.ephemeral()));
-    if (listener) listener.resource.runInAsyncScope(() => listener.onconnection?.(0, client));
+    if (listener && reaches(listener.local, from)) listener.resource.runInAsyncScope(() => listener.onconnection?.(0, client));
     else client.reset();
   }
 

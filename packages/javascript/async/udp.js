@@ -2,7 +2,7 @@
 // UDP sockets. A datagram is a message of concord.
 "use strict";
 
-const { Ports, addressOf, endpoint, nodeAt } = require("./addresses.js");
+const { Ports, addressOf, endpoint, nodeAt, reaches } = require("./addresses.js");
 const { Handle, addMethods, uv } = require("./handle.js");
 const { current, refuse } = require("./incarnation.js");
 const { binding, replace } = require("./patch.js");
@@ -58,7 +58,9 @@ class UDP extends Handle {
     const target = this.remote ?? { address, port };
     const data = Buffer.concat(chunks).toString("latin1");
     if (data.length > MAX_DATAGRAM_BYTES) return uv.UV_EMSGSIZE;
-    current().outputs.sends.push([nodeAt(target.address), { source: this.local?.port, port: target.port, data }]);
+    const to = nodeAt(target.address);
+    if (!reaches(this.local, to)) return uv.UV_EINVAL;
+    current().outputs.sends.push([to, { source: this.local?.port, port: target.port, data }]);
     // This tells `dgram` that the send has finished.
     return data.length + 1;
   }
@@ -83,7 +85,7 @@ class UDP extends Handle {
  */
 function receive(sender, { source, port, data }) {
   const socket = ports().get(port);
-  if (!socket) return;
+  if (!socket || !reaches(socket.local, sender)) return;
   const { local, remote } = socket;
   if (remote && (nodeAt(remote.address) !== sender || remote.port !== source)) return;
   const address = (local?.family === "IPv6" ? "::ffff:" : "") + addressOf(sender);

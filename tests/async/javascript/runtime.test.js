@@ -176,6 +176,24 @@ test("a step's writes form one segment, a close with unread data resets, and a r
   assert.equal(replyOf(answers[9]), "ECONNRESET");
 });
 
+test("a socket that is bound to loopback exchanges packets only with its own node", () => {
+  for (const address of ["localhost", "::1"]) {
+    const answers = converse("probe.js", [
+      start(),
+      call(`
+        globalThis.heard = [];
+        require("net").createServer((socket) => heard.push(socket.remoteAddress)).listen(80, "${address}");
+        globalThis.udp = require("dgram").createSocket("${address === "::1" ? "udp6" : "udp4"}").bind(80, "${address}");
+        udp.on("message", (data) => heard.push(String(data)));`),
+      ...[1, 0].map((from) => step({ type: "accept", connection: 1, from, port: 80 })),
+      ...[1, 0].map((from) => step({ type: "receive", from, body: { source: 1, port: 80, data: `from ${from}` } })),
+      call('return [...heard, await new Promise((resolve) => udp.send("x", 80, "b", (error) => resolve(error?.code)))]'),
+    ]);
+    assert.deepEqual(answers[2].connections, [{ type: "reset", connection: 1 }]);
+    assert.deepEqual(replyOf(answers[6]), ["127.1.0.1", "from 0", "EINVAL"]);
+  }
+});
+
 test("importing the module outside concord changes nothing", () => {
   const program = `
     const snapshot = () => [setTimeout, Date, Math.random, process.stdout.write, process.emit, require("fs").readFileSync];
