@@ -49,6 +49,24 @@ const PATH_ARGUMENTS = {
   "target write": ["symlink"],
 };
 
+/** The functions that change a file through its descriptor. */
+const DESCRIPTOR_WRITES = ["fchmod", "fchown", "ftruncate", "futimes", "write", "writev"];
+const WRITES = new Set([
+  ...DESCRIPTOR_WRITES,
+  ...Object.entries(PATH_ARGUMENTS).flatMap(([uses, names]) => (uses.includes("write") ? names : [])),
+  "mkdtemp",
+]);
+
+/**
+ * Returns whether a call of a function of `fs` may change a file. The standard streams are no files.
+ * @param {string} name Its name without `Sync`.
+ * @param {any[]} args
+ */
+function changesFiles(name, [file, options]) {
+  if (file === 1 || file === 2) return false;
+  return WRITES.has(name) || (PATH_ARGUMENTS.open.includes(name) && opensForWriting(name === "open" ? options : options?.flag));
+}
+
 /** @type {string | undefined} The folder of all directories of this process. */
 let root;
 /** Whether a function of `fs` is running, whose nested calls already have real paths. */
@@ -203,7 +221,7 @@ function realArguments(name, uses, args) {
     const use = uses[index];
     if (use === "target" && /^[/\\]|\.\./.test(String(arg))) refuse(`fs.${name} with an absolute target or ".."`);
     if (!use || use === "target") return arg;
-    return toReal(arg, use === "write" || (use === "open" && opensForWriting(name === "open" ? args[1] : args[1]?.flag)));
+    return toReal(arg, use === "write" || (use === "open" && changesFiles(name, args)));
   });
 }
 
@@ -223,7 +241,7 @@ function install() {
     }
   }
   intercept(fs.realpathSync, "native", (call, [file, options]) => call(toReal(file, false), options));
-  for (const name of ["fchmod", "fchown", "fstat", "ftruncate", "futimes", "read", "readv", "write", "writev"]) {
+  for (const name of [...DESCRIPTOR_WRITES, "fstat", "read", "readv"]) {
     intercept(fs, `${name}Sync`, (call, [descriptor, ...rest]) => call(realDescriptor(descriptor), ...rest));
   }
   // A sync only checks its descriptor.
@@ -250,4 +268,4 @@ function install() {
   replace(process, { cwd: () => (isRunning() ? current().directory.path : cwd()) });
 }
 
-module.exports = { Directory, install, removeDirectories };
+module.exports = { Directory, changesFiles, install, removeDirectories };

@@ -1,26 +1,36 @@
 // @ts-check
-// The work that Node.js gives to its thread pool. It runs in the order of its submission, within the step.
+// The work that Node.js gives to its thread pool. It runs in the order of its submission. Only files take more than one step.
 "use strict";
 
 const { AsyncResource } = require("node:async_hooks");
 const crypto = require("node:crypto");
 const { EventEmitter } = require("node:events");
 const fs = /** @type {any} */ (require("node:fs"));
+const { enqueue } = require("./disk.js");
 const { abortError } = require("./errors.js");
+const { changesFiles } = require("./files.js");
 const { current, isRunning } = require("./incarnation.js");
 const { binding, loadBuiltin, replace, wrap } = require("./patch.js");
 
 /** The functions whose result is a number of bytes, to which the asynchronous forms add the buffer. */
 const TRANSFERS = ["read", "readv", "write", "writev"];
 
+/** @typedef {(task: () => void) => void} Queue */
+
+/** @type {(name: string, args?: unknown[]) => Queue} Returns the queue for a call of a function of `fs`. */
+function diskQueue(name, args = []) {
+  return (task) => enqueue(task, changesFiles(name, args));
+}
+
 /**
  * Runs synchronous work in a later callback, and passes its result to a callback in the style of Node.js.
  * @param {() => unknown[]} work
  * @param {(error: any, ...results: any[]) => void} callback
+ * @param {Queue} queue
  */
-function submit(work, callback) {
+function submit(work, callback, queue = (task) => current().defer(task)) {
   const complete = AsyncResource.bind(callback);
-  current().defer(() => {
+  queue(() => {
     let results;
     try {
       results = work();
@@ -34,13 +44,15 @@ function submit(work, callback) {
 /**
  * @template T
  * @param {() => T} work
+ * @param {Queue} queue
  * @returns {Promise<T>}
  */
-function promise(work) {
+function promise(work, queue) {
   return new Promise((resolve, reject) => {
     submit(
       () => [work()],
       (error, result) => (error ? reject(error) : resolve(result)),
+      queue,
     );
   });
 }
@@ -54,6 +66,15 @@ function runFileFunction(name, args) {
   const signal = args.at(-1)?.signal;
   if (signal?.aborted) throw abortError(signal);
   return fs[`${name}Sync`](...args.map((arg) => (arg instanceof FileHandle ? arg.fd : arg)));
+}
+
+/**
+ * Returns a promise of the result of a function of `fs`.
+ * @param {string} name
+ * @param {any[]} args
+ */
+function filePromise(name, args) {
+  return promise(() => runFileFunction(name, args), diskQueue(name, args));
 }
 
 /**
@@ -76,7 +97,7 @@ async function writeFile(name, [file, data, options]) {
     for await (const chunk of data) chunks.push(Buffer.from(chunk, options?.encoding ?? options));
     whole = Buffer.concat(chunks);
   }
-  return promise(() => runFileFunction(name, [file, whole, options]));
+  return filePromise(name, [file, whole, options]);
 }
 
 /** The result of `fs.promises.open`. */
@@ -90,22 +111,22 @@ class FileHandle extends EventEmitter {
   /** @param {unknown[]} args */
   async read(...args) {
     const actual = withBuffer([this.fd, ...args]);
-    return { bytesRead: await promise(() => fs.readSync(...actual)), buffer: actual[1] };
+    return { bytesRead: await filePromise("read", actual), buffer: actual[1] };
   }
 
   /** @param {unknown[]} args */
   async readv(...args) {
-    return { bytesRead: await promise(() => fs.readvSync(this.fd, ...args)), buffers: args[0] };
+    return { bytesRead: await filePromise("readv", [this.fd, ...args]), buffers: args[0] };
   }
 
   /** @param {unknown[]} args */
   async write(...args) {
-    return { bytesWritten: await promise(() => fs.writeSync(this.fd, ...args)), buffer: args[0] };
+    return { bytesWritten: await filePromise("write", [this.fd, ...args]), buffer: args[0] };
   }
 
   /** @param {unknown[]} args */
   async writev(...args) {
-    return { bytesWritten: await promise(() => fs.writevSync(this.fd, ...args)), buffers: args[0] };
+    return { bytesWritten: await filePromise("writev", [this.fd, ...args]), buffers: args[0] };
   }
 
   /** @param {object} [options] */
@@ -135,7 +156,7 @@ class FileHandle extends EventEmitter {
       fs.closeSync(this.fd);
       this.fd = -1;
       this.emit("close");
-    });
+    }, diskQueue("close"));
   }
 
   [Symbol.asyncDispose ?? Symbol.for("nodejs.asyncDispose")]() {
@@ -151,23 +172,24 @@ function installFileCallbacks() {
       // Only `close` may lack a callback.
       const callback = typeof args.at(-1) === "function" ? args.pop() : () => {};
       const actual = name === "read" ? withBuffer(args) : args;
-      submit(() => {
+      const work = () => {
         const result = runFileFunction(name, actual);
         if (TRANSFERS.includes(name)) return [result, actual[1]];
         return result === undefined ? [] : [result];
-      }, callback);
+      };
+      submit(work, callback, diskQueue(name, actual));
     });
   }
   // Its form for `promisify` calls this function again.
-  wrap(fs, "exists", (_, [file, callback]) => current().defer(() => callback(fs.existsSync(file))));
+  wrap(fs, "exists", (_, [file, callback]) => enqueue(() => callback(fs.existsSync(file)), false));
   replace(fs.realpath, { native: fs.realpath });
 }
 
 function installFilePromises() {
   for (const name of Object.keys(fs.promises).filter((name) => `${name}Sync` in fs)) {
-    wrap(fs.promises, name, (call, args) => (isRunning() ? promise(() => runFileFunction(name, args)) : call(...args)));
+    wrap(fs.promises, name, (call, args) => (isRunning() ? filePromise(name, args) : call(...args)));
   }
-  wrap(fs.promises, "open", (_, [file, flags = "r", mode]) => promise(() => new FileHandle(fs.openSync(file, flags, mode))));
+  wrap(fs.promises, "open", async (_, [file, flags = "r", mode]) => new FileHandle(await filePromise("open", [file, flags, mode])));
   for (const name of /** @type {const} */ (["writeFile", "appendFile"])) wrap(fs.promises, name, (_, args) => writeFile(name, args));
 
   const onDescriptor = {
@@ -188,7 +210,7 @@ function installFilePromises() {
     replace(FileHandle.prototype, {
       /** @param {unknown[]} args */
       [method](...args) {
-        return fs.promises[name]?.(this, ...args) ?? promise(() => runFileFunction(name, [this, ...args]));
+        return fs.promises[name]?.(this, ...args) ?? filePromise(name, [this, ...args]);
       },
     });
   }
@@ -196,7 +218,7 @@ function installFilePromises() {
   for (const name of ["read", "close"]) {
     wrap(fs.Dir.prototype, name, (_, [callback], folder) => {
       const work = () => folder[`${name}Sync`]();
-      return callback ? submit(() => [work()], callback) : promise(work);
+      return callback ? submit(() => [work()], callback, diskQueue(name)) : promise(work, diskQueue(name));
     });
   }
   /** @this {import("node:fs").Dir} */

@@ -108,13 +108,13 @@ class Timeout extends Scheduled {
   /**
    * @param {(...args: any[]) => void} callback
    * @param {unknown} delay
-   * @param {{ args?: unknown[], repeats?: boolean, word?: string }} options `word` begins the timer's name.
+   * @param {{ args?: unknown[], repeats?: boolean, word?: string, minDelay?: number }} options `word` begins the timer's name.
    */
-  constructor(callback, delay, { args = [], repeats = false, word } = {}) {
+  constructor(callback, delay, { args = [], repeats = false, word, minDelay = 1 } = {}) {
     super(callback, args);
     const ms = Number(delay);
     // Node.js also turns an infinite or excessive delay into one millisecond.
-    this.delay = ms >= 1 && ms <= MAX_DELAY ? Math.trunc(ms) : 1;
+    this.delay = ms >= 1 && ms <= MAX_DELAY ? Math.trunc(ms) : minDelay;
     this.#word = word ?? purpose(callback);
     this.#repeats = repeats;
     this.refresh();

@@ -46,6 +46,9 @@ const step = (input, node = 0) => ({ node, nodes: 2, instance: node, resume: tru
 /** @type {(body: unknown, node?: number) => object} */
 const call = (body, node = 0) => step({ type: "call", id: 0, body }, node);
 
+/** The request that completes the first node's oldest change to a file. */
+const disk = step({ type: "timer", name: "disk:0" });
+
 /**
  * Returns the only reply of an answer.
  * @param {any} answer
@@ -90,4 +93,4 @@ function assertViolation({ status, report }, expected) {
   assert.match(report, expected);
 }
 
-module.exports = { assertNoViolation, assertViolation, call, concord, converse, replyOf, simulate, start, step, temporaryFolder };
+module.exports = { assertNoViolation, assertViolation, call, concord, converse, disk, replyOf, simulate, start, step, temporaryFolder };

@@ -5,7 +5,7 @@ const assert = require("node:assert/strict");
 const fs = require("node:fs");
 const path = require("node:path");
 const { test } = require("node:test");
-const { call, converse, start, temporaryFolder } = require("./drivers.js");
+const { call, converse, disk, start, temporaryFolder } = require("./drivers.js");
 
 // If a refusal failed, each attempt would still reach only loopback or this folder.
 const outside = temporaryFolder();
@@ -61,12 +61,14 @@ const ATTEMPTS = [
 
 const answers = converse(
   "probe.js",
-  ATTEMPTS.flatMap(([, code]) => [start(), call(`try { ${code} } catch {}`)]),
+  ATTEMPTS.flatMap(([, code]) => [start(), call(`try { ${code} } catch {}`), disk]),
 );
 
 for (const [index, [subject, code]] of ATTEMPTS.entries()) {
   test(`the attempt \`${code}\` is refused by name, although it catches the exception`, () => {
-    const answer = answers[2 * index + 1];
+    // An asynchronous write is refused in the step of the disk.
+    const [called, written] = answers.slice(3 * index + 1);
+    const answer = called.timers?.["disk:0"] === 0 ? written : called;
     assert.ok(answer.unsupported?.startsWith(subject), JSON.stringify(answer));
   });
 }

@@ -7,21 +7,21 @@ const { spawnSync } = require("node:child_process");
 const fs = require("node:fs");
 const path = require("node:path");
 const { test } = require("node:test");
-const { call, converse, replyOf, start, step, temporaryFolder } = require("./drivers.js");
+const { call, converse, disk, replyOf, start, step, temporaryFolder } = require("./drivers.js");
 
 const restart = step({ type: "restart" });
 
 test("files survive a crash, are private to a node, and vanish with a data loss", () => {
   const write = call(`
     const fs = require("fs");
-    await fs.promises.writeFile("saved", "data");
-    fs.createWriteStream(host.directory + "/buffered").cork();
+    fs.writeFileSync("saved", "data");
+    fs.createWriteStream("", { fd: fs.openSync(host.directory + "/buffered", "w") }).cork();
     process.on("exit", () => fs.writeFileSync("exit", ""));
     new Promise((resolve) => setTimeout(resolve, 5)).finally(() => fs.writeFileSync("finally", ""));`);
   const list = 'return [host.incarnation, ...require("fs").readdirSync(process.cwd())]';
-  const timer = step({ type: "timer", name: "timeout:0", time: 5 });
+  const timer = step({ type: "timer", name: "call:0", time: 5 });
   const answers = converse("probe.js", [start(), start(1), write, restart, timer, call(list), call(list, 1), start(), call(list)]);
-  assert.deepEqual(Object.keys(answers[2].timers), ["timeout:0"]);
+  assert.deepEqual(Object.keys(answers[2].timers), ["call:0"]);
   assert.deepEqual(answers[3].timers, {});
   assert.deepEqual(
     [5, 6, 8].map((index) => replyOf(answers[index])),
@@ -192,6 +192,20 @@ test("a socket that is bound to loopback exchanges packets only with its own nod
     assert.deepEqual(answers[2].connections, [{ type: "reset", connection: 1 }]);
     assert.deepEqual(replyOf(answers[6]), ["127.1.0.1", "from 0", "EINVAL"]);
   }
+});
+
+test("each asynchronous change to a file takes a later step, keeps its order, and is lost in a crash", () => {
+  const append = call(`
+    const fs = require("fs");
+    fs.promises.appendFile("log", "a");
+    fs.promises.readFile("log", "utf8").then((text) => host.send(1, text));
+    fs.appendFile("log", "b", () => {});`);
+  const read = call('return require("fs").promises.readFile("log", "utf8").catch((error) => error.code)');
+  const answers = converse("probe.js", [start(), append, restart, read, append, disk, restart, read, append, disk, disk, read]);
+  assert.deepEqual(answers[1].timers, { "disk:0": 0 });
+  assert.deepEqual(answers[5].sends, [[1, { json: "a" }]]);
+  assert.deepEqual(answers[10].timers, {});
+  assert.deepEqual([answers[3], answers[7], answers[11]].map(replyOf), ["ENOENT", "a", "aab"]);
 });
 
 test("importing the module outside concord changes nothing", () => {
