@@ -16,6 +16,7 @@ const { realPid } = require("./process.js");
 const { below } = require("./random.js");
 
 const PREFIX = "concord-async-";
+const HOUR = 3_600_000;
 const { O_WRONLY, O_RDWR, O_CREAT, O_TRUNC } = fs.constants;
 const WRITE_FLAGS = O_WRONLY | O_RDWR | O_CREAT | O_TRUNC;
 const { cwd, kill } = process;
@@ -75,6 +76,10 @@ let isNested = false;
 class Directory {
   /** @type {string | undefined} */
   #realPath;
+  /** @type {number | undefined} The node's date at the changes that still have real times. */
+  #changedAt;
+  /** @type {Map<string, number>} The times of modification, by `identify`. */
+  #times = new Map();
 
   /** @param {number} node */
   constructor(node) {
@@ -86,6 +91,39 @@ class Directory {
     root ??= createRoot();
     this.#realPath ??= fs.mkdtempSync(root + path.sep);
     return this.#realPath;
+  }
+
+  /** Notes that a file is about to change. */
+  noteChange() {
+    const date = EPOCH + Math.floor(current().now);
+    if (date !== this.#changedAt) this.#stamp();
+    this.#changedAt = date;
+  }
+
+  /**
+   * Returns the virtual time of a file's last modification. It is constant for a file outside the directory.
+   * @param {fs.Stats} status
+   */
+  modifiedAt(status) {
+    this.#stamp();
+    return this.#times.get(identify(status)) ?? EPOCH;
+  }
+
+  /** Gives the changed files their virtual time. The real file system knows best which files a call has changed. */
+  #stamp() {
+    if (this.#changedAt === undefined || !this.#realPath) return;
+    this.#times.clear();
+    const files = [this.#realPath];
+    for (const file of files) {
+      const status = fs.lstatSync(file);
+      // `ctime` is always real, so an `mtime` near it comes from neither an earlier stamp nor the program's `utimes`.
+      const isReal = Math.abs(status.ctimeMs - status.mtimeMs) < HOUR;
+      const time = isReal ? this.#changedAt : Math.round(status.mtimeMs);
+      if (isReal) fs.lutimesSync(file, time / 1000, time / 1000);
+      this.#times.set(identify(status), time);
+      if (status.isDirectory()) files.push(...fs.readdirSync(file).map((name) => path.join(file, name)));
+    }
+    this.#changedAt = undefined;
   }
 
   /**
@@ -108,6 +146,11 @@ class Directory {
   remove() {
     if (this.#realPath) removeFolder(this.#realPath);
   }
+}
+
+/** @param {fs.Stats} status */
+function identify({ dev, ino }) {
+  return `${Number(dev)}:${Number(ino)}`;
 }
 
 /** @param {string} folder */
@@ -188,6 +231,7 @@ function intercept(target, name, wrapper) {
     const { directory } = current();
     isNested = true;
     try {
+      if (changesFiles(name.replace(/Sync$/, ""), args)) directory.noteChange();
       return normalize(directory.conceal(wrapper(call, args)));
     } catch (error) {
       throw directory.conceal(error);
@@ -198,15 +242,16 @@ function intercept(target, name, wrapper) {
 }
 
 /**
- * Removes the real times and inode number from the status of a file.
+ * Replaces the real times and inode number in the status of a file.
  * @param {any} result
  */
 function normalize(result) {
   if (result?.mtimeMs === undefined) return result;
   const number = typeof result.ino === "bigint" ? BigInt : Number;
+  const date = current().directory.modifiedAt(result);
   for (const time of ["atime", "mtime", "ctime", "birthtime"]) {
-    Object.assign(result, { [time]: new Date(EPOCH), [`${time}Ms`]: number(EPOCH) });
-    if (number === BigInt) result[`${time}Ns`] = BigInt(EPOCH) * 1_000_000n;
+    Object.assign(result, { [time]: new Date(date), [`${time}Ms`]: number(date) });
+    if (number === BigInt) result[`${time}Ns`] = BigInt(date) * 1_000_000n;
   }
   return Object.assign(result, { dev: number(0), ino: number(0) });
 }

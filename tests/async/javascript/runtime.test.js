@@ -208,6 +208,23 @@ test("each asynchronous change to a file takes a later step, keeps its order, an
   assert.deepEqual([answers[3], answers[7], answers[11]].map(replyOf), ["ENOENT", "a", "aab"]);
 });
 
+test("a file's time of modification follows the node's clock and utimes, and survives a crash", () => {
+  /** @type {(time: number, code: string) => object} */
+  const at = (time, code) => step({ type: "call", id: 0, time, body: `const fs = require("fs"); ${code}` });
+  const answers = converse("probe.js", [
+    start(),
+    at(1001, 'for (const name of ["old", "appended", "touched"]) fs.writeFileSync(name, ""); globalThis.fd = fs.openSync("appended", "a")'),
+    at(2002, 'fs.renameSync("old", "renamed"); fs.utimesSync("touched", new Date(), new Date(Date.now() - 2000))'),
+    at(3003, 'fs.writeSync(fd, "x")'),
+    step({ type: "restart", time: 4004 }),
+    at(5005, 'return ["renamed", ".", "appended", "touched", require.resolve("./tasks.js")].map((name) => fs.statSync(name).mtimeMs)'),
+  ]);
+  assert.deepEqual(
+    replyOf(answers[5]),
+    [1001, 2002, 3003, 2, 0].map((time) => Date.UTC(2025, 0, 1) + time),
+  );
+});
+
 test("importing the module outside concord changes nothing", () => {
   const program = `
     const snapshot = () => [setTimeout, Date, Math.random, process.stdout.write, process.emit, require("fs").readFileSync];
