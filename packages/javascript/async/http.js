@@ -61,10 +61,41 @@ function closeParsersAtCrash() {
   });
 }
 
+/** Replaces the native check of `headersTimeout` and `requestTimeout`, which reads the real clock. */
+function useVirtualRequestTimeouts() {
+  const { HTTPParser } = loadBuiltin("_http_common");
+  /** @type {WeakMap<object, number>} The time at which each parser's current request began. */
+  const starts = new WeakMap();
+
+  /** @this {{ active: () => any[] }} @param {number} headersTimeout @param {number} requestTimeout */
+  function expired(headersTimeout, requestTimeout) {
+    const late = this.active().filter((parser) => {
+      const age = current().now - (starts.get(parser) ?? Infinity);
+      const hasHeaders = parser.incoming && !parser.incoming.complete;
+      return (requestTimeout > 0 && age > requestTimeout) || (headersTimeout > 0 && age > headersTimeout && !hasHeaders);
+    });
+    for (const parser of late) starts.delete(parser);
+    return late;
+  }
+
+  wrap(HTTPParser.prototype, "initialize", (initialize, args, parser) => {
+    // Only a server passes its list of connections.
+    const connections = args.find((arg) => arg?.expired);
+    if (connections) {
+      const begin = () => void starts.set(parser, current().now);
+      begin();
+      parser[HTTPParser.kOnMessageBegin] = begin;
+      replace(connections, { expired });
+    }
+    return initialize(...args);
+  });
+}
+
 function install() {
   whenLoaded("http", (http) => {
     makeAgentPrivate(http);
     useVirtualDate(http);
+    useVirtualRequestTimeouts();
     closeParsersAtCrash();
   });
 }

@@ -225,6 +225,25 @@ test("a file's time of modification follows the node's clock and utimes, and sur
   );
 });
 
+test("the timeouts of an HTTP server for headers and requests follow the node's clock", () => {
+  const options = { headersTimeout: 60_000, requestTimeout: 120_000, connectionsCheckingInterval: 50_000 };
+  const [, listening, ...answers] = converse("probe.js", [
+    start(),
+    call(`require("http").createServer(${JSON.stringify(options)}, () => {}).listen(80)`),
+    ...[1, 3].map((connection) => step({ type: "accept", connection, from: 1, port: 80 })),
+    step({ type: "data", connection: 1, body: "PUT / HTTP/1.1\r\n" }),
+    step({ type: "data", connection: 3, body: "PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\n" }),
+    ...[1, 2, 3].map(() => step({ type: "timer", name: "checkConnections:0" })),
+  ]);
+  assert.deepEqual(listening.timers, { "checkConnections:0": 50_000 });
+  /** @type {(command: any) => number[]} */
+  const timedOut = ({ body, connection }) => (body?.includes(" 408 ") ? [connection] : []);
+  assert.deepEqual(
+    answers.slice(-3).map(({ connections }) => connections.flatMap(timedOut)),
+    [[], [1], [3]],
+  );
+});
+
 test("importing the module outside concord changes nothing", () => {
   const program = `
     const snapshot = () => [setTimeout, Date, Math.random, process.stdout.write, process.emit, require("fs").readFileSync];
