@@ -121,10 +121,11 @@ class TCP extends Handle {
     if (this.#end !== undefined) current().outputs.connections.push({ type, connection: this.#end, ...fields });
   }
 
-  /** @param {{ type: string, body?: string }} input */
-  receive({ type, body = "" }) {
+  /** @param {{ type: string, body?: string, refused?: boolean }} input */
+  receive({ type, body = "", refused }) {
     if (type === "reset") this.#release();
-    if (this.#connecting) return this.#finishConnect(type === "connected" ? 0 : uv.UV_ECONNREFUSED);
+    if (type === "connected") return this.#finishConnect(0);
+    if (this.#connecting) return this.#finishConnect(refused ? uv.UV_ECONNREFUSED : uv.UV_ETIMEDOUT);
     this.#releaseTail();
     if (type === "data") {
       const length = below(SPLIT_ODDS) === 0 ? below(body.length) : body.length;

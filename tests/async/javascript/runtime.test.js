@@ -244,6 +244,13 @@ test("the timeouts of an HTTP server for headers and requests follow the node's 
   );
 });
 
+test("a failed connect is ECONNREFUSED only if the other node has refused it", () => {
+  const connect = call('return new Promise((resolve) => require("net").connect(80, "127.1.0.2").on("error", ({ code }) => resolve(code)))');
+  const reset = { type: "reset", connection: 0 };
+  const answers = converse("probe.js", [start(), connect, step({ ...reset, refused: true }), connect, step(reset)]);
+  assert.deepEqual([answers[2], answers[4]].map(replyOf), ["ECONNREFUSED", "ETIMEDOUT"]);
+});
+
 test("importing the module outside concord changes nothing", () => {
   const program = `
     const snapshot = () => [setTimeout, Date, Math.random, process.stdout.write, process.emit, require("fs").readFileSync];
