@@ -5,6 +5,7 @@
 const { readSync, writeSync, writeFileSync } = require("node:fs");
 
 const { exit } = process;
+process.argv.splice(1, 1);
 
 // `net` and `dgram` keep the timers and handles that exist when they are loaded, so the order matters.
 if (/** @type {any} */ (process).moduleLoadList.some((/** @type {string} */ name) => /^NativeModule (net|dgram)$/.test(name))) {
@@ -41,7 +42,6 @@ function* readLines() {
 }
 
 async function serve() {
-  process.argv.splice(1, 1);
   await modules.install(process.argv[1]);
   // This comes last, because it takes the patched objects as the originals.
   require("./globals.js").install();

@@ -1,11 +1,11 @@
 // @ts-check
-// Gives each incarnation its own listeners, environment and standard streams, and reports its unhandled errors.
+// Gives each incarnation its own listeners, arguments, environment and standard streams, and reports its unhandled errors.
 "use strict";
 
 const { writeFileSync } = require("node:fs");
 const { Readable, Writable } = require("node:stream");
 const { current, isRunning, refuse } = require("./incarnation.js");
-const { replace, wrap } = require("./patch.js");
+const { replace, whenLoaded, wrap } = require("./patch.js");
 
 const realPid = process.pid;
 
@@ -42,6 +42,36 @@ function makePrivate(key, create) {
 }
 
 /**
+ * Makes the subscribers of `diagnostics_channel` private. Built-in modules hold on to the shared channels, so each one
+ * forwards to a copy that belongs to the running incarnation.
+ * @param {{ Channel: Function }} exports
+ */
+function makeChannelsPrivate({ Channel: { prototype } }) {
+  const isCopy = Symbol("isCopy");
+  /** @type {() => Map<object, any>} */
+  const createCopies = () => new Map();
+  /** @type {(channel: any) => any} */
+  const copyOf = (channel) => {
+    if (channel[isCopy] || !isRunning()) return undefined;
+    const copies = current().local(createCopies);
+    if (!copies.has(channel)) copies.set(channel, { __proto__: prototype, name: channel.name, [isCopy]: true });
+    return copies.get(channel);
+  };
+  for (const name of Object.getOwnPropertyNames(prototype).filter((name) => name !== "constructor")) {
+    wrap(prototype, name, (call, args, channel) => {
+      const copy = copyOf(channel);
+      return copy ? copy[name](...args) : call(...args);
+    });
+  }
+  // A channel with subscribers has another prototype.
+  replace(prototype, {
+    get hasSubscribers() {
+      return copyOf(this)?.hasSubscribers ?? false;
+    },
+  });
+}
+
+/**
  * Passes an unhandled error to the program's listeners as Node.js does. Without one, the step fails.
  * @param {(...args: unknown[]) => boolean} emit
  * @param {unknown[]} args
@@ -59,7 +89,10 @@ function emitUnhandled(emit, [event, error, origin]) {
 
 function install() {
   const env = { ...process.env };
+  const { argv, execArgv } = process;
   makePrivate("env", () => ({ ...env }));
+  makePrivate("argv", () => [...argv]);
+  makePrivate("execArgv", () => [...execArgv]);
   // Node.js watches a signal through a listener of `newListener`. Without it, signal handlers have no effect.
   makePrivate("_events", () => Object.create(null));
   makePrivate("_eventsCount", () => 0);
@@ -67,6 +100,7 @@ function install() {
   makePrivate("stdout", createOutput);
   makePrivate("stderr", createOutput);
   Object.assign(console, { _stdout: process.stdout, _stderr: process.stderr });
+  whenLoaded("diagnostics_channel", makeChannelsPrivate);
   replace(process, { pid: 2, ppid: 1 });
   wrap(process, "emit", (emit, args) => {
     const isUnhandled = args[0] === "uncaughtException" || args[0] === "unhandledRejection";

@@ -251,6 +251,18 @@ test("a failed connect is ECONNREFUSED only if the other node has refused it", (
   assert.deepEqual([answers[2], answers[4]].map(replyOf), ["ECONNREFUSED", "ETIMEDOUT"]);
 });
 
+test("arguments and the subscribers of diagnostic channels are private to each start of each node", () => {
+  const code = `
+    const channels = require("diagnostics_channel");
+    const seen = [process.argv.push("added"), channels.hasSubscribers("event")];
+    channels.subscribe("event", (list) => list.push("heard"));
+    channels.channel("event").publish(seen);
+    return seen;`;
+  const answers = converse("probe.js", [start(), start(1), call(code), call(code, 1), call(code), restart, call(code)]);
+  const fresh = [3, false, "heard"];
+  assert.deepEqual([answers[2], answers[3], answers[4], answers[6]].map(replyOf), [fresh, fresh, [4, true, "heard", "heard"], fresh]);
+});
+
 test("importing the module outside concord changes nothing", () => {
   const program = `
     const snapshot = () => [setTimeout, Date, Math.random, process.stdout.write, process.emit, require("fs").readFileSync];
