@@ -66,8 +66,11 @@ function installPerformance() {
       return uptime();
     },
   });
-  // The timeline of marks and measures belongs to the process.
-  for (const name of ["mark", "measure", "timerify"]) wrap(performance, name, () => refuse(`performance.${name}`));
+  // The timeline of marks and measures belongs to the process, so nothing is recorded.
+  for (const entryType of ["mark", "measure"]) {
+    wrap(performance, entryType, (_, [name]) => ({ name, entryType, startTime: uptime(), duration: 0, detail: null }));
+  }
+  wrap(performance, "timerify", (_, [timed]) => timed);
 }
 
 function install() {

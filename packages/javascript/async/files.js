@@ -310,6 +310,7 @@ function install() {
   for (const [name, original] of Object.entries(originals)) {
     if (name.endsWith("Sync") && Reflect.get(fs, name) === original) intercept(fs, name, () => refuse(`fs.${name.slice(0, -4)}`));
   }
+  replace(os, { tmpdir: () => (isRunning() ? current().directory.path : temporaryFolder) });
   replace(process, { cwd: () => (isRunning() ? current().directory.path : cwd()) });
 }
 

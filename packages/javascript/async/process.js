@@ -4,6 +4,7 @@
 
 const { writeFileSync } = require("node:fs");
 const { Readable, Writable } = require("node:stream");
+const { failure } = require("./errors.js");
 const { current, isRunning, refuse } = require("./incarnation.js");
 const { replace, whenLoaded, wrap } = require("./patch.js");
 
@@ -102,6 +103,13 @@ function install() {
   Object.assign(console, { _stdout: process.stdout, _stderr: process.stderr });
   whenLoaded("diagnostics_channel", makeChannelsPrivate);
   replace(process, { pid: 2, ppid: 1 });
+  wrap(process, "exit", (exit, [code]) => {
+    if (!isRunning()) return exit(code);
+    // The step fails even if the program catches or tolerates the exception, which only unwinds the stack.
+    const error = new Error(`the program has called process.exit(${code ?? ""})`);
+    current().failure ??= failure(error);
+    throw error;
+  });
   wrap(process, "emit", (emit, args) => {
     const isUnhandled = args[0] === "uncaughtException" || args[0] === "unhandledRejection";
     return isUnhandled && isRunning() ? emitUnhandled(emit, args) : emit(...args);

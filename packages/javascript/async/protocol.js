@@ -11,6 +11,7 @@ const { apply, load, observe, program, runTask, start } = require("./program.js"
 const { schedule } = require("./timers.js");
 
 const MAX_NODES = 8;
+const MAX_OUTPUTS = 200;
 const RESTRICTIONS = [
   "ready callbacks run in the runtime's order",
   "file operations are atomic and keep unsynced writes",
@@ -86,6 +87,12 @@ function report(incarnation, skip, { isStart, hasStep }) {
   return runTask(incarnation, () => {
     try {
       const observed = observe(skip);
+      const count = Object.values(incarnation.outputs).flat().length;
+      if (count > MAX_OUTPUTS) {
+        incarnation.unsupported(
+          `a step has ${count} datagrams, replies and socket operations, but the maximum is ${MAX_OUTPUTS}; use smaller batches`,
+        );
+      }
       const { timers, reset } = schedule().fields();
       return { ordered: true, ...observed, timers, ...(hasStep && { ...incarnation.outputs, reset }), ...(isStart && features()) };
     } catch (error) {

@@ -32,7 +32,7 @@ const EXPORTS = {
   inspector: ["open"],
   module: ["register", "registerHooks"],
   perf_hooks: ["monitorEventLoopDelay"],
-  process: ["abort", "chdir", "dlopen", "execve", "exit", "kill"],
+  process: ["abort", "chdir", "dlopen", "execve", "kill"],
   sqlite: ["DatabaseSync"],
   tls: ["connect", "createServer"],
   // A new context has the real clock and the real random numbers.

@@ -33,7 +33,6 @@ const ATTEMPTS = [
   ["the host c.localhost", 'await require("dns/promises").lookup("c.localhost")'],
   ["a query to a DNS server", 'const dns = new (require("dns").Resolver)(); dns.setServers(["127.0.0.1"]); dns.resolve4("a", () => {})'],
   ["multicast", 'require("dgram").createSocket("udp4").addMembership("127.0.0.1")'],
-  ["process.exit", "process.exit(0)"],
   ["process.kill", "process.kill(process.pid, 0)"],
   ["process.chdir", 'process.chdir(".")'],
   ["reading standard input", 'process.stdin.on("data", () => {})'],
@@ -55,6 +54,7 @@ const ATTEMPTS = [
   ["the native addon addon.node", `require(${JSON.stringify(addon)})`],
   ["a loop that waits for the clock", "for (const end = Date.now() + 1; Date.now() < end; );"],
   ["a step has run 100000 callbacks", "for (;;) await new Promise(setImmediate);"],
+  ["a step has 201 datagrams", "for (let count = 0; count < 200; count++) host.send(1, count);"],
   // It comes last, because the property stays in the process.
   ["the permanent property shared", 'Reflect.defineProperty(globalThis, "shared", { value: 1 })'],
 ];

@@ -263,6 +263,18 @@ test("arguments and the subscribers of diagnostic channels are private to each s
   assert.deepEqual([answers[2], answers[3], answers[4], answers[6]].map(replyOf), [fresh, fresh, [4, true, "heard", "heard"], fresh]);
 });
 
+test("process.exit fails its step, although the program catches the exception", () => {
+  const [, { error }] = converse("probe.js", [start(), call("try { process.exit(1) } catch {}")]);
+  assert.match(error, /^Error: the program has called process\.exit\(1\)\n.*probe\.js/s);
+});
+
+test("temporary files lie in the node's directory, and performance marks are not recorded", () => {
+  const code = `
+    performance.measure("work", performance.mark("begin").name);
+    return [require("os").tmpdir() === host.directory, performance.getEntries()];`;
+  assert.deepEqual(replyOf(converse("probe.js", [start(), call(code)])[1]), [true, []]);
+});
+
 test("importing the module outside concord changes nothing", () => {
   const program = `
     const snapshot = () => [setTimeout, Date, Math.random, process.stdout.write, process.emit, require("fs").readFileSync];
