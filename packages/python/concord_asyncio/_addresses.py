@@ -8,8 +8,9 @@ from typing import Any
 from ._failures import refuse
 from ._patch import replace
 
-_LOOPBACK = "127.0.0.1"
-_LOCAL = ("", "localhost", _LOOPBACK, "0.0.0.0", "::", "::1")
+LOOPBACK = "127.0.0.1"
+WILDCARD = "0.0.0.0"
+_LOCAL = ("", "localhost", LOOPBACK, WILDCARD, "::", "::1")
 _MAPPED = "::ffff:"
 _PROTOCOLS = {socket.SOCK_STREAM: socket.IPPROTO_TCP, socket.SOCK_DGRAM: socket.IPPROTO_UDP}
 
@@ -49,7 +50,7 @@ def resolve(host: str | bytes) -> str:
     """Returns the IPv4 address of a host. Loopback addresses and wildcards stay such."""
     text = _text(host)
     if text in _LOCAL:
-        return "0.0.0.0" if text in ("", "0.0.0.0", "::") else _LOOPBACK
+        return WILDCARD if text in ("", WILDCARD, "::") else LOOPBACK
     return address(node_of(text))
 
 
@@ -57,7 +58,7 @@ def socket_address(family: int, host: str, port: int) -> tuple[Any, ...]:
     """Returns an IPv4 address and a port in the form of this family."""
     if family != socket.AF_INET6:
         return host, port
-    return {_LOOPBACK: "::1", "0.0.0.0": "::"}.get(host, _MAPPED + host), port, 0, 0
+    return {LOOPBACK: "::1", WILDCARD: "::"}.get(host, _MAPPED + host), port, 0, 0
 
 
 def _name(node: int) -> str:
@@ -77,7 +78,7 @@ def _getaddrinfo(
     flags: int = 0,
 ) -> list[tuple[Any, ...]]:
     if host is None:
-        host = "" if flags & socket.AI_PASSIVE else _LOOPBACK
+        host = "" if flags & socket.AI_PASSIVE else LOOPBACK
     family = socket.AddressFamily(family or socket.AF_INET)
     target = socket_address(family, resolve(host), int(port or 0))
     return [(family, kind, it, "", target) for kind, it in _PROTOCOLS.items() if type in (0, kind)]

@@ -139,7 +139,8 @@ class Connection(Stream):
         elif event["type"] == "reset":
             self._release()
             lost = errno.EPIPE if self.has_ended else errno.ECONNRESET
-            self.error = lost if self.is_connected else errno.ECONNREFUSED
+            failed = errno.ECONNREFUSED if event.get("refused") else errno.ETIMEDOUT
+            self.error = lost if self.is_connected else failed
         else:
             data, seed = _wire.decode(event["body"]), event.get("seed", 0)
             if _random(seed, 0) % _SPLIT_ODDS == 0:

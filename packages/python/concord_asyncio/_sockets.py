@@ -15,6 +15,7 @@ from typing import Any, NoReturn
 from concord_node import Body
 
 from . import _addresses, _wire
+from ._addresses import LOOPBACK, WILDCARD
 from ._connections import Connection, LocalStream, Stream, os_error
 from ._failures import refusal, refuse
 from ._patch import replace
@@ -25,6 +26,7 @@ _EPHEMERAL_PORTS = range(32768, 61000)
 _MAX_DATAGRAM = 65507
 _BUFFER_SIZE = 212992
 _KEEPALIVE = (socket.SOL_SOCKET, socket.SO_KEEPALIVE)
+_REUSEPORT = (socket.SOL_SOCKET, socket.SO_REUSEPORT)
 _NONBLOCK = getattr(socket, "SOCK_NONBLOCK", 0)
 _TYPE_FLAGS = _NONBLOCK | getattr(socket, "SOCK_CLOEXEC", 0)
 
@@ -32,7 +34,6 @@ Address = tuple[Any, ...]
 
 # The references are weak, because a socket closes when the program drops it.
 by_descriptor = weakref.WeakValueDictionary[int, "Socket"]()
-_by_port = weakref.WeakValueDictionary[tuple[int, int, int], "Socket"]()
 _port_counter = 0
 
 messages: list[tuple[int, Body]] = []
@@ -47,31 +48,57 @@ def skip_ports(incarnation: int) -> None:
 
 def accept(number: int, node: int, port: int) -> None:
     """Hands a new connection to the listener on this port, or refuses it."""
-    connection, listener = Connection(number), _bound(socket.SOCK_STREAM, port)
-    if listener is None or listener._backlog is None:
-        connection.close(abort=True)
-        return
-    accepted = Socket(listener.family)
-    accepted._options = listener._options.copy()
-    accepted._local = (_addresses.address(_addresses.own_node), port)
-    # concord does not tell the port of the other end.
-    accepted._attach(connection, (_addresses.address(node), _ephemeral_port()))
-    listener._backlog.append(accepted)
+    connection = Connection(number)
+    for source, host in _routes(node, port):
+        for listener in _reachable(socket.SOCK_STREAM, host, port):
+            if listener._backlog is not None:
+                accepted = Socket(listener.family)
+                accepted._options = listener._options.copy()
+                accepted._local = (host, port)
+                # concord does not tell the port of the other end.
+                accepted._attach(connection, (source, _ephemeral_port()))
+                listener._backlog.append(accepted)
+                return
+    connection.close(abort=True)
 
 
 def deliver(node: int, datagram: Body) -> None:
-    """Hands a datagram to the socket on its port, if there is one."""
-    source, destination = datagram["ports"]
-    receiver = _bound(socket.SOCK_DGRAM, destination)
-    if receiver is None:
-        return
-    host, port = receiver._remote or (_addresses.address(node), source)
-    if (_addresses.node_of(host), port) == (node, source):
-        receiver._datagrams.append((_wire.decode(datagram["data"]), receiver._show((host, port))))
+    """Hands a datagram to the socket on its address and port, if there is one."""
+    hosts = datagram.get("hosts") or (_addresses.address(node), _own_address())
+    source, destination = zip(hosts, datagram["ports"], strict=True)
+    for receiver in _reachable(socket.SOCK_DGRAM, *destination):
+        if receiver._remote in (None, source):
+            receiver._datagrams.append((_wire.decode(datagram["data"]), receiver._show(source)))
+            return
 
 
-def _bound(kind: int, port: int) -> Socket | None:
-    return _by_port.get((socket.AF_INET, kind, port)) or _by_port.get((socket.AF_INET6, kind, port))
+def _routes(node: int, port: int) -> list[tuple[str, str]]:
+    """Returns the hosts from and to which a new connection may lead.
+
+    concord tells only the node. If that is this one, its connecting sockets tell the rest.
+    """
+    routes = [
+        (it._source_host(it._remote[0]), it._remote[0])
+        for it in by_descriptor.values()
+        if it._stream and not it._stream.is_connected and not it._stream.is_broken
+        if it._remote and it._remote[1] == port
+        if node == _addresses.own_node == _addresses.node_of(it._remote[0])
+    ]
+    return routes or [(_addresses.address(node), _own_address())]
+
+
+def _own_address() -> str:
+    return _addresses.address(_addresses.own_node)
+
+
+def _bound(kind: int, port: int) -> list[Socket]:
+    return [it for it in by_descriptor.values() if it._bound_port == port and it.type == kind]
+
+
+def _reachable(kind: int, host: str, port: int) -> list[Socket]:
+    """Returns the sockets that may get the traffic for an address, the best match first."""
+    sockets = sorted(_bound(kind, port), key=lambda it: it.family)
+    return [it for name in (host, WILDCARD) for it in sockets if it._local == (name, port)]
 
 
 def _ephemeral_port() -> int:
@@ -104,6 +131,8 @@ class Socket:
         self.timeout = 0.0 if type & _NONBLOCK else socket.getdefaulttimeout()
         self._options: dict[tuple[int, int], Any] = {}
         self._local: tuple[str, int] | None = None
+        # An accepted socket has a local address, but does not occupy its port.
+        self._bound_port: int | None = None
         self._remote: tuple[str, int] | None = None
         self._stream: Stream | None = None
         self._backlog: deque[Socket] | None = None
@@ -180,7 +209,7 @@ class Socket:
 
     def getsockname(self) -> Address:
         self._require_open()
-        return self._show(self._local or ("0.0.0.0", 0))
+        return self._show(self._local or (WILDCARD, 0))
 
     def getpeername(self) -> Address:
         self._require_open()
@@ -197,11 +226,12 @@ class Socket:
         if host.startswith("127.1.") and _addresses.node_of(host) != _addresses.own_node:
             raise os_error(errno.EADDRNOTAVAIL)
         port = port or _ephemeral_port()
-        # All addresses of a node are one interface, on which the first socket gets the traffic.
-        owner = _by_port.setdefault((self.family, self.type, port), self)
-        if owner._local and (owner._local[0] == host or "0.0.0.0" in (owner._local[0], host)):
-            raise os_error(errno.EADDRINUSE)
-        self._local = (host, port)
+        for rival in _bound(self.type, port):
+            overlaps = host == WILDCARD or rival._local in ((host, port), (WILDCARD, port))
+            is_shared = self._options.get(_REUSEPORT) and rival._options.get(_REUSEPORT)
+            if rival.family == self.family and overlaps and not is_shared:
+                raise os_error(errno.EADDRINUSE)
+        self._local, self._bound_port = (host, port), port
 
     def listen(self, backlog: int = 0) -> None:
         self._bind_implicitly("")
@@ -223,9 +253,10 @@ class Socket:
             raise os_error(error)
 
     def connect_ex(self, address: Address) -> int:
-        remote = self._parse(address)
-        node = _addresses.node_of(remote[0])
-        self._bind_implicitly(_addresses.address(_addresses.own_node))
+        remote = self._parse_remote(address)
+        if not self._can_reach(remote[0]):
+            return errno.EINVAL
+        self._bind_implicitly(self._source_host(remote[0]))
         if self.type == socket.SOCK_DGRAM:
             self._remote = remote
             return 0
@@ -235,7 +266,7 @@ class Socket:
             return errno.EISCONN if stream.is_connected else errno.EALREADY
         if self.getblocking():
             self._block("connect")
-        self._attach(Connection.open(node, remote[1]), remote)
+        self._attach(Connection.open(_addresses.node_of(remote[0]), remote[1]), remote)
         return errno.EINPROGRESS
 
     def send(self, data: Any, flags: int = 0) -> int:
@@ -255,12 +286,16 @@ class Socket:
         if self.type == socket.SOCK_STREAM:
             self._connected_stream().write(payload)
             return len(payload)
-        remote = self._remote if address is None else self._parse(address)
+        remote = self._remote if address is None else self._parse_remote(address)
         if remote is None:
             raise os_error(errno.EDESTADDRREQ)
         if len(payload) > _MAX_DATAGRAM:
             raise os_error(errno.EMSGSIZE)
+        if not self._can_reach(remote[0]):
+            raise os_error(errno.EINVAL)
         body = {"ports": [self._bind_implicitly(""), remote[1]], "data": _wire.encode(payload)}
+        if LOOPBACK in (hosts := [self._source_host(remote[0]), remote[0]]):
+            body["hosts"] = hosts
         messages.append((_addresses.node_of(remote[0]), body))
         return len(payload)
 
@@ -301,8 +336,6 @@ class Socket:
             return
         by_descriptor.pop(self._descriptor, None)
         self._descriptor = -1
-        if self._local and _by_port.get(key := (self.family, self.type, self._local[1])) is self:
-            del _by_port[key]
         if self._stream:
             linger = self._options.get((socket.SOL_SOCKET, socket.SO_LINGER), bytes(8))
             is_lingering, seconds = struct.unpack("ii", linger)
@@ -329,6 +362,14 @@ class Socket:
         assert self._local is not None
         return self._local[1]
 
+    def _source_host(self, destination: str) -> str:
+        if self._local and self._local[0] != WILDCARD:
+            return self._local[0]
+        return LOOPBACK if destination == LOOPBACK else _own_address()
+
+    def _can_reach(self, host: str) -> bool:
+        return self._source_host(host) != LOOPBACK or host in (LOOPBACK, _own_address())
+
     def _connected_stream(self) -> Stream:
         if self._stream is None:
             raise os_error(errno.ENOTCONN)
@@ -346,6 +387,10 @@ class Socket:
     def _show(self, address: tuple[str, int]) -> Address:
         return _addresses.socket_address(self.family, *address)
 
+    def _parse_remote(self, address: Address) -> tuple[str, int]:
+        host, port = self._parse(address)
+        return LOOPBACK if host == WILDCARD else host, port
+
     @staticmethod
     def _parse(address: Address) -> tuple[str, int]:
         if address[1] not in range(65536):
@@ -359,8 +404,8 @@ def _socketpair(
     if type & ~_TYPE_FLAGS != socket.SOCK_STREAM:
         refuse("a pair of datagram sockets")
     first, second, stream = Socket(type=type), Socket(type=type), LocalStream()
-    first._attach(stream, ("127.0.0.1", 0))
-    second._attach(stream.peer, ("127.0.0.1", 0))
+    first._attach(stream, (LOOPBACK, 0))
+    second._attach(stream.peer, (LOOPBACK, 0))
     return first, second
 
 

@@ -1,7 +1,8 @@
 """The bodies of segments and messages, and their descriptions in reports.
 
 A segment is a string with one character for each byte. A UDP datagram is an object with `ports`
-and such a string in `data`. A message of `Host.send` is an object with its body in `json`.
+and such a string in `data`, and with `hosts` if one of them is the loopback address. A message of
+`Host.send` is an object with its body in `json`.
 """
 
 from __future__ import annotations

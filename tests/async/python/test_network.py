@@ -69,6 +69,56 @@ def test_port_without_a_listener_refuses(node: Node) -> None:
     assert commands(accept(node, port=80)) == []
 
 
+@pytest.mark.parametrize(
+    ("refused", "error"), [(True, "ConnectionRefusedError"), (False, "TimeoutError")]
+)
+def test_failed_connect_times_out_unless_refused(node: Node, refused: bool, error: str) -> None:
+    node.execute(CONNECT)
+    assert node.step("reset", connection=0, refused=refused)["error"].startswith(error)
+
+
+@pytest.mark.parametrize(
+    ("bound", "sender", "dialled", "is_reached"),
+    [
+        ("localhost", 1, "a", False),
+        ("localhost", 0, "a", False),
+        ("localhost", 0, "localhost", True),
+        ("a", 1, "a", True),
+        ("a", 0, "a", True),
+        ("a", 0, "localhost", False),
+        ("", 0, "localhost", True),
+    ],
+)
+def test_socket_is_reached_only_through_its_address(
+    program: Program, node: Node, bound: str, sender: int, dialled: str, is_reached: bool
+) -> None:
+    node.execute(f"""
+        tcp, udp = socket.create_server(({bound!r}, 80)), socket.socket(type=socket.SOCK_DGRAM)
+        udp.bind(({bound!r}, 80))
+    """)
+    client = Node(program, index=1, instance=1) if sender else node
+    [[_, body]] = client.execute(f"""
+        socket.socket(type=socket.SOCK_DGRAM).sendto(b"x", ({dialled!r}, 80))
+        await asyncio.open_connection({dialled!r}, 80)
+    """)["sends"]
+    node.step("receive", body=body, **{"from": sender})
+    node.step("accept", connection=1, port=80, **{"from": sender})
+    assert node.evaluate("len(select.select([tcp, udp], [], [], 0)[0])") == 2 * is_reached
+
+
+def test_loopback_socket_cannot_send_to_another_node(node: Node) -> None:
+    node.execute("udp = socket.socket(type=socket.SOCK_DGRAM); udp.bind(('localhost', 0))")
+    assert node.evaluate("udp.connect_ex(('b', 80)) == errno.EINVAL")
+    assert "Invalid argument" in node.execute("udp.sendto(b'x', ('b', 80))")["error"]
+
+
+def test_port_is_shared_only_with_reuse_port(node: Node) -> None:
+    node.execute("shared = [socket.create_server(('', 80), reuse_port=True) for _ in 'xy']")
+    node.execute("shared[0].close()")
+    assert commands(accept(node)) == []
+    assert "in use" in node.execute("socket.create_server(('', 80))")["error"]
+
+
 def test_closing_a_listener_resets_its_backlog(node: Node) -> None:
     node.execute("listener = socket.create_server(('', 80))")
     accept(node)
@@ -104,7 +154,7 @@ def test_raw_socket_can_be_polled(node: Node, poller: str) -> None:
     """)
     ready = "[len(poller.poll(0)), len(select.select([], [raw], [], 0)[1])]"
     assert node.evaluate(ready) == [0, 0]
-    node.step("reset", connection=0)
+    node.step("reset", connection=0, refused=True)
     assert node.evaluate(ready) == [1, 1]
     assert node.evaluate("raw.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) == errno.ECONNREFUSED")
 
