@@ -11,7 +11,9 @@ import signal
 import sys
 import threading
 import time
+from collections.abc import Callable
 from typing import Any
+from urllib.parse import parse_qsl, unquote, urlsplit
 
 from ._failures import refusal, refuse
 from ._patch import replace
@@ -34,12 +36,13 @@ _ESCAPES = {
 _COMMANDS = {"subprocess.Popen", "os.system", "os.posix_spawn"}
 # The positions of the arguments that name a changed file.
 _WRITES = {
-    **dict.fromkeys(["open", "sqlite3.connect", "os.mkdir", "os.remove", "os.rmdir"], (0,)),
+    **dict.fromkeys(["open", "os.mkdir", "os.remove", "os.rmdir"], (0,)),
     **dict.fromkeys(["os.truncate", "os.chmod", "os.chown", "os.utime", "shutil.rmtree"], (0,)),
+    **dict.fromkeys(["os.setxattr", "os.removexattr"], (0,)),
     **dict.fromkeys(["os.rename", "os.link"], (0, 1)),
     "os.symlink": (1,),
 }
-_EVENTS = {*_ESCAPES, *_COMMANDS, *_WRITES, "os.chdir"}
+_EVENTS = {*_ESCAPES, *_COMMANDS, *_WRITES, "os.chdir", "sqlite3.connect"}
 
 _wait = threading.Condition.wait
 
@@ -67,11 +70,23 @@ def enter_node(directory: str) -> None:
     _phase, _directory = _Phase.NODE, directory + os.sep
 
 
+def check_database(name: str) -> None:
+    """Refuses an SQLite file name or URI through which a write could escape."""
+    if name.startswith("file:"):
+        uri = urlsplit(name)
+        if dict(parse_qsl(uri.query)).get("mode") not in ("ro", "memory"):
+            _check_write(unquote(uri.path))
+    else:
+        _check_write(name)
+
+
 def _audit(event: str, arguments: tuple[Any, ...]) -> None:
     if event not in _EVENTS or _phase is _Phase.ROUTER:
         return
     if event in _ESCAPES:
         refuse(_ESCAPES[event])
+    elif event == "sqlite3.connect":
+        check_database(os.fsdecode(arguments[0]))
     elif event in _WRITES:
         if event == "open" and not arguments[2] & _WRITE_FLAGS:
             if arguments[0] in ("/dev/random", "/dev/urandom"):
@@ -98,6 +113,14 @@ def _check_write(file: Any) -> None:
         refuse(f"writing {path!r} outside the node's directory", "use `host.directory`")
 
 
+def _checked(create: Callable[..., None]) -> Callable[..., None]:
+    def checked(path: Any, *arguments: object, **options: object) -> None:
+        _check_write(path)
+        create(path, *arguments, **options)
+
+    return checked
+
+
 def _sleep(seconds: float) -> None:
     if seconds > 0:
         refuse("time.sleep", "use `await asyncio.sleep`")
@@ -112,6 +135,8 @@ def _wait_for_thread(self: threading.Condition, timeout: float | None = None) ->
 def install() -> None:
     replace(time, sleep=_sleep)
     replace(os, fsync=lambda _: None, fdatasync=lambda _: None, sync=lambda: None)
+    # These have no audit event.
+    replace(os, mkfifo=_checked(os.mkfifo), mknod=_checked(os.mknod))
     # Threads have no audit event before Python 3.12.
     thread = refusal("a thread")
     replace(_thread, start_new=thread, start_new_thread=thread, start_joinable_thread=thread)

@@ -15,8 +15,8 @@ from concord_node import _reserve_stdout
 
 _PACKAGE = os.path.dirname(os.path.abspath(__file__))
 _ADDR_NO_RANDOMIZE = 0x0040000
-# These build on the real sockets, and a `.pth` file may have imported them.
-_REIMPORTED = ("asyncio", "ssl")
+# These copy what the runtime replaces, and a `.pth` file may have imported them.
+_REIMPORTED = ("asyncio", "sqlite3", "ssl")
 # The order matters, because a module copies the functions that exist when it is imported.
 _PARTS = (
     "_hashing",
@@ -27,6 +27,7 @@ _PARTS = (
     "_sockets",
     "_polling",
     "_guard",
+    "_sqlite",
     "_loop",
 )
 

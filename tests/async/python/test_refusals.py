@@ -6,6 +6,7 @@ Each case would be harmless if it did escape, and would reach only the test's ow
 import pytest
 from driver import Node
 
+OUTSIDE = "writing '../outside' outside the node's directory"
 REFUSALS = {
     "threading.Thread(target=int).start()": "a thread",
     "import _thread; _thread.start_new_thread(int, ())": "a thread",
@@ -38,9 +39,17 @@ REFUSALS = {
     "signal.alarm(100)": "signal.alarm",
     "signal.raise_signal(signal.SIGCHLD)": "signal.raise_signal",
     "signal.pthread_kill(threading.get_ident(), 0)": "sending a signal",
-    "open('../outside', 'w')": "writing '../outside' outside the node's directory",
-    "os.mkdir('../outside')": "writing '../outside' outside the node's directory",
+    "open('../outside', 'w')": OUTSIDE,
+    "os.mkdir('../outside')": OUTSIDE,
     "os.symlink('..', 'up'); open('up/x', 'w')": "writing 'up/x' outside the node's directory",
+    "os.mkfifo('../outside')": OUTSIDE,
+    "os.mknod('../outside')": OUTSIDE,
+    "import sqlite3; sqlite3.connect('file:%2E./outside?mode=rwc', uri=True)": OUTSIDE,
+    "import sqlite3; sqlite3.connect('').execute(\"ATTACH '../outside' AS o\")": OUTSIDE,
+    "import sqlite3; sqlite3.Connection('').execute('VACUUM INTO ?', ['../outside'])": OUTSIDE,
+    "import sqlite3; sqlite3.connect('').execute('ATTACH ? AS o', ['../outside'])": (
+        "ATTACH with a computed file name"
+    ),
     "os.chdir('..')": "changing the working directory",
     "asyncio.run(asyncio.sleep(0))": "asyncio.run",
     "asyncio.new_event_loop().run_until_complete(asyncio.sleep(0))": "running an event loop",
@@ -65,6 +74,10 @@ def test_harmless_calls_are_allowed(node: Node) -> None:
         with threading.Lock(), open(os.devnull, "w") as null:
             print("discarded", file=null)
         print("printed")
+        import sqlite3
+        sqlite3.connect("file:../name?mode=memory", uri=True)
+        database = sqlite3.connect("file:inside", uri=True)
+        database.executescript("VACUUM; VACUUM INTO 'copy'; ATTACH 'copy' AS copy")
     """)
     assert answer["replies"] == [[0, None]]
 
