@@ -28,6 +28,7 @@ _PARTS = (
     "_polling",
     "_guard",
     "_sqlite",
+    "_waiters",
     "_loop",
 )
 

@@ -15,7 +15,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any, NoReturn
 
-from . import _clock
+from . import _clock, _waiters
 from ._failures import is_user_code, refusal, refuse, stack
 from ._patch import replace
 
@@ -60,7 +60,7 @@ class Loop(asyncio.selector_events.BaseSelectorEventLoop):
     def __init__(self) -> None:
         super().__init__(_Selector())
         self._serial = 0
-        # The exceptions of this step's callbacks, and the tasks that have failed in it.
+        # The exceptions of this step's callbacks, and the failed tasks that may be unhandled.
         self.failures: list[BaseException | asyncio.Future[Any]] = []
 
     def enter(self) -> None:
@@ -79,17 +79,20 @@ class Loop(asyncio.selector_events.BaseSelectorEventLoop):
             is_due = self._scheduled and self._scheduled[0].when() <= self.time()
             if not (self._ready or is_due or self._selector.select()):
                 return
-        raise RuntimeError(f"{self._busy_task()} spins without waiting for a timer or a socket")
+        # A real loop would go on, and its timers would fire, so this is no fault of the program.
+        refuse(f"busy waiting in {self._busy_task()}", "wait for an event, or sleep longer than 0")
 
     def take_unhandled(self) -> list[BaseException]:
-        """Returns the exceptions of this step that nothing has handled."""
+        """Returns the exceptions that nothing has handled, and that nothing is waiting for."""
         errors = []
-        for failure in self.failures:
+        failures, self.failures = self.failures, []
+        for failure in failures:
             if isinstance(failure, BaseException):
                 errors.append(failure)
+            elif failure._log_traceback and _waiters.is_awaited(failure):
+                self.failures.append(failure)
             elif failure._log_traceback and (error := failure.exception()):
                 errors.append(error)
-        self.failures.clear()
         return errors
 
     def timers(self) -> dict[str, float]:
@@ -199,6 +202,15 @@ def _record_failure(self: asyncio.Future[Any], exception: Any) -> None:
     # The result of `gather` takes over the exceptions of its tasks.
     if isinstance(self, asyncio.Task) or type(self).__name__ == "_GatheringFuture":
         loop.failures.append(self)
+        if isinstance(exception, AssertionError):
+            for gathering in _waiters.gatherings(self):
+                loop.call_soon(_record_if_dropped, exception, gathering)
+
+
+def _record_if_dropped(error: AssertionError, gathering: asyncio.Future[Any]) -> None:
+    # After its first failure, `gather` marks all further exceptions as retrieved.
+    if gathering._exception not in (None, error):
+        loop.failures.append(error)
 
 
 loop = Loop()

@@ -22,6 +22,7 @@ _COLLECTION_PERIOD = 500
 _RESTRICTIONS = [
     "ready tasks run in asyncio's order",
     "files keep unsynced writes",
+    "file times are real",
 ]
 
 
@@ -58,6 +59,8 @@ class Node:
         try:
             for event in request["inputs"]:
                 self._step(event)
+                if unhandled := self._unhandled():
+                    return unhandled
             for name in "view", "ops":
                 if name not in skip and hasattr(self._app, name):
                     answer[name] = _copy(getattr(self._app, name)(), name)
@@ -89,10 +92,17 @@ class Node:
             gc.collect()
         self._dispatch(event)
         loop.run_until_idle()
+
+    def _unhandled(self) -> Body | None:
+        """Returns the answer that reports a failed task or callback, if there is one."""
         for unhandled in loop.take_unhandled():
             for error in _leaves(unhandled):
                 if not isinstance(error, self._program.tolerate):
-                    raise error
+                    answer = failure(error)
+                    if "error" in answer:
+                        answer["error"] += "\nif a task may fail like this, see `tolerate` of `run`"
+                    return answer
+        return None
 
     def _dispatch(self, event: Body) -> None:
         match event["type"]:

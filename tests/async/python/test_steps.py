@@ -88,7 +88,9 @@ def test_failed_task_is_an_error_with_the_users_frames(node: Node) -> None:
         async def worker(): parse()
         task = asyncio.create_task(worker())
     """)
-    assert answer == {"error": "QueueEmpty: \n  at parse (call.py:1)\n  at worker (call.py:2)"}
+    *lines, advice = answer["error"].splitlines()
+    assert lines == ["QueueEmpty: ", "  at parse (call.py:1)", "  at worker (call.py:2)"]
+    assert "`tolerate`" in advice
     assert node.execute("0") == answer
 
 
@@ -109,7 +111,7 @@ def test_failed_task_is_an_error_with_the_users_frames(node: Node) -> None:
         ("{1}", "error", "TypeError: not JSON data: the reply is"),
         ("log.append(b'')", "error", "TypeError: not JSON data: view[0] is"),
         ("host.send(2, 0)", "error", "ValueError: unknown recipient 2"),
-        ("while True: await asyncio.sleep(0)", "error", "RuntimeError: `call` spins"),
+        ("while True: await asyncio.sleep(0)", "unsupported", "busy waiting in `call`"),
     ],
 )
 def test_failure_ends_the_step(node: Node, source: str, field: str, text: str) -> None:
@@ -134,6 +136,38 @@ def test_handled_and_tolerated_failures_are_no_errors(node: Node) -> None:
     """)
     assert answer["replies"] == [[0, None]]
     assert "tasks may fail with Tolerated" in node.started["restrictions"]
+
+
+@pytest.mark.parametrize(
+    ("waiter", "is_handled"),
+    [
+        ("await asyncio.gather(*tasks, return_exceptions=True)", True),
+        ("await asyncio.wait(tasks); tasks[0].exception()", True),
+        ("await asyncio.wait(tasks)", False),
+        ("await asyncio.wait(tasks[:1] + [asyncio.Future()], timeout=1)", False),
+        ("for it in asyncio.as_completed(tasks[:1]): await tasks[1]; await swallow(it)", True),
+        ("for it in asyncio.as_completed(tasks[:1]): await tasks[1]; it.close()", False),
+    ],
+)
+def test_failure_is_judged_when_its_waiter_ends(node: Node, waiter: str, is_handled: bool) -> None:
+    waiting = node.execute(f"""
+        async def fail(): raise KeyError
+        async def swallow(it): await asyncio.gather(it, return_exceptions=True)
+        tasks = [asyncio.create_task(it) for it in (fail(), asyncio.sleep(1))]
+        {waiter}
+    """)
+    answer = node.step("timer", name=min(waiting["timers"]))
+    assert answer.get("error", "").startswith("KeyError") != is_handled
+
+
+def test_gather_does_not_drop_an_assertion_after_its_first_failure(node: Node) -> None:
+    node.execute("""
+        async def fail(): raise KeyError
+        async def late(): await asyncio.sleep(1); assert False
+        try: await asyncio.gather(fail(), late())
+        except KeyError: pass
+    """)
+    assert "assertion" in node.step("timer", name="late:1")
 
 
 def test_invariants_are_listed_and_checked(program: Program, node: Node) -> None:
