@@ -69,7 +69,9 @@ class Release:
         packages = [package.format(self.version) for package in self.library.packages]
         packages += self.library.companions.get(self.version, [])
         stamp = self.directory / "installed"
-        if stamp.exists() and stamp.read_text().split() == packages:
+        # The installation links to this checkout.
+        contents = "\n".join([str(ROOT), *packages])
+        if stamp.exists() and stamp.read_text() == contents:
             return
         shutil.rmtree(self.directory, ignore_errors=True)
         self.directory.mkdir(parents=True)
@@ -93,7 +95,7 @@ class Release:
             for stub in self.library.stubs:
                 shutil.rmtree(modules / stub)
                 (modules / f"{stub}.js").touch()
-        stamp.write_text("\n".join(packages))
+        stamp.write_text(contents)
 
 
 def read_libraries() -> dict[str, Library]:
