@@ -145,10 +145,8 @@ impl<T> Streams<T> {
                     };
                     let is_answered =
                         kind == MoveKind::Deliver || stream.awaits_restart(conditions);
+                    let is_failed_connect = end.is_connecting() && event == ConnectionEvent::Reset;
                     let enabled = Move {
-                        is_refusal: end.is_connecting()
-                            && event == ConnectionEvent::Reset
-                            && is_answered,
                         kind,
                         name: stream.name,
                         is_opener: side == OPENER,
@@ -156,6 +154,7 @@ impl<T> Streams<T> {
                         to: end.node,
                         connection,
                         event,
+                        is_refusal: is_failed_connect && is_answered,
                     };
                     moves.push((enabled, stamp));
                 }
@@ -239,14 +238,10 @@ impl<T> Streams<T> {
                 stream.send(side, ConnectionEvent::Data(body.clone()), stamp);
             }
             (Command::Shutdown { .. }, Some((stream, side))) => stream.shut_down(side, stamp),
-            (Command::Close { .. }, Some((stream, side))) => {
-                stream.close(side, stamp);
-            }
-            (Command::Reset { .. }, Some((stream, side))) => {
-                stream.reset(side, stamp);
-            }
+            (Command::Close { .. }, Some((stream, side))) => stream.close(side, stamp),
+            (Command::Reset { .. }, Some((stream, side))) => stream.reset(side, stamp),
             (Command::Keepalive { .. }, Some((stream, side))) => {
-                stream.ends[side].must_learn = true
+                stream.ends[side].must_learn = true;
             }
         }
         Ok(())
@@ -344,10 +339,13 @@ impl<T> Stream<T> {
             _ => !is_cut,
         };
         // TCP sends a reset only once, but it takes a fault to lose it.
-        let awaits_reset = end
-            .queue
-            .back()
-            .is_some_and(|(last, _)| *last == ConnectionEvent::Reset);
+        let last = end.queue.back().map(|(segment, _)| segment);
+        let awaits_reset = last == Some(&ConnectionEvent::Reset);
+        let drop = fault(
+            self.is_broken && !awaits_reset,
+            MoveKind::Drop,
+            MoveKind::Lose,
+        );
         let reset = match end.phase {
             Phase::Pending => None,
             // Without a fault, a connect gets its answer before it times out.
@@ -360,12 +358,7 @@ impl<T> Stream<T> {
         let can_hang_up = peer.phase == Phase::Crashed && awaits_end && !has_segments;
         [
             (has_segments && can_arrive).then_some(MoveKind::Deliver),
-            fault(
-                self.is_broken && !awaits_reset,
-                MoveKind::Drop,
-                MoveKind::Lose,
-            )
-            .filter(|_| has_segments),
+            drop.filter(|_| has_segments),
             reset,
             (can_hang_up && can_arrive).then_some(MoveKind::Hangup),
         ]
