@@ -6,12 +6,12 @@ from collections.abc import Iterable
 from benchmark import BUG_SECONDS, Bug, OtherBug, Search, Survey
 from releases import Library
 
-_METHOD = f"""\
+_METHOD = """\
 # Historical bugs of asynchronous libraries
 
 This file is the output of:
 
-    python3 tools/libraries/async/run.py target/release/concord
+    python3 tools/libraries/async/run.py target/release/concord --seconds {seconds:g}
 
 Each library runs unmodified, through one file in [glue](glue) and one in [scenarios](scenarios).
 The glue offers ordinary operations, but its author had read the reports. [The bugs](bugs.toml) were
@@ -23,7 +23,7 @@ take further seconds. If a run ends with another finding, the next seed gets the
 
 A finding counts as the reported bug if it matches the bug's signature, and if `concord rerun` does
 not reproduce it on the fixed release. It counts as *shrunk* only if the shrinker has ended by
-itself within {BUG_SECONDS} CPU seconds.
+itself within {bug_seconds} CPU seconds.
 
 On a fixed or current release, the first finding is shrunk, and `--keep-going` gets the remaining
 time. A finding is a *false alarm* unless it is a listed bug that the release still has, or matches
@@ -33,7 +33,11 @@ walk of each cause is examined, so a real bug can hide a false alarm.
 
 
 def render(
-    libraries: list[Library], searches: list[Search], fixed: list[Survey], current: list[Survey]
+    libraries: list[Library],
+    searches: list[Search],
+    fixed: list[Survey],
+    current: list[Survey],
+    seconds: float,
 ) -> str:
     new = {bug for survey in current for bug in survey.explained if isinstance(bug, OtherBug)}
     found = sum(search.finding is not None for search in searches)
@@ -47,7 +51,11 @@ def render(
             "three in four (all)",
             f"{shrunk} of {len(searches)}; {found - shrunk} more found, but not fully shrunk",
         ],
-        ["false alarms on the fixed releases", "none", f"{alarms} on {len(fixed)} releases"],
+        [
+            "false alarms on the fixed releases",
+            "none in 300 CPU seconds each",
+            f"{alarms} on {len(fixed)} releases, in {seconds:g} CPU seconds each",
+        ],
         [
             "median lines of glue",
             "at most 40",
@@ -73,7 +81,8 @@ def render(
             ([it.name, it.code_lines, it.note] for it in libraries),
         ),
     }
-    return _METHOD + "".join(f"\n## {title}\n\n{text}" for title, text in sections.items())
+    method = _METHOD.format(seconds=seconds, bug_seconds=BUG_SECONDS)
+    return method + "".join(f"\n## {title}\n\n{text}" for title, text in sections.items())
 
 
 def search_row(search: Search) -> list[object]:

@@ -58,7 +58,7 @@ def run(benchmark: Benchmark, only: str | None, seconds: float) -> str:
         for library in libraries
         if only in (None, library.name)
     ]
-    return markdown.render(libraries, searches, fixed, current)
+    return markdown.render(libraries, searches, fixed, current, seconds)
 
 
 def check_quickly(benchmark: Benchmark, name: str) -> bool:
