@@ -16,7 +16,7 @@ while read -r line; do
     case $line in
         *'"describe":"AA=="'*) DESCRIPTION ;;
         *'"type":"data"'*) answer='{"error":"unexpected byte"}' ;;
-        *'"type":"call"'*) answer='{"state":1,"connections":[
+        *'"type":"call"}]'*) answer='{"state":1,"connections":[
             {"type":"connect","connection":0,"to":1,"port":80},{"type":"write","connection":0,"body":"AA=="}]}' ;;
         *) answer='{"state":0,"connections":[],"describes":true,"restrictions":["one thread"]}' ;;
     esac
