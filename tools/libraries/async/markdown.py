@@ -93,7 +93,7 @@ def search_row(search: Search) -> list[object]:
     if search.simulation.error:
         notes.append(search.simulation.error)
     elif not finding:
-        notes.append(f"{search.simulation.walks} walks with the last seed")
+        notes.append(f"walks of the last seed: {search.simulation.walks}")
     return [
         _link(bug),
         bug.buggy,
@@ -107,7 +107,8 @@ def search_row(search: Search) -> list[object]:
 
 
 def survey_row(survey: Survey) -> list[object]:
-    findings = [*map(_link, survey.explained), *(f"**{text}**" for text in survey.unexplained)]
+    findings = sorted(set(map(_link, survey.explained)))
+    findings += [f"**{text}**" for text in survey.unexplained]
     seconds = f"{survey.cpu_seconds:.0f}"
     return [survey.release, seconds, f"{survey.walks:,}", ", ".join(findings) or "none"]
 

@@ -13,6 +13,8 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
 CACHE = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "async-bugs"
+_PIP = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check"]
+_NPM = ["npm", "install", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"]
 
 
 @dataclass(frozen=True)
@@ -76,20 +78,9 @@ class Release:
         shutil.rmtree(self.directory, ignore_errors=True)
         self.directory.mkdir(parents=True)
         if self.library.is_python:
-            pip = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check"]
-            subprocess.run([*pip, "--no-deps", "--target", self.directory, *packages], check=True)
+            subprocess.run([*_PIP, "--no-deps", "--target", self.directory, *packages], check=True)
         else:
-            npm = [
-                "npm",
-                "install",
-                "--ignore-scripts",
-                "--no-audit",
-                "--no-fund",
-                "--loglevel=error",
-            ]
-            subprocess.run(
-                [*npm, "--prefix", self.directory, *packages], check=True, stdout=sys.stderr
-            )
+            subprocess.run([*_NPM, "--prefix", self.directory, *packages], check=True)
             modules = self.directory / "node_modules"
             (modules / "concord-check").symlink_to(ROOT / "packages/javascript")
             for stub in self.library.stubs:
