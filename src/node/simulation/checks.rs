@@ -1,5 +1,6 @@
 //! Checks the [properties](crate::properties::table) of a scenario on a live cluster.
 
+use std::cell::LazyCell;
 use std::sync::Arc;
 
 use concord_checker::checker::{Kind, abort_check};
@@ -87,7 +88,8 @@ impl Cluster {
             self.check_safety(|property| matches!(property, Property::Consistent(_)));
             let levels = self.unchecked_levels.take().into_iter();
             self.log.undecided.extend(levels.map(Level::name));
-            let calls = successful(&self.operations);
+            // A history that only invariants read has no premise, and so need not be converted.
+            let calls = LazyCell::new(|| successful(&self.operations));
             for (warning, holds) in self.plan.premises(&self.properties) {
                 if !self.log.reached.contains(&warning) && holds(&calls) {
                     self.log.reached.push(warning);
