@@ -17,7 +17,7 @@ pub(crate) struct Traffic {
     owner: Option<TimerId>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
 pub(crate) struct Stamp {
     /// The timer to which the segment belongs.
     owner: Option<TimerId>,

@@ -15,7 +15,7 @@ const OPENER: usize = 0;
 const ACCEPTOR: usize = 1;
 
 /// The connections, sorted by name. Each segment carries a stamp of the type `T`, which the rules ignore.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
 pub(crate) struct Streams<T>(Vec<Stream<T>>);
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
@@ -63,11 +63,14 @@ pub(crate) struct Conditions<'a> {
     pub(crate) lossy_nodes: u8,
 }
 
-impl<T> Streams<T> {
-    pub(crate) fn new() -> Self {
+// A derived implementation would need a default stamp.
+impl<T> Default for Streams<T> {
+    fn default() -> Self {
         Streams(Vec::new())
     }
+}
 
+impl<T> Streams<T> {
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

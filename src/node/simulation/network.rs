@@ -49,7 +49,7 @@ impl Network {
             nodes,
             links: (0..nodes * nodes).map(|_| VecDeque::new()).collect(),
             cuts: 0,
-            streams: Streams::new(),
+            streams: Streams::default(),
             origins: HashMap::default(),
         }
     }
