@@ -54,6 +54,8 @@ const run = startRuntime;
 /** Runs the runtime in a new process, because ES modules need flags, and `net` must not have been loaded. */
 function startRuntime() {
   const flags = ["--experimental-vm-modules", "--experimental-import-meta-resolve", "--no-warnings"];
+  // Each start creates new classes, so V8 keeps optimizing the same code again. Without inlining, that is cheaper.
+  flags.push("--no-turbo-inlining");
   const [major, minor] = process.versions.node.split(".").map(Number);
   // Older releases cannot link a copy of an ES module synchronously. The flag makes packages offer their CommonJS files.
   const linksSynchronously = major > 24 || (major === 24 && minor >= 8) || (major === 22 && minor >= 21);
@@ -62,7 +64,9 @@ function startRuntime() {
     throw new Error("an asynchronous program must be a file, because each start of a node evaluates it again");
   }
   const args = [...process.execArgv, ...flags, path.join(__dirname, "async", "main.js"), ...process.argv.slice(1)];
-  const result = spawnSync(process.execPath, args, { stdio: "inherit", env: { ...process.env, TZ: "UTC" } });
+  // TLS is refused, and parsing certificates can take longer than the rest of a launch.
+  const env = { ...process.env, TZ: "UTC", NODE_EXTRA_CA_CERTS: undefined };
+  const result = spawnSync(process.execPath, args, { stdio: "inherit", env });
   if (result.error) throw result.error;
   // The callbacks of modules that were loaded earlier must not run.
   process.removeAllListeners("exit");

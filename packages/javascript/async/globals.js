@@ -21,7 +21,9 @@ const originals = new Map();
 const createChanges = () => new Map();
 /** @type {Incarnation | undefined} The incarnation whose changes are in effect. */
 let owner;
-let hasLoadedModule = false;
+let mustCompareAll = false;
+/** Returns whether `globalThis` may differ from its original. */
+let hasGlobalChanged = () => true;
 
 /**
  * Makes later changes to an object private.
@@ -31,9 +33,9 @@ function track(target) {
   if (!originals.has(target)) originals.set(target, new Map(ownKeys(target).map((key) => [key, getOwnPropertyDescriptor(target, key)])));
 }
 
-/** Notes that a module has been evaluated. Only then are all objects compared, since that takes longer than most steps. */
-function noteModule() {
-  hasLoadedModule = true;
+/** Compares all tracked objects after this step. That takes longer than most steps, so it follows only likely changes. */
+function compareAll() {
+  mustCompareAll = true;
 }
 
 /**
@@ -60,6 +62,25 @@ function findChanges(target, original) {
 }
 
 /**
+ * Returns a function that detects assignments to `globalThis` and deletions from it. It runs after every step, so it is
+ * generated: V8 reads a property with a literal name many times faster than a descriptor.
+ */
+function watchGlobal() {
+  const comparisons = [];
+  const values = [];
+  for (const name of Object.getOwnPropertyNames(globalThis)) {
+    const { get, value } = /** @type {PropertyDescriptor} */ (getOwnPropertyDescriptor(globalThis, name));
+    const key = JSON.stringify(name);
+    comparisons.push(`is(${get ? `target.__lookupGetter__(${key})` : `target[${key}]`}, values[${values.length}])`);
+    values.push(get ?? value);
+  }
+  const hasValues = new Function("target", "values", "is", `return () => ${comparisons.join(" && ")}`)(globalThis, values, Object.is);
+  const countKeys = () => Object.keys(globalThis).length + Object.getOwnPropertySymbols(globalThis).length;
+  const count = countKeys();
+  return () => countKeys() !== count || !hasValues();
+}
+
+/**
  * Sets or deletes a property, and returns whether that was possible.
  * @param {object} target
  * @param {string | symbol} key
@@ -73,7 +94,8 @@ function put(target, key, descriptor) {
 function undoChanges() {
   if (!owner) return;
   const changed = owner.local(createChanges);
-  for (const target of hasLoadedModule ? originals.keys() : new Set([globalThis, ...changed.keys()])) {
+  if (!changed.has(globalThis) && hasGlobalChanged()) changed.set(globalThis, new Map());
+  for (const target of mustCompareAll ? originals.keys() : changed.keys()) {
     const original = /** @type {Properties} */ (originals.get(target));
     const changes = findChanges(target, original);
     if (changes.size > 0) changed.set(target, changes);
@@ -85,7 +107,7 @@ function undoChanges() {
     }
   }
   owner = undefined;
-  hasLoadedModule = false;
+  mustCompareAll = false;
 }
 
 /**
@@ -126,13 +148,25 @@ function install() {
   // A new property is permanent by default, and could not be undone.
   const define = Object.defineProperty;
   Object.defineProperty = (target, key, descriptor) => {
-    const isTracked =
-      originals.has(/** @type {object} */ (target)) && getOwnPropertyDescriptor(Object(target), key)?.configurable !== false;
-    return define(target, key, isTracked ? { ...descriptor, configurable: true } : descriptor);
+    if (!originals.has(/** @type {object} */ (target))) return define(target, key, descriptor);
+    compareAll();
+    const isPermanent = getOwnPropertyDescriptor(Object(target), key)?.configurable === false;
+    return define(target, key, isPermanent ? descriptor : { ...descriptor, configurable: true });
   };
+  // `watchGlobal` does not see a new property that is not enumerable.
+  for (const [holder, name] of /** @type {const} */ ([
+    [Object, "defineProperties"],
+    [Reflect, "defineProperty"],
+  ])) {
+    wrap(holder, name, (call, args) => {
+      if (originals.has(args[0])) compareAll();
+      return call(...args);
+    });
+  }
   const classes = [Array, Buffer, Date, Error, EventEmitter, Function, Map, Number, Object, Promise, Set, String, Symbol];
   for (const target of [globalThis, console, JSON, Math, process, Reflect, ...classes, ...classes.map((type) => type.prototype)])
     track(target);
+  hasGlobalChanged = watchGlobal();
 }
 
-module.exports = { install, noteModule, redoChanges, track, undoChanges };
+module.exports = { compareAll, install, redoChanges, track, undoChanges };

@@ -2,14 +2,22 @@
 // An incarnation is a node from a start to the next crash. It has its own event loop, which runs only during its steps.
 "use strict";
 
+const { AsyncResource } = require("node:async_hooks");
 const { callers, failure, frames } = require("./errors.js");
 
-const realSetImmediate = setImmediate;
+const { _tickCallback: runTicksAndMicrotasks, getActiveResourcesInfo } = /** @type {any} */ (process);
 const MAX_TASKS_PER_STEP = 100_000;
 /** The queues of the event loop, in the order in which libuv visits them. */
 const PHASES = /** @type {const} */ (["poll", "check", "close"]);
-/** The real resources that may outlast a step: the event loop's own callback, and the pipes of the standard streams. */
-const EXPECTED_RESOURCES = new Set(["Immediate", "PipeWrap", "TTYWrap"]);
+/** The real resources that may outlast a step: the pipes of the standard streams. */
+const EXPECTED_RESOURCES = new Set(["PipeWrap", "TTYWrap"]);
+
+/**
+ * A function that yields to wait for a promise, if any, and for a turn of the real event loop. An async function would
+ * continue in a microtask, and a microtask cannot run the program's microtasks.
+ * @template [T=void]
+ * @typedef {Generator<Promise<unknown> | undefined, T, void>} Coroutine
+ */
 
 /** @type {Incarnation | undefined} */
 let running;
@@ -35,7 +43,6 @@ class Incarnation {
   #queues = { poll: [], check: [], close: [] };
   /** @type {Promise<unknown> | undefined} */
   #realWork;
-  #wasInterrupted = false;
 
   /**
    * @param {number} node
@@ -91,59 +98,35 @@ class Incarnation {
 
   /**
    * Runs the event loop until every task waits, or one has failed.
-   * @returns {Promise<void>}
+   * @returns {Coroutine}
    */
-  settle() {
+  *settle() {
     running = this;
-    const tasks = this.#tasks();
-    return new Promise((resolve) => {
-      const turn = () => {
-        if (this.#realWork) {
-          this.#realWork.then(() => realSetImmediate(turn));
-          this.#realWork = undefined;
-        } else if (this.#wasInterrupted) {
-          // An exception in a tick leaves the later ticks to the end of the next real callback.
-          this.#wasInterrupted = false;
-          realSetImmediate(turn);
-        } else {
-          const task = this.failure ? undefined : tasks.next().value;
-          if (!task) return resolve(this.#refusePendingWork());
-          realSetImmediate(turn);
-          try {
-            task();
-          } catch (error) {
-            process.emit("uncaughtException", /** @type {Error} */ (error));
-          }
-        }
-      };
-      realSetImmediate(turn);
-    });
-  }
-
-  *#tasks() {
+    const queues = this.#queues;
     let count = 0;
-    while (PHASES.some((phase) => this.#queues[phase].length > 0)) {
+    while (queues.poll.length + queues.check.length + queues.close.length > 0) {
       for (const phase of PHASES) {
-        const batch = this.#queues[phase].splice(0);
-        count += batch.length;
-        yield* batch;
+        for (let left = queues[phase].length; left > 0; left--, count++) {
+          if (this.failure) return;
+          // A scope of its own keeps the task's `AsyncLocalStorage` from later tasks.
+          new AsyncResource("Task").runInAsyncScope(runCallback, undefined, queues[phase].shift());
+          runTicksAndMicrotasks();
+          if (this.#realWork) yield this.#realWork;
+          this.#realWork = undefined;
+        }
       }
       if (count > MAX_TASKS_PER_STEP) {
-        this.unsupported(`a step has run ${MAX_TASKS_PER_STEP} callbacks; a task that polls with setImmediate must use a timer`);
-        return;
+        return this.unsupported(`a step has run ${MAX_TASKS_PER_STEP} callbacks; a task that polls with setImmediate must use a timer`);
       }
     }
-  }
-
-  #refusePendingWork() {
-    const resources = /** @type {string[]} */ (/** @type {any} */ (process).getActiveResourcesInfo());
-    const pending = resources.find((type) => !EXPECTED_RESOURCES.has(type));
-    if (pending) this.unsupported(`a real ${pending} is still pending after the step, and cannot be simulated`);
-  }
-
-  /** Notes that an exception has interrupted the ticks and microtasks. */
-  interrupt() {
-    this.#wasInterrupted = true;
+    const pending = getActiveResourcesInfo().find((/** @type {string} */ type) => !EXPECTED_RESOURCES.has(type));
+    if (pending === "Immediate") {
+      // Modules of Node.js that were loaded before the runtime have the real `setImmediate`.
+      yield;
+      yield* this.settle();
+    } else if (pending) {
+      this.unsupported(`a real ${pending} is still pending after the step, and cannot be simulated`);
+    }
   }
 
   /**
@@ -167,6 +150,19 @@ class Incarnation {
   crash() {
     running = undefined;
     for (const cleanup of this.cleanups) cleanup();
+  }
+}
+
+/**
+ * Runs a callback of the event loop, and reports its exception as Node.js does.
+ * @param {any} callback
+ * @param {unknown[]} args
+ */
+function runCallback(callback, ...args) {
+  try {
+    callback(...args);
+  } catch (error) {
+    process.emit("uncaughtException", /** @type {Error} */ (error));
   }
 }
 
@@ -197,4 +193,4 @@ function refuse(subject) {
   throw new Error(text);
 }
 
-module.exports = { Incarnation, current, isRunning, leave, refuse };
+module.exports = { Incarnation, current, isRunning, leave, refuse, runCallback };

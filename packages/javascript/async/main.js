@@ -3,8 +3,10 @@
 "use strict";
 
 const { readSync, writeSync, writeFileSync } = require("node:fs");
+const { StringDecoder } = require("node:string_decoder");
 
 const { exit } = process;
+const realSetImmediate = setImmediate;
 process.argv.splice(1, 1);
 
 // `net` and `dgram` keep the timers and handles that exist when they are loaded, so the order matters.
@@ -24,16 +26,17 @@ require("./thread_pool.js").install();
 require("./refusals.js").install();
 
 const { removeDirectories } = require("./files.js");
+const { leave } = require("./incarnation.js");
 const modules = require("./modules.js");
 const { answer } = require("./protocol.js");
 
 /** Yields the lines of standard input. The reads block, because nothing may run between two steps. */
 function* readLines() {
-  const decoder = new TextDecoder();
+  const decoder = new StringDecoder();
   const buffer = Buffer.alloc(1 << 16);
   let unfinished = "";
   for (let length = readSync(0, buffer); length > 0; length = readSync(0, buffer)) {
-    const lines = decoder.decode(buffer.subarray(0, length), { stream: true }).split("\n");
+    const lines = decoder.write(buffer.subarray(0, length)).split("\n");
     lines[0] = unfinished + lines[0];
     unfinished = lines.pop() ?? "";
     yield* lines;
@@ -41,27 +44,39 @@ function* readLines() {
   if (unfinished) yield unfinished;
 }
 
-async function serve() {
-  await modules.install(process.argv[1]);
+/** @returns {import("./incarnation.js").Coroutine} */
+function* serve() {
+  yield modules.install(process.argv[1]);
   // This comes last, because it takes the patched objects as the originals.
   require("./globals.js").install();
   for (const line of readLines()) {
-    const bytes = Buffer.from(`${JSON.stringify(await answer(line))}\n`);
+    const bytes = Buffer.from(`${JSON.stringify(yield* answer(line))}\n`);
     for (let written = 0; written < bytes.length;) written += writeSync(1, bytes, written);
+  }
+}
+
+/** @param {Error} [error] */
+function finish(error) {
+  leave();
+  if (error) writeFileSync(2, `${error.stack}\n`);
+  removeDirectories();
+  exit(error ? 1 : 0);
+}
+
+const server = serve();
+
+/** Runs the server until it waits for the real event loop. */
+function resume() {
+  try {
+    const { done, value } = server.next();
+    if (done) finish();
+    else if (value) value.then(() => realSetImmediate(resume), finish);
+    else realSetImmediate(resume);
+  } catch (error) {
+    finish(/** @type {Error} */ (error));
   }
 }
 
 // A request that is never answered lets the real event loop end, which must not look like success.
 process.exitCode = 1;
-serve()
-  .then(
-    () => 0,
-    (error) => {
-      writeFileSync(2, `${error.stack}\n`);
-      return 1;
-    },
-  )
-  .then((status) => {
-    removeDirectories();
-    exit(status);
-  });
+resume();

@@ -7,11 +7,11 @@ const Module = /** @type {any} */ (require("node:module"));
 const path = require("node:path");
 const { fileURLToPath, pathToFileURL } = require("node:url");
 const vm = /** @type {any} */ (require("node:vm"));
-const { noteModule, track } = require("./globals.js");
+const { compareAll, track } = require("./globals.js");
 const { current, refuse } = require("./incarnation.js");
 const { loadBuiltin, replace, wrap } = require("./patch.js");
 
-const { createRequire } = Module;
+const { createRequire, isBuiltin } = Module;
 const PARAMETERS = ["exports", "require", "module", "__filename", "__dirname"];
 
 /**
@@ -34,6 +34,7 @@ const createRegistry = () => ({
   required: Object.create(null),
   /** @type {Map<string, any>} By URL. */
   imported: new Map(),
+  extensions: { ...Module._extensions },
 });
 const registry = () => current().local(createRegistry);
 
@@ -114,10 +115,14 @@ function builtin(name) {
  */
 function requireFor(file, parent) {
   const { real, resolve } = requireResolver(file);
-  const { required } = registry();
-  /** @type {(name: string) => unknown} */
-  const require = (name) => (Module.isBuiltin(name) ? builtin(name) : requireFile(resolve(name), parent));
-  return Object.assign(require, { resolve: real.resolve, cache: required, main: required[mainFile], extensions: { ...real.extensions } });
+  const { required, extensions } = registry();
+  /** @param {string} name */
+  const require = (name) => (isBuiltin(name) ? builtin(name) : requireFile(resolve(name), parent));
+  require.resolve = real.resolve;
+  require.cache = required;
+  require.main = required[mainFile];
+  require.extensions = extensions;
+  return require;
 }
 
 /**
@@ -145,7 +150,7 @@ function requireFile(file, parent) {
   };
   required[file] = module;
   module.require = requireFor(file, module);
-  noteModule();
+  compareAll();
   try {
     if (wrapper) wrapper.call(module.exports, module.exports, module.require, module, file, folder);
     else module.exports = JSON.parse(text);
@@ -218,7 +223,7 @@ async function importModule(specifier, parent) {
     if (root.status === "unlinked") await root.link(dependency);
     return root;
   });
-  noteModule();
+  compareAll();
   await module.evaluate();
   return module;
 }
@@ -237,7 +242,7 @@ function requireEsModule(file) {
   if (root.status === "unlinked") root.instantiate();
   if (root.hasAsyncGraph?.())
     throw Object.assign(new Error(`${path.basename(file)} has a top-level await`), { code: "ERR_REQUIRE_ASYNC_MODULE" });
-  noteModule();
+  compareAll();
   // Without a top-level await, the evaluation ends before the call returns.
   root.evaluate().catch(() => {});
   if (root.status === "errored") throw root.error;
@@ -260,7 +265,7 @@ async function install(script) {
   replace(Module, {
     createRequire: (/** @type {string | URL} */ file) => requireFor(/^file:/.test(`${file}`) ? fileURLToPath(file) : `${file}`),
   });
-  wrap(process, "getBuiltinModule", (_, [name]) => (Module.isBuiltin(name) ? builtin(name) : undefined));
+  wrap(process, "getBuiltinModule", (_, [name]) => (isBuiltin(name) ? builtin(name) : undefined));
 }
 
 module.exports = { install, loadMain, substitutes };

@@ -5,7 +5,7 @@
 const { writeFileSync } = require("node:fs");
 const { Readable, Writable } = require("node:stream");
 const { failure } = require("./errors.js");
-const { current, isRunning, refuse } = require("./incarnation.js");
+const { current, isRunning, refuse, runCallback } = require("./incarnation.js");
 const { replace, whenLoaded, wrap } = require("./patch.js");
 
 const realPid = process.pid;
@@ -78,7 +78,6 @@ function makeChannelsPrivate({ Channel: { prototype } }) {
  * @param {unknown[]} args
  */
 function emitUnhandled(emit, [event, error, origin]) {
-  if (event === "uncaughtException") current().interrupt();
   try {
     if (event === "unhandledRejection" && emit(event, error, origin)) return true;
     if (!emit("uncaughtException", error, event)) current().fail(error);
@@ -90,7 +89,7 @@ function emitUnhandled(emit, [event, error, origin]) {
 
 function install() {
   const env = { ...process.env };
-  const { argv, execArgv } = process;
+  const { argv, execArgv, nextTick } = process;
   makePrivate("env", () => ({ ...env }));
   makePrivate("argv", () => [...argv]);
   makePrivate("execArgv", () => [...execArgv]);
@@ -103,6 +102,11 @@ function install() {
   Object.assign(console, { _stdout: process.stdout, _stderr: process.stderr });
   whenLoaded("diagnostics_channel", makeChannelsPrivate);
   replace(process, { pid: 2, ppid: 1 });
+  // An exception in a tick would otherwise unwind the runtime, which runs the ticks.
+  process.nextTick = (callback, ...args) => {
+    if (typeof callback === "function") nextTick(runCallback, callback, ...args);
+    else nextTick(callback);
+  };
   wrap(process, "exit", (exit, [code]) => {
     if (!isRunning()) return exit(code);
     // The step fails even if the program catches or tolerates the exception, which only unwinds the stack.

@@ -16,6 +16,10 @@ const UNKNOWN_OUTCOME = 13;
 
 /** @typedef {import("./incarnation.js").Incarnation} Incarnation */
 /**
+ * @template [T=void]
+ * @typedef {import("./incarnation.js").Coroutine<T>} Coroutine
+ */
+/**
  * @typedef {object} Program
  * @property {new () => import("../concord_async.js").App} [App]
  * @property {import("../concord_async.js").RunOptions} options
@@ -44,15 +48,15 @@ substitutes.set(require.resolve("../concord_async.js"), Object.freeze({ run }));
  * @template T
  * @param {Incarnation} incarnation
  * @param {() => T} task
- * @returns {Promise<T | undefined>}
+ * @returns {Coroutine<T | undefined>}
  */
-async function runTask(incarnation, task) {
+function* runTask(incarnation, task) {
   let result;
   incarnation.defer(() => {
     result = task();
   });
   redoChanges(incarnation);
-  await incarnation.settle();
+  yield* incarnation.settle();
   leave();
   return result;
 }
@@ -69,8 +73,10 @@ function supervise(method) {
  * Evaluates the main script, which hands over the class.
  * @param {Incarnation} incarnation
  */
-async function load(incarnation) {
-  await runTask(incarnation, () => supervise(loadMain));
+function* load(incarnation) {
+  // Node.js frees some of the memory of earlier incarnations only in a turn of the real event loop.
+  yield;
+  yield* runTask(incarnation, () => supervise(loadMain));
   if (!incarnation.failure && !incarnation.local(createProgram).App)
     incarnation.unsupported("the main script must call run while it loads");
 }
@@ -114,10 +120,10 @@ function beginStep(incarnation, { time, seed }) {
  * @param {Incarnation} incarnation
  * @param {{ time: number, seed?: number }} input
  */
-async function start(incarnation, input) {
+function* start(incarnation, input) {
   beginStep(incarnation, input);
-  await load(incarnation);
-  await runTask(incarnation, () =>
+  yield* load(incarnation);
+  yield* runTask(incarnation, () =>
     supervise(() => {
       const state = program();
       state.app = state.App && new state.App();
@@ -154,9 +160,9 @@ async function call({ id, body }) {
  * @param {Incarnation} incarnation
  * @param {any} input
  */
-async function apply(incarnation, input) {
+function* apply(incarnation, input) {
   beginStep(incarnation, input);
-  await runTask(incarnation, () => {
+  yield* runTask(incarnation, () => {
     schedule().started.clear();
     if (input.type === "call") call(input);
     else if (input.type === "timer") schedule().fire(input.name);

@@ -6,12 +6,16 @@ const { requireExactIntegers, verdict } = require("../concord_node.js").internal
 const { failure } = require("./errors.js");
 const { Directory } = require("./files.js");
 const { undoChanges } = require("./globals.js");
-const { Incarnation } = require("./incarnation.js");
+const { Incarnation, current } = require("./incarnation.js");
 const { apply, load, observe, program, runTask, start } = require("./program.js");
 const { schedule } = require("./timers.js");
 
+/**
+ * @template [T=void]
+ * @typedef {import("./incarnation.js").Coroutine<T>} Coroutine
+ */
+
 const MAX_NODES = 8;
-const MAX_OUTPUTS = 200;
 const RESTRICTIONS = [
   "ready callbacks run in the runtime's order",
   "file operations are atomic and keep unsynced writes",
@@ -25,18 +29,18 @@ let observer;
 
 /**
  * @param {string} line
- * @returns {Promise<object>}
+ * @returns {Coroutine<object>}
  */
-async function answer(line) {
+function* answer(line) {
   const request = JSON.parse(line);
   if (request.protocol !== 1) throw new Error(`unsupported protocol version ${request.protocol}`);
-  if ("describe" in request) return describe(request.describe);
+  if ("describe" in request) return yield* describe(request.describe);
   try {
     requireExactIntegers(line);
   } catch (error) {
     return failure(error);
   }
-  return typeof request.invariant === "string" ? check(request) : step(request);
+  return yield* typeof request.invariant === "string" ? check(request) : step(request);
 }
 
 /** @param {Incarnation | undefined} incarnation */
@@ -46,7 +50,7 @@ function discard(incarnation) {
 }
 
 /** @param {any} request */
-async function step({ node, nodes, inputs, instance, resume, seed, skip }) {
+function* step({ node, nodes, inputs, instance, resume, seed, skip }) {
   if (inputs.some((/** @type {any} */ input) => typeof input.time !== "number")) {
     return { unsupported: "an asynchronous program needs a clock, which a search does not have; use `concord simulate`" };
   }
@@ -56,7 +60,7 @@ async function step({ node, nodes, inputs, instance, resume, seed, skip }) {
   if (!resume) {
     discard(incarnation);
     incarnation = new Incarnation(node, nodes, new Directory(node), 0, 0);
-    await start(incarnation, { time: 0, seed });
+    yield* start(incarnation, { time: 0, seed });
   }
   if (!incarnation) return { error: "an earlier step of this instance has failed" };
   for (const input of inputs) {
@@ -65,41 +69,37 @@ async function step({ node, nodes, inputs, instance, resume, seed, skip }) {
       incarnation.crash();
       const time = Math.max(incarnation.now, input.time);
       incarnation = new Incarnation(node, nodes, incarnation.directory, incarnation.number + 1, time);
-      await start(incarnation, { ...input, time });
+      yield* start(incarnation, { ...input, time });
     } else {
-      await apply(incarnation, input);
+      yield* apply(incarnation, input);
     }
   }
-  const fields = await report(incarnation, skip ?? [], { isStart: !resume, hasStep: !resume || inputs.length > 0 });
+  /** @type {Record<string, unknown>} */
+  const fields = { instance, ordered: true };
+  yield* runTask(incarnation, () => report(fields, skip ?? [], { isStart: !resume, hasStep: !resume || inputs.length > 0 }));
   undoChanges();
   if (incarnation.failure || typeof instance !== "number") discard(incarnation);
   else instances.set(instance, incarnation);
-  return incarnation.failure ?? { instance, ...fields };
+  return incarnation.failure ?? fields;
 }
 
 /**
- * Returns the fields that describe a node and its last step.
- * @param {Incarnation} incarnation
+ * Adds the fields that describe the running node and its last step.
+ * @param {Record<string, unknown>} fields
  * @param {string[]} skip
  * @param {{ isStart: boolean, hasStep: boolean }} request
  */
-function report(incarnation, skip, { isStart, hasStep }) {
-  return runTask(incarnation, () => {
-    try {
-      const observed = observe(skip);
-      const count = Object.values(incarnation.outputs).flat().length;
-      if (count > MAX_OUTPUTS) {
-        incarnation.unsupported(
-          `a step has ${count} datagrams, replies and socket operations, but the maximum is ${MAX_OUTPUTS}; use smaller batches`,
-        );
-      }
-      const { timers, reset } = schedule().fields();
-      return { ordered: true, ...observed, timers, ...(hasStep && { ...incarnation.outputs, reset }), ...(isStart && features()) };
-    } catch (error) {
-      // Neither `tolerate` nor a listener applies, because there is no answer without a view.
-      incarnation.failure ??= failure(error);
-    }
-  });
+function report(fields, skip, { isStart, hasStep }) {
+  const incarnation = current();
+  try {
+    Object.assign(fields, observe(skip));
+  } catch (error) {
+    // Neither `tolerate` nor a listener applies, because there is no answer without a view.
+    incarnation.failure ??= failure(error);
+  }
+  fields.timers = schedule().durations();
+  if (hasStep) Object.assign(fields, incarnation.outputs).reset = schedule().restarted();
+  if (isStart) Object.assign(fields, features());
 }
 
 /** Returns the fields that only the answer to a start has. */
@@ -117,17 +117,17 @@ function features() {
 /**
  * Runs a function on the options of `run`, and returns its answer.
  * @param {(options: import("../concord_async.js").RunOptions) => object} evaluate
- * @returns {Promise<object>}
+ * @returns {Coroutine<object>}
  */
-async function withOptions(evaluate) {
+function* withOptions(evaluate) {
   if (!observer) {
     observer = new Incarnation(0, MAX_NODES, new Directory(0), 0, 0);
-    await load(observer);
+    yield* load(observer);
   }
   const incarnation = observer;
   // An answer must not depend on earlier requests.
   Object.assign(incarnation, { entropy: { seed: 0, draws: 0 }, clockReads: 0 });
-  const result = await runTask(incarnation, () => {
+  const result = yield* runTask(incarnation, () => {
     try {
       return evaluate(program().options);
     } catch (error) {
@@ -148,11 +148,11 @@ function check({ invariant, calls, views }) {
 }
 
 /** @param {any} body A segment, a datagram, or a message of `host.send`. */
-async function describe(body) {
+function* describe(body) {
   if (typeof body === "object" && body !== null && "json" in body) return { text: JSON.stringify(body.json) };
   const data = typeof body === "string" ? body : body?.data;
   if (typeof data !== "string") return {};
-  const custom = await withOptions((options) => ({ text: options.describe?.(Buffer.from(data, "latin1")) }));
+  const custom = yield* withOptions((options) => ({ text: options.describe?.(Buffer.from(data, "latin1")) }));
   if ("text" in custom && typeof custom.text === "string") return custom;
   return { text: typeof body === "string" ? quote(data) : `udp ${body.source} -> ${body.port} ${quote(data)}` };
 }

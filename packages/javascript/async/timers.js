@@ -23,10 +23,17 @@ class Schedule {
   started = new Set();
   lastId = 0;
 
-  /** Returns the fields `timers` and `reset` of an answer. */
-  fields() {
-    const durations = Array.from(this.pending, ([name, timeout]) => [name, timeout.delay]);
-    return { timers: Object.fromEntries(durations), reset: [...this.started].filter((name) => this.pending.has(name)) };
+  /** Returns the field `timers` of an answer. */
+  durations() {
+    /** @type {Record<string, number>} Without a prototype, V8 creates no hidden class for each order of names. */
+    const durations = Object.create(null);
+    for (const [name, timeout] of this.pending) durations[name] = timeout.delay;
+    return durations;
+  }
+
+  /** Returns the field `reset` of an answer. */
+  restarted() {
+    return [...this.started].filter((name) => this.pending.has(name));
   }
 
   /**

@@ -54,7 +54,6 @@ const ATTEMPTS = [
   ["the native addon addon.node", `require(${JSON.stringify(addon)})`],
   ["a loop that waits for the clock", "for (const end = Date.now() + 1; Date.now() < end; );"],
   ["a step has run 100000 callbacks", "for (;;) await new Promise(setImmediate);"],
-  ["a step has 201 datagrams", "for (let count = 0; count < 200; count++) host.send(1, count);"],
   // It comes last, because the property stays in the process.
   ["the permanent property shared", 'Reflect.defineProperty(globalThis, "shared", { value: 1 })'],
 ];

@@ -53,6 +53,26 @@ for (const [kind, program, body] of [
   });
 }
 
+test("a change to globalThis in a later step is private to its node", () => {
+  const changes = [
+    "added = 1",
+    'globalThis[Symbol.for("added")] = 1',
+    "Object.defineProperties(globalThis, { added: { value: 1, configurable: true } })",
+    "globalThis.WeakSet = 1",
+    "globalThis.TextEncoder = 1",
+    "delete globalThis.escape",
+  ];
+  const read = call("return [Reflect.ownKeys(globalThis).length, typeof WeakSet, typeof TextEncoder].join()", 1);
+  const requests = changes.flatMap((code) => [start(), call(code), read]);
+  const [, before, ...answers] = converse("probe.js", [start(1), read, ...requests]);
+  for (const [index, code] of changes.entries()) assert.equal(replyOf(answers[3 * index + 2]), replyOf(before), code);
+});
+
+test("a store that a call enters does not reach later calls", () => {
+  const enter = call('(globalThis.storage = new (require("async_hooks").AsyncLocalStorage)()).enterWith(1)');
+  assert.equal(replyOf(converse("probe.js", [start(), enter, call("return storage.getStore()")])[2]), null);
+});
+
 test("an ES module gets virtual timers and randomness, and its copies are collected", () => {
   const starts = Array.from({ length: 1000 }, (_, index) => start(0, index % 2));
   const answers = converse("module.mjs", starts, { flags: ["--max-old-space-size=24"] });
@@ -95,7 +115,7 @@ test("an unhandled error fails its step, unless it is tolerated or has a listene
   const attempts = [
     'require("./tasks.js").replicate()',
     'process.nextTick(() => require("assert").equal(1, 2))',
-    'setImmediate(() => { throw new Error("late"); })',
+    'setImmediate(() => queueMicrotask(() => { throw new Error("late"); }))',
     'process.on("uncaughtException", () => {}); throw new Error("in the call")',
     "return new Set()",
     'process.on("unhandledRejection", () => {}); require("./tasks.js").replicate()',
