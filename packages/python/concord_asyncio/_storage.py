@@ -15,12 +15,15 @@ from ._process import private_descriptors
 
 _PREFIX = "concord-asyncio-"
 _MARKER = "locked"
+_MEMORY = "/dev/shm"
+# A full file system would cause false violations, and containers have a small one.
+_MIN_FREE_BYTES = 2**30
 
 
 @contextlib.contextmanager
 def temporary_root() -> Iterator[str]:
     """Creates the folder, and removes those that killed processes have left behind."""
-    parent = os.path.realpath(tempfile.gettempdir())
+    parent = os.path.realpath(_parent())
     for marker in glob.glob(os.path.join(glob.escape(parent), _PREFIX + "*", _MARKER)):
         with contextlib.suppress(OSError), open(marker) as file:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -37,6 +40,14 @@ def temporary_root() -> Iterator[str]:
             yield root
         finally:
             shutil.rmtree(root, ignore_errors=True)
+
+
+def _parent() -> str:
+    """Prefers memory to a disk, where programs that save their state run much more slowly."""
+    is_available = not os.environ.get("TMPDIR") and os.access(_MEMORY, os.W_OK)
+    if is_available and shutil.disk_usage(_MEMORY).free >= _MIN_FREE_BYTES:
+        return _MEMORY
+    return tempfile.gettempdir()
 
 
 def make_empty(directory: str) -> None:

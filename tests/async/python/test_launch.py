@@ -1,6 +1,8 @@
 """The import of a program, and the end of its processes."""
 
 import contextlib
+import os
+import shutil
 from dataclasses import replace
 from pathlib import Path
 
@@ -67,6 +69,15 @@ def test_random_value_of_the_import_is_a_restriction(tools: Tools, node: Node, d
     restriction = "random values from the time of import are equal on all nodes"
     assert restriction in start_after(tools, f"NAME = {draw}")["restrictions"]
     assert restriction not in node.started["restrictions"]
+
+
+def test_files_are_in_memory_unless_tmpdir_is_set(tools: Tools, node: Node) -> None:
+    if not os.access("/dev/shm", os.W_OK) or shutil.disk_usage("/dev/shm").free < 2**31:
+        pytest.skip("this system has no large file system in memory")
+    check = "lambda: log.append(os.getcwd().startswith('/dev/shm/'))"
+    source = f"import os; os.environ['TMPDIR'] = ''; asyncio.get_event_loop().call_soon({check})"
+    assert start_after(tools, source)["view"] == [True]
+    assert node.evaluate(f"os.getcwd().startswith({str(tools.folder)!r})")
 
 
 def test_files_of_a_killed_program_are_removed_later(tools: Tools, tmp_path: Path) -> None:
