@@ -9,7 +9,7 @@ import sys
 import traceback
 from collections.abc import Callable, Iterable, Iterator
 from functools import cache
-from types import FrameType
+from types import CodeType, FrameType
 from typing import NoReturn
 
 from concord_node import Body, _reserve_stdout
@@ -36,7 +36,7 @@ exit_with: Callable[[Body], NoReturn] = _refuse_program
 def refuse(subject: str, advice: str = "") -> NoReturn:
     """Ends the check. This raises no exception, because the program could catch it."""
     text = f"{subject} cannot be simulated" + (f"; {advice}" if advice else "")
-    exit_with({"unsupported": _with_frames(text, ((it, it.f_lineno) for it in stack()))})
+    exit_with({"unsupported": _with_frames(text, ((it, it.f_lineno) for it, _ in stack()))})
 
 
 def refusal(subject: str, advice: str = "") -> Callable[..., NoReturn]:
@@ -51,11 +51,14 @@ def failure(error: BaseException) -> Body:
     return {"assertion" if isinstance(error, AssertionError) else "error": text}
 
 
-def stack() -> Iterator[FrameType]:
-    """Yields the running frames from the innermost one, without the callers of `run`."""
+def stack() -> Iterator[tuple[FrameType, CodeType]]:
+    """Yields the running frames from the innermost one, without the callers of `run`.
+
+    Each comes with its code, because every read of `f_code` calls the audit hook.
+    """
     frame: FrameType | None = sys._getframe(1)
-    while frame is not None and frame.f_code.co_filename != _ROUTER:
-        yield frame
+    while frame is not None and (code := frame.f_code).co_filename != _ROUTER:
+        yield frame, code
         frame = frame.f_back
 
 

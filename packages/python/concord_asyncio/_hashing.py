@@ -34,13 +34,14 @@ def reseed(seed: int) -> None:
 
 def _serial_hash(self: object) -> int:
     global _last_serial
-    address = id(self)
+    # Unlike `id`, this calls no audit hook.
+    address = _address_hash(self)
     entry = _entries.get(address)
     if entry is None:
         try:
             entry = _Entry(self, _forget)
         except TypeError:
-            return _address_hash(self)
+            return address
         _last_serial += 1
         entry.address, entry.serial = address, _last_serial
         _entries[address] = entry

@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 import functools
 import heapq
-import math
 import re
+import select
 import selectors
 import socket
 import sys
@@ -15,7 +15,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any, NoReturn
 
-from . import _clock, _waiters
+from . import _clock, _polling, _waiters
 from ._failures import is_user_code, refusal, refuse, stack
 from ._patch import replace
 
@@ -33,18 +33,29 @@ _set_exception = asyncio.Future.set_exception
 
 class _Timer(asyncio.TimerHandle):
     __slots__ = ("serial", "name", "milliseconds")
+    _when: float
     serial: int
     name: str
     milliseconds: float
 
     def __lt__(self, other: Any) -> bool:
         # A real clock advances between two calls, so equal delays end in the order of the calls.
-        return (self.when(), self.serial) < (other.when(), other.serial)
+        return (self._when, self.serial) < (other._when, other.serial)
 
 
 class _Selector(selectors.PollSelector):
+    _fd_to_key: dict[int, selectors.SelectorKey]
+
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
-        return super().select(0)
+        ready = []
+        for descriptor, key in self._fd_to_key.items():
+            events = _polling.events_of(descriptor)
+            # An error wakes both the reader and the writer.
+            readable = selectors.EVENT_READ if events & ~select.POLLOUT else 0
+            writable = selectors.EVENT_WRITE if events & ~select.POLLIN else 0
+            if mask := (readable | writable) & key.events:
+                ready.append((key, mask))
+        return ready
 
 
 class Loop(asyncio.selector_events.BaseSelectorEventLoop):
@@ -53,9 +64,11 @@ class Loop(asyncio.selector_events.BaseSelectorEventLoop):
     _ready: deque[asyncio.Handle]
     _scheduled: list[_Timer]
     _selector: _Selector
-    _run_once: Callable[[], None]
+    _process_events: Callable[[object], None]
     _asyncgen_firstiter_hook: Callable[[object], None]
     _asyncgen_finalizer_hook: Callable[[object], None]
+
+    time = staticmethod(_clock.monotonic)
 
     def __init__(self) -> None:
         super().__init__(_Selector())
@@ -71,14 +84,22 @@ class Loop(asyncio.selector_events.BaseSelectorEventLoop):
         sys.set_asyncgen_hooks(self._asyncgen_firstiter_hook, self._asyncgen_finalizer_hook)
 
     def run_until_idle(self) -> None:
-        """Runs until every task waits."""
-        # A timer is due exactly if the clock has reached its deadline.
-        self._clock_resolution = math.ulp(self.time())
+        """Runs until every task waits. A round has the order of asyncio's `_run_once`."""
+        ready, scheduled, now = self._ready, self._scheduled, self.time()
         for _ in range(_MAX_ROUNDS):
-            self._run_once()
-            is_due = self._scheduled and self._scheduled[0].when() <= self.time()
-            if not (self._ready or is_due or self._selector.select()):
+            if events := self._selector.select():
+                self._process_events(events)
+            while scheduled and scheduled[0]._when <= now:
+                ready.append(heapq.heappop(scheduled))
+            if not ready:
+                self._drop_cancelled_timers()
                 return
+            for _ in range(len(ready)):
+                handle = ready.popleft()
+                if not handle._cancelled:
+                    handle._run()
+            # The handle may hold the last reference to a socket, which must close in this step.
+            del handle
         # A real loop would go on, and its timers would fire, so this is no fault of the program.
         refuse(f"busy waiting in {self._busy_task()}", "wait for an event, or sleep longer than 0")
 
@@ -100,14 +121,14 @@ class Loop(asyncio.selector_events.BaseSelectorEventLoop):
         return {
             timer.name: timer.milliseconds
             for timer in self._scheduled
-            if not timer.cancelled() and timer.milliseconds <= _MAX_MILLISECONDS
+            if timer.milliseconds <= _MAX_MILLISECONDS
         }
 
     def expire(self, name: str) -> None:
         """Advances the clock to a timer's deadline, which concord may not have reached."""
         for timer in self._scheduled:
             if timer.name == name:
-                _clock.advance(timer.when())
+                _clock.advance(timer._when)
 
     def hold_segment(self, deliver: Callable[[], None]) -> Callable[[], None]:
         """Delays the second part of a segment. Returns the function that cancels the timer."""
@@ -121,10 +142,15 @@ class Loop(asyncio.selector_events.BaseSelectorEventLoop):
     def _schedule(self, timer: _Timer, word: str) -> _Timer:
         self._serial += 1
         timer.serial, timer.name = self._serial, f"{word}:{self._serial}"
-        timer.milliseconds = round((timer.when() - self.time()) * 1000, 3)
-        timer._scheduled = True  # type: ignore[attr-defined]
+        timer.milliseconds = round((timer._when - self.time()) * 1000, 3)
         heapq.heappush(self._scheduled, timer)
         return timer
+
+    def _drop_cancelled_timers(self) -> None:
+        pending = [timer for timer in self._scheduled if not timer._cancelled]
+        if len(pending) < len(self._scheduled):
+            heapq.heapify(pending)
+            self._scheduled = pending
 
     def _busy_task(self) -> str:
         for handle in [*self._ready, *self._scheduled]:
@@ -193,8 +219,12 @@ def _timer_word(name: str, file: str) -> str | None:
 
 def _owner(callback: object) -> str:
     """Names a timer after its callback, or else after the function that sets it."""
-    callers = (_timer_word(it.f_code.co_name, it.f_code.co_filename) for it in stack())
-    return _user_name(callback) or next(filter(None, callers), "timeout")
+    if word := _user_name(callback):
+        return word
+    for _, code in stack():
+        if word := _timer_word(code.co_name, code.co_filename):
+            return word
+    return "timeout"
 
 
 def _record_failure(self: asyncio.Future[Any], exception: Any) -> None:

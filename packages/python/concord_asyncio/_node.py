@@ -84,9 +84,10 @@ class Node:
         return answer
 
     def _step(self, event: Body) -> None:
+        seed = event.get("seed", 0)
         _clock.advance(_clock.from_protocol(event["time"]))
-        _entropy.reseed(event.get("seed", 0), self._host.node)
-        _hashing.reseed(event.get("seed", 0))
+        _entropy.reseed(seed, self._host.node)
+        _hashing.reseed(seed)
         self._inputs += 1
         if self._inputs % _COLLECTION_PERIOD == 0:
             gc.collect()

@@ -24,7 +24,8 @@ def _descriptor(file: Any) -> int:
     return file if isinstance(file, int) else int(file.fileno())
 
 
-def _events(descriptor: int) -> int:
+def events_of(descriptor: int) -> int:
+    """Returns the events that `poll` reports for a descriptor."""
     if descriptor >= FIRST_DESCRIPTOR:
         socket = by_descriptor.get(descriptor)
         return select.POLLNVAL if socket is None else socket.poll_events()
@@ -49,7 +50,7 @@ def _select(
 def _having(event: int, files: Iterable[Any]) -> list[Any]:
     ready = []
     for file in files:
-        events = _events(_descriptor(file))
+        events = events_of(_descriptor(file))
         if events & select.POLLNVAL:
             raise os_error(errno.EBADF)
         if events & event:
@@ -75,7 +76,7 @@ class Poll:
 
     def poll(self, timeout: float | None = None, maxevents: int = -1) -> list[tuple[int, int]]:
         _require_no_wait("poll", timeout)
-        return [(fd, events) for fd, mask in self._masks.items() if (events := _events(fd) & mask)]
+        return [(fd, it) for fd, mask in self._masks.items() if (it := events_of(fd) & mask)]
 
 
 class Epoll(Poll):

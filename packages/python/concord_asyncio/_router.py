@@ -5,9 +5,8 @@ This process runs no code of the program after its import, so every start forks 
 
 from __future__ import annotations
 
+import codecs
 import contextlib
-import encodings.idna  # noqa: F401 (Each node would otherwise import it again.)
-import json
 import os
 import sys
 from dataclasses import dataclass
@@ -17,7 +16,7 @@ from concord_node import Body, _reserve_stdout
 
 from . import _entropy, _guard, _storage, _wire
 from ._node import Node
-from ._process import Handler, Process, encode_line, private_descriptors
+from ._process import Handler, Process, decode_line, encode_line, private_descriptors, write
 from ._program import Program
 
 _FAILURES = (b'{"error"', b'{"assertion"', b'{"unsupported"')
@@ -30,15 +29,17 @@ def serve(program: Program) -> None:
     _entropy.end_import()
     # Nodes have other working directories, and may still import modules.
     sys.path[:] = map(os.path.abspath, sys.path)
-    output = _reserve_stdout().buffer
+    # Each start would otherwise import these again.
+    for encoding in "ascii", "idna", "latin-1":
+        codecs.lookup(encoding)
+    output = _reserve_stdout().fileno()
     with open(os.dup(0), "rb") as requests, _storage.temporary_root() as root:
         with open(os.devnull) as null:
             os.dup2(null.fileno(), 0)
-        private_descriptors.update((requests.fileno(), output.fileno()))
+        private_descriptors.update((requests.fileno(), output))
         with contextlib.closing(_Router(program, root)) as router:
             for line in requests:
-                output.write(router.answer(line))
-                output.flush()
+                write(output, router.answer(line))
 
 
 @dataclass
@@ -70,14 +71,15 @@ class _Router:
             self._observer.kill()
 
     def answer(self, line: bytes) -> bytes:
-        request = json.loads(line.decode())
+        request = decode_line(line)
         if request["protocol"] != 1:
             sys.exit(f"unsupported protocol version {request['protocol']}")
         if "inputs" not in request:
             return self._observe(line)
         inputs, number = request["inputs"], request.get("instance")
-        if any(event.get("time") is None for event in inputs):
-            return encode_line({"unsupported": _NEEDS_SIMULATION})
+        for event in inputs:
+            if event.get("time") is None:
+                return encode_line({"unsupported": _NEEDS_SIMULATION})
         if not request.get("resume"):
             self._erase(number)
             inputs = [{"type": "restart", "time": 0, "seed": request.get("seed") or 0}, *inputs]

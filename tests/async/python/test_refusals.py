@@ -83,11 +83,11 @@ def test_harmless_calls_are_allowed(node: Node) -> None:
 
 
 def test_task_that_never_yields_is_refused(node: Node) -> None:
-    # The signal of the watchdog arrives at once, in place of seconds of spinning.
+    # The signals of the watchdog arrive at once, in place of seconds of spinning.
     answer = node.execute("""
         import _signal
-        assert _signal.getitimer(signal.ITIMER_VIRTUAL)[0] > 0
-        _signal.setitimer(signal.ITIMER_VIRTUAL, 0.001)
+        assert _signal.getitimer(signal.ITIMER_VIRTUAL)[1] > 0
+        _signal.setitimer(signal.ITIMER_VIRTUAL, 0.001, 0.001)
         while True: pass
     """)
     assert "without waiting cannot be simulated" in answer["unsupported"]
