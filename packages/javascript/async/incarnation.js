@@ -2,22 +2,14 @@
 // An incarnation is a node from a start to the next crash. It has its own event loop, which runs only during its steps.
 "use strict";
 
-const { AsyncResource } = require("node:async_hooks");
 const { callers, failure, frames } = require("./errors.js");
 
-const { _tickCallback: runTicksAndMicrotasks, getActiveResourcesInfo } = /** @type {any} */ (process);
+const { getActiveResourcesInfo } = /** @type {any} */ (process);
 const MAX_TASKS_PER_STEP = 100_000;
 /** The queues of the event loop, in the order in which libuv visits them. */
 const PHASES = /** @type {const} */ (["poll", "check", "close"]);
 /** The real resources that may outlast a step: the pipes of the standard streams. */
 const EXPECTED_RESOURCES = new Set(["PipeWrap", "TTYWrap"]);
-
-/**
- * A function that yields to wait for a promise, if any, and for a turn of the real event loop. An async function would
- * continue in a microtask, and a microtask cannot run the program's microtasks.
- * @template [T=void]
- * @typedef {Generator<Promise<unknown> | undefined, T, void>} Coroutine
- */
 
 /** @type {Incarnation | undefined} */
 let running;
@@ -98,7 +90,7 @@ class Incarnation {
 
   /**
    * Runs the event loop until every task waits, or one has failed.
-   * @returns {Coroutine}
+   * @returns {import("./coroutine.js").Coroutine}
    */
   *settle() {
     running = this;
@@ -106,11 +98,10 @@ class Incarnation {
     let count = 0;
     while (queues.poll.length + queues.check.length + queues.close.length > 0) {
       for (const phase of PHASES) {
-        for (let left = queues[phase].length; left > 0; left--, count++) {
+        for (const task of queues[phase].splice(0)) {
           if (this.failure) return;
-          // A scope of its own keeps the task's `AsyncLocalStorage` from later tasks.
-          new AsyncResource("Task").runInAsyncScope(runCallback, undefined, queues[phase].shift());
-          runTicksAndMicrotasks();
+          count++;
+          yield task;
           if (this.#realWork) yield this.#realWork;
           this.#realWork = undefined;
         }
@@ -153,19 +144,6 @@ class Incarnation {
   }
 }
 
-/**
- * Runs a callback of the event loop, and reports its exception as Node.js does.
- * @param {any} callback
- * @param {unknown[]} args
- */
-function runCallback(callback, ...args) {
-  try {
-    callback(...args);
-  } catch (error) {
-    process.emit("uncaughtException", /** @type {Error} */ (error));
-  }
-}
-
 /** Returns the incarnation whose step is running. */
 function current() {
   if (!running) throw new Error("no node is running");
@@ -193,4 +171,4 @@ function refuse(subject) {
   throw new Error(text);
 }
 
-module.exports = { Incarnation, current, isRunning, leave, refuse, runCallback };
+module.exports = { Incarnation, current, isRunning, leave, refuse };

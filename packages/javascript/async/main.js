@@ -4,9 +4,10 @@
 
 const { readSync, writeSync, writeFileSync } = require("node:fs");
 const { StringDecoder } = require("node:string_decoder");
+// It keeps the real `setImmediate`, so it is loaded before the patches.
+const { drive } = require("./coroutine.js");
 
 const { exit } = process;
-const realSetImmediate = setImmediate;
 process.argv.splice(1, 1);
 
 // `net` and `dgram` keep the timers and handles that exist when they are loaded, so the order matters.
@@ -44,7 +45,7 @@ function* readLines() {
   if (unfinished) yield unfinished;
 }
 
-/** @returns {import("./incarnation.js").Coroutine} */
+/** @returns {import("./coroutine.js").Coroutine} */
 function* serve() {
   yield modules.install(process.argv[1]);
   // This comes last, because it takes the patched objects as the originals.
@@ -63,20 +64,6 @@ function finish(error) {
   exit(error ? 1 : 0);
 }
 
-const server = serve();
-
-/** Runs the server until it waits for the real event loop. */
-function resume() {
-  try {
-    const { done, value } = server.next();
-    if (done) finish();
-    else if (value) value.then(() => realSetImmediate(resume), finish);
-    else realSetImmediate(resume);
-  } catch (error) {
-    finish(/** @type {Error} */ (error));
-  }
-}
-
 // A request that is never answered lets the real event loop end, which must not look like success.
 process.exitCode = 1;
-resume();
+drive(serve(), finish);

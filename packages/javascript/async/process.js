@@ -4,8 +4,9 @@
 
 const { writeFileSync } = require("node:fs");
 const { Readable, Writable } = require("node:stream");
+const { runCallback } = require("./coroutine.js");
 const { failure } = require("./errors.js");
-const { current, isRunning, refuse, runCallback } = require("./incarnation.js");
+const { current, isRunning, refuse } = require("./incarnation.js");
 const { replace, whenLoaded, wrap } = require("./patch.js");
 
 const realPid = process.pid;

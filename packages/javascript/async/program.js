@@ -17,7 +17,7 @@ const UNKNOWN_OUTCOME = 13;
 /** @typedef {import("./incarnation.js").Incarnation} Incarnation */
 /**
  * @template [T=void]
- * @typedef {import("./incarnation.js").Coroutine<T>} Coroutine
+ * @typedef {import("./coroutine.js").Coroutine<T>} Coroutine
  */
 /**
  * @typedef {object} Program

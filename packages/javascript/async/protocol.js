@@ -12,7 +12,7 @@ const { schedule } = require("./timers.js");
 
 /**
  * @template [T=void]
- * @typedef {import("./incarnation.js").Coroutine<T>} Coroutine
+ * @typedef {import("./coroutine.js").Coroutine<T>} Coroutine
  */
 
 const MAX_NODES = 8;

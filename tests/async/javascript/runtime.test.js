@@ -113,7 +113,7 @@ test("equal requests get equal answers in two processes, whatever ran before", (
 
 test("an unhandled error fails its step, unless it is tolerated or has a listener", () => {
   const attempts = [
-    'require("./tasks.js").replicate()',
+    '(async function commit() { await require("./tasks.js").replicate(); })()',
     'process.nextTick(() => require("assert").equal(1, 2))',
     'setImmediate(() => queueMicrotask(() => { throw new Error("late"); }))',
     'process.on("uncaughtException", () => {}); throw new Error("in the call")',
@@ -127,7 +127,7 @@ test("an unhandled error fails its step, unless it is tolerated or has a listene
     attempts.flatMap((code) => [start(), call(code)]),
   );
   const answers = all.filter((_, index) => index % 2 === 1);
-  assert.match(answers[0].error, /^RangeError: no quorum\n {2}at (Object\.)?replicate \(tasks\.js:\d+:\d+\)$/);
+  assert.match(answers[0].error, /^RangeError: no quorum\n {2}at (Object\.)?replicate \(tasks\.js:\d+:\d+\)\n {2}at async commit .*$/);
   assert.match(answers[1].assertion, /^AssertionError: 1 == 2/);
   assert.match(answers[2].error, /^Error: late/);
   assert.match(answers[3].error, /^Error: in the call/);
