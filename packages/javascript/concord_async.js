@@ -6,7 +6,11 @@
 "use strict";
 
 const { spawnSync } = require("node:child_process");
+const { writeSync } = require("node:fs");
 const path = require("node:path");
+
+/** The types of real resources through which an earlier import could affect others. Its timers never fire. */
+const ESCAPED_RESOURCE = /^(TCP|UDP|Process|Get(Addr|Name)Info)/;
 
 /**
  * A node's place in the cluster.
@@ -53,6 +57,11 @@ const run = startRuntime;
 
 /** Runs the runtime in a new process, because ES modules need flags, and `net` must not have been loaded. */
 function startRuntime() {
+  const escaped = /** @type {any} */ (process).getActiveResourcesInfo().find((/** @type {string} */ type) => ESCAPED_RESOURCE.test(type));
+  if (escaped) {
+    writeSync(2, `a real socket or subprocess (${escaped}) was opened before the import of concord-check/async; import it first\n`);
+    exit(1);
+  }
   const flags = ["--experimental-vm-modules", "--experimental-import-meta-resolve", "--no-warnings"];
   // Each start creates new classes, so V8 keeps optimizing the same code again. Without inlining, that is cheaper.
   flags.push("--no-turbo-inlining");
@@ -68,9 +77,16 @@ function startRuntime() {
   const env = { ...process.env, TZ: "UTC", NODE_EXTRA_CA_CERTS: undefined };
   const result = spawnSync(process.execPath, args, { stdio: "inherit", env });
   if (result.error) throw result.error;
-  // The callbacks of modules that were loaded earlier must not run.
+  exit(result.status ?? 1);
+}
+
+/**
+ * Ends this process without running the callbacks of modules that were loaded earlier.
+ * @param {number} status
+ */
+function exit(status) {
   process.removeAllListeners("exit");
-  process.exit(result.status ?? 1);
+  process.exit(status);
 }
 
 if (process.env.CONCORD_NODE) startRuntime();

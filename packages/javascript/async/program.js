@@ -13,6 +13,7 @@ const udp = require("./udp.js");
 
 /** Maelstrom's error for a call whose outcome is unknown. */
 const UNKNOWN_OUTCOME = 13;
+const PURPOSES = { start: "which starts a node", call: "which handles the calls of clients", receive: "which gets messages of host.send" };
 
 /** @typedef {import("./incarnation.js").Incarnation} Incarnation */
 /**
@@ -127,19 +128,19 @@ function* start(incarnation, input) {
     supervise(() => {
       const state = program();
       state.app = state.App && new state.App();
-      return state.app?.start(createHost());
+      return invoke("start", createHost());
     }),
   );
 }
 
 /**
- * @param {"call" | "receive"} name
+ * @param {"start" | "call" | "receive"} name
  * @param {unknown[]} args
  */
 function invoke(name, ...args) {
   const app = /** @type {any} */ (program().app);
-  if (typeof app?.[name] !== "function") throw new TypeError(`the program's class has no method ${name}`);
-  return app[name](...args);
+  if (typeof app[name] === "function") return app[name](...args);
+  current().unsupported(`the program's class needs the method ${name}, ${PURPOSES[name]}`);
 }
 
 /** @param {{ id: number, body: unknown }} input */

@@ -20,6 +20,7 @@ const RESTRICTIONS = [
   "ready callbacks run in the runtime's order",
   "file operations are atomic and keep unsynced writes",
   "nodes share state inside built-in objects",
+  "accepted sockets see an invented remote port",
 ];
 
 /** @type {Map<number, Incarnation>} */
@@ -150,6 +151,7 @@ function check({ invariant, calls, views }) {
 /** @param {any} body A segment, a datagram, or a message of `host.send`. */
 function* describe(body) {
   if (typeof body === "object" && body !== null && "json" in body) return { text: JSON.stringify(body.json) };
+  if (body?.unreachable) return { text: `udp port ${body.source} unreachable` };
   const data = typeof body === "string" ? body : body?.data;
   if (typeof data !== "string") return {};
   const custom = yield* withOptions((options) => ({ text: options.describe?.(Buffer.from(data, "latin1")) }));

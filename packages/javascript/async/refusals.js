@@ -32,7 +32,8 @@ const EXPORTS = {
   inspector: ["open"],
   module: ["register", "registerHooks"],
   perf_hooks: ["monitorEventLoopDelay"],
-  process: ["abort", "chdir", "dlopen", "execve", "kill"],
+  // A capture callback would swallow the exceptions of other nodes.
+  process: ["abort", "chdir", "dlopen", "execve", "kill", "setUncaughtExceptionCaptureCallback"],
   sqlite: ["DatabaseSync"],
   tls: ["connect", "createServer"],
   // A new context has the real clock and the real random numbers.

@@ -9,14 +9,21 @@ const { binding, replace } = require("./patch.js");
 
 const MAX_DATAGRAM_BYTES = 65507;
 
-/** @typedef {{ source: number, port: number, data: string }} Datagram Each character of `data` is a byte. */
+/**
+ * @typedef {object} Datagram
+ * @property {number} source
+ * @property {number} port
+ * @property {string} data Each character is a byte.
+ * @property {true} [connected] The sending socket is connected. Only such a socket learns that a port is unreachable.
+ * @property {true} [unreachable] This is the ICMP error for a datagram to the port `source`.
+ */
 
 /** @type {() => Ports<UDP>} */
 const createPorts = () => new Ports();
 const ports = () => current().local(createPorts);
 
 class UDP extends Handle {
-  /** @type {((length: number, handle: UDP, data: Buffer, sender: object) => void) | undefined} */
+  /** @type {((length: number, handle: UDP, data?: Buffer, sender?: object) => void) | undefined} */
   onmessage;
   #bufferBytes = 212992;
 
@@ -60,7 +67,7 @@ class UDP extends Handle {
     if (data.length > MAX_DATAGRAM_BYTES) return uv.UV_EMSGSIZE;
     const to = nodeAt(target.address);
     if (!reaches(this.local, to)) return uv.UV_EINVAL;
-    current().outputs.sends.push([to, { source: this.local?.port, port: target.port, data }]);
+    current().outputs.sends.push([to, { source: this.local?.port, port: target.port, data, ...(this.remote && { connected: true }) }]);
     // This tells `dgram` that the send has finished.
     return data.length + 1;
   }
@@ -83,13 +90,26 @@ class UDP extends Handle {
  * @param {number} sender
  * @param {Datagram} datagram
  */
-function receive(sender, { source, port, data }) {
+function receive(sender, { source, port, data, connected, unreachable }) {
   const socket = ports().get(port);
-  if (!socket || !reaches(socket.local, sender)) return;
-  const { local, remote } = socket;
-  if (remote && (nodeAt(remote.address) !== sender || remote.port !== source)) return;
-  const address = (local?.family === "IPv6" ? "::ffff:" : "") + addressOf(sender);
-  socket.resource.runInAsyncScope(() => socket.onmessage?.(data.length, socket, Buffer.from(data, "latin1"), endpoint(address, source)));
+  if (!socket || !accepts(socket, sender, source)) {
+    if (connected) current().outputs.sends.push([sender, { source: port, port: source, data: "", unreachable: true }]);
+  } else if (unreachable) {
+    if (socket.remote) socket.defer(() => socket.onmessage?.(uv.UV_ECONNREFUSED, socket));
+  } else {
+    const address = (socket.local?.family === "IPv6" ? "::ffff:" : "") + addressOf(sender);
+    socket.defer(() => socket.onmessage?.(data.length, socket, Buffer.from(data, "latin1"), endpoint(address, source)));
+  }
+}
+
+/**
+ * Returns whether a socket takes datagrams from a port of a node.
+ * @param {UDP} socket
+ * @param {number} sender
+ * @param {number} source
+ */
+function accepts({ local, remote }, sender, source) {
+  return reaches(local, sender) && (!remote || (nodeAt(remote.address) === sender && remote.port === source));
 }
 
 function install() {

@@ -2,10 +2,11 @@
 "use strict";
 
 const assert = require("node:assert/strict");
+const { spawnSync } = require("node:child_process");
 const fs = require("node:fs");
 const path = require("node:path");
 const { test } = require("node:test");
-const { call, converse, disk, start, temporaryFolder } = require("./drivers.js");
+const { call, converse, disk, start, step, temporaryFolder } = require("./drivers.js");
 
 // If a refusal failed, each attempt would still reach only loopback or this folder.
 const outside = temporaryFolder();
@@ -34,6 +35,7 @@ const ATTEMPTS = [
   ["a query to a DNS server", 'const dns = new (require("dns").Resolver)(); dns.setServers(["127.0.0.1"]); dns.resolve4("a", () => {})'],
   ["multicast", 'require("dgram").createSocket("udp4").addMembership("127.0.0.1")'],
   ["process.kill", "process.kill(process.pid, 0)"],
+  ["process.setUncaughtExceptionCaptureCallback", "process.setUncaughtExceptionCaptureCallback(() => {})"],
   ["process.chdir", 'process.chdir(".")'],
   ["reading standard input", 'process.stdin.on("data", () => {})'],
   ["reading standard input", 'require("fs").readFileSync(0)'],
@@ -72,8 +74,24 @@ for (const [index, [subject, code]] of ATTEMPTS.entries()) {
   });
 }
 
+test("an input for a method that the class lacks is refused, and is no violation", () => {
+  const remove = call("for (const name of ['call', 'receive']) delete require.main.exports.Probe.prototype[name]");
+  const message = step({ type: "receive", from: 1, body: { json: 1 } });
+  const results = converse("probe.js", [start(), remove, call(""), start(), remove, message]);
+  assert.match(results[2].unsupported, /needs the method call/);
+  assert.match(results[5].unsupported, /needs the method receive/);
+});
+
 test("a refusal shows the program's frames", () => {
   assert.match(answers[1].unsupported, /\n {2}at Probe\.call \(probe\.js:\d+:\d+\)$/);
+});
+
+test("a real subprocess that is started before the runtime's import is refused", () => {
+  const probe = JSON.stringify(require.resolve("./programs/probe.js"));
+  const program = `require("child_process").spawn("true"); require(${probe})`;
+  const { status, stderr } = spawnSync(process.execPath, ["--eval", program], { env: { CONCORD_NODE: "1" }, encoding: "utf8" });
+  assert.equal(status, 1);
+  assert.match(stderr, /^a real socket .* import it first/);
 });
 
 test("a refused write creates no file", () => {

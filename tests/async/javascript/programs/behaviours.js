@@ -153,6 +153,19 @@ module.exports = {
     return [await sent, data.toString("hex"), sender.size, sender.port === port, oversized.code, await dns.promises.lookup("localhost", 4)];
   },
 
+  async unreachableUdpPort() {
+    const [closed, client] = [dgram.createSocket("udp4"), dgram.createSocket("udp4")];
+    await once(closed.bind(0, LOOPBACK), "listening");
+    const { port } = closed.address();
+    // The client binds first, so that it cannot get the closed port.
+    await once(client.bind(0, LOOPBACK), "listening");
+    await once(closed.close(), "close");
+    client.connect(port, LOOPBACK, () => client.send("ping"));
+    const [error] = await once(client, "error");
+    client.close();
+    return [error.syscall, error.code];
+  },
+
   async httpExchange() {
     const server = http.createServer(async (request, response) => {
       response.writeHead(201, { connection: "close" }).end(`${request.method} ${request.url} ${await text(request)}`);

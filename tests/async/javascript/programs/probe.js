@@ -33,6 +33,8 @@ class Probe {
   }
 }
 
+module.exports = { Probe };
+
 run(Probe, {
   invariants: { silent: (views) => views.every((view) => view.length === 0) || "a message has arrived" },
   historyInvariants: { uncalled: (calls) => calls.length === 0 },
