@@ -63,8 +63,6 @@ function startRuntime() {
     exit(1);
   }
   const flags = ["--experimental-vm-modules", "--experimental-import-meta-resolve", "--no-warnings"];
-  // Each start creates new classes, so V8 keeps optimizing the same code again. Without inlining, that is cheaper.
-  flags.push("--no-turbo-inlining");
   const [major, minor] = process.versions.node.split(".").map(Number);
   // Older releases cannot link a copy of an ES module synchronously. The flag makes packages offer their CommonJS files.
   const linksSynchronously = major > 24 || (major === 24 && minor >= 8) || (major === 22 && minor >= 21);
