@@ -73,7 +73,7 @@ class Loop(asyncio.selector_events.BaseSelectorEventLoop):
     def __init__(self) -> None:
         super().__init__(_Selector())
         self._serial = 0
-        # The exceptions of this step's callbacks, and the failed tasks that may be unhandled.
+        # The exceptions to report after this step, and the failed tasks that may be unhandled.
         self.failures: list[BaseException | asyncio.Future[Any]] = []
 
     def enter(self) -> None:
@@ -231,16 +231,8 @@ def _record_failure(self: asyncio.Future[Any], exception: Any) -> None:
     _set_exception(self, exception)
     # The result of `gather` takes over the exceptions of its tasks.
     if isinstance(self, asyncio.Task) or type(self).__name__ == "_GatheringFuture":
-        loop.failures.append(self)
-        if isinstance(exception, AssertionError):
-            for gathering in _waiters.gatherings(self):
-                loop.call_soon(_record_if_dropped, exception, gathering)
-
-
-def _record_if_dropped(error: AssertionError, gathering: asyncio.Future[Any]) -> None:
-    # After its first failure, `gather` marks all further exceptions as retrieved.
-    if gathering._exception not in (None, error):
-        loop.failures.append(error)
+        # An assertion counts even if it is awaited, since its waiter may drop it or never end.
+        loop.failures.append(exception if isinstance(exception, AssertionError) else self)
 
 
 loop = Loop()

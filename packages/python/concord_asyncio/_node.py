@@ -21,6 +21,7 @@ _COLLECTION_PERIOD = 500
 
 _RESTRICTIONS = [
     "ready tasks run in asyncio's order",
+    "a pending gather or wait hides exceptions other than assertions",
     "files keep unsynced writes",
     "file times are real",
 ]

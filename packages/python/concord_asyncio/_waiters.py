@@ -17,16 +17,10 @@ _futures = weakref.WeakKeyDictionary[object, Collection[asyncio.Future[Any]]]()
 
 def is_awaited(future: asyncio.Future[Any]) -> bool:
     """Returns whether an unfinished call may still retrieve the exception of this future."""
-    return any(not (isinstance(it, asyncio.Future) and it.done()) for it in _waiters(future))
-
-
-def gatherings(future: asyncio.Future[Any]) -> list[asyncio.Future[Any]]:
-    """Returns the futures of the calls of `gather` that include this future."""
-    return [it for it in _waiters(future) if isinstance(it, asyncio.Future)]
-
-
-def _waiters(future: asyncio.Future[Any]) -> list[object]:
-    return [waiter for waiter, futures in _futures.items() if future in futures]
+    return any(
+        future in futures and not (isinstance(waiter, asyncio.Future) and waiter.done())
+        for waiter, futures in _futures.items()
+    )
 
 
 def _track_gathering(self: asyncio.Future[Any], children: Any, **options: object) -> None:

@@ -160,12 +160,21 @@ def test_failure_is_judged_when_its_waiter_ends(node: Node, waiter: str, is_hand
     assert answer.get("error", "").startswith("KeyError") != is_handled
 
 
-def test_gather_does_not_drop_an_assertion_after_its_first_failure(node: Node) -> None:
-    node.execute("""
-        async def fail(): raise KeyError
+@pytest.mark.parametrize(
+    "waiter",
+    [
+        "await asyncio.gather(late(), asyncio.Future(), return_exceptions=True)",
+        "await asyncio.gather(late(), return_exceptions=True)",
+        "await asyncio.wait([asyncio.create_task(late()), asyncio.Future()])",
+        "await asyncio.gather(fail(), late())",
+        "asyncio.shield(late()).cancel()",
+    ],
+)
+def test_waiter_does_not_hide_an_assertion(node: Node, waiter: str) -> None:
+    node.execute(f"""
+        async def fail(): raise Tolerated
         async def late(): await asyncio.sleep(1); assert False
-        try: await asyncio.gather(fail(), late())
-        except KeyError: pass
+        {waiter}
     """)
     assert "assertion" in node.step("timer", name="late:1")
 
