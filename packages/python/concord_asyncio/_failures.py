@@ -33,10 +33,14 @@ exit_with: Callable[[Body], NoReturn] = _refuse_program
 """Sends a last answer, and ends the process. The process of a node replaces it."""
 
 
-def refuse(subject: str, advice: str = "") -> NoReturn:
+def unsupported(text: str) -> NoReturn:
     """Ends the check. This raises no exception, because the program could catch it."""
-    text = f"{subject} cannot be simulated" + (f"; {advice}" if advice else "")
     exit_with({"unsupported": _with_frames(text, ((it, it.f_lineno) for it, _ in stack()))})
+
+
+def refuse(subject: str, advice: str = "") -> NoReturn:
+    """Ends the check, because the program does something that would escape."""
+    unsupported(f"{subject} cannot be simulated" + (f"; {advice}" if advice else ""))
 
 
 def refusal(subject: str, advice: str = "") -> Callable[..., NoReturn]:

@@ -12,7 +12,7 @@ from typing import Any
 from concord_node import Body, _copy, _show
 
 from . import _addresses, _clock, _connections, _entropy, _hashing, _sockets
-from ._failures import failure
+from ._failures import failure, unsupported
 from ._loop import loop
 from ._program import Host, Program
 
@@ -25,6 +25,11 @@ _RESTRICTIONS = [
     "files keep unsynced writes",
     "file times are real",
 ]
+_PURPOSES = {
+    "start": "to start a node",
+    "call": "for the calls that the scenario or `ops` lists",
+    "receive": "for the messages of `host.send`",
+}
 
 
 class Node:
@@ -69,7 +74,7 @@ class Node:
             return failure(error)
         if not hasattr(self._app, "call"):
             # Without this field, concord would make its default calls.
-            answer["ops"] = []
+            answer.setdefault("ops", [])
         if request.get("instance") is not None:
             answer["instance"] = request["instance"]
         if not request.get("resume"):
@@ -131,7 +136,9 @@ class Node:
         task.add_done_callback(self._tasks.discard)
 
     async def _invoke(self, name: str, *arguments: object) -> Any:
-        method: Callable[..., Any] = getattr(self._app, name)
+        method: Callable[..., Any] | None = getattr(self._app, name, None)
+        if method is None:
+            unsupported(f"the class needs the method `{name}` {_PURPOSES[name]}")
         result = method(*arguments)
         return await result if inspect.isawaitable(result) else result
 

@@ -37,8 +37,13 @@ def test_run_outside_concord_is_refused(tools: Tools) -> None:
     assert "concord simulate" in tools.run(tools.python, "-c", TEMPLATE.format(""), code=1)
 
 
-def test_node_without_a_call_method_offers_no_calls(tools: Tools) -> None:
-    assert start_after(tools, "")["ops"] == []
+def test_input_for_a_missing_method_is_unsupported(tools: Tools) -> None:
+    with contextlib.closing(Program(tools, "-c", TEMPLATE.format(""))) as program:
+        node = Node(program)
+        assert node.started["ops"] == []
+        assert "needs the method `call`" in node.execute("")["unsupported"]
+        answer = Node(program).step("receive", body={"json": 0}, **{"from": 1})
+        assert "needs the method `receive`" in answer["unsupported"]
 
 
 def test_system_without_fork_is_refused(tools: Tools) -> None:

@@ -187,6 +187,11 @@ def test_invariants_are_listed_and_checked(program: Program, node: Node) -> None
     assert program.ask(nodes=1, invariant="no_calls", views=[[]], calls=[{}]) == {"holds": False}
 
 
+def test_ops_are_listed_even_without_a_call_method(node: Node) -> None:
+    source = "app = sys.modules['__main__'].Interpreter; app.ops = lambda _: [1]; del app.call"
+    assert node.execute(source)["ops"] == [1]
+
+
 def test_skipped_view_is_not_read(program: Program, node: Node) -> None:
     call = {"type": "call", "id": 0, "body": "log.append(b'not JSON')", "time": 0}
     answer = program.ask(node=0, nodes=2, instance=0, resume=True, inputs=[call], skip=["view"])
