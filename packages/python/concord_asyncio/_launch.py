@@ -26,6 +26,7 @@ _PARTS = (
     "_addresses",
     "_sockets",
     "_polling",
+    "_files",
     "_guard",
     "_sqlite",
     "_waiters",

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import Any
 
 from ._failures import refuse
-from ._guard import check_database
+from ._files import check_database
 from ._patch import replace
 
 

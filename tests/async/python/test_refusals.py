@@ -7,6 +7,7 @@ import pytest
 from driver import Node
 
 OUTSIDE = "writing '../outside' outside the node's directory"
+PARENT = "os.open('..', os.O_RDONLY)"
 REFUSALS = {
     "threading.Thread(target=int).start()": "a thread",
     "import _thread; _thread.start_new_thread(int, ())": "a thread",
@@ -42,6 +43,13 @@ REFUSALS = {
     "open('../outside', 'w')": OUTSIDE,
     "os.mkdir('../outside')": OUTSIDE,
     "os.symlink('..', 'up'); open('up/x', 'w')": "writing 'up/x' outside the node's directory",
+    f"os.open('outside', os.O_CREAT, dir_fd={PARENT})": OUTSIDE,
+    f"os.mkdir('outside', dir_fd={PARENT})": OUTSIDE,
+    f"os.remove('outside', dir_fd={PARENT})": OUTSIDE,
+    f"os.mkfifo('outside', dir_fd={PARENT})": OUTSIDE,
+    f"os.utime('outside', dir_fd={PARENT})": OUTSIDE,
+    f"os.mkdir('x'); os.rename('x', 'outside', dst_dir_fd={PARENT})": OUTSIDE,
+    f"os.utime({PARENT})": "writing '..' outside the node's directory",
     "os.mkfifo('../outside')": OUTSIDE,
     "os.mknod('../outside')": OUTSIDE,
     "import sqlite3; sqlite3.connect('file:%2E./outside?mode=rwc', uri=True)": OUTSIDE,
@@ -80,6 +88,19 @@ def test_harmless_calls_are_allowed(node: Node) -> None:
         database.executescript("VACUUM; VACUUM INTO 'copy'; ATTACH 'copy' AS copy")
     """)
     assert answer["replies"] == [[0, None]]
+
+
+def test_writes_through_a_descriptor_of_an_inner_directory_are_allowed(node: Node) -> None:
+    node.execute("""
+        import shutil
+        os.mkdir("inner")
+        inner = os.open("inner", os.O_RDONLY)
+        os.utime(os.open("../created", os.O_CREAT, dir_fd=inner))
+        os.rename("../created", "../renamed", src_dir_fd=inner, dst_dir_fd=inner)
+        os.symlink("../../outside", "link", dir_fd=inner)
+        shutil.rmtree("inner")
+    """)
+    assert node.evaluate("os.listdir()") == ["renamed"]
 
 
 def test_task_that_never_yields_is_refused(node: Node) -> None:

@@ -1,0 +1,136 @@
+"""Confines the writes of a node to its directory."""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import sys
+from collections.abc import Callable
+from typing import Any
+from urllib.parse import parse_qsl, unquote, urlsplit
+
+from ._failures import refuse
+from ._patch import replace
+
+_WRITE_FLAGS = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC
+_STREAMS = (os.devnull, "/dev/stdout", "/dev/stderr")
+# For each audit event, the positions of a changed path and of its `dir_fd`. The events of the first
+# table change an entry of a directory, and those of the second the file that a link leads to.
+_ENTRY_CHANGES = {
+    "os.mkdir": [(0, 2)],
+    "os.remove": [(0, 1)],
+    "os.rmdir": [(0, 1)],
+    "os.rename": [(0, 2), (1, 3)],
+    "os.link": [(1, 3)],
+    "os.symlink": [(1, 2)],
+}
+_FILE_CHANGES = {
+    "os.link": (0, 2),
+    "os.chmod": (0, 2),
+    "os.chown": (0, 3),
+    "os.utime": (0, 3),
+    **dict.fromkeys(["os.truncate", "os.setxattr", "os.removexattr"], (0, None)),
+}
+EVENTS = {*_ENTRY_CHANGES, *_FILE_CHANGES, "open", "sqlite3.connect"}
+
+_real_open = os.open
+# This is empty while the program is imported.
+_directory = ""
+
+
+def confine(directory: str) -> None:
+    global _directory
+    os.chdir(directory)
+    _directory = directory + os.sep
+
+
+def check_event(event: str, arguments: tuple[Any, ...]) -> None:
+    """Refuses one of the audit events in `EVENTS`, if it would escape."""
+    if event == "open":
+        _check_open(arguments[0], arguments[2])
+    elif event == "sqlite3.connect":
+        check_database(os.fsdecode(arguments[0]))
+    for path, dir_fd in _ENTRY_CHANGES.get(event, ()):
+        _check_entry(_locate(arguments[path], arguments[dir_fd]))
+    if event in _FILE_CHANGES:
+        path, base = _FILE_CHANGES[event]
+        # Only a descriptor that is open for writing can truncate, and that was checked.
+        if not (event == "os.truncate" and isinstance(arguments[path], int)):
+            _check_file(_locate(arguments[path], arguments[base] if base else None))
+
+
+def check_database(name: str) -> None:
+    """Refuses an SQLite file name or URI through which a write could escape."""
+    if name.startswith("file:"):
+        uri = urlsplit(name)
+        if dict(parse_qsl(uri.query)).get("mode") in ("ro", "memory"):
+            return
+        name = unquote(uri.path)
+    if name not in ("", ":memory:"):
+        _check_file(name)
+
+
+def _check_open(file: Any, flags: int) -> None:
+    # A descriptor was checked when it was opened.
+    if isinstance(file, int):
+        return
+    path = os.fsdecode(file)
+    if path in ("/dev/random", "/dev/urandom"):
+        refuse(f"reading {path}", "use `os.urandom`")
+    if flags & _WRITE_FLAGS and path not in _STREAMS:
+        _check_file(path)
+
+
+def _check_file(path: str) -> None:
+    _require_inside(path, os.path.realpath(path))
+
+
+def _check_entry(path: str) -> None:
+    parent, name = os.path.split(path)
+    _require_inside(path, os.path.normpath(os.path.join(os.path.realpath(parent), name)))
+
+
+def _require_inside(path: str, resolved: str) -> None:
+    if not _directory:
+        refuse(f"writing {path!r} during an import", "import that module in `start`")
+    if not (resolved + os.sep).startswith(_directory):
+        refuse(f"writing {path!r} outside the node's directory", "use `host.directory`")
+
+
+def _locate(file: Any, dir_fd: int | None) -> str:
+    """Returns a path for a descriptor, or for a path that may be relative to `dir_fd`."""
+    if isinstance(file, int):
+        return _path_of(file)
+    # Audit events have -1 in place of None.
+    base = "" if dir_fd is None or dir_fd < 0 else _path_of(dir_fd)
+    return os.path.join(base, os.fsdecode(file))
+
+
+def _path_of(descriptor: int) -> str:
+    if sys.platform == "darwin":
+        path = fcntl.fcntl(descriptor, fcntl.F_GETPATH, bytes(1024)).partition(b"\0")[0]
+    else:
+        path = os.readlink(b"/proc/self/fd/%d" % descriptor)
+    return os.path.relpath(os.fsdecode(path))
+
+
+def _open(path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | None = None) -> int:
+    # The audit event lacks `dir_fd`.
+    if dir_fd is not None and flags & _WRITE_FLAGS:
+        return _real_open(_locate(path, dir_fd), flags, mode)
+    return _real_open(path, flags, mode, dir_fd=dir_fd)
+
+
+def _checked(create: Callable[..., None]) -> Callable[..., None]:
+    def checked(path: Any, *arguments: object, **options: Any) -> None:
+        _check_entry(_locate(path, options.get("dir_fd")))
+        create(path, *arguments, **options)
+
+    return checked
+
+
+def install() -> None:
+    replace(os, fsync=lambda _: None, fdatasync=lambda _: None, sync=lambda: None)
+    # The last two have no audit event.
+    replace(os, open=_open, mkfifo=_checked(os.mkfifo), mknod=_checked(os.mknod))
+    os.supports_dir_fd.update((os.open, os.mkfifo, os.mknod))
