@@ -30,7 +30,10 @@ _ESCAPES = {
 }
 # Libraries run these while they are imported, to learn about the system.
 _COMMANDS = {"subprocess.Popen", "os.system", "os.posix_spawn"}
-_EVENTS = {*_ESCAPES, *_COMMANDS, *_files.EVENTS, "os.chdir"}
+_EVENTS = {*_ESCAPES, *_COMMANDS, *_files.EVENTS, "os.chdir", "import", "ctypes.dlsym"}
+
+native_packages: set[str] = set()
+"""The packages through which the program has loaded code that no guard can see."""
 
 _wait = threading.Condition.wait
 
@@ -62,6 +65,13 @@ def _audit(event: str, arguments: tuple[Any, ...]) -> None:
         return
     if event in _ESCAPES:
         refuse(_ESCAPES[event])
+    elif event == "import":
+        # Only the event of an extension module has a file.
+        package = arguments[0].partition(".")[0]
+        if arguments[1] and package not in sys.stdlib_module_names:
+            native_packages.add(package)
+    elif event == "ctypes.dlsym":
+        native_packages.add("ctypes")
     elif event in _files.EVENTS:
         # The interpreter opens the main script, and the import system caches bytecode.
         caller = sys._getframe().f_back

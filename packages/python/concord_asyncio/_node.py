@@ -11,7 +11,7 @@ from typing import Any
 
 from concord_node import Body, _copy, _show
 
-from . import _addresses, _clock, _connections, _entropy, _hashing, _sockets
+from . import _addresses, _clock, _connections, _entropy, _guard, _hashing, _sockets
 from ._failures import failure, unsupported
 from ._loop import loop
 from ._program import Host, Program
@@ -158,6 +158,9 @@ def _features(program: Program) -> Body:
     if program.tolerate:
         names = ", ".join(error.__name__ for error in program.tolerate)
         restrictions.append(f"tasks may fail with {names}")
+    if _guard.native_packages:
+        names = ", ".join(sorted(_guard.native_packages))
+        restrictions.append(f"native code may use real clocks, randomness and files ({names})")
     if _entropy.is_used_by_import:
         restrictions.append("random values from the time of import are equal on all nodes")
     return {

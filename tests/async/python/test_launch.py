@@ -76,6 +76,18 @@ def test_random_value_of_the_import_is_a_restriction(tools: Tools, node: Node, d
     assert restriction not in node.started["restrictions"]
 
 
+def test_native_code_is_a_restriction(tools: Tools, node: Node) -> None:
+    # In another package, an extension of the standard library passes for a third party's.
+    extension = node.evaluate("getattr(__import__('mmap'), '__file__', None)")
+    if extension is None:
+        pytest.skip("this interpreter has its extensions built in")
+    (tools.folder / "vendor").mkdir()
+    shutil.copy(extension, tools.folder / "vendor")
+    started = start_after(tools, "import vendor.mmap, ctypes; ctypes.CDLL(None).abs")
+    assert started["restrictions"][-1].endswith("files (ctypes, vendor)")
+    assert not any("native" in it for it in node.started["restrictions"])
+
+
 def test_files_are_in_memory_unless_tmpdir_is_set(tools: Tools, node: Node) -> None:
     if not os.access("/dev/shm", os.W_OK) or shutil.disk_usage("/dev/shm").free < 2**31:
         pytest.skip("this system has no large file system in memory")
