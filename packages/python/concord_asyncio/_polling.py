@@ -53,7 +53,7 @@ def _having(event: int, files: Iterable[Any]) -> list[Any]:
         events = events_of(_descriptor(file))
         if events & select.POLLNVAL:
             raise os_error(errno.EBADF)
-        if events & event:
+        if events & (event | select.POLLERR):
             ready.append(file)
     return ready
 

@@ -63,13 +63,26 @@ def accept(number: int, node: int, port: int) -> None:
 
 
 def deliver(node: int, datagram: Body) -> None:
-    """Hands a datagram to the socket on its address and port, if there is one."""
+    """Hands a datagram to the socket on its address and port, or refuses it."""
     hosts = datagram.get("hosts") or (_addresses.address(node), _own_address())
     source, destination = zip(hosts, datagram["ports"], strict=True)
     for receiver in _reachable(socket.SOCK_DGRAM, *destination):
-        if receiver._remote in (None, source):
+        if "refused" in datagram:
+            if receiver._remote == source:
+                receiver._error = errno.ECONNREFUSED
+        elif receiver._remote in (None, source):
             receiver._datagrams.append((_wire.decode(datagram["data"]), receiver._show(source)))
             return
+    # Only a connected socket would notice this message, which stands for ICMP's "port unreachable".
+    if "connected" in datagram:
+        _send_datagram(destination, source, refused=True)
+
+
+def _send_datagram(source: tuple[str, int], destination: tuple[str, int], **fields: object) -> None:
+    body: Body = {"ports": [source[1], destination[1]], **fields}
+    if LOOPBACK in (hosts := [source[0], destination[0]]):
+        body["hosts"] = hosts
+    messages.append((_addresses.node_of(destination[0]), body))
 
 
 def _routes(node: int, port: int) -> list[tuple[str, str]]:
@@ -137,6 +150,8 @@ class Socket:
         self._stream: Stream | None = None
         self._backlog: deque[Socket] | None = None
         self._datagrams: deque[tuple[bytes, Address]] = deque()
+        # The next operation of a UDP socket reports this error, and clears it.
+        self._error = 0
         self._descriptor = next(
             it for it in itertools.count(FIRST_DESCRIPTOR) if it not in by_descriptor
         )
@@ -159,7 +174,8 @@ class Socket:
         stream = self._stream
         if stream is None:
             readable = select.POLLIN if self._backlog or self._datagrams else 0
-            return readable | (select.POLLOUT if self._backlog is None else 0)
+            error = select.POLLERR if self._error else 0
+            return readable | error | (select.POLLOUT if self._backlog is None else 0)
         if stream.is_broken:
             error = select.POLLERR if stream.error else 0
             return select.POLLIN | select.POLLOUT | select.POLLHUP | error
@@ -197,8 +213,8 @@ class Socket:
         self._require_open()
         value = self._options.get((level, option), 0)
         if level == socket.SOL_SOCKET:
-            if option == socket.SO_ERROR and self._stream:
-                value = self._stream.take_error()
+            if option == socket.SO_ERROR:
+                value = self._take_error()
             elif option == socket.SO_TYPE:
                 value = self.type
             elif option in (socket.SO_RCVBUF, socket.SO_SNDBUF):
@@ -293,10 +309,12 @@ class Socket:
             raise os_error(errno.EMSGSIZE)
         if not self._can_reach(remote[0]):
             raise os_error(errno.EINVAL)
-        body = {"ports": [self._bind_implicitly(""), remote[1]], "data": _wire.encode(payload)}
-        if LOOPBACK in (hosts := [self._source_host(remote[0]), remote[0]]):
-            body["hosts"] = hosts
-        messages.append((_addresses.node_of(remote[0]), body))
+        self._raise_error()
+        fields: Body = {"data": _wire.encode(payload)}
+        if remote == self._remote:
+            fields["connected"] = True
+        port = self._bind_implicitly("")
+        _send_datagram((self._source_host(remote[0]), port), remote, **fields)
         return len(payload)
 
     def recv(self, size: int, flags: int = 0) -> bytes:
@@ -318,9 +336,11 @@ class Socket:
             data = self._connected_stream().read(size, peek)
             if data is not None:
                 return data, None
-        elif self._datagrams:
-            data, source = self._datagrams[0] if peek else self._datagrams.popleft()
-            return data[:size], source
+        else:
+            self._raise_error()
+            if self._datagrams:
+                data, source = self._datagrams[0] if peek else self._datagrams.popleft()
+                return data[:size], source
         self._block("recv", flags)
 
     def shutdown(self, how: int) -> None:
@@ -374,6 +394,16 @@ class Socket:
         if self._stream is None:
             raise os_error(errno.ENOTCONN)
         return self._stream
+
+    def _take_error(self) -> int:
+        if self._stream:
+            return self._stream.take_error()
+        error, self._error = self._error, 0
+        return error
+
+    def _raise_error(self) -> None:
+        if error := self._take_error():
+            raise os_error(error)
 
     def _require_open(self) -> None:
         if self._descriptor == -1:

@@ -1,8 +1,9 @@
 """The bodies of segments and messages, and their descriptions in reports.
 
 A segment is a string with one character for each byte. A UDP datagram is an object with `ports`
-and such a string in `data`, and with `hosts` if one of them is the loopback address. A message of
-`Host.send` is an object with its body in `json`.
+and such a string in `data`. It has `hosts` if one of them is the loopback address, and `connected`
+if its socket is. If nothing listens, the answer to such a socket has `refused` in place of `data`.
+A message of `Host.send` is an object with its body in `json`.
 """
 
 from __future__ import annotations
@@ -28,7 +29,8 @@ def describe(body: Any, custom: Callable[[bytes], str] | None) -> str:
     if "json" in body:
         return json.dumps(body["json"], ensure_ascii=False, separators=(",", ":"))
     source, destination = body["ports"]
-    return f"udp {source}→{destination} {_describe_bytes(decode(body['data']), custom)}"
+    text = "refused" if "refused" in body else _describe_bytes(decode(body["data"]), custom)
+    return f"udp {source}→{destination} {text}"
 
 
 def _describe_bytes(data: bytes, custom: Callable[[bytes], str] | None) -> str:

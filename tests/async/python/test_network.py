@@ -171,6 +171,22 @@ def test_datagram_reaches_the_socket_on_its_port(program: Program, node: Node) -
     assert program.ask(describe=sends[1][1]) == {"text": "udp 5→6 hi"}
 
 
+def test_connected_udp_socket_learns_that_nothing_listens(program: Program, node: Node) -> None:
+    [[_, unconnected], [_, connected]] = node.execute("""
+        class Recorder(asyncio.DatagramProtocol):
+            def error_received(self, error): log.append(type(error).__name__)
+        socket.socket(type=socket.SOCK_DGRAM).sendto(b"x", ("b", 6))
+        udp, _ = await asyncio.get_running_loop().create_datagram_endpoint(
+            Recorder, local_addr=("0.0.0.0", 5), remote_addr=("127.1.0.2", 6))
+        udp.sendto(b"x")
+    """)["sends"]
+    other = Node(program, index=1, instance=1)
+    assert other.step("receive", body=unconnected, **{"from": 0})["sends"] == []
+    [[recipient, refusal]] = other.step("receive", body=connected, **{"from": 0})["sends"]
+    assert recipient == 0 and program.ask(describe=refusal) == {"text": "udp 6→5 refused"}
+    assert node.step("receive", body=refusal, **{"from": 1})["view"] == ["ConnectionRefusedError"]
+
+
 def test_host_sends_json(program: Program, node: Node) -> None:
     [[recipient, body]] = node.execute("host.send(0, {'ports': 'é'})")["sends"]
     assert node.step("receive", body=body, **{"from": recipient})["view"] == [[0, {"ports": "é"}]]
