@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use clap::{Args, ValueEnum};
 use concord_checker::checker::{
-    Abbreviations, CORRECT, Explanation, Limits, Reproduction, RerunVerdict, Saved, Verdict, Walks,
-    run_name,
+    Abbreviations, CORRECT, Explanation, Limits, Reproduction, RerunVerdict, Sampling, Saved,
+    Verdict, Walks, run_name,
 };
 use concord_checker::conformance::records::read_document;
 use concord_checker::readable::visible;
@@ -102,7 +102,8 @@ impl Rerun {
                 let time_left = self.timeout.map(|it| it.saturating_sub(started.elapsed()));
                 let is_ruled_out = matches!(reproduction, Reproduction::NotPossible { .. });
                 let verdict = if is_ruled_out && found.saved.counterexample.is_simulated() {
-                    found.walk_again(registry, time_left)
+                    let sampling = found.walk_again(registry, time_left);
+                    found.judge(sampling, &file, console)
                 } else {
                     found.recheck(time_left)
                 };
@@ -361,7 +362,7 @@ impl Loaded {
     }
 
     /// Seeks the violation with new walks. Any new timer or message rules out the steps of a walk, but not its bug.
-    fn walk_again(&self, registry: &Registry, timeout: Option<Duration>) -> Option<Verdict> {
+    fn walk_again(&self, registry: &Registry, timeout: Option<Duration>) -> Option<Sampling> {
         let recorded = &self.saved.counterexample;
         let mut subject = registry.find(&recorded.model)?;
         let mut options = CheckOptions::default();
@@ -372,12 +373,31 @@ impl Loaded {
             ..Limits::default()
         };
         let variant = Some(&*recorded.variant).filter(|variant| *variant != CORRECT);
-        let simulated =
-            subject.simulate(variant, Budget::Quick, Walks::mixed(1, WALKS), &limits, &())?;
-        let mut found = simulated.outcome.counterexamples.iter();
-        found
-            .any(|it| it.property == recorded.property)
-            .then_some(Verdict::Violated)
+        let walks = Walks::mixed(1, WALKS);
+        subject
+            .simulate(variant, Budget::Quick, walks, &limits, &())?
+            .sampled
+    }
+
+    /// Returns the verdict of new walks, or says how many have found nothing.
+    fn judge(
+        &self,
+        sampling: Option<Sampling>,
+        file: &str,
+        console: &mut Console<'_>,
+    ) -> Option<Verdict> {
+        let property = &self.saved.counterexample.property;
+        let Some(sampling) = sampling.filter(|it| it.walks > 0) else {
+            return Some(Verdict::Unknown);
+        };
+        if sampling.findings.iter().any(|it| it.property == *property) {
+            return Some(Verdict::Violated);
+        }
+        let walks = counted(sampling.walks as usize, "new walk");
+        console.note(format_args!(
+            "{file}: {walks} did not violate `{property}`, which is no proof"
+        ));
+        None
     }
 
     /// Returns the explanation that the current model computes, or the saved one if it cannot.
