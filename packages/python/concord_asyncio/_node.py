@@ -24,6 +24,7 @@ _RESTRICTIONS = [
     "a pending gather or wait hides exceptions other than assertions",
     "files keep unsynced writes",
     "file times are real",
+    "accepted sockets see an invented remote port",
 ]
 _PURPOSES = {
     "start": "to start a node",

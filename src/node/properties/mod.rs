@@ -13,7 +13,7 @@ use concord_checker::cluster::{ActionOf, ClientProgram, Cluster, ClusterBounds, 
 
 use crate::clocks::MILLION;
 use crate::cluster::{Adapter, Call, Tick};
-use crate::connections::UNLIMITED_BUFFERS;
+use crate::connections;
 use crate::consistency::Level;
 use crate::json::{Json, excerpt};
 use crate::paths::ended_timers;
@@ -85,7 +85,7 @@ impl Features {
         restrictions.extend(
             features
                 .has_connections
-                .then(|| UNLIMITED_BUFFERS.to_owned()),
+                .then(|| connections::RESTRICTION.to_owned()),
         );
         features.restrictions = restrictions.into_iter().collect();
         for (name, reads_calls) in invariants {

@@ -215,7 +215,10 @@ fn resending_with_deduplication_and_keepalive_holds() {
     assert!(!walked.has_violation(), "{walked}");
     for checked in [cloned, walked] {
         let text = checked.to_string();
-        assert!(text.contains("unlimited buffers"), "{text}");
+        assert!(
+            text.contains("unlimited buffers, and are accepted"),
+            "{text}"
+        );
     }
 }
 
