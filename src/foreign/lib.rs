@@ -3,6 +3,7 @@
 //! The process is one implementation of `concord_node::Node`, and is also adapted to the CRDT API of `concord-checker`.
 //! This crate serves the `concord` command and has no stable API.
 
+mod cache;
 mod child;
 mod crdt;
 mod group;

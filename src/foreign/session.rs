@@ -16,6 +16,7 @@ use concord_node::internal::{
 use serde_json::Value;
 
 use crate::Error;
+use crate::cache::{Cache, Cached};
 use crate::child::{Connection, stderr_lines};
 use crate::process::{Process, Program};
 use crate::protocol::{self, KnownOps, Live, StepRequest};
@@ -59,6 +60,7 @@ struct Session {
     /// The requests that are not yet sent, in order.
     outbox: Vec<Request>,
     known_ops: KnownOps,
+    cache: Cache,
     is_audited: bool,
     /// The messages that nodes have sent on receipt, with their senders and receivers, while they are collected.
     side_messages: Option<Vec<(u8, u8, Json)>>,
@@ -121,6 +123,7 @@ impl Sessions {
                     nodes: Default::default(),
                     outbox: Vec::new(),
                     known_ops: KnownOps::default(),
+                    cache: Cache::default(),
                     is_audited: self.is_audited,
                     side_messages: None,
                 };
@@ -189,6 +192,11 @@ impl Sessions {
 impl LiveRuntime for Sessions {
     fn instance(self: Arc<Self>, node: u8, nodes: u8) -> Box<dyn Instance> {
         Box::new(self.remote(node, nodes))
+    }
+
+    fn cached_instance(self: Arc<Self>, node: u8, nodes: u8) -> Box<dyn Instance> {
+        let cache = Rc::clone(&self.session().borrow().cache);
+        Box::new(Cached::new(self.remote(node, nodes), [node, nodes], cache))
     }
 
     fn violation(&self, evaluation: &Evaluation) -> Option<String> {

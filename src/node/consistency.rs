@@ -46,7 +46,7 @@ impl From<String> for Unchecked {
 }
 
 /// A condition on the successful operations. A level is vacuous if no execution meets it.
-pub(crate) type Premise = fn(&[Operation]) -> bool;
+pub(crate) type CallsPredicate = fn(&[Operation]) -> bool;
 
 impl Level {
     /// Returns the key in the scenario, which also names the safety property.
@@ -78,8 +78,8 @@ impl Level {
     }
 
     /// Returns the premises of the safety property, each with its warning.
-    pub(crate) fn premises(self) -> Vec<(&'static str, Premise)> {
-        let mut premises = Vec::<(_, Premise)>::new();
+    pub(crate) fn premises(self) -> Vec<(&'static str, CallsPredicate)> {
+        let mut premises = Vec::<(_, CallsPredicate)>::new();
         match self {
             Level::Linearizable => {
                 premises.push(("`linearizable` is vacuous: no read returns", |calls| {

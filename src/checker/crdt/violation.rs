@@ -64,6 +64,7 @@ impl Violation {
             nodes: script.nodes,
             seed: script.seed,
             is_recorded: true,
+            is_attempt: false,
         };
         let mut run = Run::new(&script, Box::new(simulator.execution(setup)));
         for event in &script.events {

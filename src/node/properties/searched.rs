@@ -7,7 +7,7 @@ use concord_checker::cluster::{self, Protocol as _};
 use super::Features;
 use super::table::{self, ASSERTIONS, HistoryCheck, NO_EXCEPTION, Observation, Property};
 use crate::cluster::{Adapter, Call, Phase};
-use crate::consistency::{Consistency, successful};
+use crate::consistency::Consistency;
 use crate::executor::Evaluation;
 use crate::json::Json;
 use crate::operations::Operations;
@@ -79,17 +79,13 @@ fn with_premises(
     property: &Property,
     has_final_view: bool,
 ) -> Check<Model> {
+    for (warning, premise) in property.premises() {
+        check = check.premise(warning, move |model, state| {
+            premise.holds(&Searched { model, state })
+        });
+    }
     match property {
-        Property::Predicate(it) if it.reads_calls && it.kind == Kind::Always => check.premise(
-            format!("`{}` is vacuous: no call returns", it.name),
-            |_, state| state.ghost().operations.replies().next().is_some(),
-        ),
         Property::Consistent(consistency) => {
-            for (warning, premise) in consistency.level.premises() {
-                check = check.premise(warning, move |_, state| {
-                    premise(&successful(&state.ghost().operations))
-                });
-            }
             let Some(name) = consistency
                 .level
                 .final_property()
@@ -105,10 +101,6 @@ fn with_premises(
             "`converges` is vacuous: no two replicas were compared; use at least 2",
             // A scenario that is written for one node asks for no comparison.
             |model, _| model.protocol.count > 1 || model.protocol.scenario.node_count() == 1,
-        ),
-        Property::Quiesces => check.premise(
-            "`quiesces` is vacuous: no message is sent",
-            |model, state| !Searched { model, state }.is_quiet(),
         ),
         _ => check,
     }

@@ -5,7 +5,7 @@ use concord_checker::cluster::letter;
 
 use super::{Features, Predicate};
 use crate::Scenario;
-use crate::consistency::{Consistency, Unchecked};
+use crate::consistency::{CallsPredicate, Consistency, Unchecked, successful};
 use crate::executor::Evaluation;
 use crate::json::Json;
 use crate::operations::Operations;
@@ -55,6 +55,24 @@ pub(crate) trait Observation {
 }
 
 pub(crate) type HistoryCheck<'a> = dyn Fn(Consistency) -> Result<Option<String>, Unchecked> + 'a;
+
+/// A condition that some state must meet for a property to check anything.
+#[derive(Clone, Copy)]
+pub(crate) enum Premise {
+    Reply,
+    Message,
+    SuccessfulCalls(CallsPredicate),
+}
+
+impl Premise {
+    pub(crate) fn holds(self, cluster: &impl Observation) -> bool {
+        match self {
+            Premise::Reply => cluster.operations().replies().next().is_some(),
+            Premise::Message => !cluster.is_quiet(),
+            Premise::SuccessfulCalls(holds) => holds(&successful(cluster.operations())),
+        }
+    }
+}
 
 /// A property other than [`NO_EXCEPTION`] and [`ASSERTIONS`], which a single step violates.
 #[derive(Clone)]
@@ -111,6 +129,21 @@ impl Property {
 
     pub(crate) fn reads_calls(&self) -> bool {
         matches!(self, Property::Predicate(predicate) if predicate.reads_calls)
+    }
+
+    /// Returns the premises, each after the warning that applies if it never holds.
+    pub(crate) fn premises(&self) -> Vec<(String, Premise)> {
+        let vacuous = |why| format!("`{}` is vacuous: {why}", self.name());
+        match self {
+            Property::Predicate(it) if it.reads_calls && it.kind == Kind::Always => {
+                vec![(vacuous("no call returns"), Premise::Reply)]
+            }
+            Property::Consistent(consistency) => (consistency.level.premises().into_iter())
+                .map(|(warning, holds)| (warning.to_owned(), Premise::SuccessfulCalls(holds)))
+                .collect(),
+            Property::Quiesces => vec![(vacuous("no message is sent"), Premise::Message)],
+            _ => Vec::new(),
+        }
     }
 
     pub(super) fn statement(&self) -> &'static str {

@@ -1,6 +1,5 @@
 //! Checks the [properties](crate::properties::table) of a scenario on a live cluster.
 
-use std::cell::LazyCell;
 use std::sync::Arc;
 
 use concord_checker::checker::{Kind, abort_check};
@@ -8,12 +7,12 @@ use concord_checker::readable::counted;
 
 use super::Workload;
 use super::execution::{Cluster, MAX_TIME};
-use crate::consistency::{Consistency, Level, successful};
+use crate::consistency::{Consistency, Level};
 use crate::executor::Evaluation;
 use crate::json::{Json, stable_hash};
 use crate::operations::Operations;
 use crate::properties::table::{
-    self, EXPECTED_VALUE, HistoryCheck, Observation, Property, QUIESCES,
+    self, EXPECTED_VALUE, HistoryCheck, Observation, Premise, Property, QUIESCES,
 };
 use crate::step::Failure;
 
@@ -88,12 +87,19 @@ impl Cluster {
             self.check_safety(|property| matches!(property, Property::Consistent(_)));
             let levels = self.unchecked_levels.take().into_iter();
             self.log.undecided.extend(levels.map(Level::name));
-            // A history that only invariants read has no premise, and so need not be converted.
-            let calls = LazyCell::new(|| successful(&self.operations));
-            for (warning, holds) in self.plan.premises(&self.properties) {
-                if !self.log.reached.contains(&warning) && holds(&calls) {
-                    self.log.reached.push(warning);
-                }
+            self.check_premises(|premise| !matches!(premise, Premise::Message));
+        }
+    }
+
+    /// Records the selected premises that hold.
+    pub(super) fn check_premises(&mut self, is_selected: fn(&Premise) -> bool) {
+        for (property, warning, premise) in &self.plan.premises {
+            if is_selected(premise)
+                && self.properties.contains(property)
+                && !self.log.reached.contains(warning)
+                && premise.holds(self)
+            {
+                self.log.reached.push(warning);
             }
         }
     }

@@ -23,6 +23,7 @@ use crate::connections::{Move, UNDECLARED};
 use crate::consistency::Level;
 use crate::json::{Json, stable_hash};
 use crate::operations::Operations;
+use crate::properties::table::Premise;
 use crate::scenario::stem;
 use crate::step::{self, Answer, Status, Timer};
 
@@ -55,6 +56,7 @@ pub(super) struct Cluster {
     /// The last event with its input, if the execution is recorded.
     pub(super) last: Option<Last>,
     is_recorded: bool,
+    is_attempt: bool,
 }
 
 /// The details of an event that its text needs.
@@ -126,7 +128,7 @@ impl Host {
 impl Cluster {
     pub(super) fn start(plan: Arc<Plan>, setup: Setup<'_>) -> Self {
         let host = |node| Host {
-            instance: Arc::clone(&plan.runtime).instance(node, setup.nodes),
+            instance: plan.instance(node, setup.nodes, setup.is_attempt),
             answer: Rc::default(),
             view: None,
             is_running: false,
@@ -155,6 +157,7 @@ impl Cluster {
             log: Log::default(),
             last: None,
             is_recorded: setup.is_recorded,
+            is_attempt: setup.is_attempt,
             plan,
         };
         for node in 0..setup.nodes {
@@ -249,7 +252,9 @@ impl Cluster {
             seed: event.seed,
         };
         let answer = host.instance.step(input.clone(), moment, wanted);
-        transcript::append(&mut self.log.transcript, self.step, node, &answer);
+        if !self.is_attempt {
+            transcript::append(&mut self.log.transcript, self.step, node, &answer);
+        }
         if let Some(failure) = &answer.failure {
             self.fail(node, failure);
             return false;
@@ -302,6 +307,7 @@ impl Cluster {
         if let Err(why) = self.network.send(from, self.step, outputs, deadline) {
             abort_check(why);
         }
+        self.check_premises(|premise| matches!(premise, Premise::Message));
     }
 
     fn reply(&mut self, id: u32, body: &Json) {
@@ -341,7 +347,7 @@ impl Cluster {
             host.is_blank = true;
             host.answer = Rc::default();
             self.operations.end_session(node);
-            let instance = Arc::clone(&self.plan.runtime).instance(node, self.count());
+            let instance = self.plan.instance(node, self.count(), self.is_attempt);
             self.host_mut(node).instance = instance;
         }
     }
@@ -564,6 +570,7 @@ impl Execution for Cluster {
         let before = self.now;
         let old_view = self.host(event.node).view.clone();
         let was_running = self.host(event.node).is_running;
+        let had_call = self.host(event.node).open_call.is_some();
         let Some(subject) = self.try_take(event, matching) else {
             return Effect::Disabled;
         };
@@ -572,6 +579,11 @@ impl Execution for Cluster {
         let has_changed = host.view != old_view || host.is_running != was_running;
         let has_sent = matches!(subject, Subject::Call { has_sent: true, .. });
         let is_visible = has_changed || has_sent || host.view.is_none();
+        let has_progressed = match (&old_view, &host.view) {
+            _ if !(was_running && host.is_running) => false,
+            (Some(Some(_)), Some(Some(_))) => has_changed,
+            _ => had_call && host.open_call.is_none(),
+        };
         if self.is_recorded {
             let event = event.clone();
             let has_waited = self.now > before;
@@ -584,10 +596,10 @@ impl Execution for Cluster {
         if has_changed {
             self.check_views();
         }
-        if is_visible {
-            Effect::Visible
-        } else {
-            Effect::Invisible
+        match (has_progressed, is_visible) {
+            (true, _) => Effect::Progress,
+            (false, true) => Effect::Visible,
+            (false, false) => Effect::Invisible,
         }
     }
 

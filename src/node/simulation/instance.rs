@@ -13,7 +13,7 @@ use crate::step::{Answer, Event, Status};
 use crate::{Context, Node};
 
 /// The circumstances of a simulated step.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy, Default, Hash)]
 pub struct Moment {
     /// The time on the node's own clock.
     pub time: Duration,
@@ -30,7 +30,7 @@ impl Moment {
 }
 
 /// The optional parts of an answer that the simulation needs.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy, Default, Hash)]
 pub struct Wanted {
     pub view: bool,
     pub ops: bool,
@@ -48,6 +48,11 @@ pub trait Instance {
 pub trait LiveRuntime: Send + Sync {
     /// Returns a node whose first event is a start. It replaces this thread's earlier one with that index.
     fn instance(self: Arc<Self>, node: u8, nodes: u8) -> Box<dyn Instance>;
+
+    /// Returns such a node for an attempt of the shrinker. It may reuse the answers of earlier attempts on this thread.
+    fn cached_instance(self: Arc<Self>, node: u8, nodes: u8) -> Box<dyn Instance> {
+        self.instance(node, nodes)
+    }
 
     /// Returns an explanation, which may be empty, if a predicate does not hold.
     fn violation(&self, evaluation: &Evaluation) -> Option<String>;

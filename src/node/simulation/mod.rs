@@ -24,8 +24,8 @@ use self::execution::Cluster;
 use crate::Scenario;
 use crate::clocks::MILLION;
 use crate::cluster::Call;
-use crate::consistency::{Level, Premise};
-use crate::properties::table::{ASSERTIONS, NO_EXCEPTION, Property};
+
+use crate::properties::table::{ASSERTIONS, NO_EXCEPTION, Premise, Property};
 use crate::properties::{CLOCK_DRIFT, Features, UNMERGED, bounded_model};
 use crate::scenario::MAX_CALLS;
 use crate::table::Table;
@@ -59,6 +59,8 @@ struct Plan {
     has_view: bool,
     has_connections: bool,
     properties: Vec<Property>,
+    /// The name of a property, a warning, and the premise without which that applies.
+    premises: Vec<(&'static str, &'static str, Premise)>,
     workload: Workload,
     /// The maximum number of each fault. `None` is no maximum.
     faults: Budgets,
@@ -69,12 +71,13 @@ struct Plan {
 }
 
 impl Plan {
-    /// Returns the premises of the consistency levels among the selected properties, each after its warning.
-    fn premises(&self, selected: &[&str]) -> impl Iterator<Item = (&'static str, Premise)> {
-        let levels = self.scenario.consistencies().map(|it| it.level);
-        levels
-            .filter(|level| selected.contains(&level.name()))
-            .flat_map(Level::premises)
+    fn instance(&self, node: u8, nodes: u8, is_attempt: bool) -> Box<dyn Instance> {
+        let runtime = Arc::clone(&self.runtime);
+        if is_attempt {
+            runtime.cached_instance(node, nodes)
+        } else {
+            runtime.instance(node, nodes)
+        }
     }
 }
 
@@ -187,7 +190,12 @@ impl NodeSimulator {
         let is_default_drift = scenario.clock_drift.is_none() && !scope.is_fixed(CLOCK_DRIFT);
         let drift_ppm = scope.bound(CLOCK_DRIFT).filter(|_| !is_default_drift);
         let lifts = |name: &str| is_open && scenario.has_default_faults && !scope.is_fixed(name);
+        let premises = self.properties.iter().flat_map(|property| {
+            let premises = property.premises().into_iter();
+            premises.map(|(warning, premise)| (property.name(), &*warning.leak(), premise))
+        });
         Plan {
+            premises: premises.collect(),
             table: Arc::clone(&self.table),
             runtime: Arc::clone(&self.runtime),
             scenario: scenario.clone(),
@@ -259,7 +267,10 @@ impl Simulator for NodeSimulator {
             "a livelock is suspected after {}",
             counted(settle_steps, "fair step")
         ));
-        let premises = plan.premises(&scope.properties);
+        let premises = plan
+            .premises
+            .iter()
+            .filter(|(property, ..)| scope.properties.contains(property));
         Profile {
             nodes: nodes..=if has_open_nodes {
                 nodes.max(MAX_DRAWN_NODES)
@@ -270,7 +281,7 @@ impl Simulator for NodeSimulator {
             kinds,
             settle_steps,
             lifted,
-            premises: premises.map(|(warning, _)| warning).collect(),
+            premises: premises.map(|(_, warning, _)| *warning).collect(),
             is_audited: scenario.audit,
             restrictions,
         }

@@ -81,7 +81,10 @@ fn simulation_warns_if_it_checks_less_than_it_seems_to() {
         let arguments = format!("simulate announcer {flags}");
         command(models(Announces::AtOnce, scenario), &arguments, 3)
     };
-    let plain = simulate(one_write().crashes(1).converges(false), "--walks 5");
+    let plain = simulate(
+        one_write().crashes(1).converges(false).quiesces(true),
+        "--walks 5",
+    );
     assert!(!plain.contains("warning"), "{plain}");
     assert!(plain.contains("writes precede its crash"), "{plain}");
 
@@ -91,9 +94,32 @@ fn simulation_warns_if_it_checks_less_than_it_seems_to() {
         (simulate(linearizable, "--walks 5"), "no read returns"),
         (simulate(causal, "--walks 5"), "`causal_final_view` is not"),
         (simulate(one_write(), "--timeout 1e-9"), "no walk has ended"),
+        (
+            simulate(
+                Scenario::without_faults().calls(0).quiesces(true),
+                "--walks 5",
+            ),
+            "no message is sent",
+        ),
     ] {
         assert!(text.contains(warning), "{text}");
     }
+}
+
+#[test]
+fn simulation_warns_of_a_history_invariant_without_replies() {
+    let simulate = |scenario| {
+        let nodes = Nodes::<Announcer>::cloned(scenario).config(Announces::AtOnce);
+        let check = nodes.history_invariant("sane", |_, _| true).check();
+        command(
+            vec![model("announcer", check)],
+            "simulate announcer --walks 5",
+            3,
+        )
+    };
+    let warning = "`sane` is vacuous: no call returns";
+    assert!(simulate(Scenario::without_faults().calls(0)).contains(warning));
+    assert!(!simulate(one_write()).contains(warning));
 }
 
 #[test]
@@ -102,7 +128,11 @@ fn rerun_walks_again_if_a_new_timer_rules_out_the_saved_steps() {
     let rerun = format!("rerun --expect holds {}", folder.path().display());
     let text = command(models(Announces::Later, one_write().losses(1)), &rerun, 1);
     assert!(text.contains("by other steps"), "{text}");
-    command(models(Announces::Never, one_write().losses(1)), &rerun, 0);
+    let fixed = || models(Announces::Never, one_write().losses(1));
+    let text = command(fixed(), &rerun, 0);
+    assert!(text.contains("new walks did not violate"), "{text}");
+    let text = command(fixed(), &format!("{rerun} --timeout 1e-9"), 3);
+    assert!(text.contains("inconclusive"), "{text}");
 }
 
 #[test]

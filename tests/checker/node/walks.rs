@@ -642,6 +642,74 @@ fn shrinking_removes_calls_faults_and_nodes() {
     assert_eq!(found.bounds["replicas"], 3);
 }
 
+/// Fires the timer `tick` every second, and returns whether this input is a firing.
+fn ticks(input: &Input, context: &mut Context<Scripted>) -> bool {
+    if matches!(input, Input::Start | Input::Timer(_)) {
+        context.set_timer("tick", SECOND);
+    }
+    matches!(input, Input::Timer(_))
+}
+
+/// Each term has one leader, which sends it at every tick. Another node takes over after ten or more silent ticks.
+/// `hidden` is a hundred times the term plus those ticks. `number` is the node's last term that a follower has confirmed.
+fn takes_over(node: &mut Scripted, input: Input, context: &mut Context<Scripted>) {
+    let (term, index) = (node.hidden / 100, context.node() as u64);
+    let leads = term > 0 && term % 3 == index;
+    match input {
+        Input::Receive(_, theirs) if leads && theirs == term && node.hidden.is_multiple_of(100) => {
+            node.hidden += 1;
+            node.number = term;
+            context.assert(term < 3 * 7, "a seventh election");
+        }
+        Input::Receive(from, theirs) if theirs > term || theirs == term && !leads => {
+            node.hidden = 100 * theirs;
+            if theirs > term {
+                context.send(from, theirs);
+            }
+        }
+        _ if !ticks(&input, context) => {}
+        _ if leads => context.broadcast(term),
+        _ if node.hidden % 100 < 10 + 3 * index => node.hidden += 1,
+        _ => node.hidden = 100 * (3 * (term / 3 + 1) + index),
+    }
+}
+
+#[test]
+fn walks_depose_one_leader_after_another() {
+    let checked = nodes(cluster(3).calls(0), takes_over).simulate(walks(200, 700));
+    violation(&checked, "assertions", "a seventh election");
+}
+
+#[test]
+fn long_run_of_timers_is_shrunk_in_few_attempts() {
+    static STARTS: AtomicU64 = AtomicU64::new(0);
+    let fails_late: Script = |node, input, context| {
+        STARTS.fetch_add(matches!(input, Input::Start).into(), Ordering::Relaxed);
+        node.hidden += u64::from(ticks(&input, context));
+        context.assert(node.hidden < 50, "fifty ticks");
+    };
+    let checked = nodes(cluster(3).calls(4), fails_late).simulate(walks(1, 400));
+    let kinds = violation(&checked, "assertions", "fifty ticks");
+    assert!(!kinds.contains(&"call".to_owned()), "{checked}");
+    // Trying each of the 150 firings alone and in pairs takes more than a thousand attempts.
+    let attempts = STARTS.load(Ordering::Relaxed) / 3;
+    assert!(attempts < 400, "{attempts} attempts");
+}
+
+#[test]
+fn long_run_of_timers_is_replaced_by_a_short_walk_with_the_same_failure() {
+    let fails_early_or_late: Script = |node, input, context| {
+        node.hidden += u64::from(ticks(&input, context));
+        let is_early = matches!(input, Input::Call(_)) && context.node() == 2 && node.hidden < 2;
+        context.assert(node.hidden < 50 && !is_early, "one cause");
+    };
+    for offset in 0..8 {
+        let walks = Walks::new(seed().wrapping_add(offset), 1, 2_000);
+        let checked = nodes(cluster(3), fails_early_or_late).simulate(walks);
+        assert_eq!(violation(&checked, "assertions", "one cause"), ["call"]);
+    }
+}
+
 #[test]
 fn rerun_confirms_a_finding_until_it_is_fixed() {
     let stops: Script = |node, input, context| {

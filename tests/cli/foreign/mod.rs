@@ -461,6 +461,21 @@ fn simulation_refuses_a_wrong_or_missing_instance() {
 }
 
 #[test]
+fn shrinker_does_not_restart_a_node_whose_steps_are_unchanged() {
+    let project = Project::new("calls = [[], [1, 2, 3, 4, 5, 6, 7, 8, 9]]\naudit = false");
+    let script = r#"while read -r line; do
+        case $line in *'"node":0'*) echo start >> starts ;; esac
+        case $line in *'"body":9'*) echo '{"error":"nine"}' ;; *) echo '{"view":0}' ;; esac
+    done"#;
+    fs::write(project.0.path().join("node"), script).unwrap();
+    let mut command = project.command("simulate --scenario scenario --walks 1", None);
+    assert_ran(&ran(command.args(["--node", "sh node"])), 1, &["nine"]);
+    let starts = fs::read_to_string(project.0.path().join("starts")).unwrap();
+    // The shrinker makes dozens of attempts.
+    assert!(starts.lines().count() < 15, "{starts}");
+}
+
+#[test]
 fn counterexample_of_a_livelock_shows_the_calls() {
     let project = Project::new(format!("{SMALL}settle_steps = 100"));
     let ran = project.run("simulate --scenario scenario --walks 50", Some("by_value"));

@@ -22,6 +22,7 @@ impl LiveExecution {
             nodes: model.bounds.replicas as u8,
             seed: 0,
             is_recorded: true,
+            is_attempt: false,
         });
         for replica in 0..execution.count() {
             execution.observe(replica);

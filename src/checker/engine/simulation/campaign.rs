@@ -133,10 +133,11 @@ impl Campaign<'_> {
                 _ => {}
             }
             if system.profile.is_audited && !is_interrupted() {
-                let failed = tally.failures.iter().map(|failure| &failure.walk);
-                // A walk that an error has ended would end the audit too. Its failure must still recur to be shrunk.
-                let failed = failed.filter(|walk| walk.error.is_none());
-                let walks: Vec<_> = tally.passed.iter().chain(failed).collect();
+                // A walk that an error has ended would end the audit too. Its failure must still recur to be shrunk, and
+                // so must the many fair steps of a livelock.
+                let failed = tally.failures.iter().filter(|it| it.walk.error.is_none());
+                let failed = failed.map(|it| it.walk.until(&it.witness));
+                let walks: Vec<_> = tally.passed.drain(..).chain(failed).collect();
                 tally.sample.audit = Some(isolated(|| audit(system, &walks)));
             }
         });
@@ -221,6 +222,7 @@ impl Campaign<'_> {
         let walker = Walker {
             seed: plan.walks.seed,
             steps: (!plan.walks.has_mixed_depths).then_some(plan.walks.depth),
+            settle_steps: system.profile.settle_steps,
             keeps_going: plan.walks.keeps_going
                 || plan.search.job.variant.is_some()
                 || !plan.selected.is_empty(),
@@ -408,7 +410,7 @@ impl Tally {
 }
 
 /// Replays walks, and unwinds if one differs. The report has the fields of a search's audit.
-fn audit(system: &System<'_>, walks: &[&Walk]) -> AuditReport {
+fn audit(system: &System<'_>, walks: &[Walk]) -> AuditReport {
     for walk in walks {
         if let Some(difference) = recording::difference(system, walk) {
             refuse(format_args!(

@@ -81,7 +81,7 @@ impl Walks {
 #[non_exhaustive]
 pub struct Simulated {
     /// The simulation's report and counterexamples. The run is never marked complete. Counterexamples are shrunk until
-    /// no single step can be removed, unless a limit is reached.
+    /// no single step can be removed, unless a limit is reached or they have dozens of firings of timers.
     pub outcome: Outcome,
     pub coverage: Coverage,
     /// The extent and the findings of the walks, if they ran on live replicas.

@@ -79,6 +79,8 @@ pub struct Setup<'a> {
     pub seed: u32,
     /// Whether [`Execution::frame`] will be called.
     pub is_recorded: bool,
+    /// Whether this is an attempt of the shrinker, which may reuse the results of earlier ones.
+    pub is_attempt: bool,
 }
 
 /// A source of live executions of a model. Each thread that starts one is new, and ends with its part of the simulation.
@@ -165,6 +167,8 @@ pub enum Effect {
     /// The event has changed no view, and no call has sent a message.
     Invisible,
     Visible,
+    /// The event has changed a view or, if that is not known, has completed an earlier call.
+    Progress,
 }
 
 /// The results of an execution.

@@ -53,6 +53,18 @@ pub struct Walk {
     pub error: Option<String>,
 }
 
+impl Walk {
+    /// Returns this walk without the fair steps after a witness of a liveness property.
+    #[must_use]
+    pub fn until(&self, witness: &Witness) -> Walk {
+        let mut walk = self.clone();
+        if witness.is_liveness {
+            walk.script.events.truncate(witness.steps);
+        }
+        walk
+    }
+}
+
 /// The prefix of a walk that leads to a failure.
 #[derive(Clone)]
 pub struct Witness {
@@ -68,6 +80,8 @@ pub struct Walker<'a> {
     pub seed: u64,
     /// The number of steps before the faults stop, unless the scheduler draws it.
     pub steps: Option<usize>,
+    /// The maximum number of fair steps afterwards.
+    pub settle_steps: usize,
     /// Whether a walk continues after it has violated an invariant.
     pub keeps_going: bool,
     /// Returns whether to abandon the walk.
@@ -86,11 +100,16 @@ impl<'a> System<'a> {
 
     /// Starts the nodes of a script, without taking its events.
     pub fn start(&self, script: &Script, is_recorded: bool) -> Run {
+        self.start_with(script, is_recorded, false)
+    }
+
+    pub(super) fn start_with(&self, script: &Script, is_recorded: bool, is_attempt: bool) -> Run {
         let setup = Setup {
             scope: &self.scope,
             nodes: script.nodes,
             seed: script.seed,
             is_recorded,
+            is_attempt,
         };
         Run::new(script, self.simulator.start(setup))
     }
@@ -98,8 +117,8 @@ impl<'a> System<'a> {
     /// Draws the walk with this number, and lets it settle. Returns `None` if it was cancelled before it had a
     /// witness.
     pub fn walk(&self, walker: Walker<'_>, number: u64) -> Option<Walk> {
-        let mut scheduler = Scheduler::new(walker.seed, number, self.profile.nodes.clone());
-        scheduler.steps = walker.steps.unwrap_or(scheduler.steps);
+        let nodes = self.profile.nodes.clone();
+        let mut scheduler = Scheduler::new(walker.seed, number, nodes, walker.steps);
         let empty = Script {
             nodes: scheduler.nodes,
             seed: scheduler.random().random(),
@@ -147,7 +166,7 @@ impl<'a> System<'a> {
             }
             let effect = run.take(event, Matching::Exact);
             assert!(effect != Effect::Disabled, "a drawn event is enabled");
-            scheduler.observe(&candidate, effect == Effect::Visible);
+            scheduler.observe(&candidate, effect);
             // An operation pays for its deliveries, or the runs that postpone them would get most of the time.
             length += match (candidate.kind, walker.steps) {
                 (EventKind::Apply, None) => usize::from(scheduler.nodes),
@@ -157,7 +176,7 @@ impl<'a> System<'a> {
         }
         let steps = run.script.events.len();
         run.execution.check(false);
-        let end = run.settle(self.profile.settle_steps, &mut |run| watch.continues(run));
+        let end = run.settle(walker.settle_steps, &mut |run| watch.continues(run));
         if (walker.is_cancelled)() {
             watch.note(run, run.script.events.len(), false);
             return End::Abandoned;

@@ -3,6 +3,10 @@
 //! This is swarm testing (Groce et al., 2012): each run draws its own weights, so that some runs have many crashes,
 //! some a single author, and some no deletions. A uniform mix rarely repeats any pattern for long enough.
 //!
+//! A system with timers reacts to a fault only after many routine steps, so faults at random steps rarely build on
+//! each other. Half of its runs therefore *chase* its progress: they isolate the node that has just made some, and
+//! inject faults only at those moments.
+//!
 //! Invariant: every enabled event has a positive weight, so every schedule is possible.
 
 use std::ops::RangeInclusive;
@@ -10,6 +14,7 @@ use std::ops::RangeInclusive;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 
+use super::Effect;
 use super::event::{EventKind, Shape};
 
 /// The random source of a run.
@@ -19,6 +24,8 @@ pub type Random = ChaCha8Rng;
 const RARE: f64 = 1e-4;
 /// The usual numbers of steps of a run. Short runs matter, because a later step can hide a violation.
 const STEPS: [usize; 5] = [60, 120, 120, 240, 500];
+/// The minimum number of drawn steps of a run that chases progress. Each isolation needs dozens.
+const MIN_CHASING_STEPS: usize = 240;
 /// One in this many runs is four times as long.
 const LONG_RUNS: u32 = 16;
 
@@ -69,6 +76,8 @@ enum Parameter {
     Order,
     Reads,
     Latency,
+    /// Whether the run chases progress, and the probability that it isolates a node that has made some.
+    Chasing,
 }
 
 /// The way in which a run selects the links whose messages wait.
@@ -92,16 +101,26 @@ pub struct Scheduler {
     pub(crate) nodes: u8,
     /// The maximum number of steps.
     pub(crate) steps: usize,
+    has_drawn_steps: bool,
     step: usize,
     /// The links whose messages wait, with one bit for each sender and receiver.
     held: u64,
     /// The bit mask of the nodes that have ignored a call, and have not changed since.
     ignoring: u8,
+    /// Whether the run chases progress. It begins to when a timer with a duration is set.
+    is_chasing: bool,
+    /// The step that follows the last change of the held links.
+    step_after_change: usize,
     weights: Vec<f64>,
 }
 
 impl Scheduler {
-    pub(crate) fn new(seed: u64, run: u64, nodes: RangeInclusive<u8>) -> Self {
+    pub(crate) fn new(
+        seed: u64,
+        run: u64,
+        nodes: RangeInclusive<u8>,
+        steps: Option<usize>,
+    ) -> Self {
         let mut random = Random::seed_from_u64(seed);
         random.set_stream(run);
         let factor = if random.random_ratio(1, LONG_RUNS) {
@@ -111,14 +130,19 @@ impl Scheduler {
         };
         // Most bugs need few nodes, and each further node dilutes the steps.
         let draws = [nodes.clone(), nodes].map(|nodes| random.random_range(nodes));
+        let mix = random.random();
+        let drawn_steps = factor * STEPS[random.random_range(0..STEPS.len())];
         Scheduler {
-            mix: random.random(),
+            mix,
             phase: 0,
             nodes: draws[0].min(draws[1]),
-            steps: factor * STEPS[random.random_range(0..STEPS.len())],
+            steps: steps.unwrap_or(drawn_steps),
+            has_drawn_steps: steps.is_none(),
             step: 0,
             held: 0,
             ignoring: 0,
+            is_chasing: false,
+            step_after_change: 0,
             weights: Vec::new(),
             random,
         }
@@ -144,7 +168,17 @@ impl Scheduler {
     /// Returns the group of the next event, or `None` if the run ends.
     pub(crate) fn pick(&mut self, candidates: &[Candidate]) -> Option<Candidate> {
         self.step += 1;
-        if self.happens(Parameter::Flapping, &[0.01, 0.03, 0.1, 0.1, 0.15]) {
+        self.is_chasing |= self.parameter(Parameter::Chasing, 1, &[false, true])
+            && candidates.iter().any(|it| it.kind == EventKind::Timeout);
+        if self.is_chasing && self.has_drawn_steps {
+            self.steps = self.steps.max(MIN_CHASING_STEPS);
+        }
+        let flapping: &[f64] = if self.is_chasing {
+            &[0.002]
+        } else {
+            &[0.01, 0.03, 0.1, 0.1, 0.15]
+        };
+        if self.happens(Parameter::Flapping, flapping) {
             self.flap();
         }
         let mut weights = std::mem::take(&mut self.weights);
@@ -167,15 +201,20 @@ impl Scheduler {
         (!is_silent).then_some(picked)
     }
 
-    /// Records whether the event of a candidate had a visible effect.
-    pub(crate) fn observe(&mut self, candidate: &Candidate, is_visible: bool) {
+    /// Records the effect of a candidate's event.
+    pub(crate) fn observe(&mut self, candidate: &Candidate, effect: Effect) {
+        let is_visible = effect != Effect::Invisible;
         if is_visible {
             self.ignoring &= !(1 << candidate.node);
         } else if candidate.kind == EventKind::Call {
             self.ignoring |= 1 << candidate.node;
         }
         // A node that has just changed is the most likely to be in a transient state.
-        if is_visible
+        if self.is_chasing {
+            if effect == Effect::Progress && self.happens(Parameter::Chasing, &[0.3, 1.0, 1.0]) {
+                self.hold(Holding::Node, 1 << candidate.node);
+            }
+        } else if is_visible
             && candidate.kind == EventKind::Deliver
             && self.happens(Parameter::FlappingOnChange, &[0.1, 0.3, 0.5])
         {
@@ -195,15 +234,23 @@ impl Scheduler {
             Node => 1 << self.random.random_range(0..self.nodes),
             Groups | Links(_) => self.random.random(),
         };
-        self.held = 0;
+        self.hold(holding, group);
+    }
+
+    /// Holds random links, or those between the bit mask `group` and the other nodes, and releases all others.
+    fn hold(&mut self, holding: Holding, group: u8) {
+        let before = std::mem::take(&mut self.held);
         for from in 0..self.nodes {
             for to in 0..self.nodes {
                 let is_held = match holding {
-                    Links(probability) => self.random.random_bool(probability),
-                    Groups | Node => (group >> from ^ group >> to) & 1 == 1,
+                    Holding::Links(probability) => self.random.random_bool(probability),
+                    Holding::Groups | Holding::Node => (group >> from ^ group >> to) & 1 == 1,
                 };
                 self.held |= u64::from(is_held) << (8 * from + to);
             }
+        }
+        if self.held != before {
+            self.step_after_change = self.step + 1;
         }
     }
 
@@ -233,7 +280,11 @@ impl Scheduler {
     /// Returns the weight of a candidate's kind, relative to deliveries.
     fn weight(&self, candidate: &Candidate) -> f64 {
         use EventKind as Kind;
+        let is_chasing_fault = self.is_chasing && is_fault(candidate.kind);
         let options: &[f64] = match candidate.kind {
+            _ if is_chasing_fault && self.step != self.step_after_change => return RARE,
+            Kind::Crash | Kind::LoseData if is_chasing_fault => &[RARE, 3.0, 3.0],
+            _ if is_chasing_fault => &[RARE, RARE, 0.3, 3.0],
             Kind::Receive | Kind::Merge | Kind::Deliver | Kind::Reply => return 1.0,
             Kind::Clock | Kind::Settle => return 10.0,
             Kind::Apply => &[0.1, 0.5, 1.5, 20.0],
@@ -254,7 +305,7 @@ impl Scheduler {
         let kind = candidate.kind as u64;
         let key = kind ^ candidate.label ^ self.phase;
         let weight = self.parameter(Parameter::Kind, key, options);
-        let Some(budget) = candidate.budget else {
+        let Some(budget) = candidate.budget.filter(|_| !is_chasing_fault) else {
             return weight;
         };
         // Otherwise a small budget would be spent before anything has happened.
@@ -312,6 +363,15 @@ impl Scheduler {
         let mean = self.parameter(Parameter::Latency, 0, &[0.001, 0.03, 0.3]);
         2.0 * mean * self.random.random::<f64>()
     }
+}
+
+/// Returns whether an event is a fault that does not follow from an earlier one.
+fn is_fault(kind: EventKind) -> bool {
+    use EventKind::{Break, Crash, Duplicate, Lose, LoseData, Partition};
+    matches!(
+        kind,
+        Break | Crash | Duplicate | Lose | LoseData | Partition
+    )
 }
 
 /// The finalizer of SplitMix64.

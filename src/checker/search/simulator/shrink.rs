@@ -3,12 +3,17 @@
 //! Delta debugging (Zeller and Hildebrandt, 2002) removes events. It stalls when later operations refer to positions
 //! that a removal shifts, so seeded random mutations follow. Invariant: the current script shows a failure of the same
 //! cause.
+//!
+//! Periodic timers make a script *rigid*: it stays long, because time passes only by their firings, and an attempt puts
+//! most removed events back. Removing single events until none is left would take thousands of long attempts for a few
+//! steps. So new, short walks first seek the same failure, and a script that stays rigid gets only the passes that are
+//! likely to pay.
 
 use std::iter::successors;
 
 use rand::{RngExt as _, SeedableRng as _};
 
-use super::run::{End, Script, System, Witness};
+use super::run::{End, Script, System, Walker, Witness};
 use super::{Cause, Effect, Event, EventKind, Matching, Random};
 
 /// The maximum number of steps that the attempts for one failure take together.
@@ -17,6 +22,12 @@ const MAX_STEPS: usize = 500_000;
 const SHORT_SETTLE: usize = 200;
 /// The maximum number of mutations in a row that remove nothing.
 const MAX_MUTATIONS: usize = 600;
+/// The number of firings of timers with durations above which a script is rigid.
+const MAX_TIMEOUTS: usize = 32;
+/// The maximum number of short walks that seek the failure of a rigid script.
+const NEW_WALKS: u64 = 32;
+/// The maximum number of chunks into which a pass cuts a rigid script.
+const MAX_CHUNKS: usize = 32;
 /// The number of fair steps that the counterexample of a livelock shows.
 const SHOWN_STEPS: usize = 16;
 
@@ -72,11 +83,7 @@ pub fn shrink(
     witness: &Witness,
     supervisor: &dyn Supervisor,
 ) -> Option<Script> {
-    let last_call = walk.events.iter().rposition(is_call);
-    let calls_end = last_call
-        .filter(|_| witness.is_liveness)
-        .map_or(0, |index| index + 1);
-    let original = walk.with_events(&walk.events[..witness.steps.max(calls_end)]);
+    let original = prefix(walk, witness);
     let full = system.profile.settle_steps;
     let mut shrinker = Shrinker {
         system,
@@ -87,6 +94,8 @@ pub fn shrink(
         is_liveness: witness.is_liveness,
         hidden_calls: usize::MAX,
         steps: 0,
+        put_back: Vec::new(),
+        examined: usize::MAX,
         supervisor,
     };
     // A system that merely settles slowly looks like a livelock under a short limit.
@@ -99,6 +108,7 @@ pub fn shrink(
     } = limits.into_iter().find_map(|limit| {
         shrinker.script = original.clone();
         shrinker.settle_steps = Some(limit);
+        shrinker.redraw(limit);
         shrinker.minimize();
         shrinker.confirm(full)
     })?;
@@ -110,9 +120,10 @@ pub fn shrink(
         shrinker.script = script;
         shrinker.settle_steps = None;
         shrinker.steps = 0;
-        shrinker.remove_events();
+        shrinker.examined = usize::MAX;
+        shrinker.remove_events(scripted);
         shrinker.simplify();
-        shrinker.remove_events();
+        shrinker.remove_events(scripted);
         shrinker.remove_nodes();
         return Some(shrinker.script);
     }
@@ -121,6 +132,15 @@ pub fn shrink(
         script.events.push(Event::new(EventKind::Settle, 0));
     }
     Some(script)
+}
+
+/// Returns the part of a walk from which a witness is shrunk.
+fn prefix(walk: &Script, witness: &Witness) -> Script {
+    let last_call = walk.events.iter().rposition(is_call);
+    let calls_end = last_call
+        .filter(|_| witness.is_liveness)
+        .map_or(0, |index| index + 1);
+    walk.with_events(&walk.events[..witness.steps.max(calls_end)])
 }
 
 struct Shrinker<'a> {
@@ -136,6 +156,10 @@ struct Shrinker<'a> {
     hidden_calls: usize,
     /// The number of steps of all attempts so far.
     steps: usize,
+    /// The overdue events that the last attempt has taken.
+    put_back: Vec<Event>,
+    /// The length of the script at the start of the last round of removals.
+    examined: usize,
     supervisor: &'a dyn Supervisor,
 }
 
@@ -149,15 +173,52 @@ struct Replay {
 }
 
 impl Shrinker<'_> {
+    /// Replaces a rigid script with a shorter walk that shows the same failure, if a few new ones include such a walk.
+    fn redraw(&mut self, settle_steps: usize) {
+        let seed = self.script.seed.into();
+        for number in 0..NEW_WALKS {
+            if !self.is_rigid() || self.supervisor.should_stop() {
+                return;
+            }
+            let walker = Walker {
+                seed,
+                steps: Some(self.script.events.len() / 4),
+                settle_steps,
+                keeps_going: true,
+                is_cancelled: &|| false,
+            };
+            let Some(walk) = self.system.walk(walker, number) else {
+                continue;
+            };
+            let mut witnesses = walk.witnesses.iter();
+            let witness = witnesses.find(|it| it.failure.cause == *self.cause);
+            let script = witness.map(|it| prefix(&walk.script, it));
+            if let Some(script) = script.filter(|it| it.events.len() < self.script.events.len()) {
+                self.script = script;
+            }
+        }
+    }
+
     fn minimize(&mut self) {
         self.hidden_calls = usize::MAX;
+        self.examined = usize::MAX;
         self.attempt(self.script.nodes, &self.edits());
-        self.remove_events();
+        self.remove_events(0);
         self.remove_nodes();
         self.mutate();
-        self.remove_events();
+        self.remove_events(0);
         self.remove_nodes();
         self.simplify();
+    }
+
+    fn is_rigid(&self) -> bool {
+        let events = self.script.events.iter();
+        events.filter(|it| it.kind == EventKind::Timeout).count() > MAX_TIMEOUTS
+    }
+
+    /// Returns whether the script has lost a third of its events since the start of the last round of removals.
+    fn has_collapsed(&self) -> bool {
+        self.script.events.len() <= self.examined - self.examined / 3
     }
 
     /// Replays the script with the whole limit of fair steps. That of a livelock first gets the steps that a report shows.
@@ -193,9 +254,10 @@ impl Shrinker<'_> {
             nodes,
             ..self.script.with_events(&[])
         };
-        let mut run = self.system.start(&empty, false);
+        let mut run = self.system.start_with(&empty, false, true);
         // The new number of each step of the current script.
         let mut numbers = vec![Some(0)];
+        self.put_back.clear();
         for edit in edits {
             let log = run.execution.log();
             if log.has_ended || log.has(self.cause) {
@@ -219,6 +281,7 @@ impl Shrinker<'_> {
                 while run.script.events.len() < edits.len()
                     && let Some(overdue) = run.execution.overdue(&event)
                 {
+                    self.put_back.push(overdue.clone());
                     if run.take(overdue, Matching::Exact) == Effect::Disabled {
                         break;
                     }
@@ -286,34 +349,59 @@ impl Shrinker<'_> {
         edits.contains(&None) && self.attempt(self.script.nodes, &edits)
     }
 
-    /// Removes events until no single one can be removed.
-    fn remove_events(&mut self) {
+    /// Removes events until no single one can be removed. A rigid script keeps its first `reduced` events, and gets
+    /// another round only while it collapses.
+    fn remove_events(&mut self, reduced: usize) {
+        if self.is_rigid() && !self.has_collapsed() {
+            return;
+        }
+        let first = if self.is_rigid() { reduced } else { 0 };
         let mut kinds = Vec::from_iter(self.script.events.iter().map(|event| event.kind));
         kinds.sort_unstable_by_key(|kind| *kind as usize);
         kinds.dedup();
         for kind in kinds {
-            self.remove(|_, event| event.kind == kind);
+            self.remove(|index, event| index >= first && event.kind == kind);
         }
         loop {
-            let before = self.script.events.len();
-            let sizes = successors(Some(before.div_ceil(2)), |size| Some(size / 2));
-            for size in sizes.take_while(|size| *size > 2).chain([2, 1]) {
-                let stride = if size > 2 { size } else { 1 };
-                let mut end = self.script.events.len();
-                while end > 0 {
-                    let gap = end.saturating_sub(size)..end;
-                    let is_removed = self.remove(|index, _| gap.contains(&index));
-                    let next = if is_removed {
-                        gap.start
-                    } else {
-                        end.saturating_sub(stride)
-                    };
-                    end = next.min(self.script.events.len());
+            self.examined = self.script.events.len();
+            let count = self.examined.saturating_sub(first);
+            let sizes = successors(Some(count.div_ceil(2)), |size| Some(size / 2));
+            for size in sizes.take_while(|size| *size > 2) {
+                if !self.is_rigid() || self.script.events.len() / size <= MAX_CHUNKS {
+                    self.remove_chunks(first, size);
                 }
             }
-            if self.script.events.len() == before {
+            // Large chunks are cheaper to try again than single events.
+            if !(self.is_rigid() && self.has_collapsed()) {
+                self.remove_chunks(first, 2);
+                self.remove_chunks(first, 1);
+            }
+            let is_stuck = self.script.events.len() == self.examined;
+            if is_stuck || self.is_rigid() && !self.has_collapsed() {
                 return;
             }
+        }
+    }
+
+    /// Tries to remove each chunk of `size` events, from the last one to the index `first`. Pairs overlap.
+    fn remove_chunks(&mut self, first: usize, size: usize) {
+        let stride = if size > 2 { size } else { 1 };
+        let source = |event: &Event| (event.kind, event.node, event.peer);
+        // If an attempt puts a firing or a segment back, it would do the same with the earlier ones of that source.
+        let mut futile = Vec::new();
+        let mut end = self.script.events.len();
+        while end > first {
+            let gap = end.saturating_sub(size).max(first)..end;
+            let sources = Vec::from_iter(self.script.events[gap.clone()].iter().map(source));
+            end = end.saturating_sub(stride);
+            if size <= 2 && self.is_rigid() && sources.iter().any(|it| futile.contains(it)) {
+                continue;
+            }
+            if self.remove(|index, _| gap.contains(&index)) {
+                end = gap.start.min(self.script.events.len());
+            }
+            let put_back = self.put_back.iter().map(source);
+            futile.extend(put_back.filter(|it| sources.contains(it)));
         }
     }
 
@@ -370,6 +458,7 @@ impl Shrinker<'_> {
             |event| event.time = 0,
             |event| event.seed = 0,
         ];
+        let is_rigid = self.is_rigid();
         for simplify in simplifications {
             let mut apply = |selects: &dyn Fn(usize) -> bool| {
                 let mut edits = self.edits();
@@ -381,7 +470,9 @@ impl Shrinker<'_> {
                 let is_done = edits == self.edits() || self.attempt(self.script.nodes, &edits);
                 (is_done, edits.len())
             };
-            if let (false, count) = apply(&|_| true) {
+            if let (false, count) = apply(&|_| true)
+                && !is_rigid
+            {
                 (0..count).for_each(|only| _ = apply(&|index| index == only));
             }
         }
