@@ -3,6 +3,7 @@
 "use strict";
 
 const { current, refuse } = require("./incarnation.js");
+const { afterLatency } = require("./latency.js");
 const { binding, replace, whenLoaded } = require("./patch.js");
 
 const FIRST_EPHEMERAL_PORT = 49152;
@@ -84,7 +85,7 @@ class Ports extends Map {
  */
 function getaddrinfo(request, host, family) {
   const addresses = host === "localhost" ? ["127.0.0.1", "::1"] : [addressOf(nodeAt(host)), `::ffff:${addressOf(nodeAt(host))}`];
-  current().defer(() => request.oncomplete(0, [addresses[family === 6 ? 1 : 0]]));
+  afterLatency("lookup", () => request.oncomplete(0, [addresses[family === 6 ? 1 : 0]]));
   return 0;
 }
 

@@ -50,8 +50,10 @@ const PATH_ARGUMENTS = {
   "target write": ["symlink"],
 };
 
+/** The functions that change a file even through a read-only descriptor. */
+const METADATA_WRITES = ["fchmod", "fchown", "futimes"];
 /** The functions that change a file through its descriptor. */
-const DESCRIPTOR_WRITES = ["fchmod", "fchown", "ftruncate", "futimes", "write", "writev"];
+const DESCRIPTOR_WRITES = [...METADATA_WRITES, "ftruncate", "write", "writev"];
 const WRITES = new Set([
   ...DESCRIPTOR_WRITES,
   ...Object.entries(PATH_ARGUMENTS).flatMap(([uses, names]) => (uses.includes("write") ? names : [])),
@@ -205,9 +207,9 @@ function toReal(file, isWritten) {
 
 /** Returns the real descriptors by the program's own numbers, which do not depend on other nodes. */
 function createDescriptors() {
-  /** @type {Map<number, number>} */
+  /** @type {Map<number, { real: number, isOutside: boolean }>} */
   const descriptors = new Map();
-  current().cleanups.add(() => descriptors.forEach((real) => fs.closeSync(real)));
+  current().cleanups.add(() => descriptors.forEach(({ real }) => fs.closeSync(real)));
   return descriptors;
 }
 
@@ -216,7 +218,7 @@ function realDescriptor(descriptor) {
   if (descriptor === 0) refuse("reading standard input");
   if (descriptor === 1 || descriptor === 2) return 2;
   // No process has the highest descriptor, so the real function reports EBADF.
-  return current().local(createDescriptors).get(descriptor) ?? 2 ** 31 - 1;
+  return current().local(createDescriptors).get(descriptor)?.real ?? 2 ** 31 - 1;
 }
 
 /**
@@ -275,19 +277,25 @@ function install() {
   for (const [uses, names] of Object.entries(PATH_ARGUMENTS)) {
     for (const name of names) {
       intercept(fs, `${name}Sync`, (call, args) => {
-        const result = call(...realArguments(name, uses.split(" "), args));
+        const actual = realArguments(name, uses.split(" "), args);
+        const result = call(...actual);
         if (name !== "open") return result;
         const descriptors = current().local(createDescriptors);
         let descriptor = 3;
         while (descriptors.has(descriptor)) descriptor++;
-        descriptors.set(descriptor, result);
+        descriptors.set(descriptor, { real: result, isOutside: !root || !actual[0].startsWith(root + path.sep) });
         return descriptor;
       });
     }
   }
   intercept(fs.realpathSync, "native", (call, [file, options]) => call(toReal(file, false), options));
   for (const name of [...DESCRIPTOR_WRITES, "fstat", "read", "readv"]) {
-    intercept(fs, `${name}Sync`, (call, [descriptor, ...rest]) => call(realDescriptor(descriptor), ...rest));
+    intercept(fs, `${name}Sync`, (call, [descriptor, ...rest]) => {
+      const real = realDescriptor(descriptor);
+      const isOutside = real === 2 || current().local(createDescriptors).get(descriptor)?.isOutside;
+      if (isOutside && METADATA_WRITES.includes(name)) refuse(`fs.${name} of a file outside the node's directory`);
+      return call(real, ...rest);
+    });
   }
   // A sync only checks its descriptor.
   for (const name of ["fsyncSync", "fdatasyncSync"])

@@ -17,8 +17,10 @@ let running;
 class Incarnation {
   /** The node's clock, in milliseconds. */
   now = 0;
-  /** The seed of the current step, and the number of draws from it. */
-  entropy = { seed: 0, draws: 0 };
+  /** The seed of the current step, and the numbers of draws from it by the program and for latencies. */
+  entropy = { seed: 0, draws: 0, latencyDraws: 0 };
+  /** Whether the main script is being evaluated. */
+  isLoading = false;
   clockReads = 0;
   /** @type {readonly (string | Function)[]} */
   tolerated = [];

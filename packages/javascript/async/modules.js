@@ -8,7 +8,7 @@ const path = require("node:path");
 const { fileURLToPath, pathToFileURL } = require("node:url");
 const vm = /** @type {any} */ (require("node:vm"));
 const { compareAll, track } = require("./globals.js");
-const { current, refuse } = require("./incarnation.js");
+const { current, isRunning, refuse } = require("./incarnation.js");
 const { loadBuiltin, replace, wrap } = require("./patch.js");
 
 const { createRequire, isBuiltin } = Module;
@@ -34,7 +34,6 @@ const createRegistry = () => ({
   required: Object.create(null),
   /** @type {Map<string, any>} By URL. */
   imported: new Map(),
-  extensions: { ...Module._extensions },
 });
 const registry = () => current().local(createRegistry);
 
@@ -115,13 +114,13 @@ function builtin(name) {
  */
 function requireFor(file, parent) {
   const { real, resolve } = requireResolver(file);
-  const { required, extensions } = registry();
+  const { required } = registry();
   /** @param {string} name */
   const require = (name) => (isBuiltin(name) ? builtin(name) : requireFile(resolve(name), parent));
   require.resolve = real.resolve;
   require.cache = required;
   require.main = required[mainFile];
-  require.extensions = extensions;
+  require.extensions = Module._extensions;
   return require;
 }
 
@@ -264,7 +263,10 @@ async function install(script) {
   resolveImport = (await import("./resolve.mjs")).resolve;
   replace(Module, {
     createRequire: (/** @type {string | URL} */ file) => requireFor(/^file:/.test(`${file}`) ? fileURLToPath(file) : `${file}`),
+    _extensions: new Proxy(Module._extensions, { set: () => refuse("a hook in require.extensions") }),
   });
+  // The real loader shares its modules among all nodes, so only the runtime may use it.
+  wrap(Module, "_load", (load, args) => (isRunning() && args[1]?.path !== __dirname ? refuse("Module._load") : load(...args)));
   wrap(process, "getBuiltinModule", (_, [name]) => (isBuiltin(name) ? builtin(name) : undefined));
 }
 

@@ -102,7 +102,12 @@ function install() {
   makePrivate("stderr", createOutput);
   Object.assign(console, { _stdout: process.stdout, _stderr: process.stderr });
   whenLoaded("diagnostics_channel", makeChannelsPrivate);
-  replace(process, { pid: 2, ppid: 1 });
+  replace(process, {
+    get pid() {
+      return 2 + (isRunning() ? current().number : 0);
+    },
+    ppid: 1,
+  });
   // An exception in a tick would otherwise unwind the runtime, which runs the ticks.
   process.nextTick = (callback, ...args) => {
     if (typeof callback === "function") nextTick(runCallback, callback, ...args);

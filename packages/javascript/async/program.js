@@ -77,7 +77,9 @@ function supervise(method) {
 function* load(incarnation) {
   // Node.js frees some of the memory of earlier incarnations only in a turn of the real event loop.
   yield;
+  incarnation.isLoading = true;
   yield* runTask(incarnation, () => supervise(loadMain));
+  incarnation.isLoading = false;
   if (!incarnation.failure && !incarnation.local(createProgram).App)
     incarnation.unsupported("the main script must call run while it loads");
 }
@@ -112,7 +114,7 @@ function beginStep(incarnation, { time, seed }) {
   incarnation.now = Math.max(incarnation.now, time);
   // Nodes differ even if their seeds are equal or missing.
   if (typeof seed === "number" || incarnation.entropy.seed === 0)
-    incarnation.entropy = { seed: random(seed ?? 0, incarnation.node), draws: 0 };
+    incarnation.entropy = { seed: random(seed ?? 0, incarnation.node), draws: 0, latencyDraws: 0 };
   incarnation.clockReads = 0;
   incarnation.outputs = { sends: [], replies: [], connections: [] };
 }
@@ -173,15 +175,24 @@ function* apply(incarnation, input) {
   });
 }
 
+/** Returns the field `view` of an answer, and `view_reads_clock` if the view can change while the node is idle. */
+function readView() {
+  const incarnation = current();
+  incarnation.clockReads = 0;
+  const view = program().app?.view?.();
+  if (view === undefined) incarnation.unsupported("the method view has returned undefined; it must return JSON data, which may be null");
+  const fields = { view: copy(view, ["view"]) };
+  return incarnation.clockReads > 0 ? { ...fields, view_reads_clock: true } : fields;
+}
+
 /**
- * Returns the fields `view` and `ops` of an answer, unless they are skipped.
+ * Returns the fields of an answer for the view and the `ops`, unless they are skipped.
  * @param {string[]} skip
  */
 function observe(skip) {
   const { app } = program();
   /** @type {Record<string, unknown>} */
-  const fields = {};
-  if (app?.view && !skip.includes("view")) fields.view = copy(app.view() ?? null, ["view"]);
+  const fields = app?.view && !skip.includes("view") ? readView() : {};
   if (skip.includes("ops")) return fields;
   if (app?.ops) fields.ops = copy(app.ops(), ["ops"]);
   else if (!app?.call) fields.ops = [];

@@ -18,7 +18,9 @@ const { schedule } = require("./timers.js");
 const MAX_NODES = 8;
 const RESTRICTIONS = [
   "ready callbacks run in the runtime's order",
-  "file operations are atomic and keep unsynced writes",
+  "no input arrives between setImmediate and its callback",
+  "a file operation takes effect all at once when it completes",
+  "a crash never leaves a write half done or loses a completed one, even without fsync",
   "nodes share state inside built-in objects",
   "accepted sockets see an invented remote port",
 ];
@@ -51,7 +53,7 @@ function discard(incarnation) {
 }
 
 /** @param {any} request */
-function* step({ node, nodes, inputs, instance, resume, seed, skip }) {
+function* step({ node, nodes, inputs, instance, resume, seed, skip, time = 0 }) {
   if (inputs.some((/** @type {any} */ input) => typeof input.time !== "number")) {
     return { unsupported: "an asynchronous program needs a clock, which a search does not have; use `concord simulate`" };
   }
@@ -68,13 +70,15 @@ function* step({ node, nodes, inputs, instance, resume, seed, skip }) {
     if (incarnation.failure) break;
     if (input.type === "restart") {
       incarnation.crash();
-      const time = Math.max(incarnation.now, input.time);
-      incarnation = new Incarnation(node, nodes, incarnation.directory, incarnation.number + 1, time);
-      yield* start(incarnation, { ...input, time });
+      const now = Math.max(incarnation.now, input.time);
+      incarnation = new Incarnation(node, nodes, incarnation.directory, incarnation.number + 1, now);
+      yield* start(incarnation, { ...input, time: now });
     } else {
       yield* apply(incarnation, input);
     }
   }
+  // concord advances the clock of an idle node whose view reads it.
+  incarnation.now = Math.max(incarnation.now, time);
   /** @type {Record<string, unknown>} */
   const fields = { instance, ordered: true };
   yield* runTask(incarnation, () => report(fields, skip ?? [], { isStart: !resume, hasStep: !resume || inputs.length > 0 }));
@@ -127,7 +131,7 @@ function* withOptions(evaluate) {
   }
   const incarnation = observer;
   // An answer must not depend on earlier requests.
-  Object.assign(incarnation, { entropy: { seed: 0, draws: 0 }, clockReads: 0 });
+  Object.assign(incarnation, { entropy: { seed: 0, draws: 0, latencyDraws: 0 }, clockReads: 0 });
   const result = yield* runTask(incarnation, () => {
     try {
       return evaluate(program().options);

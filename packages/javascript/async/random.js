@@ -5,6 +5,7 @@
 const crypto = require("node:crypto");
 const { random } = require("../concord_node.js").internal;
 const { current } = require("./incarnation.js");
+const { afterLatency } = require("./latency.js");
 const { replace, wrap } = require("./patch.js");
 
 /** Returns 32 random bits. */
@@ -56,7 +57,7 @@ function replaceGenerator(name, draw) {
   wrap(crypto, name, (_, args) => {
     if (typeof args.at(-1) !== "function") return draw(...args);
     const result = draw(...args.slice(0, -1));
-    current().defer(() => args.at(-1)(null, result));
+    afterLatency("crypto", () => args.at(-1)(null, result));
   });
 }
 

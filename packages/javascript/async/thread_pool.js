@@ -1,60 +1,81 @@
 // @ts-check
-// The work that Node.js gives to its thread pool. It runs in the order of its submission. Only files take more than one step.
+// The work that Node.js gives to its thread pool. Each operation has its own latency, so operations can overtake each other.
 "use strict";
 
 const { AsyncResource } = require("node:async_hooks");
 const crypto = require("node:crypto");
 const { EventEmitter } = require("node:events");
 const fs = /** @type {any} */ (require("node:fs"));
-const { enqueue } = require("./disk.js");
+const { callbackify } = require("node:util");
 const { abortError } = require("./errors.js");
 const { changesFiles } = require("./files.js");
 const { current, isRunning } = require("./incarnation.js");
+const { afterLatency } = require("./latency.js");
 const { binding, loadBuiltin, replace, wrap } = require("./patch.js");
 
 /** The functions whose result is a number of bytes, to which the asynchronous forms add the buffer. */
 const TRANSFERS = ["read", "readv", "write", "writev"];
 
-/** @typedef {(task: () => void) => void} Queue */
+/** @type {WeakMap<object, Promise<void>>} Resolves when the operations on a `FileHandle` or a `Dir` have ended. */
+const idle = new WeakMap();
 
-/** @type {(name: string, args?: unknown[]) => Queue} Returns the queue for a call of a function of `fs`. */
-function diskQueue(name, args = []) {
-  return (task) => enqueue(task, changesFiles(name, args));
+/**
+ * Runs synchronous work, and returns the arguments of a callback in the style of Node.js.
+ * @param {() => unknown[]} work
+ * @returns {[any, ...any[]]}
+ */
+function attempt(work) {
+  try {
+    return [null, ...work()];
+  } catch (error) {
+    return [error];
+  }
 }
 
 /**
- * Runs synchronous work in a later callback, and passes its result to a callback in the style of Node.js.
+ * Runs a file operation at the end of its latency, and passes its result to a callback.
  * @param {() => unknown[]} work
  * @param {(error: any, ...results: any[]) => void} callback
- * @param {Queue} queue
  */
-function submit(work, callback, queue = (task) => current().defer(task)) {
+function submit(work, callback, isChange = false) {
   const complete = AsyncResource.bind(callback);
-  queue(() => {
-    let results;
-    try {
-      results = work();
-    } catch (error) {
-      return complete(error);
-    }
-    complete(null, ...results);
-  });
+  afterLatency("disk", () => complete(...attempt(work)), isChange);
 }
 
 /**
  * @template T
  * @param {() => T} work
- * @param {Queue} queue
  * @returns {Promise<T>}
  */
-function promise(work, queue) {
+function promise(work, isChange = false) {
   return new Promise((resolve, reject) => {
     submit(
       () => [work()],
       (error, result) => (error ? reject(error) : resolve(result)),
-      queue,
+      isChange,
     );
   });
+}
+
+/**
+ * Notes an operation on a `FileHandle` or a `Dir`. The returned promise is a new one, so its rejection can be unhandled.
+ * @param {object} owner
+ * @param {Promise<any>} operation
+ */
+async function track(owner, operation) {
+  const ended = Promise.allSettled([idle.get(owner), operation]).then(() => {});
+  idle.set(owner, ended);
+  return operation;
+}
+
+/**
+ * Runs a file operation after all earlier ones of its owner, as Node.js does for a `Dir` and for closing a `FileHandle`.
+ * @param {object} owner
+ * @param {() => unknown} work
+ */
+function afterEarlier(owner, work) {
+  const operation = Promise.resolve(idle.get(owner)).then(() => promise(work));
+  return track(owner, operation);
 }
 
 /**
@@ -74,7 +95,8 @@ function runFileFunction(name, args) {
  * @param {any[]} args
  */
 function filePromise(name, args) {
-  return promise(() => runFileFunction(name, args), diskQueue(name, args));
+  const operation = promise(() => runFileFunction(name, args), changesFiles(name, args));
+  return args[0] instanceof FileHandle ? track(args[0], operation) : operation;
 }
 
 /**
@@ -110,23 +132,23 @@ class FileHandle extends EventEmitter {
 
   /** @param {unknown[]} args */
   async read(...args) {
-    const actual = withBuffer([this.fd, ...args]);
+    const actual = withBuffer([this, ...args]);
     return { bytesRead: await filePromise("read", actual), buffer: actual[1] };
   }
 
   /** @param {unknown[]} args */
   async readv(...args) {
-    return { bytesRead: await filePromise("readv", [this.fd, ...args]), buffers: args[0] };
+    return { bytesRead: await filePromise("readv", [this, ...args]), buffers: args[0] };
   }
 
   /** @param {unknown[]} args */
   async write(...args) {
-    return { bytesWritten: await filePromise("write", [this.fd, ...args]), buffer: args[0] };
+    return { bytesWritten: await filePromise("write", [this, ...args]), buffer: args[0] };
   }
 
   /** @param {unknown[]} args */
   async writev(...args) {
-    return { bytesWritten: await filePromise("writev", [this.fd, ...args]), buffers: args[0] };
+    return { bytesWritten: await filePromise("writev", [this, ...args]), buffers: args[0] };
   }
 
   /** @param {object} [options] */
@@ -151,12 +173,12 @@ class FileHandle extends EventEmitter {
   }
 
   close() {
-    return promise(() => {
+    return afterEarlier(this, () => {
       if (this.fd === -1) return;
       fs.closeSync(this.fd);
       this.fd = -1;
       this.emit("close");
-    }, diskQueue("close"));
+    });
   }
 
   [Symbol.asyncDispose ?? Symbol.for("nodejs.asyncDispose")]() {
@@ -177,11 +199,11 @@ function installFileCallbacks() {
         if (TRANSFERS.includes(name)) return [result, actual[1]];
         return result === undefined ? [] : [result];
       };
-      submit(work, callback, diskQueue(name, actual));
+      submit(work, callback, changesFiles(name, actual));
     });
   }
   // Its form for `promisify` calls this function again.
-  wrap(fs, "exists", (_, [file, callback]) => enqueue(() => callback(fs.existsSync(file)), false));
+  wrap(fs, "exists", (_, [file, callback]) => afterLatency("disk", () => callback(fs.existsSync(file))));
   replace(fs.realpath, { native: fs.realpath });
 }
 
@@ -217,8 +239,8 @@ function installFilePromises() {
 
   for (const name of ["read", "close"]) {
     wrap(fs.Dir.prototype, name, (_, [callback], folder) => {
-      const work = () => folder[`${name}Sync`]();
-      return callback ? submit(() => [work()], callback, diskQueue(name)) : promise(work, diskQueue(name));
+      const run = () => afterEarlier(folder, () => folder[`${name}Sync`]());
+      return callback ? callbackify(run)(callback) : run();
     });
   }
   /** @this {import("node:fs").Dir} */
@@ -241,19 +263,28 @@ function installCompression() {
     });
     wrap(prototype, "write", (_, args, handle) => {
       handle.writeSync(...args);
-      current().defer(() => handle.afterWrite());
+      afterLatency("zlib", () => handle.afterWrite());
     });
   }
 }
 
+/**
+ * Calls a synchronous function at once, because the caller may overwrite its buffers afterwards. Only the callback waits.
+ * @param {(...args: any[]) => unknown} compute
+ * @param {any[]} args The last one is the callback.
+ */
+function submitCryptography(compute, args) {
+  const complete = AsyncResource.bind(args.pop());
+  const results = attempt(() => [compute(...args)]);
+  afterLatency("crypto", () => complete(...results));
+}
+
 function installCryptography() {
   for (const name of ["argon2", "checkPrime", "hkdf", "pbkdf2", "scrypt"]) {
-    wrap(crypto, name, (_, args) => submit(() => [/** @type {any} */ (crypto)[`${name}Sync`](...args.slice(0, -1))], args.at(-1)));
+    wrap(crypto, name, (_, args) => submitCryptography(Reflect.get(crypto, `${name}Sync`), args));
   }
   for (const name of ["decapsulate", "diffieHellman", "sign", "verify"]) {
-    wrap(crypto, name, (call, args) => {
-      return typeof args.at(-1) === "function" ? submit(() => [call(...args.slice(0, -1))], args.at(-1)) : call(...args);
-    });
+    wrap(crypto, name, (call, args) => (typeof args.at(-1) === "function" ? submitCryptography(call, args) : call(...args)));
   }
 }
 
@@ -270,9 +301,11 @@ function installExclusiveWork() {
   let isBusy = false;
   for (const [target, names] of methods) {
     for (const name of names) {
+      // Node.js converts keys without its thread pool.
+      const usesPool = target === subtle && !["importKey", "exportKey"].includes(name);
       wrap(target, name, (call, args) => {
         if (isBusy || !isRunning()) return call(...args);
-        return current().exclusively(async () => {
+        const result = current().exclusively(async () => {
           isBusy = true;
           try {
             return await call(...args);
@@ -280,6 +313,7 @@ function installExclusiveWork() {
             isBusy = false;
           }
         });
+        return usesPool ? result.finally(() => new Promise((resolve) => afterLatency("crypto", () => resolve(null)))) : result;
       });
     }
   }

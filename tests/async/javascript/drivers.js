@@ -46,7 +46,7 @@ const step = (input, node = 0) => ({ node, nodes: 2, instance: node, resume: tru
 /** @type {(body: unknown, node?: number) => object} */
 const call = (body, node = 0) => step({ type: "call", id: 0, body }, node);
 
-/** The request that completes the first node's oldest change to a file. */
+/** The request that completes a file operation of the first node. */
 const disk = step({ type: "timer", name: "disk:0" });
 
 /**

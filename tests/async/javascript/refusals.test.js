@@ -45,6 +45,8 @@ const ATTEMPTS = [
   ["writing to", `require("fs").createWriteStream(${file})`],
   ["writing to", `require("fs").writeFileSync("x", ""); require("fs").rename("x", ${file}, () => {})`],
   ["writing to", `require("fs").readFileSync(${file}, { flag: "w+" })`],
+  ["fs.fchmod of a file outside", `const fs = require("fs"); fs.fchmodSync(fs.openSync(${JSON.stringify(addon)}), 0o600)`],
+  ["fs.futimes of a file outside", `const fs = require("fs"); fs.futimes(fs.openSync(${JSON.stringify(addon)}), 0, 0, () => {})`],
   ["fs.symlink", `require("fs").symlinkSync(${file}, "link")`],
   ["fs.watch", 'require("fs").watch(".").close()'],
   ["crypto.generateKeyPairSync", 'require("crypto").generateKeyPairSync("ed25519")'],
@@ -53,6 +55,8 @@ const ATTEMPTS = [
   ["vm.runInNewContext", 'require("vm").runInNewContext("Date.now()")'],
   ["async_hooks.createHook", 'require("async_hooks").createHook({})'],
   ["the module domain", 'require("domain")'],
+  ["Module._load", 'require("module")._load(require.resolve("./counted.js"))'],
+  ["a hook in require.extensions", 'require.extensions[".txt"] = () => {}'],
   ["the native addon addon.node", `require(${JSON.stringify(addon)})`],
   ["a loop that waits for the clock", "for (const end = Date.now() + 1; Date.now() < end; );"],
   ["a step has run 100000 callbacks", "for (;;) await new Promise(setImmediate);"],
@@ -69,7 +73,7 @@ for (const [index, [subject, code]] of ATTEMPTS.entries()) {
   test(`the attempt \`${code}\` is refused by name, although it catches the exception`, () => {
     // An asynchronous write is refused in the step of the disk.
     const [called, written] = answers.slice(3 * index + 1);
-    const answer = called.timers?.["disk:0"] === 0 ? written : called;
+    const answer = called.timers?.["disk:0"] !== undefined ? written : called;
     assert.ok(answer.unsupported?.startsWith(subject), JSON.stringify(answer));
   });
 }
@@ -80,6 +84,10 @@ test("an input for a method that the class lacks is refused, and is no violation
   const results = converse("probe.js", [start(), remove, call(""), start(), remove, message]);
   assert.match(results[2].unsupported, /needs the method call/);
   assert.match(results[5].unsupported, /needs the method receive/);
+});
+
+test("a view that is undefined is refused", () => {
+  assert.match(converse("probe.js", [start(), call("delete this.received")])[1].unsupported, /view has returned undefined/);
 });
 
 test("a refusal shows the program's frames", () => {

@@ -98,7 +98,7 @@ test("equal requests get equal answers in two processes, whatever ran before", (
         performance.now(), process.uptime(), process.hrtime(), String(process.hrtime.bigint()), os.uptime()],
       others: [process.pid, os.hostname(), fs.realpathSync("."), fs.opendirSync(".").path,
         JSON.stringify([fs.readdirSync(".", { withFileTypes: true }), fs.opendirSync(".").readSync()]), fs.openSync(folder), JSON.stringify(fs.statSync(folder)),
-        await fs.promises.readFile(host.directory + "/missing").catch(String)],
+        await (async () => fs.readFileSync(host.directory + "/missing"))().catch(String)],
     }`;
   const requests = [start(), step({ type: "call", id: 0, body: read, time: 1500.5, seed: 7 })];
   const alone = converse("probe.js", requests);
@@ -197,7 +197,7 @@ test("a step's writes form one segment, a close with unread data resets, and a r
 });
 
 test("a socket that is bound to loopback exchanges packets only with its own node", () => {
-  for (const address of ["localhost", "::1"]) {
+  for (const [address, peer] of Object.entries({ "127.0.0.1": "127.1.0.2", "::1": "::ffff:127.1.0.2" })) {
     const answers = converse("probe.js", [
       start(),
       call(`
@@ -207,25 +207,57 @@ test("a socket that is bound to loopback exchanges packets only with its own nod
         udp.on("message", (data) => heard.push(String(data)));`),
       ...[1, 0].map((from) => step({ type: "accept", connection: 1, from, port: 80 })),
       ...[1, 0].map((from) => step({ type: "receive", from, body: { source: 1, port: 80, data: `from ${from}` } })),
-      call('return [...heard, await new Promise((resolve) => udp.send("x", 80, "b", (error) => resolve(error?.code)))]'),
+      call(`return [...heard, await new Promise((resolve) => udp.send("x", 80, "${peer}", (error) => resolve(error?.code)))]`),
     ]);
     assert.deepEqual(answers[2].connections, [{ type: "reset", connection: 1 }]);
     assert.deepEqual(replyOf(answers[6]), ["127.1.0.1", "from 0", "EINVAL"]);
   }
 });
 
-test("each asynchronous change to a file takes a later step, keeps its order, and is lost in a crash", () => {
-  const append = call(`
-    const fs = require("fs");
-    fs.promises.appendFile("log", "a");
-    fs.promises.readFile("log", "utf8").then((text) => host.send(1, text));
-    fs.appendFile("log", "b", () => {});`);
-  const read = call('return require("fs").promises.readFile("log", "utf8").catch((error) => error.code)');
-  const answers = converse("probe.js", [start(), append, restart, read, append, disk, restart, read, append, disk, disk, read]);
-  assert.deepEqual(answers[1].timers, { "disk:0": 0 });
-  assert.deepEqual(answers[5].sends, [[1, { json: "a" }]]);
-  assert.deepEqual(answers[10].timers, {});
-  assert.deepEqual([answers[3], answers[7], answers[11]].map(replyOf), ["ENOENT", "a", "aab"]);
+test("an asynchronous change to a file takes a later step, and is lost in a crash", () => {
+  const append = call('require("fs").promises.appendFile("log", "a")');
+  const read = call('return [require("fs").existsSync("log"), process.pid]');
+  const answers = converse("probe.js", [start(), append, read, restart, read, append, disk, restart, read]);
+  assert.deepEqual(Object.keys(answers[1].timers), ["disk:0"]);
+  const [exists, pids] = [0, 1].map((field) => [2, 4, 8].map((index) => replyOf(answers[index])[field]));
+  assert.deepEqual(exists, [false, false, true]);
+  assert.equal(new Set(pids).size, 3);
+});
+
+test("operations of the thread pool have various latencies, which use none of the program's random numbers", () => {
+  const operations = [
+    ["disk", 'require("fs").promises.writeFile("file", "")'],
+    ["disk", 'require("fs").promises.stat(".")'],
+    ["zlib", 'require("zlib").gzip("", () => {})'],
+    ["crypto", 'require("crypto").pbkdf2("", "", 1, 1, "sha1", () => {})'],
+    ["crypto", 'require("crypto").webcrypto.subtle.digest("SHA-1", Buffer.alloc(1))'],
+    ["lookup", 'require("dns").lookup("localhost", () => {})'],
+  ];
+  const requests = operations.flatMap(([, code]) => [start(), call(`for (let i = 0; i < 64; i++) ${code}; return Math.random()`)]);
+  const [, plain, ...answers] = converse("probe.js", [start(), call("return Math.random()"), ...requests]);
+  for (const [index, [word, code]] of operations.entries()) {
+    const answer = answers[2 * index + 1];
+    const latencies = Object.values(answer.timers);
+    assert.ok(`${word}:0` in answer.timers && latencies.includes(0) && Math.max(...latencies) > 2, code);
+    assert.equal(latencies.length === 64, code.includes("writeFile"), code);
+    assert.equal(replyOf(answer), replyOf(plain), code);
+  }
+});
+
+test("a view that reads the clock says so, and follows the time of a request without inputs", () => {
+  /** @type {(time: number) => object} */
+  const idle = (time) => ({ ...start(), resume: true, time });
+  const lease = call("setTimeout(function expire() {}, 100); this.view = () => performance.now()");
+  const [, plain, ...answers] = converse("probe.js", [start(), call("Date.now()"), lease, idle(100), idle(50)]);
+  assert.ok(!("view_reads_clock" in plain));
+  assert.deepEqual(
+    answers.map(({ view, view_reads_clock, timers, reset = [] }) => [view, view_reads_clock, timers, reset]),
+    [
+      [0, true, { "expire:0": 100 }, ["expire:0"]],
+      [100, true, { "expire:0": 100 }, []],
+      [100, true, { "expire:0": 100 }, []],
+    ],
+  );
 });
 
 test("a file's time of modification follows the node's clock and utimes, and survives a crash", () => {

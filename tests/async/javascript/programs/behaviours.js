@@ -194,10 +194,22 @@ module.exports = {
     return [bytesWritten, bytesRead, String(buffer), size, names, content, await outcome(fs.promises.readFile(file))];
   },
 
+  async orderedFileOperations(folder) {
+    const file = path.join(folder, "ordered");
+    const handle = await fs.promises.open(file, "w");
+    const [{ bytesWritten }] = await Promise.all([handle.write("data"), handle.chmod(0o600), handle.close()]);
+    const entries = await fs.promises.opendir(folder);
+    const [first, second] = await Promise.all([entries.read(), entries.read(), entries.close()]);
+    await fs.promises.rm(file);
+    return [bytesWritten, first?.name, second];
+  },
+
   async threadPool() {
     const restored = await promisify(zlib.gunzip)(await promisify(zlib.gzip)("abc".repeat(20_000)));
-    const key = await promisify(crypto.pbkdf2)("password", "salt", 2, 8, "sha256");
-    const digest = await crypto.webcrypto.subtle.digest("SHA-1", key);
+    const password = Buffer.from("password");
+    const key = promisify(crypto.pbkdf2)(password, "salt", 2, 8, "sha256");
+    password.fill(0);
+    const digest = await crypto.webcrypto.subtle.digest("SHA-1", await key);
     return [restored.length, await outcome(promisify(zlib.gunzip)("no gzip")), Buffer.from(digest).toString("hex")];
   },
 

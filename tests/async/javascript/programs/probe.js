@@ -1,5 +1,5 @@
 // @ts-check
-// Each call is the body of an async function, which gets `require` and `host`.
+// Each call is the body of an async function, which gets `require`, `host` and the probe as `this`.
 "use strict";
 
 const { run } = require("../../../../packages/javascript/concord_async.js");
@@ -20,7 +20,7 @@ class Probe {
 
   /** @param {string} code */
   call(code) {
-    return AsyncFunction("require", "host", code)(require, this.host);
+    return AsyncFunction("require", "host", code).call(this, require, this.host);
   }
 
   /** @type {(sender: number, body: unknown) => void} */
