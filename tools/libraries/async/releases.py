@@ -7,12 +7,15 @@ import shutil
 import subprocess
 import sys
 import tomllib
+import venv
 from dataclasses import dataclass, field
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
 CACHE = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "async-bugs"
+# raftos would encrypt its messages if it found the package `cryptography`.
+_VENV = CACHE / "empty-venv"
 _PIP = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check"]
 _NPM = ["npm", "install", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"]
 
@@ -57,7 +60,7 @@ class Release:
         """Returns the command that runs a program with this release and concord's runtime."""
         if self.library.is_python:
             path = os.pathsep.join([str(self.directory), str(ROOT / "packages/python")])
-            return ["env", f"PYTHONPATH={path}", sys.executable, str(program)]
+            return ["env", f"PYTHONPATH={path}", str(_VENV / "bin/python"), str(program)]
         return ["env", f"NODE_PATH={self.directory / 'node_modules'}", "node", str(program)]
 
     @property
@@ -68,6 +71,8 @@ class Release:
 
     def install(self) -> None:
         """Installs the release, unless the cache has exactly its packages."""
+        if not _VENV.exists():
+            venv.create(_VENV, symlinks=True)
         packages = [package.format(self.version) for package in self.library.packages]
         packages += self.library.companions.get(self.version, [])
         stamp = self.directory / "installed"
