@@ -100,8 +100,7 @@ impl Rerun {
                 (self.expect, &found, reproduction.verdict())
             {
                 let time_left = self.timeout.map(|it| it.saturating_sub(started.elapsed()));
-                let is_ruled_out = matches!(reproduction, Reproduction::NotPossible { .. });
-                let verdict = if is_ruled_out && found.saved.counterexample.is_simulated() {
+                let verdict = if found.saved.counterexample.is_simulated() {
                     let sampling = found.walk_again(registry, time_left);
                     found.judge(sampling, &file, console)
                 } else {
@@ -112,7 +111,7 @@ impl Rerun {
                     Some(Verdict::Unknown) => {
                         is_inconclusive = true;
                         console.note(format_args!(
-                            "{file}: the search for other steps was inconclusive; use `check`"
+                            "{file}: the search for other steps was inconclusive; use `check` or `simulate`"
                         ));
                     }
                     _ => {}
@@ -152,7 +151,7 @@ impl Rerun {
                 && (text.starts_with("call ") || text.contains(" applies "))
             {
                 console.warning(format_args!(
-                    "{file}: a client's operation is no longer possible, so this file no longer tests the bug; run `check`"
+                    "{file}: a client's operation is no longer possible, so this file no longer tests the bug; run `check` or `simulate`"
                 ));
             }
             worst = worst.max(self.exit_code(&reproduction));
@@ -361,7 +360,7 @@ impl Loaded {
             .recheck(&self.saved.counterexample, &limits)
     }
 
-    /// Seeks the violation with new walks. Any new timer or message rules out the steps of a walk, but not its bug.
+    /// Seeks the violation with new walks. Any new or longer timer defeats the steps of a walk, but not its bug.
     fn walk_again(&self, registry: &Registry, timeout: Option<Duration>) -> Option<Sampling> {
         let recorded = &self.saved.counterexample;
         let mut subject = registry.find(&recorded.model)?;
