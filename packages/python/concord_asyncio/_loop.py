@@ -75,6 +75,8 @@ class Loop(asyncio.selector_events.BaseSelectorEventLoop):
         self._serial = 0
         # The exceptions to report after this step, and the failed tasks that may be unhandled.
         self.failures: list[BaseException | asyncio.Future[Any]] = []
+        # The assertions with which this step's tasks have ended, with their tracebacks then.
+        self.assertions: list[tuple[AssertionError, object]] = []
 
     def enter(self) -> None:
         """Makes this the running loop for the rest of the process."""
@@ -105,7 +107,11 @@ class Loop(asyncio.selector_events.BaseSelectorEventLoop):
 
     def take_unhandled(self) -> list[BaseException]:
         """Returns the exceptions that nothing has handled, and that nothing is waiting for."""
-        errors = []
+        # A waiter may drop an assertion or never end, so one counts unless it was raised again.
+        errors: list[BaseException] = [
+            error for error, traceback in self.assertions if error.__traceback__ is traceback
+        ]
+        self.assertions.clear()
         failures, self.failures = self.failures, []
         for failure in failures:
             if isinstance(failure, BaseException):
@@ -231,8 +237,9 @@ def _record_failure(self: asyncio.Future[Any], exception: Any) -> None:
     _set_exception(self, exception)
     # The result of `gather` takes over the exceptions of its tasks.
     if isinstance(self, asyncio.Task) or type(self).__name__ == "_GatheringFuture":
-        # An assertion counts even if it is awaited, since its waiter may drop it or never end.
-        loop.failures.append(exception if isinstance(exception, AssertionError) else self)
+        loop.failures.append(self)
+        if isinstance(exception, AssertionError):
+            loop.assertions.append((exception, exception.__traceback__))
 
 
 loop = Loop()

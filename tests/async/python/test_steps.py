@@ -179,6 +179,16 @@ def test_waiter_does_not_hide_an_assertion(node: Node, waiter: str) -> None:
     assert "assertion" in node.step("timer", name="late:1")
 
 
+@pytest.mark.parametrize("waiter", ["wait_for(fail(), 5)", "create_task(fail())", "gather(fail())"])
+def test_assertion_that_its_waiter_catches_is_handled(node: Node, waiter: str) -> None:
+    answer = node.execute(f"""
+        async def fail(): assert False
+        try: await asyncio.{waiter}
+        except AssertionError: log.append("caught")
+    """)
+    assert answer.get("view") == ["caught"]
+
+
 def test_invariants_are_listed_and_checked(program: Program, node: Node) -> None:
     assert node.started["invariants"] == ["short"]
     assert node.started["history_invariants"] == ["no_calls"]
