@@ -84,6 +84,7 @@ type Node[D, V any] struct {
 	choices, drawn []int
 	seed           *uint32
 	time           *float64
+	hasReadClock   bool
 	sends, replies [][2]any
 	instances      map[int]nodeInstance[D, V]
 }
@@ -100,6 +101,7 @@ type nodeRequest struct {
 	Inputs                []nodeInput
 	Choices               []int
 	Seed                  *uint32
+	Time                  *float64
 	Instance              *int
 	Resume                bool
 	Skip                  []string
@@ -287,6 +289,7 @@ func (n *Node[D, V]) Now() time.Duration {
 	if n.time == nil {
 		panic(timeNeeded{})
 	}
+	n.hasReadClock = true
 	return time.Duration(math.Round(*n.time * float64(time.Millisecond)))
 }
 
@@ -403,12 +406,19 @@ func (n *Node[D, V]) answer(request nodeRequest) Body {
 		answer["state"] = marshalExactly(n.snapshot(), "state", restored)
 		answer["durable"] = mustMarshal(durableState[D]{n.Durable})
 	}
+	if request.Time != nil {
+		n.time = request.Time
+	}
+	n.hasReadClock = false
 	for _, field := range sortedKeys(n.observers) {
 		if !skips[field] {
 			answer[field] = marshalExactly(n.observers[field](), field, sent)
 		}
 	}
 	if isLive {
+		if n.hasReadClock {
+			answer["view_reads_clock"] = true
+		}
 		answer["instance"] = request.Instance
 		n.instances[*request.Instance] = nodeInstance[D, V]{n.snapshot(), n.time}
 	}

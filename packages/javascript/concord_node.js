@@ -73,6 +73,7 @@ class Node {
   #drawn = [];
   /** @type {number | undefined} */
   #time;
+  #hasReadClock = false;
   /** @type {Body | undefined} The answer that asks for the first choice or time that the step lacks. */
   #needed;
   /** @type {[number, Body][]} */
@@ -224,6 +225,7 @@ class Node {
    * @returns {number}
    */
   now() {
+    this.#hasReadClock = true;
     return this.#time ?? this.#need({ needs_time: true });
   }
 
@@ -290,6 +292,7 @@ class Node {
       const state = skip.includes("state") ? undefined : this.#snapshot();
       const timers = copy(this.#listedTimers(), ["timers"]);
       const reset = [...this.#resets].filter((name) => typeof this.#timers.get(name) === "number").sort();
+      [this.#time, this.#hasReadClock] = [request.time ?? this.#time, false];
       const observers = [...this.#observers].filter(([field]) => !skip.includes(field));
       const observed = Object.fromEntries(observers.map(([field, observe]) => [field, copy(observe() ?? null, [field])]));
       if (isLive) this.#instances.set(instance, [this.durable, this.volatile, this.#timers, this.#time]);
@@ -304,6 +307,7 @@ class Node {
         replies: this.#replies,
         invariants: [...this.#invariants.keys()].sort(),
         ...(reset.length > 0 && { reset }),
+        ...(isLive && this.#hasReadClock && { view_reads_clock: true }),
         ...(this.#historyInvariants.size > 0 && { history_invariants: [...this.#historyInvariants.keys()].sort() }),
       };
     } catch (error) {

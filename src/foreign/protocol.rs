@@ -35,6 +35,9 @@ pub(crate) struct StepRequest<'a> {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     skip: Vec<&'static str>,
     state: Option<&'a Json>,
+    /// In milliseconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    time: Option<f64>,
 }
 
 /// The part of a request that addresses a live instance.
@@ -44,6 +47,8 @@ pub(crate) struct Live {
     /// Whether the inputs continue the instance, instead of replacing it.
     pub(crate) resume: bool,
     pub(crate) wanted: Wanted,
+    /// The moment of a read without an input, if the view depends on it.
+    pub(crate) moment: Option<Moment>,
 }
 
 /// An input in a request. The fields are sorted, because a node that matches text may rely on their order.
@@ -80,7 +85,7 @@ impl<'a> InputFields<'a> {
         let mut fields = InputFields {
             choices: &input.choices,
             seed: moment.map(|moment| moment.seed),
-            time: moment.map(|moment| moment.time.as_nanos() as f64 / 1e6),
+            time: moment.map(millis),
             ..InputFields::default()
         };
         fields.r#type = match &input.event {
@@ -152,6 +157,7 @@ impl<'a> StepRequest<'a> {
             seed: start.and_then(|(_, moment)| Some(moment?.seed)),
             skip: Vec::new(),
             state,
+            time: None,
         }
     }
 
@@ -165,12 +171,17 @@ impl<'a> StepRequest<'a> {
             .collect();
         self.instance = Some(live.instance);
         self.resume = live.resume;
+        self.time = live.moment.map(millis);
         self
     }
 
     pub(crate) fn to_line(&self) -> String {
         serde_json::to_string(self).expect("all keys are strings")
     }
+}
+
+fn millis(moment: Moment) -> f64 {
+    moment.time.as_nanos() as f64 / 1e6
 }
 
 pub(crate) fn invariant_request(evaluation: &Evaluation) -> String {
@@ -323,6 +334,7 @@ fn parse_fields(
     let is_ordered = fields.take("ordered", "true or false")? == Some(true);
     let commands = fields.commands(nodes)?;
     let mut answer = Answer {
+        view_reads_clock: fields.take("view_reads_clock", "true or false")? == Some(true),
         has_ops: ops.is_some(),
         has_connections: commands.is_some(),
         commands: commands.unwrap_or_default(),

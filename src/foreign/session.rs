@@ -84,6 +84,8 @@ struct Request {
     /// The number of the node's inputs after it.
     end: usize,
     wanted: Wanted,
+    /// See [`Live::moment`].
+    moment: Option<Moment>,
     slot: Rc<OnceCell<Rc<Answer>>>,
 }
 
@@ -141,6 +143,7 @@ impl Sessions {
             instance: 0,
             resume: false,
             wanted: Wanted::default(),
+            moment: None,
         };
         let request = StepRequest::new([0, self.nodes], None, inputs).live(live);
         let line = self.connection.process().ask(request.to_line()).ok()?;
@@ -252,6 +255,10 @@ impl Remote {
 
     /// Requests the outputs of the last input, and the node's status after it.
     pub(crate) fn request(&self, wanted: Wanted) -> Pending {
+        self.request_at(wanted, None)
+    }
+
+    fn request_at(&self, wanted: Wanted, moment: Option<Moment>) -> Pending {
         let mut session = self.session.borrow_mut();
         let Session { nodes, outbox, .. } = &mut *session;
         let end = nodes[usize::from(self.instance)].inputs.len();
@@ -269,6 +276,7 @@ impl Remote {
                 instance,
                 end,
                 wanted,
+                moment,
                 slot: Rc::clone(&slot),
             });
             slot
@@ -315,10 +323,12 @@ impl Remote {
 
 impl Instance for Remote {
     fn step(&mut self, event: Option<Event>, moment: Moment, wanted: Wanted) -> Rc<Answer> {
-        event
-            .into_iter()
-            .for_each(|event| self.push(event, Some(moment)));
-        Rc::clone(self.request(wanted).get())
+        let is_timed_read = event.is_none() && self.finish().view_reads_clock;
+        if let Some(event) = event {
+            self.push(event, Some(moment));
+        }
+        let pending = self.request_at(wanted, is_timed_read.then_some(moment));
+        Rc::clone(pending.get())
     }
 }
 
@@ -344,6 +354,7 @@ impl Node {
             instance: request.instance,
             resume: resumed.is_some(),
             wanted: request.wanted,
+            moment: request.moment,
         };
         StepRequest::new(self.place, state, inputs)
             .live(live)

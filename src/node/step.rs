@@ -143,6 +143,8 @@ pub struct Answer {
     pub resets: Vec<Option<String>>,
     /// The commands for connections, in order.
     pub commands: Vec<Command>,
+    /// Whether the view may change with the time alone.
+    pub view_reads_clock: bool,
     pub has_ops: bool,
     pub has_connections: bool,
     /// Whether a program answers requests to describe a message.

@@ -381,6 +381,7 @@ def check_pipelined_requests(project: Project) -> None:
     # Each library derives these choices from the seed 7.
     dice = [80, 42, 93]
     failed = "an earlier step of this instance has failed"
+    measure = {"type": "call", "id": 0, "body": {"type": "measure"}, "time": 5}
     unread = {"state": None, "durable": None, "view": None, "ops": None}
     exchanges: list[tuple[Json, Json | str]] = [
         ({"instance": 0}, {"instance": 0, "view": 0}),
@@ -396,7 +397,9 @@ def check_pipelined_requests(project: Project) -> None:
         (resume(1, None) | {"inputs": [{"type": "restart"}]}, {"view": 1}),
         (resume(1, "measure"), {"needs_time": True}),
         (resume(1, None), failed),
-        ({"instance": 1}, {"instance": 1, "view": 0}),
+        ({"instance": 1}, {"instance": 1, "view": 0, "view_reads_clock": None}),
+        (resume(1, None) | {"inputs": [measure]}, {"view": 5, "view_reads_clock": True}),
+        (resume(1, None) | {"time": 9}, {"view": 9, "view_reads_clock": True}),
     ]
     common: Json = {"protocol": 1, "node": 0, "nodes": 1, "state": None, "inputs": []}
     lines = "".join(f"{json.dumps(common | request)}\n" for request, _ in exchanges)

@@ -17,8 +17,13 @@ _EPOCH = 1_704_067_200.0
 
 _now = _BOOT
 
+is_read = False
+"""Whether any clock has been read since this was reset."""
+
 
 def monotonic() -> float:
+    global is_read
+    is_read = True
     return _now
 
 
@@ -34,7 +39,7 @@ def from_protocol(milliseconds: float) -> float:
 
 
 def _elapsed() -> float:
-    return _now - _BOOT
+    return monotonic() - _BOOT
 
 
 def _wall() -> float:
@@ -42,7 +47,7 @@ def _wall() -> float:
 
 
 def _by_id(clock: int) -> float:
-    return _wall() if clock == time.CLOCK_REALTIME else _now
+    return _wall() if clock == time.CLOCK_REALTIME else monotonic()
 
 
 def _in_nanoseconds(clock: Callable[..., float]) -> Callable[..., int]:

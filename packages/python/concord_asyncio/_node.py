@@ -68,11 +68,16 @@ class Node:
                 self._step(event)
                 if unhandled := self._unhandled():
                     return unhandled
+            if "time" in request:
+                _clock.advance(_clock.from_protocol(request["time"]))
+            _clock.is_read = False
             for name in "view", "ops":
                 if name not in skip and hasattr(self._app, name):
                     answer[name] = _copy(getattr(self._app, name)(), name)
         except BaseException as error:
             return failure(error)
+        if _clock.is_read:
+            answer["view_reads_clock"] = True
         if not hasattr(self._app, "call"):
             # Without this field, concord would make its default calls.
             answer.setdefault("ops", [])

@@ -74,6 +74,7 @@ class Node:
         self._seed: int | None = None
         self._drawn: list[int] = []
         self._time: float | None = None
+        self._has_read_clock = False
         self._sends: list[tuple[int, Body]] = []
         self._replies: list[tuple[int, Body]] = []
         # The subclasses of dict and list that a state has had, which may explain an exception.
@@ -171,6 +172,7 @@ class Node:
         """Returns the virtual milliseconds since the first start. A search has no later time."""
         if self._time is None:
             raise _Needed({"needs_time": True})
+        self._has_read_clock = True
         return self._time
 
     def run(self) -> None:
@@ -223,6 +225,7 @@ class Node:
                 self._apply(step)
             state = None if "state" in skip else self._snapshot()
             timers = state["timers"] if state else _copy(self._listed_timers(), "timers")
+            self._time, self._has_read_clock = request.get("time", self._time), False
             observed = {k: _copy(get(), k) for k, get in self._observers.items() if k not in skip}
         except _Needed as needed:
             return dict(needed.args[0])
@@ -234,6 +237,8 @@ class Node:
                 return _failure(error, self._subclasses)
             return _failure(error)
         if is_live:
+            if self._has_read_clock:
+                observed["view_reads_clock"] = True
             observed["instance"] = instance = request["instance"]
             self._instances[instance] = (self.durable, self.volatile, self._timers, self._time)
         optional = {

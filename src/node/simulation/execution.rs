@@ -30,6 +30,10 @@ use crate::step::{self, Answer, Status, Timer};
 /// The virtual time in nanoseconds at which the clocks stop, after 292 years. Later deadlines could overflow.
 pub(super) const MAX_TIME: u64 = i64::MAX.cast_unsigned();
 
+/// The numbers of timeouts for which a walk watches that its liveness properties keep holding. Views may agree only
+/// now and then, but a long watch in every walk would cost more than the walks.
+const CALM_TIMEOUTS: [usize; 8] = [0, 0, 0, 0, 8, 8, 8, 128];
+
 pub(super) struct Cluster {
     pub(super) plan: Arc<Plan>,
     pub(super) properties: Vec<&'static str>,
@@ -48,6 +52,10 @@ pub(super) struct Cluster {
     pub(super) has_unknown_outcome: bool,
     /// The number of fair deliveries that may follow before a timer or a call gets its turn.
     pub(super) turn: Option<usize>,
+    /// The number of fair timeouts in a row before which all liveness properties have held.
+    pub(super) calm_timeouts: usize,
+    /// The number of those after which the system counts as settled.
+    pub(super) max_calm_timeouts: usize,
     /// The length of the history when its consistency was last checked.
     pub(super) checked_records: usize,
     /// The levels whose check of the history a limit has ended.
@@ -80,6 +88,8 @@ pub(super) struct Host {
     pub(super) answer: Rc<Answer>,
     /// The node's view, or `None` if it was not read since the last step.
     pub(super) view: Option<Option<Json>>,
+    /// The virtual time that the node has last been told.
+    known_time: u64,
     pub(super) is_running: bool,
     /// Whether the next start is that of a new node.
     is_blank: bool,
@@ -131,6 +141,7 @@ impl Cluster {
             instance: plan.instance(node, setup.nodes, setup.is_attempt),
             answer: Rc::default(),
             view: None,
+            known_time: 0,
             is_running: false,
             is_blank: true,
             starts: 0,
@@ -152,6 +163,8 @@ impl Cluster {
             used_fresh: HashSet::default(),
             has_unknown_outcome: false,
             turn: None,
+            calm_timeouts: 0,
+            max_calm_timeouts: CALM_TIMEOUTS[setup.seed as usize % CALM_TIMEOUTS.len()],
             checked_records: 0,
             unchecked_levels: RefCell::default(),
             log: Log::default(),
@@ -251,6 +264,9 @@ impl Cluster {
             time: host.clock.read(self.now),
             seed: event.seed,
         };
+        if input.is_some() || host.answer.view_reads_clock {
+            host.known_time = self.now;
+        }
         let answer = host.instance.step(input.clone(), moment, wanted);
         if !self.is_attempt {
             transcript::append(&mut self.log.transcript, self.step, node, &answer);
@@ -296,6 +312,21 @@ impl Cluster {
             _ => replies.iter().for_each(|(id, body)| self.reply(*id, body)),
         }
         !(sends.is_empty() && commands.is_empty())
+    }
+
+    /// Reads each view again that depends on a clock which has advanced. Returns whether one has changed.
+    fn refresh_views(&mut self) -> bool {
+        let mut has_changed = false;
+        for node in 0..self.count() {
+            let host = self.host(node);
+            let is_stale = host.answer.view_reads_clock && host.known_time < self.now;
+            if is_stale && host.is_running && !self.log.has_ended {
+                let old_view = host.view.clone();
+                self.handle(&Event::new(EventKind::Read, node), None);
+                has_changed |= self.host(node).view != old_view;
+            }
+        }
+        has_changed
     }
 
     fn send(&mut self, from: u8, outputs: &Outputs<'_>) {
@@ -593,7 +624,7 @@ impl Execution for Cluster {
                 has_waited,
             });
         }
-        if has_changed {
+        if self.refresh_views() || has_changed {
             self.check_views();
         }
         match (has_progressed, is_visible) {

@@ -263,6 +263,7 @@ impl Simulator for NodeSimulator {
                 .then(|| ATOMIC_WRITES.to_owned()),
         );
         restrictions.extend(scenario.walk_restrictions(plan.drift_ppm, self.table.has_durations()));
+        restrictions.push("a walk ends soon after its liveness properties hold".to_owned());
         restrictions.push(format!(
             "a livelock is suspected after {}",
             counted(settle_steps, "fair step")

@@ -228,6 +228,19 @@ impl Cluster {
         timers.map(|(_, deadline)| *deadline).min() > self.deadline()
     }
 
+    /// Returns a timeout that may disturb the liveness properties, which hold, or `None` if the system has settled.
+    fn calm_event(&mut self, random: &mut Random) -> Option<Event> {
+        self.log.has_met_goals = true;
+        if self.calm_timeouts == self.max_calm_timeouts {
+            return None;
+        }
+        self.calm_timeouts += 1;
+        let mut candidates = Vec::new();
+        self.add_local_candidates(&mut candidates);
+        candidates.retain(|candidate| candidate.kind == EventKind::Timeout);
+        Some(self.local_event(candidates.choose(random)?, &mut |_| None))
+    }
+
     /// Repairs the faults, and then delivers the oldest messages. While a liveness property does not hold, it fires
     /// random timers and makes the calls that the workload still has.
     pub(super) fn next_fair_event(&mut self, random: &mut Random) -> Option<Event> {
@@ -263,8 +276,10 @@ impl Cluster {
             return delivery;
         }
         self.turn = None;
-        // The system has settled if every liveness property holds.
-        self.unmet_goals().next()?;
+        if self.unmet_goals().next().is_none() {
+            return self.calm_event(random).map(|event| Event { seed, ..event });
+        }
+        self.calm_timeouts = 0;
         // Only slow deliveries let a timer expire during an endless exchange. They may also restart it forever.
         if self.messages_hold_time() && !random.random_ratio(1, MAX_TURN as u32) {
             self.turn = Some(0);

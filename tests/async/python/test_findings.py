@@ -31,6 +31,17 @@ def test_framing_and_deduplication_pass(tools: Tools) -> None:
     assert "ready tasks run in asyncio's order" in report
 
 
+def test_view_follows_the_clock_of_an_idle_node(tools: Tools) -> None:
+    scenario = {"calls": 0, "converges": False}
+    tools.simulate("lease.py 10", scenario, "--walks=10", code=NOTHING_FOUND)
+    assert "violates exclusive" in tools.simulate("lease.py 2", scenario, code=VIOLATED)
+
+
+def test_simulation_without_calls_warns(tools: Tools) -> None:
+    report = tools.simulate("lease.py 10", {"converges": False}, "--walks=1", code=NOTHING_FOUND)
+    assert "no call is made" in report
+
+
 def test_search_is_refused(tools: Tools) -> None:
     options = tools.options("forwarder.py", RELIABLE)
     assert "use `concord simulate`" in tools.run(tools.concord, "check", *options, code=UNUSABLE)

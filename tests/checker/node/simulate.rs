@@ -136,6 +136,23 @@ fn rerun_walks_again_if_a_new_timer_rules_out_the_saved_steps() {
 }
 
 #[test]
+fn rerun_walks_again_if_the_saved_steps_end_too_early() {
+    let models = |limit: u8| {
+        let nodes = Nodes::<Announcer>::cloned(one_write()).config(Announces::AtOnce);
+        let nodes = nodes.invariant("few", move |views| {
+            views.iter().filter(|view| **view == Some(true)).count() < limit.into()
+        });
+        vec![model("announcer", nodes.check())]
+    };
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().display();
+    command(models(1), &format!("simulate announcer --out {path}"), 1);
+    let rerun = format!("rerun --expect holds {path}");
+    assert!(command(models(2), &rerun, 1).contains("by other steps"));
+    command(models(3), &rerun, 0);
+}
+
+#[test]
 fn saved_read_of_a_known_view_replays() {
     let folder = lost_announcement();
     let file = fs::read_dir(&folder)

@@ -675,6 +675,22 @@ fn takes_over(node: &mut Scripted, input: Input, context: &mut Context<Scripted>
 }
 
 #[test]
+fn views_that_agree_only_now_and_then_do_not_converge() {
+    let scenario = || cluster(2).calls(0).converges(true).settle_steps(100);
+    let cycles: Script = |node, input, context| {
+        if ticks(&input, context) && context.node() == 1 {
+            node.number = (node.number + 1) % 10;
+        }
+    };
+    violation(&find(nodes(scenario(), cycles)), "converges", "livelock");
+
+    let checked =
+        nodes(scenario(), |_, input, context| _ = ticks(&input, context)).simulate(walks(40, 30));
+    assert_no_finding(&checked);
+    assert!(checked.to_string().contains("of virtual time"), "{checked}");
+}
+
+#[test]
 fn walks_depose_one_leader_after_another() {
     let checked = nodes(cluster(3).calls(0), takes_over).simulate(walks(200, 700));
     violation(&checked, "assertions", "a seventh election");

@@ -21,7 +21,12 @@ func main() {
 		return nil
 	})
 
-	n.View(func() any { return n.Durable.Count })
+	n.View(func() any {
+		if n.Volatile.Since > 0 {
+			return int(millis())
+		}
+		return n.Durable.Count
+	})
 
 	n.Ops(func() []Body {
 		if n.Durable.Count >= 2 {

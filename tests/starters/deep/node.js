@@ -15,7 +15,7 @@ node.onStart(() => {
   }
 });
 
-node.view(() => node.durable.count);
+node.view(() => (node.volatile.since > 0 ? Math.floor(node.now()) : node.durable.count));
 
 node.ops(() => (node.durable.count < 2 ? [{ type: "add" }] : []));
 

@@ -17,7 +17,8 @@ def start() -> None:
 
 @node.view
 def view() -> int:
-    return int(node.durable["count"])
+    is_measuring = node.volatile.get("since", 0) > 0
+    return int(node.now() if is_measuring else node.durable["count"])
 
 
 @node.ops

@@ -73,6 +73,8 @@ struct Tally {
     failures: Vec<FirstFailure>,
     /// The first walks without a failure.
     passed: Vec<Walk>,
+    /// The virtual time of the latest firing of a timer with a duration, in nanoseconds.
+    latest_timeout: Option<u64>,
     /// Why the system cannot be checked any further.
     error: Option<String>,
 }
@@ -149,6 +151,13 @@ impl Campaign<'_> {
         }
 
         let mut sample = tally.sample;
+        sample
+            .sampling
+            .restrictions
+            .extend(tally.latest_timeout.map(|nanos| {
+                let time = Duration::from_nanos(nanos);
+                format!("the depth lets timers fire only in the first {time:.1?} of virtual time")
+            }));
         if self.simulation.is_alone {
             sample.sampling.warnings = self.warnings(system, &sample);
         }
@@ -200,6 +209,11 @@ impl Campaign<'_> {
         if sample.sampling.walks == 0 {
             warnings.push("no walk has ended, so nothing is checked".to_owned());
         } else if sample.sampling.findings.is_empty() {
+            if sample.actions.get(&EventKind::Call.name()) == Some(&0) {
+                warnings.push(
+                    "no call is made; offer `ops`, list the calls, or set `calls` to 0".to_owned(),
+                );
+            }
             for premise in &system.profile.premises {
                 if !sample.reached.contains(premise) {
                     warnings.push((*premise).to_owned());
@@ -346,6 +360,7 @@ impl Tally {
             sample,
             failures: Vec::new(),
             passed: Vec::new(),
+            latest_timeout: None,
             error: None,
         }
     }
@@ -360,6 +375,8 @@ impl Tally {
         } = &mut self.sample;
         self.error = self.error.take().or_else(|| walk.error.clone());
         let events = &walk.script.events;
+        let last_timeout = events.iter().rfind(|it| it.kind == EventKind::Timeout);
+        self.latest_timeout = self.latest_timeout.max(last_timeout.map(|it| it.time));
         sampling.walks += 1;
         sampling.steps += events.len() as u64;
         sampling.operations += walk.log.operations as u64;

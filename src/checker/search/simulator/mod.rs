@@ -178,6 +178,8 @@ pub struct Log {
     pub failures: Vec<Failure>,
     /// Whether a failure of a node has ended the execution.
     pub has_ended: bool,
+    /// Whether the liveness properties have held in a fair schedule, which may go on to see that they keep holding.
+    pub has_met_goals: bool,
     /// The properties that a bound has kept from being checked.
     pub undecided: Vec<&'static str>,
     /// The `sometimes` properties and the [premises](Profile::premises) that have held.

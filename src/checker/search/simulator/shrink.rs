@@ -295,7 +295,10 @@ impl Shrinker<'_> {
         run.execution.check(true);
         let mut end = End::Abandoned;
         if let Some(limit) = self.settle_steps {
-            end = run.settle(limit, &mut |run| !run.execution.log().has(self.cause));
+            end = run.settle(limit, &mut |run| {
+                let log = run.execution.log();
+                !log.has(self.cause) && (self.is_liveness || !log.has_met_goals)
+            });
             run.execution.check(true);
         }
         if self.is_liveness {
