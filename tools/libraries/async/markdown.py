@@ -20,6 +20,7 @@ chosen before any run, among libraries that need no threads.
 `concord simulate` runs on one thread with its default flags, except that only the CPU time limits
 it. That time includes all child processes. At the limit, concord is interrupted, and its report may
 take further seconds. If a run ends with another finding, the next seed gets the remaining time.
+Where listed bugs mask each other, `--property` selects one. Other seeds can give other results.
 
 A finding counts as the reported bug if it matches the bug's signature, and if `concord rerun` does
 not reproduce it on the fixed release. It counts as *shrunk* only if the shrinker has ended by
