@@ -307,7 +307,7 @@ class Node {
         replies: this.#replies,
         invariants: [...this.#invariants.keys()].sort(),
         ...(reset.length > 0 && { reset }),
-        ...(isLive && this.#hasReadClock && { view_reads_clock: true }),
+        view_reads_clock: (isLive && this.#hasReadClock) || undefined,
         ...(this.#historyInvariants.size > 0 && { history_invariants: [...this.#historyInvariants.keys()].sort() }),
       };
     } catch (error) {
