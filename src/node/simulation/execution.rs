@@ -611,7 +611,6 @@ impl Execution for Cluster {
         let has_sent = matches!(subject, Subject::Call { has_sent: true, .. });
         let is_visible = has_changed || has_sent || host.view.is_none();
         let has_progressed = match (&old_view, &host.view) {
-            _ if !(was_running && host.is_running) => false,
             (Some(Some(_)), Some(Some(_))) => has_changed,
             _ => had_call && host.open_call.is_none(),
         };
@@ -627,10 +626,12 @@ impl Execution for Cluster {
         if self.refresh_views() || has_changed {
             self.check_views();
         }
-        match (has_progressed, is_visible) {
-            (true, _) => Effect::Progress,
-            (false, true) => Effect::Visible,
-            (false, false) => Effect::Invisible,
+        if has_progressed && was_running && self.host(event.node).is_running {
+            Effect::Progress
+        } else if is_visible {
+            Effect::Visible
+        } else {
+            Effect::Invisible
         }
     }
 

@@ -24,7 +24,6 @@ use self::execution::Cluster;
 use crate::Scenario;
 use crate::clocks::MILLION;
 use crate::cluster::Call;
-
 use crate::properties::table::{ASSERTIONS, NO_EXCEPTION, Premise, Property};
 use crate::properties::{CLOCK_DRIFT, Features, UNMERGED, bounded_model};
 use crate::scenario::MAX_CALLS;

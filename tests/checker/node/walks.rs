@@ -653,7 +653,8 @@ fn ticks(input: &Input, context: &mut Context<Scripted>) -> bool {
 /// Each term has one leader, which sends it at every tick. Another node takes over after ten or more silent ticks.
 /// `hidden` is a hundred times the term plus those ticks. `number` is the node's last term that a follower has confirmed.
 fn takes_over(node: &mut Scripted, input: Input, context: &mut Context<Scripted>) {
-    let (term, index) = (node.hidden / 100, context.node() as u64);
+    let term = node.hidden / 100;
+    let index = context.node() as u64;
     let leads = term > 0 && term % 3 == index;
     match input {
         Input::Receive(_, theirs) if leads && theirs == term && node.hidden.is_multiple_of(100) => {
