@@ -1,9 +1,9 @@
 //! Keeps the outputs of an execution, to show the first one that differs when a walk is repeated.
 //!
-//! Few transcripts are ever read, so a step only copies texts that exist anyway into one buffer. An entry is
-//! `STEP\tNODE\tSUBJECT\tVALUE\0`.
+//! Few transcripts are ever read, so a step only copies texts that exist anyway into one buffer, and formats as little as
+//! it can. A step is `\x01STEP\tNODE`, followed by `\0SUBJECT\tVALUE` for each output.
 
-use std::fmt::{Arguments, Write as _};
+use std::fmt::Write as _;
 
 use concord_checker::cluster::letter;
 use concord_checker::simulator::{Log, NONDETERMINISM};
@@ -28,37 +28,40 @@ pub(super) fn append(transcript: &mut String, step: u32, node: u8, answer: &Answ
     if transcript.len() >= MAX_BYTES {
         return;
     }
-    let node = letter(node);
-    let mut add = |entry: Arguments<'_>| _ = write!(transcript, "{step}\t{node}\t{entry}\0");
+    _ = write!(transcript, "\x01{step}\t");
+    transcript.push(letter(node));
     if let Some(Failure::Error(text) | Failure::Assertion(text)) = &answer.failure {
-        add(format_args!("{FAILURE}\t{}", text.trim_end()));
+        // The text must not contain a separator.
+        let text = text.trim_end().replace(['\0', '\x01'], " ");
+        transcript.extend(["\0", FAILURE, "\t", &text]);
     }
     if let Some(view) = &answer.status.view {
-        add(format_args!("the view\t{view:?}"));
+        transcript.extend(["\0the view\t", view.text()]);
     }
     for (to, body) in &answer.sends {
-        add(format_args!("{MESSAGES}{}\t{body:?}", letter(*to)));
+        transcript.extend(["\0", MESSAGES]);
+        transcript.push(letter(*to));
+        transcript.extend(["\t", body.text()]);
     }
     for command in &answer.commands {
-        match command {
+        _ = match command {
             Command::Write { connection, body } => {
-                add(format_args!("{WRITES}{}\t{body:?}", connection.0))
+                write!(transcript, "\0{WRITES}{}\t{body:?}", connection.0)
             }
-            _ => add(format_args!("the commands for connections\t{command:?}")),
-        }
+            _ => write!(transcript, "\0the commands for connections\t{command:?}"),
+        };
     }
     for (id, body) in answer.replies.iter().flatten() {
-        add(format_args!("the reply to call id {id}\t{body:?}"));
+        _ = write!(transcript, "\0the reply to call id {id}\t{body:?}");
     }
     for timer in &answer.status.timers {
-        let name = timer.name.as_deref().unwrap_or("timer");
-        match timer.duration {
-            Some(duration) => add(format_args!("the timers\t{name} after {duration:?}")),
-            None => add(format_args!("the timers\t{name}")),
+        transcript.extend(["\0the timers\t", timer.name.as_deref().unwrap_or("timer")]);
+        if let Some(duration) = timer.duration {
+            _ = write!(transcript, " after {duration:?}");
         }
     }
     if let Some(durable) = &answer.status.durable {
-        add(format_args!("the durable value\t{durable:?}"));
+        transcript.extend(["\0the durable value\t", durable.text()]);
     }
 }
 
@@ -117,16 +120,22 @@ pub(super) fn explain(plan: &Plan, logs: [&Log; 2], step: usize) -> Option<Strin
 
 fn entries(transcript: &str, step: usize) -> Vec<Entry<'_>> {
     let prefix = format!("{step}\t");
-    let entries = transcript.split('\0').filter_map(|entry| {
-        let (node, rest) = entry.strip_prefix(&prefix)?.split_once('\t')?;
-        let (subject, value) = rest.split_once('\t')?;
-        Some(Entry {
-            node,
-            subject,
-            value,
-        })
-    });
-    entries.collect()
+    let mut entries = Vec::new();
+    for text in transcript
+        .split('\x01')
+        .filter_map(|it| it.strip_prefix(&prefix))
+    {
+        let mut parts = text.split('\0');
+        let node = parts.next().unwrap_or_default();
+        for (subject, value) in parts.filter_map(|it| it.split_once('\t')) {
+            entries.push(Entry {
+                node,
+                subject,
+                value,
+            });
+        }
+    }
+    entries
 }
 
 fn describe(plan: &Plan, messages: &[&str]) -> String {
