@@ -24,7 +24,7 @@ pub(crate) struct Cached<I> {
     /// The hash of the node's place and of its steps.
     history: u64,
     /// The steps that the node has not taken. It gets them unchanged, because even a read may affect it.
-    skipped: Vec<(Option<Event>, Moment, Wanted)>,
+    skipped: Vec<(Option<Event>, Option<Moment>, Wanted)>,
 }
 
 impl<I> Cached<I> {
@@ -39,7 +39,7 @@ impl<I> Cached<I> {
 }
 
 impl<I: Instance> Instance for Cached<I> {
-    fn step(&mut self, event: Option<Event>, moment: Moment, wanted: Wanted) -> Rc<Answer> {
+    fn step(&mut self, event: Option<Event>, moment: Option<Moment>, wanted: Wanted) -> Rc<Answer> {
         self.history = FixedState::default().hash_one((self.history, &event, moment, wanted));
         let mut cache = self.cache.borrow_mut();
         if let Some(answer) = cache.get(&self.history) {

@@ -322,12 +322,14 @@ impl Remote {
 }
 
 impl Instance for Remote {
-    fn step(&mut self, event: Option<Event>, moment: Moment, wanted: Wanted) -> Rc<Answer> {
-        let is_timed_read = event.is_none() && self.finish().view_reads_clock;
-        if let Some(event) = event {
-            self.push(event, Some(moment));
-        }
-        let pending = self.request_at(wanted, is_timed_read.then_some(moment));
+    fn step(&mut self, event: Option<Event>, moment: Option<Moment>, wanted: Wanted) -> Rc<Answer> {
+        let pending = match event {
+            Some(event) => {
+                self.push(event, moment);
+                self.request(wanted)
+            }
+            None => self.request_at(wanted, moment),
+        };
         Rc::clone(pending.get())
     }
 }

@@ -10,7 +10,7 @@ use concord_counterexample::walk::explain_found;
 use concord_search::model::Description;
 use concord_search::readable::visible;
 use concord_search::simulator::run::Run;
-use concord_search::simulator::{Execution as _, Matching, Scope, Setup, summarize};
+use concord_search::simulator::{Execution as _, Matching, Purpose, Scope, Setup, summarize};
 use serde::Deserialize as _;
 
 use super::action::Action;
@@ -63,8 +63,7 @@ impl Violation {
             scope: &scope,
             nodes: script.nodes,
             seed: script.seed,
-            is_recorded: true,
-            is_attempt: false,
+            purpose: Purpose::Recording,
         };
         let mut run = Run::new(&script, Box::new(simulator.execution(setup)));
         for event in &script.events {

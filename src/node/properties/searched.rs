@@ -5,7 +5,9 @@ use concord_checker::checker::Kind;
 use concord_checker::cluster::{self, Protocol as _};
 
 use super::Features;
-use super::table::{self, ASSERTIONS, HistoryCheck, NO_EXCEPTION, Observation, Property};
+use super::table::{
+    self, ASSERTIONS, HistoryCheck, NO_CALL, NO_EXCEPTION, Observation, Premise, Property,
+};
 use crate::cluster::{Adapter, Call, Phase};
 use crate::consistency::Consistency;
 use crate::executor::Evaluation;
@@ -48,10 +50,8 @@ pub(super) fn with_properties(
         check = check.warn(None, warning);
     }
     if has_free_calls && features.has_ops && !features.has_offers {
-        let warning = "no call is made, because the node offers no `ops`; list the calls, or set `calls` to 0";
-        check = check.warn_unless(warning, |model, state| {
-            model.protocol.max_calls == Some(0)
-                || state.clients().iter().any(|client| client.made > 0)
+        check = check.warn_unless(NO_CALL, |model, state| {
+            model.protocol.max_calls == Some(0) || Premise::Call.holds(&Searched { model, state })
         });
     }
     check
@@ -180,6 +180,10 @@ impl Observation for Searched<'_> {
     fn is_quiet(&self) -> bool {
         self.model.nothing_in_flight(self.state)
             && self.model.protocol.segment_count(self.state) == 0
+    }
+
+    fn has_made_call(&self) -> bool {
+        self.state.clients().iter().any(|client| client.made > 0)
     }
 
     fn have_calls_returned(&self) -> bool {

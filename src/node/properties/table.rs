@@ -18,6 +18,10 @@ pub(crate) const EXPECTED_VALUE: &str = "expected_value";
 pub(crate) const QUIESCES: &str = "quiesces";
 pub(crate) const CALLS_RETURN: &str = "calls_return";
 
+/// The warning of [`Premise::Call`].
+pub(crate) const NO_CALL: &str =
+    "no call is made; offer `ops`, list the calls, or set `calls` to 0";
+
 /// The parts of a cluster that properties read.
 pub(crate) trait Observation {
     fn nodes(&self) -> u8;
@@ -34,6 +38,8 @@ pub(crate) trait Observation {
 
     /// Returns whether no message is in flight.
     fn is_quiet(&self) -> bool;
+
+    fn has_made_call(&self) -> bool;
 
     /// Returns whether no call waits for its reply.
     fn have_calls_returned(&self) -> bool;
@@ -59,14 +65,21 @@ pub(crate) type HistoryCheck<'a> = dyn Fn(Consistency) -> Result<Option<String>,
 /// A condition that some state must meet for a property to check anything.
 #[derive(Clone, Copy)]
 pub(crate) enum Premise {
+    Call,
     Reply,
     Message,
     SuccessfulCalls(CallsPredicate),
 }
 
 impl Premise {
+    /// Returns whether the premise reads the calls and replies, so that the end of a walk is enough to check it.
+    pub(crate) fn reads_history(&self) -> bool {
+        matches!(self, Premise::Reply | Premise::SuccessfulCalls(_))
+    }
+
     pub(crate) fn holds(self, cluster: &impl Observation) -> bool {
         match self {
+            Premise::Call => cluster.has_made_call(),
             Premise::Reply => cluster.operations().replies().next().is_some(),
             Premise::Message => !cluster.is_quiet(),
             Premise::SuccessfulCalls(holds) => holds(&successful(cluster.operations())),

@@ -87,19 +87,19 @@ impl Cluster {
             self.check_safety(|property| matches!(property, Property::Consistent(_)));
             let levels = self.unchecked_levels.take().into_iter();
             self.log.undecided.extend(levels.map(Level::name));
-            self.check_premises(|premise| !matches!(premise, Premise::Message));
+            self.check_premises(Premise::reads_history);
         }
     }
 
     /// Records the selected premises that hold.
     pub(super) fn check_premises(&mut self, is_selected: fn(&Premise) -> bool) {
-        for (property, warning, premise) in &self.plan.premises {
-            if is_selected(premise)
-                && self.properties.contains(property)
-                && !self.log.reached.contains(warning)
-                && premise.holds(self)
+        for required in &self.plan.premises {
+            if is_selected(&required.premise)
+                && required.applies(&self.properties)
+                && !self.log.reached.contains(&required.warning)
+                && required.premise.holds(self)
             {
-                self.log.reached.push(warning);
+                self.log.reached.push(required.warning);
             }
         }
     }
@@ -207,6 +207,10 @@ impl Observation for Cluster {
 
     fn is_quiet(&self) -> bool {
         self.network.is_quiet()
+    }
+
+    fn has_made_call(&self) -> bool {
+        self.log.operations > 0
     }
 
     fn have_calls_returned(&self) -> bool {

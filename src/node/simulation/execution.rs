@@ -10,8 +10,8 @@ use std::sync::Arc;
 use concord_checker::checker::abort_check;
 use concord_checker::cluster::token;
 use concord_checker::simulator::{
-    Candidate, Effect, Event, EventKind, Execution, Frame, Log, Matching, Random, Scheduler, Setup,
-    find_operation,
+    Candidate, Effect, Event, EventKind, Execution, Frame, Log, Matching, Purpose, Random,
+    Scheduler, Setup, find_operation,
 };
 use foldhash::{HashMap, HashSet};
 
@@ -23,7 +23,7 @@ use crate::connections::{Move, UNDECLARED};
 use crate::consistency::Level;
 use crate::json::{Json, stable_hash};
 use crate::operations::Operations;
-use crate::properties::table::Premise;
+
 use crate::scenario::stem;
 use crate::step::{self, Answer, Status, Timer};
 
@@ -63,8 +63,7 @@ pub(super) struct Cluster {
     pub(super) log: Log,
     /// The last event with its input, if the execution is recorded.
     pub(super) last: Option<Last>,
-    is_recorded: bool,
-    is_attempt: bool,
+    purpose: Purpose,
 }
 
 /// The details of an event that its text needs.
@@ -138,7 +137,7 @@ impl Host {
 impl Cluster {
     pub(super) fn start(plan: Arc<Plan>, setup: Setup<'_>) -> Self {
         let host = |node| Host {
-            instance: plan.instance(node, setup.nodes, setup.is_attempt),
+            instance: plan.instance(node, setup.nodes, setup.purpose),
             answer: Rc::default(),
             view: None,
             known_time: 0,
@@ -169,8 +168,7 @@ impl Cluster {
             unchecked_levels: RefCell::default(),
             log: Log::default(),
             last: None,
-            is_recorded: setup.is_recorded,
-            is_attempt: setup.is_attempt,
+            purpose: setup.purpose,
             plan,
         };
         for node in 0..setup.nodes {
@@ -257,18 +255,19 @@ impl Cluster {
         let wanted = Wanted {
             view: !event.is_unread,
             ops: matches!(self.plan.workload, Workload::Free(Call::Offered, _)),
-            state: self.is_recorded,
+            state: self.purpose == Purpose::Recording,
         };
         let host = &mut self.hosts[usize::from(node)];
-        let moment = Moment {
-            time: host.clock.read(self.now),
-            seed: event.seed,
-        };
+        let mut moment = None;
         if input.is_some() || host.answer.view_reads_clock {
             host.known_time = self.now;
+            moment = Some(Moment {
+                time: host.clock.read(self.now),
+                seed: event.seed,
+            });
         }
         let answer = host.instance.step(input.clone(), moment, wanted);
-        if !self.is_attempt {
+        if self.purpose == Purpose::Walk {
             transcript::append(&mut self.log.transcript, self.step, node, &answer);
         }
         if let Some(failure) = &answer.failure {
@@ -338,7 +337,7 @@ impl Cluster {
         if let Err(why) = self.network.send(from, self.step, outputs, deadline) {
             abort_check(why);
         }
-        self.check_premises(|premise| matches!(premise, Premise::Message));
+        self.check_premises(|premise| !premise.reads_history());
     }
 
     fn reply(&mut self, id: u32, body: &Json) {
@@ -378,7 +377,7 @@ impl Cluster {
             host.is_blank = true;
             host.answer = Rc::default();
             self.operations.end_session(node);
-            let instance = self.plan.instance(node, self.count(), self.is_attempt);
+            let instance = self.plan.instance(node, self.count(), self.purpose);
             self.host_mut(node).instance = instance;
         }
     }
@@ -614,7 +613,7 @@ impl Execution for Cluster {
             (Some(Some(_)), Some(Some(_))) => has_changed,
             _ => had_call && host.open_call.is_none(),
         };
-        if self.is_recorded {
+        if self.purpose == Purpose::Recording {
             let event = event.clone();
             let has_waited = self.now > before;
             self.last = Some(Last {

@@ -41,7 +41,9 @@ pub struct Wanted {
 /// A running node. Its methods abort the check if it cannot be checked.
 pub trait Instance {
     /// Handles an event, or only describes the node if there is none. A restart uses the node's last durable value.
-    fn step(&mut self, event: Option<Event>, moment: Moment, wanted: Wanted) -> Rc<Answer>;
+    ///
+    /// An event always has a moment. A description has one only if the view reads the clock.
+    fn step(&mut self, event: Option<Event>, moment: Option<Moment>, wanted: Wanted) -> Rc<Answer>;
 }
 
 /// The place in which live nodes and their predicates run.
@@ -93,7 +95,12 @@ impl<N: Node> Local<N> {
 }
 
 impl<N: Node> Instance for Local<N> {
-    fn step(&mut self, mut event: Option<Event>, moment: Moment, wanted: Wanted) -> Rc<Answer> {
+    fn step(
+        &mut self,
+        mut event: Option<Event>,
+        moment: Option<Moment>,
+        wanted: Wanted,
+    ) -> Rc<Answer> {
         let runtime = Arc::clone(&self.runtime);
         let mut context = Context::new(
             self.place,
@@ -101,7 +108,7 @@ impl<N: Node> Instance for Local<N> {
             runtime,
             Arc::clone(&self.timers),
         );
-        context.moment = Some(moment);
+        context.moment = moment;
         if let Some(Event::Restart { durable }) = &mut event {
             durable.clone_from(&self.status.durable);
             self.node.take_if(|_| durable.is_some());

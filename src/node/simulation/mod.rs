@@ -15,7 +15,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use concord_checker::checker::Bounds;
 use concord_checker::cluster::{ATOMIC_WRITES, Faults};
 use concord_checker::readable::counted;
-use concord_checker::simulator::{EventKind, Execution, Profile, Scope, Setup, Simulator};
+use concord_checker::simulator::{EventKind, Execution, Profile, Purpose, Scope, Setup, Simulator};
 
 pub(crate) use instance::Local;
 pub use instance::{Instance, LiveRuntime, Moment, Wanted};
@@ -24,7 +24,7 @@ use self::execution::Cluster;
 use crate::Scenario;
 use crate::clocks::MILLION;
 use crate::cluster::Call;
-use crate::properties::table::{ASSERTIONS, NO_EXCEPTION, Premise, Property};
+use crate::properties::table::{ASSERTIONS, NO_CALL, NO_EXCEPTION, Premise, Property};
 use crate::properties::{CLOCK_DRIFT, Features, UNMERGED, bounded_model};
 use crate::scenario::MAX_CALLS;
 use crate::table::Table;
@@ -44,6 +44,7 @@ pub struct NodeSimulator {
     scenario: Scenario,
     features: Features,
     properties: Vec<Property>,
+    premises: Vec<Required>,
     plan: Mutex<Option<CachedPlan>>,
 }
 
@@ -58,8 +59,7 @@ struct Plan {
     has_view: bool,
     has_connections: bool,
     properties: Vec<Property>,
-    /// The name of a property, a warning, and the premise without which that applies.
-    premises: Vec<(&'static str, &'static str, Premise)>,
+    premises: Vec<Required>,
     workload: Workload,
     /// The maximum number of each fault. `None` is no maximum.
     faults: Budgets,
@@ -70,13 +70,28 @@ struct Plan {
 }
 
 impl Plan {
-    fn instance(&self, node: u8, nodes: u8, is_attempt: bool) -> Box<dyn Instance> {
+    fn instance(&self, node: u8, nodes: u8, purpose: Purpose) -> Box<dyn Instance> {
         let runtime = Arc::clone(&self.runtime);
-        if is_attempt {
-            runtime.cached_instance(node, nodes)
-        } else {
-            runtime.instance(node, nodes)
+        match purpose {
+            Purpose::Attempt => runtime.cached_instance(node, nodes),
+            Purpose::Walk | Purpose::Recording => runtime.instance(node, nodes),
         }
+    }
+}
+
+/// A premise that some walk must meet.
+#[derive(Clone, Copy)]
+struct Required {
+    /// The property that needs the premise, or `None` if all do.
+    property: Option<&'static str>,
+    /// The warning that applies if no walk meets it.
+    warning: &'static str,
+    premise: Premise,
+}
+
+impl Required {
+    fn applies(&self, properties: &[&str]) -> bool {
+        self.property.is_none_or(|name| properties.contains(&name))
     }
 }
 
@@ -144,12 +159,24 @@ impl NodeSimulator {
         scenario: &Scenario,
         features: &Features,
     ) -> Arc<Self> {
+        let properties = Property::all(scenario, features);
+        let mut premises = Vec::new();
+        for property in &properties {
+            for (warning, premise) in property.premises() {
+                premises.push(Required {
+                    property: Some(property.name()),
+                    warning: warning.leak(),
+                    premise,
+                });
+            }
+        }
         Arc::new(NodeSimulator {
             table: Arc::clone(table),
             runtime,
             scenario: scenario.clone(),
             features: features.clone(),
-            properties: Property::all(scenario, features),
+            properties,
+            premises,
             plan: Mutex::default(),
         })
     }
@@ -189,12 +216,19 @@ impl NodeSimulator {
         let is_default_drift = scenario.clock_drift.is_none() && !scope.is_fixed(CLOCK_DRIFT);
         let drift_ppm = scope.bound(CLOCK_DRIFT).filter(|_| !is_default_drift);
         let lifts = |name: &str| is_open && scenario.has_default_faults && !scope.is_fixed(name);
-        let premises = self.properties.iter().flat_map(|property| {
-            let premises = property.premises().into_iter();
-            premises.map(|(warning, premise)| (property.name(), &*warning.leak(), premise))
-        });
+        let mut premises = self.premises.clone();
+        if !matches!(workload, Workload::Free(_, Some(0))) {
+            premises.insert(
+                0,
+                Required {
+                    property: None,
+                    warning: NO_CALL,
+                    premise: Premise::Call,
+                },
+            );
+        }
         Plan {
-            premises: premises.collect(),
+            premises,
             table: Arc::clone(&self.table),
             runtime: Arc::clone(&self.runtime),
             scenario: scenario.clone(),
@@ -267,10 +301,8 @@ impl Simulator for NodeSimulator {
             "a livelock is suspected after {}",
             counted(settle_steps, "fair step")
         ));
-        let premises = plan
-            .premises
-            .iter()
-            .filter(|(property, ..)| scope.properties.contains(property));
+        let premises = plan.premises.iter();
+        let premises = premises.filter(|it| it.applies(&scope.properties));
         Profile {
             nodes: nodes..=if has_open_nodes {
                 nodes.max(MAX_DRAWN_NODES)
@@ -281,7 +313,7 @@ impl Simulator for NodeSimulator {
             kinds,
             settle_steps,
             lifted,
-            premises: premises.map(|(_, warning, _)| *warning).collect(),
+            premises: premises.map(|it| it.warning).collect(),
             is_audited: scenario.audit,
             restrictions,
         }

@@ -9,7 +9,7 @@ use std::rc::Rc;
 use concord_search::panics::catch_panic;
 use concord_search::simulator::{
     self, ASCII_FRESH, Candidate, Effect, Event, EventKind, Execution, Frame, Log, Matching,
-    MessageId, Random, Scheduler, Setup, find_operation,
+    MessageId, Purpose, Random, Scheduler, Setup, find_operation,
 };
 
 use super::network::{Knowledge, Link, Message, position};
@@ -103,7 +103,7 @@ impl LiveExecution {
             drawn: None,
             step: 0,
             log: Log::default(),
-            record: setup.is_recorded.then(|| Record::new(setup.nodes)),
+            record: (setup.purpose == Purpose::Recording).then(|| Record::new(setup.nodes)),
         };
         for replica in 0..setup.nodes {
             execution.guard([replica; 2], |replicas| replicas.push(setup.nodes));

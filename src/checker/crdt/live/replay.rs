@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use concord_search::model::Checkable as _;
-use concord_search::simulator::{Effect, Event, Execution as _, Matching, Scope, Setup};
+use concord_search::simulator::{Effect, Event, Execution as _, Matching, Purpose, Scope, Setup};
 
 use super::{LiveExecution, Reach};
 use crate::crdt::action::{Action, MessageName};
@@ -21,8 +21,7 @@ impl LiveExecution {
             scope: &scope,
             nodes: model.bounds.replicas as u8,
             seed: 0,
-            is_recorded: true,
-            is_attempt: false,
+            purpose: Purpose::Recording,
         });
         for replica in 0..execution.count() {
             execution.observe(replica);

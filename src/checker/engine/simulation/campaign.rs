@@ -209,11 +209,6 @@ impl Campaign<'_> {
         if sample.sampling.walks == 0 {
             warnings.push("no walk has ended, so nothing is checked".to_owned());
         } else if sample.sampling.findings.is_empty() {
-            if sample.actions.get(&EventKind::Call.name()) == Some(&0) {
-                warnings.push(
-                    "no call is made; offer `ops`, list the calls, or set `calls` to 0".to_owned(),
-                );
-            }
             for premise in &system.profile.premises {
                 if !sample.reached.contains(premise) {
                     warnings.push((*premise).to_owned());

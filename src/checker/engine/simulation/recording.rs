@@ -14,7 +14,8 @@ use concord_search::model::{
 use concord_search::readable::{counted, visible};
 use concord_search::simulator::run::{End, Script, System, Walk};
 use concord_search::simulator::{
-    Effect, Event, EventKind, Failure, Frame, Matching, NONDETERMINISM, REPLICAS, SEED, Scope,
+    Effect, Event, EventKind, Failure, Frame, Matching, NONDETERMINISM, Purpose, REPLICAS, SEED,
+    Scope,
 };
 use serde::{Deserialize as _, Serialize, Serializer};
 use serde_json::Value;
@@ -222,7 +223,7 @@ fn step_text(system: &System<'_>, script: &Script, step: usize) -> String {
     if step == 0 {
         return "the start".to_owned();
     }
-    let mut run = system.start(script, true);
+    let mut run = system.start(script, Purpose::Recording);
     for event in script.events.iter().take(step) {
         run.take(event.clone(), Matching::Exact);
     }
@@ -242,7 +243,7 @@ fn record(
     let mut properties = model.properties.iter();
     let is_liveness = properties.any(|it| it.doc.name == property && it.kind.is_liveness());
     isolated(|| {
-        let mut run = system.start(script, true);
+        let mut run = system.start(script, Purpose::Recording);
         let mut recording = Recording {
             bounds,
             nodes: script.nodes,

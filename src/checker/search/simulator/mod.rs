@@ -77,10 +77,18 @@ pub struct Setup<'a> {
     pub nodes: u8,
     /// The seed of the random choices in the nodes' first steps.
     pub seed: u32,
-    /// Whether [`Execution::frame`] will be called.
-    pub is_recorded: bool,
-    /// Whether this is an attempt of the shrinker, which may reuse the results of earlier ones.
-    pub is_attempt: bool,
+    pub purpose: Purpose,
+}
+
+/// The reason why an execution runs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Purpose {
+    /// It is a walk, or repeats one.
+    Walk,
+    /// It is shown to the user, so [`Execution::frame`] will be called.
+    Recording,
+    /// It is an attempt of the shrinker, which may reuse the results of earlier ones.
+    Attempt,
 }
 
 /// A source of live executions of a model. Each thread that starts one is new, and ends with its part of the simulation.

@@ -3,8 +3,8 @@
 use rand::{RngExt as _, SeedableRng as _};
 
 use super::{
-    Effect, Event, EventKind, Execution, Failure, Log, Matching, NONDETERMINISM, Profile, Random,
-    Scheduler, Scope, Setup, Simulator,
+    Effect, Event, EventKind, Execution, Failure, Log, Matching, NONDETERMINISM, Profile, Purpose,
+    Random, Scheduler, Scope, Setup, Simulator,
 };
 use crate::invalid::{catch_mistake, refuse};
 
@@ -99,17 +99,12 @@ impl<'a> System<'a> {
     }
 
     /// Starts the nodes of a script, without taking its events.
-    pub fn start(&self, script: &Script, is_recorded: bool) -> Run {
-        self.start_with(script, is_recorded, false)
-    }
-
-    pub(super) fn start_with(&self, script: &Script, is_recorded: bool, is_attempt: bool) -> Run {
+    pub fn start(&self, script: &Script, purpose: Purpose) -> Run {
         let setup = Setup {
             scope: &self.scope,
             nodes: script.nodes,
             seed: script.seed,
-            is_recorded,
-            is_attempt,
+            purpose,
         };
         Run::new(script, self.simulator.start(setup))
     }
@@ -124,7 +119,7 @@ impl<'a> System<'a> {
             seed: scheduler.random().random(),
             events: Vec::new(),
         };
-        let mut run = self.start(&empty, false);
+        let mut run = self.start(&empty, Purpose::Walk);
         let mut watch = Watch {
             walker,
             witnesses: Vec::new(),
@@ -191,7 +186,7 @@ impl<'a> System<'a> {
     /// Lets the simulator [confirm](Simulator::confirm) the failure of a script.
     pub fn confirm(&self, script: &Script) {
         self.simulator.confirm(&|| {
-            let mut run = self.start(script, false);
+            let mut run = self.start(script, Purpose::Walk);
             for event in &script.events {
                 run.take(event.clone(), Matching::Exact);
             }
@@ -201,7 +196,7 @@ impl<'a> System<'a> {
 
     /// Replays a walk. Returns the number of the first step whose outputs differ, if there is one, with an explanation.
     pub fn first_difference(&self, walk: &Walk) -> Option<(usize, String)> {
-        let mut run = self.start(&walk.script, false);
+        let mut run = self.start(&walk.script, Purpose::Walk);
         let step = repeat(&mut run, walk)?;
         let explanation = run.execution.explain_difference(&walk.log, step);
         Some((

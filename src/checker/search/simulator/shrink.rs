@@ -14,7 +14,7 @@ use std::iter::successors;
 use rand::{RngExt as _, SeedableRng as _};
 
 use super::run::{End, Script, System, Walker, Witness};
-use super::{Cause, Effect, Event, EventKind, Matching, Random};
+use super::{Cause, Effect, Event, EventKind, Matching, Purpose, Random};
 
 /// The maximum number of steps that the attempts for one failure take together.
 const MAX_STEPS: usize = 500_000;
@@ -254,7 +254,7 @@ impl Shrinker<'_> {
             nodes,
             ..self.script.with_events(&[])
         };
-        let mut run = self.system.start_with(&empty, false, true);
+        let mut run = self.system.start(&empty, Purpose::Attempt);
         // The new number of each step of the current script.
         let mut numbers = vec![Some(0)];
         self.put_back.clear();
