@@ -52,9 +52,10 @@ def assert_test_lifecycle(
 
     `run_test` takes the expected exit code of the test runner.
     """
-    # Two nodes suffice for the bug, and an unoptimized build checks them quickly.
+    # The bug needs only two nodes and no duplicate, which an unoptimized build checks quickly.
     project.edit("check/scenario.toml", "nodes = 3", "nodes = 2")
     project.edit("check/scenario.toml", ", [], []]", ", []]")
+    project.edit("check/scenario.toml", "duplicates = 1", "duplicates = 0")
     found = run_test(1)
     assert "the check failed" in found and "violates converges" in found
 
