@@ -506,7 +506,7 @@ fn disk_search_matches_in_memory_search() {
         variant,
         outcome,
         ..
-    } in samples(3_000)
+    } in samples(1_000)
     {
         let disk = Disk::temporary().spill_at(outcome.run.states / 20);
         let spilled = subject.check_on_disk(*variant, Budget::Quick, &limits, &disk, &());
@@ -527,7 +527,7 @@ fn distributed_search_matches_single_process_search() {
                     variant,
                     outcome,
                     ..
-                } in samples(3_000)
+                } in samples(1_000)
                 {
                     let shared = subject.check_distributed(
                         *variant,

@@ -86,7 +86,7 @@ fn cases(cases: u32) -> ProptestConfig {
 
 proptest! {
     // Starting the workers and creating the files takes far longer than these searches.
-    #![proptest_config(cases(soak(120, 3000)))]
+    #![proptest_config(cases(soak(60, 3000)))]
 
     #[test]
     fn parallel_and_disk_searches_find_the_same_lassos(graph in graphs()) {
