@@ -23,7 +23,6 @@ use crate::connections::{Move, UNDECLARED};
 use crate::consistency::Level;
 use crate::json::{Json, stable_hash};
 use crate::operations::Operations;
-
 use crate::scenario::stem;
 use crate::step::{self, Answer, Status, Timer};
 

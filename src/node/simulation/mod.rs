@@ -102,6 +102,13 @@ enum Workload {
     Free(Call, Option<usize>),
 }
 
+impl Workload {
+    /// Returns whether a simulation without a call deserves a warning. Only `calls = 0` asks for none.
+    fn expects_calls(&self) -> bool {
+        !matches!(self, Workload::Free(_, Some(0)))
+    }
+}
+
 #[derive(Clone, Copy)]
 struct Budgets([(EventKind, &'static str, Option<usize>); 5]);
 
@@ -217,7 +224,7 @@ impl NodeSimulator {
         let drift_ppm = scope.bound(CLOCK_DRIFT).filter(|_| !is_default_drift);
         let lifts = |name: &str| is_open && scenario.has_default_faults && !scope.is_fixed(name);
         let mut premises = self.premises.clone();
-        if !matches!(workload, Workload::Free(_, Some(0))) {
+        if workload.expects_calls() {
             premises.insert(
                 0,
                 Required {
@@ -277,7 +284,7 @@ impl Simulator for NodeSimulator {
             Workload::Free(_, Some(count)) => limits.insert(0, format!("{CALLS}={count}")),
             Workload::Listed(_) => limits.insert(0, "the listed calls".to_owned()),
         }
-        if !matches!(plan.workload, Workload::Free(_, Some(0))) {
+        if plan.workload.expects_calls() {
             kinds.push(EventKind::Call);
         }
         let default = if self.runtime.replays() {
