@@ -55,6 +55,16 @@ def failure(error: BaseException) -> Body:
     return {"assertion" if isinstance(error, AssertionError) else "error": text}
 
 
+def leaves(error: BaseException) -> Iterator[BaseException]:
+    """Yields the members of an exception group, or else the exception itself."""
+    # Python 3.10 has no such class, but libraries bring their own.
+    if type(error).__name__.endswith("ExceptionGroup"):
+        for member in getattr(error, "exceptions", ()):
+            yield from leaves(member)
+    else:
+        yield error
+
+
 def stack() -> Iterator[tuple[FrameType, CodeType]]:
     """Yields the running frames from the innermost one, without the callers of `run`.
 

@@ -16,7 +16,7 @@ from collections.abc import Callable
 from typing import Any, NoReturn
 
 from . import _clock, _polling, _waiters
-from ._failures import is_user_code, refusal, refuse, stack
+from ._failures import is_user_code, leaves, refusal, refuse, stack
 from ._patch import replace
 
 # A step may run this many rounds of ready callbacks.
@@ -75,8 +75,8 @@ class Loop(asyncio.selector_events.BaseSelectorEventLoop):
         self._serial = 0
         # The exceptions to report after this step, and the failed tasks that may be unhandled.
         self.failures: list[BaseException | asyncio.Future[Any]] = []
-        # The assertions with which this step's tasks have ended, with their tracebacks then.
-        self.assertions: list[tuple[AssertionError, object]] = []
+        # The assertions, or groups with one, that have ended tasks in this step, with tracebacks.
+        self.assertions: list[tuple[BaseException, object]] = []
 
     def enter(self) -> None:
         """Makes this the running loop for the rest of the process."""
@@ -108,9 +108,10 @@ class Loop(asyncio.selector_events.BaseSelectorEventLoop):
     def take_unhandled(self) -> list[BaseException]:
         """Returns the exceptions that nothing has handled, and that nothing is waiting for."""
         # A waiter may drop an assertion or never end, so one counts unless it was raised again.
-        errors: list[BaseException] = [
+        dropped = (
             error for error, traceback in self.assertions if error.__traceback__ is traceback
-        ]
+        )
+        errors = [leaf for error in dropped for leaf in _assertions(error)]
         self.assertions.clear()
         failures, self.failures = self.failures, []
         for failure in failures:
@@ -238,8 +239,27 @@ def _record_failure(self: asyncio.Future[Any], exception: Any) -> None:
     # The result of `gather` takes over the exceptions of its tasks.
     if isinstance(self, asyncio.Task) or type(self).__name__ == "_GatheringFuture":
         loop.failures.append(self)
-        if isinstance(exception, AssertionError):
+        if _assertions(exception):
             loop.assertions.append((exception, exception.__traceback__))
+
+
+def _assertions(error: BaseException) -> list[BaseException]:
+    return [leaf for leaf in leaves(error) if isinstance(leaf, AssertionError)]
+
+
+def _track_task_groups(task_group: Any) -> None:
+    """Lets a `TaskGroup` take over its tasks' assertions, whose tracebacks it does not extend."""
+    original = task_group.__aexit__
+
+    async def __aexit__(*arguments: object) -> object:
+        try:
+            return await original(*arguments)
+        except BaseException as group:
+            members = set(map(id, getattr(group, "exceptions", ())))
+            loop.assertions[:] = [it for it in loop.assertions if id(it[0]) not in members]
+            raise
+
+    task_group.__aexit__ = __aexit__
 
 
 loop = Loop()
@@ -252,5 +272,6 @@ def install() -> None:
     replace(asyncio, run=refusal("asyncio.run", _SECOND_RUN[1]), new_event_loop=lambda: loop)
     if sys.version_info >= (3, 11):  # noqa: UP036 (The package supports 3.10.)
         asyncio.Runner.run = refusal(*_SECOND_RUN)  # type: ignore[method-assign]
+        _track_task_groups(asyncio.TaskGroup)
     # A module may get the loop while it is imported. Each node then inherits a copy.
     asyncio.set_event_loop(loop)

@@ -6,13 +6,13 @@ import asyncio
 import gc
 import inspect
 import os
-from collections.abc import Callable, Coroutine, Iterator
+from collections.abc import Callable, Coroutine
 from typing import Any
 
 from concord_node import Body, _copy, _show
 
 from . import _addresses, _clock, _connections, _entropy, _guard, _hashing, _sockets
-from ._failures import failure, unsupported
+from ._failures import failure, leaves, unsupported
 from ._loop import loop
 from ._program import Host, Program
 
@@ -109,7 +109,7 @@ class Node:
     def _unhandled(self) -> Body | None:
         """Returns the answer that reports a failed task or callback, if there is one."""
         for unhandled in loop.take_unhandled():
-            for error in _leaves(unhandled):
+            for error in leaves(unhandled):
                 if not isinstance(error, self._program.tolerate):
                     answer = failure(error)
                     if "error" in answer:
@@ -175,13 +175,3 @@ def _features(program: Program) -> Body:
         "invariants": sorted(program.invariants),
         "history_invariants": sorted(program.history_invariants),
     }
-
-
-def _leaves(error: BaseException) -> Iterator[BaseException]:
-    """Yields the members of an exception group, or else the exception itself."""
-    # Python 3.10 has no such class, but libraries bring their own.
-    if type(error).__name__.endswith("ExceptionGroup"):
-        for member in getattr(error, "exceptions", ()):
-            yield from _leaves(member)
-    else:
-        yield error

@@ -128,6 +128,33 @@ def test_task_group_reports_the_failure_of_its_member(node: Node) -> None:
     assert answer == {"assertion": "AssertionError: \n  at member (call.py:1)"}
 
 
+@pytest.mark.parametrize(
+    ("waiter", "is_caught"),
+    [
+        ("await members(fail())", True),
+        ("await members(members(fail()), asyncio.Future())", True),
+        ("await asyncio.create_task(members(fail()))", True),
+        ("await asyncio.gather(members(fail()), return_exceptions=True)", False),
+        ("await members(asyncio.wait([asyncio.create_task(fail())]))", False),
+    ],
+)
+def test_task_group_passes_an_assertion_on(node: Node, waiter: str, is_caught: bool) -> None:
+    if node.evaluate("sys.version_info < (3, 11)"):
+        pytest.skip("task groups need Python 3.11")
+    answer = node.execute(f"""
+        async def fail(): assert False
+        async def wait(awaitable): await awaitable
+        async def members(*awaitables):
+            async with asyncio.TaskGroup() as group:
+                for it in awaitables: group.create_task(wait(it))
+        try: {waiter}
+        except* AssertionError: log.append("caught")
+    """)
+    assert (answer.get("view"), "assertion" in answer) == (
+        (["caught"], False) if is_caught else (None, True)
+    )
+
+
 def test_handled_and_tolerated_failures_are_no_errors(node: Node) -> None:
     answer = node.execute("""
         async def fail(error): raise error
