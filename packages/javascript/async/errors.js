@@ -30,6 +30,14 @@ function frames(stack) {
 }
 
 /**
+ * @param {unknown} error
+ * @returns {error is Error}
+ */
+function isAssertion(error) {
+  return error instanceof Error && error.name === "AssertionError";
+}
+
+/**
  * Returns the answer that reports an error.
  * @param {unknown} error
  * @returns {Record<string, string>}
@@ -37,7 +45,7 @@ function frames(stack) {
 function failure(error) {
   if (!(error instanceof Error)) return { error: typeof error === "string" ? error : inspect(error) };
   const text = [`${error.name}: ${error.message}`, ...frames(error.stack)].join("\n");
-  return { [error.name === "AssertionError" ? "assertion" : "error"]: text };
+  return { [isAssertion(error) ? "assertion" : "error"]: text };
 }
 
 /**
@@ -61,4 +69,4 @@ function abortError(signal) {
   return Object.assign(new Error("The operation was aborted", { cause: signal.reason }), { name: "AbortError", code: "ABORT_ERR" });
 }
 
-module.exports = { abortError, callers, failure, frames };
+module.exports = { abortError, callers, failure, frames, isAssertion };

@@ -16,6 +16,7 @@ if (/** @type {any} */ (process).moduleLoadList.some((/** @type {string} */ name
 }
 require("./process.js").install();
 require("./timers.js").install();
+require("./promises.js").install();
 require("./clocks.js").install();
 require("./random.js").install();
 require("./addresses.js").install();

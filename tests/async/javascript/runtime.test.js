@@ -136,6 +136,34 @@ test("an unhandled error fails its step, unless it is tolerated or has a listene
   assert.ok(all[0].restrictions.includes("unhandled URIError, EXPECTED tolerated"));
 });
 
+test("an assertion that a combinator of promises drops fails its step", () => {
+  const tasks = `
+    const soon = (result) => new Promise((resolve) => setImmediate(resolve)).then(result);
+    const failing = () => soon(() => require("assert").ok(false));
+    const rejected = () => Promise.reject(new Error("no assertion"));
+    const shared = failing();`;
+  const dropped = [
+    "Promise.allSettled([shared])",
+    "Promise.all(new Set([rejected(), shared]))",
+    "Promise.race([Promise.resolve(), shared])",
+    "Promise.any([shared, soon()])",
+    "Promise.allSettled([Promise.all([shared])])",
+  ];
+  const caught = [
+    "Promise.all([Promise.resolve(), shared, shared.then()])",
+    "Promise.race([Promise.resolve(), shared]).then(() => Promise.race([shared]))",
+    "Promise.any([shared, failing()])",
+    "Promise.allSettled([rejected(), shared.catch(() => {})])",
+  ];
+  const attempts = [...dropped, ...caught].map((code) => `${tasks} await ${code}.catch(() => {}); return "done"`);
+  const all = converse(
+    "probe.js",
+    attempts.flatMap((code) => [start(), call(code)]),
+  );
+  const outcomes = all.filter((_, index) => index % 2 === 1).map((answer) => (answer.assertion ? "failed" : replyOf(answer)));
+  assert.deepEqual(outcomes, [...dropped.map(() => "failed"), ...caught.map(() => "done")]);
+});
+
 test("a timer is named after its callback or task, and firing one runs all that are due", () => {
   const fire = step({ type: "timer", name: "heartbeat:0", time: 99 });
   const [, set, fired, read] = converse("probe.js", [
