@@ -164,7 +164,8 @@ impl Path {
             Expectation::Stays(p) => {
                 let mut lasting = states.skip(cycle_start.unwrap_or(self.actions.len()));
                 let holds = lasting.all(holds(p));
-                holds.then(|| "the property eventually holds forever".to_owned())
+                let place = cycle_start.map_or("after the last step", |_| "throughout the cycle");
+                holds.then(|| format!("the property holds {place}"))
             }
             Expectation::LeadsTo(None, p) => {
                 let met = states.position(holds(p));

@@ -72,9 +72,9 @@ pub(crate) enum Premise {
 }
 
 impl Premise {
-    /// Returns whether the premise reads the calls and replies, so that the end of a walk is enough to check it.
-    pub(crate) fn reads_history(&self) -> bool {
-        matches!(self, Premise::Reply | Premise::SuccessfulCalls(_))
+    /// Returns whether the premise is about the calls so far, so that the end of a walk is enough to check it.
+    pub(crate) fn is_lasting(&self) -> bool {
+        !matches!(self, Premise::Message)
     }
 
     pub(crate) fn holds(self, cluster: &impl Observation) -> bool {

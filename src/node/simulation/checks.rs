@@ -87,7 +87,9 @@ impl Cluster {
             self.check_safety(|property| matches!(property, Property::Consistent(_)));
             let levels = self.unchecked_levels.take().into_iter();
             self.log.undecided.extend(levels.map(Level::name));
-            self.check_premises(Premise::reads_history);
+        }
+        if is_final {
+            self.check_premises(Premise::is_lasting);
         }
     }
 
@@ -143,10 +145,6 @@ impl Cluster {
 
     /// Checks the liveness properties at the end of a fair schedule, which was cut off if `limit` is given.
     pub(super) fn check_goals(&mut self, limit: Option<usize>) {
-        // The limit has only ended the watch of a system that seems settled.
-        if limit.is_some() && self.calm_timeouts > 0 {
-            return;
-        }
         let is_out_of_time = self.deadline() > Some(MAX_TIME);
         let is_starved = (0..self.count()).any(|node| {
             let mut timers = self.host(node).timers().iter();

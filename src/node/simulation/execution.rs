@@ -6,6 +6,7 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::time::Duration;
 
 use concord_checker::checker::abort_check;
 use concord_checker::cluster::token;
@@ -17,6 +18,7 @@ use foldhash::{HashMap, HashSet};
 
 use super::clock::Clock;
 use super::network::{Network, Outputs, Packet};
+use super::schedule::DEFAULT_PERIODS;
 use super::{Budgets, Instance, Moment, Plan, Wanted, Workload, transcript};
 use crate::cluster::{Call, with_fresh};
 use crate::connections::{Move, UNDECLARED};
@@ -31,7 +33,8 @@ pub(super) const MAX_TIME: u64 = i64::MAX.cast_unsigned();
 
 /// The numbers of timeouts for which a walk watches that its liveness properties keep holding. Views may agree only
 /// now and then, but a long watch in every walk would cost more than the walks.
-const CALM_TIMEOUTS: [usize; 8] = [0, 0, 0, 0, 8, 8, 8, 128];
+const CALM_TIMEOUTS: [usize; 8] = [0, 0, 0, 0, 8, 8, 8, MAX_CALM_TIMEOUTS];
+pub(super) const MAX_CALM_TIMEOUTS: usize = 128;
 
 pub(super) struct Cluster {
     pub(super) plan: Arc<Plan>,
@@ -41,6 +44,10 @@ pub(super) struct Cluster {
     pub(super) budgets: Budgets,
     /// The virtual time in nanoseconds.
     pub(super) now: u64,
+    /// The time that has passed between the last two steps.
+    pub(super) last_wait: u64,
+    /// The unit of latencies while no timer has a duration.
+    pub(super) default_period: Duration,
     step: u32,
     /// Whether no event has happened, other than the setting of clocks.
     pub(super) is_new: bool,
@@ -51,6 +58,7 @@ pub(super) struct Cluster {
     pub(super) has_unknown_outcome: bool,
     /// The number of fair deliveries that may follow before a timer or a call gets its turn.
     pub(super) turn: Option<usize>,
+    pub(super) fair_steps: usize,
     /// The number of fair timeouts in a row before which all liveness properties have held.
     pub(super) calm_timeouts: usize,
     /// The number of those after which the system counts as settled.
@@ -155,14 +163,22 @@ impl Cluster {
             network: Network::new(setup.nodes),
             budgets: plan.faults,
             now: 0,
+            last_wait: 0,
+            // The lower bits of the seed select the length of the watch.
+            default_period: DEFAULT_PERIODS[(setup.seed >> 8) as usize % DEFAULT_PERIODS.len()],
             step: 0,
             is_new: true,
             operations: Operations::default(),
             used_fresh: HashSet::default(),
             has_unknown_outcome: false,
             turn: None,
+            fair_steps: 0,
             calm_timeouts: 0,
-            max_calm_timeouts: CALM_TIMEOUTS[setup.seed as usize % CALM_TIMEOUTS.len()],
+            max_calm_timeouts: match setup.purpose {
+                // A replay may judge a fix, and a longer watch hides no failure of a shorter one.
+                Purpose::Recording => MAX_CALM_TIMEOUTS,
+                _ => CALM_TIMEOUTS[setup.seed as usize % CALM_TIMEOUTS.len()],
+            },
             checked_records: 0,
             unchecked_levels: RefCell::default(),
             log: Log::default(),
@@ -336,7 +352,7 @@ impl Cluster {
         if let Err(why) = self.network.send(from, self.step, outputs, deadline) {
             abort_check(why);
         }
-        self.check_premises(|premise| !premise.reads_history());
+        self.check_premises(|premise| !premise.is_lasting());
     }
 
     fn reply(&mut self, id: u32, body: &Json) {
@@ -475,8 +491,9 @@ impl Cluster {
     /// Lets time pass until the event's time or the earliest deadline, whichever comes first.
     fn advance(&mut self, event: &mut Event) {
         let latest = self.deadline().unwrap_or(MAX_TIME).min(MAX_TIME);
-        self.now = event.time.max(self.now).min(latest);
-        event.time = self.now;
+        event.time = event.time.max(self.now).min(latest);
+        self.last_wait = event.time.saturating_sub(self.now);
+        self.now = event.time;
         self.step += 1;
         self.is_new = false;
     }
@@ -592,6 +609,10 @@ impl Execution for Cluster {
 
     fn fair_event(&mut self, random: &mut Random) -> Option<Event> {
         self.next_fair_event(random)
+    }
+
+    fn seems_settled(&self) -> bool {
+        self.calm_timeouts > 0 || self.unmet_goals().next().is_none()
     }
 
     fn take(&mut self, event: &mut Event, matching: Matching) -> Effect {

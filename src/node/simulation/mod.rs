@@ -20,7 +20,7 @@ use concord_checker::simulator::{EventKind, Execution, Profile, Purpose, Scope, 
 pub(crate) use instance::Local;
 pub use instance::{Instance, LiveRuntime, Moment, Wanted};
 
-use self::execution::Cluster;
+use self::execution::{Cluster, MAX_CALM_TIMEOUTS};
 use crate::Scenario;
 use crate::clocks::MILLION;
 use crate::cluster::Call;
@@ -303,9 +303,11 @@ impl Simulator for NodeSimulator {
                 .then(|| ATOMIC_WRITES.to_owned()),
         );
         restrictions.extend(scenario.walk_restrictions(plan.drift_ppm, self.table.has_durations()));
-        restrictions.push("a walk ends soon after its liveness properties hold".to_owned());
         restrictions.push(format!(
-            "a livelock is suspected after {}",
+            "a walk ends once its liveness properties have held for up to {MAX_CALM_TIMEOUTS} timeouts"
+        ));
+        restrictions.push(format!(
+            "a livelock is suspected after {} (settle_steps)",
             counted(settle_steps, "fair step")
         ));
         let premises = plan.premises.iter();

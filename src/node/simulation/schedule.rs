@@ -6,17 +6,29 @@ use concord_checker::simulator::{Candidate, Event, EventKind, Random, Scheduler,
 use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 
-use super::execution::Cluster;
+use super::execution::{Cluster, Host, MAX_TIME};
 use super::{Workload, connections};
 use crate::cluster::Call;
 use crate::json::stable_hash;
 use crate::scenario::stem;
 
-/// The unit of latencies while no timer has a duration.
-const DEFAULT_PERIOD: Duration = Duration::from_millis(100);
+/// The units of latencies while no timer has a duration, of which each walk has one. A node that only reads the clock
+/// does not tell which durations matter to it.
+pub(super) const DEFAULT_PERIODS: [Duration; 4] = [
+    SHORT_PERIOD,
+    SHORT_PERIOD,
+    Duration::from_secs(30),
+    Duration::from_hours(1),
+];
+const SHORT_PERIOD: Duration = Duration::from_millis(100);
 /// The number of fair deliveries, beyond the backlog, after which a timer or a call gets its turn in an exchange that
 /// does not end.
 const MAX_TURN: usize = 64;
+/// The nanoseconds for which an idle system waits if a view reads the clock. Whatever expires has done so in a year.
+const IDLE_WAIT: u64 = 365 * 24 * 3_600 * 1_000_000_000;
+/// The number of fair steps between two pauses of a system whose time no timer advances. The steps between them take
+/// no time, as a node with a deadline may need.
+const PAUSE_INTERVAL: usize = 64;
 
 impl Cluster {
     /// Returns whether faults can affect any node of a bit mask.
@@ -121,10 +133,8 @@ impl Cluster {
         let mut event = self.local_event(candidate, &mut |shapes| scheduler.operation(shapes));
         let timers = self.hosts.iter().flat_map(|host| host.clock.deadlines());
         let period = timers.filter_map(|(timer, _)| timer.duration).min();
-        let period = period.unwrap_or(DEFAULT_PERIOD).as_nanos() as f64;
-        event.time = self
-            .now
-            .saturating_add((scheduler.latency() * period) as u64);
+        let unit = period.unwrap_or(self.default_period).as_nanos() as f64;
+        event.time = self.now.saturating_add((scheduler.latency() * unit) as u64);
         match kind {
             _ if candidate.label == connections::LABEL => {
                 let mut moves = self.moves();
@@ -163,7 +173,8 @@ impl Cluster {
                     .deadlines()
                     .iter()
                     .map(|(_, deadline)| *deadline);
-                event.time = random.random_range(0..=own.min().unwrap_or(period as u64));
+                let period = period.unwrap_or(SHORT_PERIOD).as_nanos() as u64;
+                event.time = random.random_range(0..=own.min().unwrap_or(period));
             }
             _ => {}
         }
@@ -241,9 +252,37 @@ impl Cluster {
         Some(self.local_event(candidates.choose(random)?, &mut |_| None))
     }
 
+    /// Returns a read after a long wait, if nothing else can happen and time alone may change a view.
+    fn idle_event(&self) -> Option<Event> {
+        let has_timers = self.hosts.iter().any(|host| !host.timers().is_empty());
+        let has_waited = self.last_wait >= IDLE_WAIT || self.now == MAX_TIME;
+        if has_timers || has_waited || self.deadline().is_some() {
+            return None;
+        }
+        let node = (0..self.count()).find(|node| self.host(*node).answer.view_reads_clock)?;
+        Some(Event {
+            time: self.now + IDLE_WAIT,
+            ..Event::new(EventKind::Read, node)
+        })
+    }
+
+    /// Returns the next fair event. Nodes may poll the clock, so time passes even if no timer has a duration.
+    pub(super) fn next_fair_event(&mut self, random: &mut Random) -> Option<Event> {
+        let mut event = self.pick_fair_event(random)?;
+        self.fair_steps += 1;
+        let is_timed = |host: &Host| !host.clock.deadlines().is_empty();
+        if self.fair_steps.is_multiple_of(PAUSE_INTERVAL) && !self.hosts.iter().any(is_timed) {
+            // Each pause quadruples the time, so that a few of them reach any deadline.
+            let pause = self.now.saturating_mul(3);
+            let pause = pause.clamp(SHORT_PERIOD.as_nanos() as u64, IDLE_WAIT);
+            event.time = event.time.max(self.now + pause);
+        }
+        Some(event)
+    }
+
     /// Repairs the faults, and then delivers the oldest messages. While a liveness property does not hold, it fires
     /// random timers and makes the calls that the workload still has.
-    pub(super) fn next_fair_event(&mut self, random: &mut Random) -> Option<Event> {
+    fn pick_fair_event(&mut self, random: &mut Random) -> Option<Event> {
         let seed = random.random();
         let first = |selects: &dyn Fn(u8) -> bool, kind| {
             let node = (0..self.count()).find(|node| selects(*node))?;
@@ -277,7 +316,11 @@ impl Cluster {
         }
         self.turn = None;
         if self.unmet_goals().next().is_none() {
-            return self.calm_event(random).map(|event| Event { seed, ..event });
+            return match self.calm_event(random) {
+                Some(event) => Some(Event { seed, ..event }),
+                None if delivery.is_none() => self.idle_event(),
+                None => None,
+            };
         }
         self.calm_timeouts = 0;
         // Only slow deliveries let a timer expire during an endless exchange. They may also restart it forever.
@@ -293,7 +336,7 @@ impl Cluster {
             candidates.retain(|candidate| candidate.kind != EventKind::Call);
         }
         let Some(candidate) = candidates.choose(random) else {
-            return delivery;
+            return delivery.or_else(|| self.idle_event());
         };
         let event = self.local_event(candidate, &mut |shapes| {
             Some(random.random_range(0..shapes.len()))

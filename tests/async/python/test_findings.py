@@ -37,6 +37,12 @@ def test_view_follows_the_clock_of_an_idle_node(tools: Tools) -> None:
     assert "violates exclusive" in tools.simulate("lease.py 2", scenario, code=VIOLATED)
 
 
+def test_time_passes_in_an_idle_system(tools: Tools) -> None:
+    # These views differ only before the expiry, and the next ones only after it.
+    tools.simulate("expiry.py", {"calls": 0}, "--walks=3", code=NOTHING_FOUND)
+    assert "violates converges" in tools.simulate("expiry.py --stuck", {"calls": 0}, code=VIOLATED)
+
+
 def test_simulation_without_calls_warns(tools: Tools) -> None:
     report = tools.simulate("lease.py 10", {"converges": False}, "--walks=1", code=NOTHING_FOUND)
     assert "no call is made" in report

@@ -692,6 +692,58 @@ fn views_that_agree_only_now_and_then_do_not_converge() {
 }
 
 #[test]
+fn views_that_differ_only_now_and_then_do_not_converge() {
+    let scenario = || cluster(2).calls(0).converges(true).settle_steps(100);
+    let flips: Script = |node, input, context| {
+        node.hidden += u64::from(ticks(&input, context) && context.node() == 1);
+        node.number = node.hidden % 2;
+    };
+    let blips: Script = |node, input, context| {
+        node.hidden += u64::from(ticks(&input, context) && context.node() == 1);
+        node.number = u64::from(node.hidden % 17 == 16);
+    };
+    violation(&find(nodes(scenario(), blips)), "converges", "livelock");
+
+    // A rarer difference is no fix, even if the first walk has watched the views only briefly.
+    let checked = find(nodes(scenario(), flips));
+    let found = &checked.findings()[0].counterexample;
+    let rerun = nodes(scenario(), blips).check().rerun(found);
+    assert_eq!(rerun.verdict, RerunVerdict::Confirmed, "{checked}");
+}
+
+#[test]
+fn time_passes_while_a_timer_without_a_duration_polls_the_clock() {
+    let expires: Script = |node, _, context| {
+        node.number = u64::from(context.node() == 0 && context.now() < 60 * SECOND);
+        context.set_timer("poll", None);
+    };
+    assert_passes(nodes(cluster(2).calls(0).converges(true), expires));
+}
+
+#[test]
+fn time_passes_during_an_exchange_that_polls_the_clock() {
+    let asks_for_a_month: Script = |node, input, context| {
+        if context.now() < 30 * 24 * 3600 * SECOND {
+            echoes(node, input, context);
+        }
+    };
+    let scenario = cluster(2).calls(1).quiesces(true);
+    assert_passes(nodes(scenario, asks_for_a_month));
+}
+
+#[test]
+fn calls_can_be_minutes_apart_without_a_timer() {
+    let checked = find(nodes(cluster(1).calls(2), |node, input, context| {
+        let now = context.now().as_secs();
+        if let Input::Call(_) = input {
+            context.assert(now < node.hidden + 300, "the session has expired");
+            node.hidden = now;
+        }
+    }));
+    assert_eq!(violation(&checked, "assertions", "has expired"), ["call"]);
+}
+
+#[test]
 fn walks_depose_one_leader_after_another() {
     let checked = nodes(cluster(3).calls(0), takes_over).simulate(walks(200, 700));
     violation(&checked, "assertions", "a seventh election");

@@ -121,6 +121,12 @@ pub trait Execution {
     /// Returns the next event of a fair schedule without faults, or `None` if the system has settled or cannot move.
     fn fair_event(&mut self, random: &mut Random) -> Option<Event>;
 
+    /// Returns whether the liveness properties hold, or have held at each timeout since they last did not.
+    /// [`Execution::fair_event`] must then return `None` within a bounded number of steps, unless this changes.
+    fn seems_settled(&self) -> bool {
+        false
+    }
+
     /// Takes an event, and updates it to what has happened.
     fn take(&mut self, event: &mut Event, matching: Matching) -> Effect;
 

@@ -288,21 +288,26 @@ impl<E: Execution + ?Sized> Run<E> {
         effect
     }
 
-    /// Takes fair steps while `continues` holds: as many as the pending messages need, and at most `limit` more.
+    /// Takes fair steps while `continues` holds: as many as the pending messages need, and `limit` more. A system
+    /// that then [seems settled](Execution::seems_settled) goes on until it has settled, or shows that it has not.
     pub fn settle(&mut self, limit: usize, continues: &mut dyn FnMut(&mut Self) -> bool) -> End {
         let mut random = Random::seed_from_u64(0);
         let limit = limit.saturating_add(self.execution.backlog());
-        for _ in 0..limit {
+        let mut steps = 0;
+        loop {
             if !continues(self) || self.execution.log().has_ended {
                 return End::Abandoned;
             }
             let Some(event) = self.execution.fair_event(&mut random) else {
                 return End::Settled;
             };
+            if steps >= limit && !self.execution.seems_settled() {
+                return End::CutOff(limit);
+            }
             let effect = self.take(event, Matching::Exact);
             assert!(effect != Effect::Disabled, "a fair event is enabled");
+            steps += 1;
         }
-        End::CutOff(limit)
     }
 
     /// Checks the liveness properties, unless the run has ended or was abandoned.
