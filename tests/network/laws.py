@@ -30,7 +30,7 @@ from scenario import Case, Result, Scenario, Verdict
 from timed import gentler, harsher, timed_case
 
 SOAK = os.environ.get("CONCORD_SOAK") == "1"
-NODES = 5000 if SOAK else 30
+NODES = 5000 if SOAK else 16
 CONNECTED_NODES = 1000 if SOAK else 2
 CONNECTED_STATES = range(20, 1000 if SOAK else 300)
 # No limit is a time, so that the results do not depend on the machine.

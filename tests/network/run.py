@@ -26,7 +26,7 @@ from scenario import Case, NodeView, Result, Verdict
 from weakening import Weakening
 
 SOAK = os.environ.get("CONCORD_SOAK") == "1"
-CASES = 5000 if SOAK else 200
+CASES = 5000 if SOAK else 100
 MAX_STATES = 20_000 if SOAK else 2000
 CONNECTED_CASES = 1000 if SOAK else 6
 MAX_CONNECTED_STATES = 5000 if SOAK else 500

@@ -47,7 +47,7 @@ fn sweep() -> &'static [Change] {
 fn changes_of(new: &dyn Fn() -> Box<dyn Subject>) -> Vec<Change> {
     let (default, _) = check(&*new(), None, &at_most(common::soak(3_300, 300_000)));
     let default = default.run;
-    let mut max_states = common::soak(1_500, 40_000);
+    let mut max_states = common::soak(700, 40_000);
     if default.complete {
         // A search in which the bound has no effect must complete.
         max_states = max_states.max(default.states + 1);

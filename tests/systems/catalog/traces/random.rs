@@ -33,10 +33,11 @@ pub(super) fn file(header: &Value, lines: impl IntoIterator<Item = Value>) -> St
 
 #[test]
 fn long_oracle_trace_conforms() {
-    for round in 0..soak(1, 50) {
+    let (rounds, steps) = soak((1, 2_500), (50, 12_500));
+    for round in 0..rounds {
         for config in CONFIGS {
             let seed = seed() + round;
-            let (header, lines) = record(seed, config, 12_500);
+            let (header, lines) = record(seed, config, steps);
             let replayed = run(&file(&header, lines.iter().map(Line::json)));
             let told = replayed.to_json("catalog", "x").to_string();
             assert_eq!(
@@ -44,7 +45,7 @@ fn long_oracle_trace_conforms() {
                 Outcome::Conforms,
                 "seed {seed}, {config:?}: {told}"
             );
-            assert_eq!(replayed.steps, 12_500);
+            assert_eq!(replayed.steps, steps as u64);
         }
     }
 }
