@@ -58,6 +58,7 @@ pub(super) struct Cluster {
     pub(super) has_unknown_outcome: bool,
     /// The number of fair deliveries that may follow before a timer or a call gets its turn.
     pub(super) turn: Option<usize>,
+    /// The number of fair events so far.
     pub(super) fair_steps: usize,
     /// The number of fair timeouts in a row before which all liveness properties have held.
     pub(super) calm_timeouts: usize,

@@ -1,4 +1,4 @@
-"""An entry expires without a timer. With `--stuck`, it never expires at the second node."""
+"""An entry expires without a timer. With `--stuck`, it expires only at the first node."""
 
 import math
 import sys
@@ -9,9 +9,8 @@ import concord_asyncio
 
 class Cache:
     async def start(self, host: concord_asyncio.Host) -> None:
-        is_stuck = host.node == 1 and "--stuck" in sys.argv
-        lifetime = 3600 if "--stuck" in sys.argv else 3600 * host.node
-        self.until = math.inf if is_stuck else time.monotonic() + lifetime
+        first, others = (3600, math.inf) if "--stuck" in sys.argv else (0, 3600)
+        self.until = time.monotonic() + (others if host.node else first)
 
     def view(self) -> bool:
         return time.monotonic() < self.until
