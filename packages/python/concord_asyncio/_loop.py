@@ -235,11 +235,13 @@ def _owner(callback: object) -> str:
 
 
 def _record_failure(self: asyncio.Future[Any], exception: Any) -> None:
+    # A group raises its tasks' assertions again, but without extending their tracebacks.
+    may_be_dropped = _assertions(exception) and not _is_in_task_group(self)
     _set_exception(self, exception)
     # The result of `gather` takes over the exceptions of its tasks.
     if isinstance(self, asyncio.Task) or type(self).__name__ == "_GatheringFuture":
         loop.failures.append(self)
-        if _assertions(exception):
+        if may_be_dropped:
             loop.assertions.append((exception, exception.__traceback__))
 
 
@@ -247,19 +249,10 @@ def _assertions(error: BaseException) -> list[BaseException]:
     return [leaf for leaf in leaves(error) if isinstance(leaf, AssertionError)]
 
 
-def _track_task_groups(task_group: Any) -> None:
-    """Lets a `TaskGroup` take over its tasks' assertions, whose tracebacks it does not extend."""
-    original = task_group.__aexit__
-
-    async def __aexit__(*arguments: object) -> object:
-        try:
-            return await original(*arguments)
-        except BaseException as group:
-            members = set(map(id, getattr(group, "exceptions", ())))
-            loop.assertions[:] = [it for it in loop.assertions if id(it[0]) not in members]
-            raise
-
-    task_group.__aexit__ = __aexit__
+def _is_in_task_group(future: Any) -> bool:
+    """Returns whether a `TaskGroup` of asyncio or of a library, such as anyio, awaits a task."""
+    names = (getattr(callback, "__qualname__", "") for callback, _ in future._callbacks)
+    return any(name.startswith("TaskGroup.") for name in names)
 
 
 loop = Loop()
@@ -272,6 +265,5 @@ def install() -> None:
     replace(asyncio, run=refusal("asyncio.run", _SECOND_RUN[1]), new_event_loop=lambda: loop)
     if sys.version_info >= (3, 11):  # noqa: UP036 (The package supports 3.10.)
         asyncio.Runner.run = refusal(*_SECOND_RUN)  # type: ignore[method-assign]
-        _track_task_groups(asyncio.TaskGroup)
     # A module may get the loop while it is imported. Each node then inherits a copy.
     asyncio.set_event_loop(loop)

@@ -22,6 +22,7 @@ _COLLECTION_PERIOD = 500
 _RESTRICTIONS = [
     "ready tasks run in asyncio's order",
     "a pending gather or wait hides exceptions other than assertions",
+    "a task group hides its tasks' exceptions until it ends",
     "files keep unsynced writes",
     "file times are real",
     "accepted sockets see an invented remote port",

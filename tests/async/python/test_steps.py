@@ -155,6 +155,16 @@ def test_task_group_passes_an_assertion_on(node: Node, waiter: str, is_caught: b
     )
 
 
+def test_task_group_of_a_library_takes_over_an_assertion(node: Node) -> None:
+    answer = node.execute("""
+        async def fail(): assert False
+        class TaskGroup:
+            def on_done(self, task): log.append(type(task.exception()).__name__)
+        asyncio.create_task(fail()).add_done_callback(TaskGroup().on_done)
+    """)
+    assert answer.get("view") == ["AssertionError"]
+
+
 def test_handled_and_tolerated_failures_are_no_errors(node: Node) -> None:
     answer = node.execute("""
         async def fail(error): raise error
