@@ -304,7 +304,7 @@ impl Simulator for NodeSimulator {
         );
         restrictions.extend(scenario.walk_restrictions(plan.drift_ppm, self.table.has_durations()));
         restrictions.push(format!(
-            "a walk ends once its liveness properties have held for up to {MAX_CALM_TIMEOUTS} timeouts"
+            "a walk ends once its liveness properties have held for up to {MAX_CALM_TIMEOUTS} timeouts, or after an idle year"
         ));
         restrictions.push(format!(
             "a livelock is suspected after {} (settle_steps)",
