@@ -13,14 +13,13 @@ use crate::toy;
 const CURRENT: &str = ".view.shown .steps li.current";
 
 #[test]
+#[ignore = "needs chromium"]
 fn report_page_steps_through_a_violation_offline() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("page.html");
     let ran = toys(&format!("report --html {} odd tank", file.display()));
     assert_eq!(ran.code, 0, "{ran:?}");
-    let Some(mut page) = Page::open() else {
-        return;
-    };
+    let mut page = Page::open();
     page.go(&format!("file://{}", file.display()), true);
     assert_eq!(page.text(".view.shown h2"), "Overview");
     assert!(page.text(".view.shown .headline").contains("checks passed"));
@@ -89,11 +88,10 @@ fn save(page: &mut Page, directory: &Path, name: &str) -> PathBuf {
 }
 
 #[test]
+#[ignore = "needs chromium"]
 fn a_manual_walk_survives_reloads_and_can_be_saved() {
     let url = serve(toy::SYSTEMS, "tank/guarded@no_guard");
-    let Some(mut page) = Page::open() else {
-        return;
-    };
+    let mut page = Page::open();
     page.go(&url, false);
     page.wait("document.querySelector('#overview .headline .good') !== null");
     assert!(
@@ -141,11 +139,10 @@ fn a_manual_walk_survives_reloads_and_can_be_saved() {
 }
 
 #[test]
+#[ignore = "needs chromium"]
 fn explorer_compares_replica_views_at_each_step() {
     let url = serve(SYSTEMS, "counter/crdt@digest_of_keys");
-    let Some(mut page) = Page::open() else {
-        return;
-    };
+    let mut page = Page::open();
     page.go(&url, false);
     page.wait("document.querySelector('.view.shown .selected .views') !== null");
     let count = |part| format!("document.querySelectorAll('.view.shown .selected {part}').length");
@@ -158,11 +155,10 @@ fn explorer_compares_replica_views_at_each_step() {
 
 /// Its actions contain 64-bit numbers, which JavaScript would round.
 #[test]
+#[ignore = "needs chromium"]
 fn manual_walk_preserves_64_bit_numbers() {
     let url = serve(SYSTEMS, "counter/publication@walk_unmarked");
-    let Some(mut page) = Page::open() else {
-        return;
-    };
+    let mut page = Page::open();
     page.go(&url, false);
     page.wait("document.querySelector('#overview [data-walk]') !== null");
     let number = "document.querySelectorAll('.view.shown .steps ol > li').length";

@@ -24,25 +24,24 @@ pub(crate) struct Page {
 }
 
 impl Page {
-    /// Returns `None` if Chromium is not installed. Panics instead if `CONCORD_BROWSER` is set.
-    pub(crate) fn open() -> Option<Self> {
-        let named = env::var("CONCORD_BROWSER").ok();
-        let found = ["chromium", "google-chrome"].map(str::to_owned);
-        let mut names = named.clone().into_iter().chain(found);
+    /// Starts the browser that `CONCORD_BROWSER` names, or else a Chromium in `PATH`.
+    pub(crate) fn open() -> Self {
         let starts = |name: &String| {
             let version = Command::new(name).arg("--version").output();
             version.is_ok_and(|version| version.status.success())
         };
-        let Some(name) = names.find(starts) else {
-            assert!(named.is_none(), "{named:?} does not start");
-            println!("not tested: there is no Chromium in PATH");
-            return None;
+        let names = match env::var("CONCORD_BROWSER") {
+            Ok(name) => vec![name],
+            Err(_) => vec!["chromium".to_owned(), "google-chrome".to_owned()],
+        };
+        let Some(name) = names.iter().find(|name| starts(name)) else {
+            panic!("no browser starts; tried {names:?}");
         };
         let profile = tempfile::tempdir().unwrap();
         let mut command = Command::new("sh");
         // Chromium reads requests from descriptor 3 and writes responses to descriptor 4.
         let script = r#"exec "$0" "$@" 3<&0 4>&1 </dev/null >/dev/null 2>&1"#;
-        command.args(["-c", script, &name, "--headless", "--remote-debugging-pipe"]);
+        command.args(["-c", script, name, "--headless", "--remote-debugging-pipe"]);
         command.args([
             "--disable-gpu",
             "--disable-quic",
@@ -75,7 +74,7 @@ impl Page {
         let attach = json!({"targetId": target["targetId"], "flatten": true});
         let session = page.ask("Target.attachToTarget", attach);
         page.session = session["sessionId"].as_str().map(str::to_owned);
-        Some(page)
+        page
     }
 
     fn ask(&mut self, method: &str, params: Value) -> Value {

@@ -420,6 +420,7 @@ fn the_page_of_a_long_history_is_small() {
 }
 
 #[test]
+#[ignore = "needs chromium"]
 #[cfg(target_os = "linux")]
 fn the_timeline_shows_order_outcomes_and_text() {
     let history = [
@@ -431,9 +432,7 @@ fn the_timeline_shows_order_outcomes_and_text() {
     let folder = folder(&history.concat());
     let ran = folder.toys("history --model set --consistency eventual ~/h --html ~/page.html");
     assert_eq!(ran.code, 1, "{ran:?}");
-    let Some(mut page) = Page::open() else {
-        return;
-    };
+    let mut page = Page::open();
     page.go(&folder.expand("file://~/page.html"), true);
     assert_eq!(page.value("document.querySelectorAll('.lane').length"), 3);
     assert_eq!(page.value("document.querySelectorAll('#x').length"), 0);

@@ -107,6 +107,7 @@ const ENDS: &str =
 }))";
 
 #[test]
+#[ignore = "needs chromium"]
 #[cfg(target_os = "linux")]
 fn arrows_join_the_bars_of_their_links() {
     let markup = "</svg><b id=x>\u{202e}漢字";
@@ -117,9 +118,7 @@ fn arrows_join_the_bars_of_their_links() {
         call(markup, "read", markup, 1),
     ];
     let lost = [call(0, "write", 0, 1), call(1, "final-read", 0, ())];
-    let Some(mut page) = Page::open() else {
-        return;
-    };
+    let mut page = Page::open();
     for calls in [&relay(12)[..], &backward, &lost] {
         let (folder, violation) = refuse(calls);
         page.go(&folder.expand("file://~/page.html"), true);

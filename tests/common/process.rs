@@ -1,4 +1,4 @@
-//! Runs a test again in a child process.
+//! Runs a test again in a child process, and controls child processes.
 
 use std::env;
 use std::ffi::OsStr;
@@ -10,7 +10,7 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 pub fn again(test: &str, role: &str, value: impl AsRef<OsStr>) -> (Child, BufReader<ChildStdout>) {
     let program = env::current_exe().expect("a test has a program");
     let mut child = Command::new(program)
-        .args([test, "--exact", "--nocapture"])
+        .args([test, "--exact", "--include-ignored", "--nocapture"])
         .env(role, value)
         .stdout(Stdio::piped())
         .spawn()
@@ -31,4 +31,13 @@ pub fn say(line: String) {
     let mut out = std::io::stdout().lock();
     out.write_all(line.as_bytes()).expect("the parent listens");
     out.flush().expect("the parent listens");
+}
+
+/// Sends a signal, given as an argument of `kill`, to the process with this id.
+#[cfg(unix)]
+pub fn send_signal(signal: &str, id: u32) {
+    // Minimal systems have `kill` only as a builtin of the shell.
+    let script = format!("kill {signal} {id}");
+    let status = Command::new("sh").args(["-c", &script]).status();
+    assert!(status.expect("there is a shell").success(), "{script}");
 }

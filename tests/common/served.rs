@@ -291,10 +291,7 @@ impl Node {
     /// Sends a signal, given as an argument of `kill`.
     #[cfg(unix)]
     pub fn send(&self, signal: &str) {
-        let sent = Command::new("kill")
-            .args([signal, &self.id().to_string()])
-            .status();
-        assert!(sent.expect("the command exists").success());
+        crate::process::send_signal(signal, self.id());
     }
 
     /// Waits for the node to exit, and asserts its exit code and that its standard error contains `reason`.

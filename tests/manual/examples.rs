@@ -12,12 +12,14 @@ const PROGRAMS: &str = "src/lib.rs";
 const PARTS: [&str; 5] = ["code", "reference", "running", "start", "systems"];
 
 #[test]
+#[ignore = "needs python3, node and go"]
 fn readme_and_tutorials_produce_the_documented_output() {
     run(Page::read("README.md"));
     Page::of("docs/use/start").into_iter().for_each(run);
 }
 
 #[test]
+#[ignore = "needs python3 and node"]
 fn guides_to_code_produce_the_documented_output() {
     Page::of("docs/use/code").into_iter().for_each(run);
 }
@@ -33,6 +35,7 @@ fn guides_to_built_in_systems_produce_the_documented_output() {
 }
 
 #[test]
+#[ignore = "needs python3"]
 fn reference_produces_the_documented_output() {
     Page::of("docs/use/reference").into_iter().for_each(run);
 }

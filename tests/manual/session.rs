@@ -41,8 +41,6 @@ pub(crate) struct Session {
     folder: TempDir,
     /// The working directory, which `cd` changes.
     directory: PathBuf,
-    /// Whether a command has needed a language that is not available.
-    is_skipping: bool,
 }
 
 /// A command after a prompt, with the output shown for it.
@@ -71,7 +69,6 @@ impl Session {
             nodes: Vec::new(),
             explorers: Vec::new(),
             directory: folder.path().to_owned(),
-            is_skipping: false,
             folder,
         }
     }
@@ -90,12 +87,6 @@ impl Session {
             if let Some(folder) = command.strip_prefix("cd ") {
                 self.directory.push(folder);
                 assert!(self.directory.is_dir(), "{place}");
-                continue;
-            }
-            // Later commands may need the files that a skipped one would have written.
-            self.is_skipping = self.is_skipping || lacks_runtime(&command);
-            if self.is_skipping {
-                eprintln!("{place}: skipped without CONCORD_RUNTIMES");
                 continue;
             }
             let is_node = NODES.iter().any(|node| command.starts_with(node));
@@ -164,20 +155,6 @@ impl Session {
             .env_remove("GITHUB_STEP_SUMMARY");
         shell
     }
-}
-
-/// Returns whether a command needs a language that `cargo test` does not require. Python is used if it is recent enough.
-/// With `CONCORD_RUNTIMES`, as in CI, all three languages are required.
-fn lacks_runtime(command: &str) -> bool {
-    if env::var_os("CONCORD_RUNTIMES").is_some() {
-        return false;
-    }
-    if command.contains("python3 ") {
-        let is_recent = "import sys; sys.exit(sys.version_info < (3, 11))";
-        let output = Command::new("python3").args(["-c", is_recent]).output();
-        return !output.is_ok_and(|it| it.status.success());
-    }
-    command.contains("--node \"node ") || command.contains("--node \"go ")
 }
 
 fn typed(place: &str, block: &str) -> Vec<Typed> {

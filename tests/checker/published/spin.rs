@@ -5,22 +5,11 @@ use classics::promela::{INSTALL, Pan};
 use classics::two_phase::TwoPhase;
 
 #[test]
+#[ignore = "needs spin"]
 fn two_phase_commit_state_count_matches_spin() {
-    let is_long = soak(0, 1) == 1;
-    let published = [(3, 288), (5, 8_832)];
-    for managers in if is_long {
-        vec![3, 5, 7, 9]
-    } else {
-        vec![3, 5]
-    } {
+    for managers in soak(vec![3, 5], vec![3, 5, 7, 9]) {
         let states = checked(&TwoPhase::new(managers)).run.states;
-        match Pan::of_two_phase(managers) {
-            Some(pan) => assert_eq!(pan.states(), states),
-            None if is_long => panic!("{INSTALL}"),
-            None => {
-                println!("{INSTALL}. Compared with the published number instead.");
-                assert!(published.contains(&(managers, states)));
-            }
-        }
+        let pan = Pan::of_two_phase(managers).expect(INSTALL);
+        assert_eq!(pan.states(), states);
     }
 }

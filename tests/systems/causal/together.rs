@@ -220,11 +220,8 @@ fn truncated_log_is_at_worst_incomplete() {
 }
 
 #[test]
+#[ignore = "long: the log needs 256 MiB"]
 fn dropping_a_backlog_needs_no_receipts() {
-    // Runs only in a soak, because the log needs 256 MiB.
-    if soak(0, 1) == 0 {
-        return;
-    }
     let [mut a, mut b, mut c] = group();
     a.greet(&mut b);
     a.greet(&mut c);
