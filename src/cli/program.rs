@@ -72,6 +72,8 @@ pub fn execute<C: FromArgMatches>(
             return refuse(&arguments, &message, console);
         }
     }
+    // The report of an error must not be appended to an input, as in `history h --junit /dev/fd/3 3>> h`.
+    let junit = junit.filter(|file| !is_redirected_to_argument(file, &arguments));
     if let Some(file) = &junit {
         junit::begin_early(file);
     }
@@ -152,6 +154,16 @@ pub fn refuse(arguments: &[OsString], message: &str, console: &mut Console<'_>) 
         junit::finish(&file, exit::USAGE, Some(message));
     }
     exit::USAGE
+}
+
+/// Returns whether a stream leads to a regular file that an argument names.
+fn is_redirected_to_argument(stream: &Path, arguments: &[OsString]) -> bool {
+    let is_target = |file: &Path| {
+        file.is_file()
+            && !files::is_stream(file)
+            && file.canonicalize().ok() == stream.canonicalize().ok()
+    };
+    files::is_stream(stream) && arguments.iter().map(Path::new).any(is_target)
 }
 
 /// Returns the value of a flag. clap would not, if it rejects another argument.

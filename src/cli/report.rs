@@ -54,7 +54,11 @@ impl Page {
             }
         };
         if !check_quick(&selected, console, &mut add)? {
-            fs::remove_file(file).with_context(|| format!("cannot remove {}", file.display()))?;
+            // A link such as `/dev/stdout`, a pipe or a device is not this command's to remove.
+            if file.is_file() && !file.is_symlink() && !files::is_stream(file) {
+                fs::remove_file(file)
+                    .with_context(|| format!("cannot remove {}", file.display()))?;
+            }
             console.error("interrupted; no page was written");
             return Ok(Some(exit::INTERRUPTED));
         }

@@ -156,3 +156,73 @@ fn report_in_the_input_folder_is_not_an_input() {
     let ran = folder.toys("validate tank ~ --junit ~/junit");
     assert_eq!((ran.code, report(&folder).tests), (0, 1), "{ran:?}");
 }
+
+/// Runs a shell script in the folder, with the binary as `$0`. Returns the exit code and the content of `file`.
+#[cfg(target_os = "linux")]
+fn shell(folder: &Folder, script: &str, file: &str) -> (Option<i32>, String) {
+    let mut shell = std::process::Command::new("sh");
+    shell.args(["-c", script, env!("CARGO_BIN_EXE_concord")]);
+    let output = shell.current_dir(folder.expand("~")).output().unwrap();
+    let text = fs::read_to_string(folder.expand(&format!("~/{file}")));
+    (output.status.code(), text.unwrap())
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn report_to_a_descriptor_is_appended_to_its_log() {
+    for (path, descriptor, redirection) in [
+        ("/dev/stderr", 2, "2>> out"),
+        ("/dev/stdout", 1, "> out"),
+        ("/dev/stdout", 1, "| cat > out"),
+        ("/dev/fd/3", 3, "3>> out"),
+        ("/proc/self/fd/3", 3, "> out 3>&1"),
+        ("link", 2, "2> out"),
+    ] {
+        for (arguments, start, code) in [
+            ("history h --model register --junit", "<?xml", 0),
+            ("history h --model register --html", "<!DOCTYPE", 0),
+            ("history --junit", "<?xml", 2),
+            (
+                "simulate counter --replicas 2 --operations 1 --plot",
+                "<svg",
+                0,
+            ),
+        ] {
+            let folder = Folder::with(&[("h", HISTORY.as_bytes())]);
+            std::os::unix::fs::symlink("/dev/stderr", folder.expand("~/link")).unwrap();
+            let script = format!(
+                "(echo first >&{descriptor}; \"$0\" {arguments} {path}; echo code $? >&{descriptor}) {redirection}"
+            );
+            let (_, log) = shell(&folder, &script, "out");
+            let is_whole = log.starts_with("first\n") && log.ends_with(&format!("code {code}\n"));
+            assert!(
+                is_whole && log.matches(start).count() == 1,
+                "{script}: {log}"
+            );
+        }
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn descriptor_of_an_xml_file_gets_only_the_report() {
+    let script = "\"$0\" history history --model register --junit /dev/stdout > out.xml";
+    let (code, xml) = shell(&folder(), script, "out.xml");
+    assert!(code == Some(0) && xml.starts_with("<?xml"), "{xml}");
+    assert_eq!(Report::deserialize_from_str(&xml).unwrap().errors, 0);
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn report_to_a_descriptor_does_not_change_an_input() {
+    let folder = folder();
+    for arguments in [
+        "- --junit /dev/stdin < history",
+        "- --html /dev/fd/0 < history",
+        "history --junit /dev/fd/3 3>> history",
+    ] {
+        let script = format!("\"$0\" history --model register {arguments}");
+        let (code, text) = shell(&folder, &script, "history");
+        assert_eq!((code, &*text), (Some(2), HISTORY), "{arguments}");
+    }
+}

@@ -91,8 +91,8 @@ fn save(file: &Path, report: Report) -> Result<()> {
 /// Writes the report of a command that did not finish. Fails if the file cannot be written, so that a bad path fails before
 /// the search.
 pub(crate) fn begin(file: &Path) -> Result<()> {
-    // A pipe would keep this report in front of the final one.
-    if is_stream(file) {
+    // A stream would keep this report in front of the final one.
+    if files::is_stream(file) {
         return Ok(());
     }
     let why = "the command did not finish";
@@ -119,8 +119,9 @@ pub(crate) fn finish(file: &Path, code: u8, error: Option<&str>) {
         _ if code == exit::HOLDS || shows_failure => return,
         _ => ("unfinished", "the command did not finish"),
     };
-    let can_write = if is_stream(file) {
-        results.is_none()
+    let can_write = if files::is_stream(file) {
+        // A log gets a second report rather than end with a success.
+        results.is_none() || file.is_file() && !shows_failure
     } else {
         files::is_replaceable(file)
     };
@@ -145,11 +146,6 @@ fn write_error(file: &Path, mut report: Report, kind: &str, why: &str) -> Result
     suite.add_test_case(case);
     report.add_test_suite(suite);
     files::write(file, &report.to_string()?)
-}
-
-fn is_stream(file: &Path) -> bool {
-    file.metadata()
-        .is_ok_and(|it| !it.is_file() && !it.is_dir())
 }
 
 /// Returns whether a regular file begins as a JUnit report does.

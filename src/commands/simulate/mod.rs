@@ -3,14 +3,13 @@
 mod figures;
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use anyhow::{Context as _, Result};
 use clap::{Arg, Args};
-use concord_cli::internal::{Bar, Format, RandomWalks, Registry, counted};
+use concord_cli::internal::{Bar, Format, RandomWalks, Registry, counted, is_stream, write_file};
 use concord_cli::{Console, exit};
 
 use crate::models::scale::{self, Core, Scenario, Verdict};
@@ -117,8 +116,10 @@ impl Replicas {
         if matches!(core, Core::Causal(_)) && !self.reference {
             figures.restriction = Some(scale::CAUSAL_RESTRICTION);
         }
-        // Fail early if the plot file is not writable.
-        self.draw(&figures)?;
+        // Fail early if the plot file is not writable. A stream would keep the empty plot.
+        if !self.plot.as_deref().is_some_and(is_stream) {
+            self.draw(&figures)?;
+        }
         console.catch_signals()?;
         let deadline = common
             .timeout
@@ -170,7 +171,7 @@ impl Replicas {
         let Some(file) = &self.plot else {
             return Ok(());
         };
-        fs::write(file, figures.svg()).with_context(|| format!("cannot write {}", file.display()))
+        write_file(file, &figures.svg())
     }
 }
 
