@@ -125,7 +125,7 @@ function packagedCommand() {
 
 /**
  * Returns the folders in a tree that have counterexamples. A new counterexample moves an earlier one of its name to the
- * subfolder `replaced`.
+ * subfolder `.replaced`.
  * @param {string} folder
  * @returns {string[]}
  */

@@ -14,6 +14,7 @@ use concord_checker::readable::visible;
 use concord_checker::registry::{Budget, CheckOptions, Subject};
 use serde_json::{Map, Value};
 
+use crate::check::saved::REPLACED;
 use crate::options::{Format, StateFilter, StatesShown, parse_seconds};
 use crate::registry::Registry;
 use crate::text::{BOLD, GREEN, Layout, RED, YELLOW, counted, explained};
@@ -24,6 +25,9 @@ const MAX_STATES: usize = 5_000_000;
 /// The maximum number of the walks that confirm it for a simulated counterexample, and their maximum time.
 const WALKS: u64 = 200;
 const WALK_TIME: Duration = Duration::from_secs(10);
+
+/// The name that release 0.1.2 gave the subfolder [`REPLACED`].
+const VISIBLE_REPLACED: &str = "replaced";
 
 const EXAMPLES: &str = "\
 Examples:
@@ -77,7 +81,7 @@ enum Expected {
 impl Rerun {
     pub(crate) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
         let is_json = |file: &Path| file.extension() == Some("json".as_ref());
-        let files = files::expand(&self.files, "counterexamples", is_json)?;
+        let files = files::expand(&self.paths(console), "counterexamples", is_json)?;
         let is_requested = self.states.is_some() || !self.filter.is_empty();
         let (mut worst, mut is_inconclusive) = (exit::HOLDS, false);
         let (mut all, mut explanations) = (Vec::new(), Vec::new());
@@ -169,6 +173,38 @@ impl Rerun {
             exit::HOLDS if is_inconclusive => exit::INCONCLUSIVE,
             worst => worst,
         })
+    }
+
+    /// Returns the files and folders to replay. `DIR/replaced` also stands for `DIR/.replaced`, but is skipped if it
+    /// seems to come from `DIR/*`.
+    fn paths(&self, console: &mut Console<'_>) -> Vec<PathBuf> {
+        let mut paths = Vec::new();
+        for path in &self.files {
+            if !path.ends_with(VISIBLE_REPLACED) || path.is_file() {
+                paths.push(path.clone());
+                continue;
+            }
+            let is_sibling = |file: &PathBuf| file.parent() == path.parent() && file.is_file();
+            // Under `--expect holds`, a skipped file could hide a bug that has returned.
+            if self.expect == Expected::Violated
+                && path.is_dir()
+                && self.files.iter().any(is_sibling)
+            {
+                console.note(format_args!(
+                    "skipped the earlier counterexamples in {}; name only that folder to replay them",
+                    path.display()
+                ));
+                continue;
+            }
+            let hidden = path.with_file_name(REPLACED);
+            if path.exists() || !hidden.is_dir() {
+                paths.push(path.clone());
+            }
+            if hidden.is_dir() && !self.files.contains(&hidden) {
+                paths.push(hidden);
+            }
+        }
+        paths
     }
 
     fn exit_code(&self, reproduction: &Reproduction) -> u8 {

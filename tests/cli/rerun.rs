@@ -311,3 +311,42 @@ fn added_or_removed_bounds_are_ignored() {
     });
     assert_eq!(ran.code, 0, "{ran:?}");
 }
+
+#[test]
+fn replaced_counterexamples_are_replayed_by_name_but_not_by_a_glob() {
+    let (directory, file) = saved(OVERFLOW);
+    let out = directory.path().display();
+    let replace = |step: usize| {
+        let mut earlier: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
+        earlier["steps"].as_array_mut().unwrap().truncate(step);
+        fs::write(&file, earlier.to_string()).unwrap();
+        assert_eq!(toys(&format!("check tank --out {out}")).code, 0);
+    };
+    let glob = || {
+        let entries = fs::read_dir(directory.path()).unwrap();
+        let names = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap());
+        let visible = names.filter(|name| !name.starts_with('.'));
+        Vec::from_iter(visible.map(|name| format!("{out}/{name}")))
+    };
+    let replay = |arguments: &str| {
+        let ran = toys(&format!("rerun --format json {arguments}"));
+        (ran.code, ran.documents().len())
+    };
+    let current = glob().len();
+    let (hidden, visible) = (format!("{out}/.replaced"), format!("{out}/replaced"));
+    replace(1);
+    assert_eq!(glob().len(), current);
+    assert_eq!([replay(&hidden), replay(&visible)], [(1, 1); 2]);
+
+    // Release 0.1.2 wrote the visible folder.
+    fs::rename(&hidden, &visible).unwrap();
+    replace(2);
+    let all = glob().join(" ");
+    assert_eq!(replay(&all), (0, current));
+    assert_eq!(replay(&format!("{all} --expect holds")), (1, current + 2));
+    assert_eq!(replay(&visible), (1, 2));
+    assert_eq!(
+        replay(&format!("{out} {visible} {hidden}")),
+        (1, current + 2)
+    );
+}

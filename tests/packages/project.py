@@ -65,9 +65,9 @@ def assert_test_lifecycle(
 
     # `--out` moves a counterexample to this folder when a later one takes its name.
     saved = project.folder / "check/counterexamples"
-    (saved / "replaced").mkdir()
+    (saved / ".replaced").mkdir()
     for file in list(saved.glob("*.json")):
-        file.rename(saved / "replaced" / file.name)
+        file.rename(saved / ".replaced" / file.name)
     assert "the replay of saved counterexamples failed" in run_test(1)
 
     project.edit(f"check/{node}", *fix)

@@ -64,7 +64,7 @@ func Check(t testing.TB, node string, options CheckOptions) {
 }
 
 // savedFolders returns the folders below Counterexamples that have any. A new counterexample moves
-// an earlier one of its name to the subfolder `replaced`.
+// an earlier one of its name to the subfolder `.replaced`.
 func (options CheckOptions) savedFolders() []string {
 	root := options.Counterexamples
 	if !filepath.IsAbs(root) {

@@ -98,7 +98,7 @@ def _replay(
         common.append(f"--timeout={timeout}")
     if counterexamples is None:
         return [*common, *args]
-    # This includes `replaced`, to which a new counterexample moves an earlier one of its name.
+    # This includes `.replaced`, to which a new counterexample moves an earlier one of its name.
     tree = os.walk(Path(cwd, counterexamples).absolute(), followlinks=True)
     saved = [folder for folder, _, names in tree if any(it.endswith(".json") for it in names)]
     if saved:

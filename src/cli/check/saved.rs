@@ -13,6 +13,9 @@ use concord_checker::registry::Subject;
 use crate::files;
 use crate::registry::Registry;
 
+/// The subfolder of `--out` for earlier counterexamples. It is hidden, so that `DIR/*` matches only the current ones.
+pub(crate) const REPLACED: &str = ".replaced";
+
 /// The files that one command has saved.
 #[derive(Default)]
 pub(crate) struct SavedFiles {
@@ -71,7 +74,7 @@ impl<'a> Out<'a> {
         if bytes.is_empty() || Saved::read(&bytes).is_ok_and(has_same_steps) {
             return Ok(None);
         }
-        let folder = self.directory.join("replaced");
+        let folder = self.directory.join(REPLACED);
         let stem = escape::hashed_file_stem(
             name.trim_end_matches(".json"),
             &String::from_utf8_lossy(&bytes),

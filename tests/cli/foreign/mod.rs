@@ -175,12 +175,12 @@ fn out_keeps_an_earlier_counterexample_with_other_steps() {
     let file = found.join("node-cluster-correct-expected_value.json");
     for _ in 0..2 {
         assert_ran(&project.check("by_value", "--out found"), 1, &[]);
-        assert!(!found.join("replaced").exists());
+        assert!(!found.join(".replaced").exists());
     }
     let earlier = fs::read(&file).unwrap();
     let ran = project.check("forgets", "--bound crashes=1 --out found");
     assert_ran(&ran, 1, &["note: the earlier found/"]);
-    let kept = fs::read_dir(found.join("replaced")).unwrap();
+    let kept = fs::read_dir(found.join(".replaced")).unwrap();
     let kept: Vec<_> = kept
         .map(|it| fs::read(it.unwrap().path()).unwrap())
         .collect();
