@@ -453,3 +453,69 @@ fn the_timeline_shows_order_outcomes_and_text() {
         );
     }
 }
+
+/// Asserts the exit code of `--strict` for operations such as `add nil ok 1; read nil ok 1`, at several levels.
+fn assert_strict_code(model: &str, operations: &str, code: i32) {
+    let mut history = String::new();
+    for (process, operation) in operations.split("; ").enumerate() {
+        let words = Vec::from_iter(operation.split(' '));
+        history += &format!("{process} :invoke :{} {}\n", words[0], words[1]);
+        if let [function, _, outcome, value] = words[..] {
+            history += &format!("{process} :{outcome} :{function} {value}\n");
+        }
+    }
+    let levels = match model {
+        "set" if code == 0 => &["linearizable", "eventual", "causal"][..],
+        // At the weaker levels, a removal may miss another process's element under both readings.
+        "kv" | "set" => &["linearizable"],
+        _ => &["linearizable", "eventual"],
+    };
+    for level in levels {
+        let arguments = format!("history ~/h --strict --model {model} --consistency {level}");
+        let ran = folder(&history).toys(&arguments);
+        assert_eq!(ran.code, code, "{operations}, {level}: {ran:?}");
+    }
+}
+
+#[test]
+#[rustfmt::skip]
+fn strict_accepts_late_arguments_that_cannot_be_results() {
+    for (model, operations) in [
+        ("set", "add nil ok 4; add nil ok 6; read nil ok [4,6]"),
+        ("set", "add 4 ok true; remove nil ok 4; read nil ok []"),
+        ("set", "add nil info nil; add nil ok 4; read nil ok [4]"),
+        ("set", "add nil; add nil ok 4; final-read nil ok [4]"),
+        ("register", "write 4 ok 4; write nil ok 6; read nil ok 6"),
+        ("register", "write [7,nil] ok [7,4]; read [7,nil] ok [7,4]"),
+        ("register", "write nil info nil; write nil ok 4; read nil ok 4"),
+        ("kv", "put nil ok 4; cas [4,6] ok true"),
+        ("kv", "put 4 ok 4; cas [4,nil] ok [4,6]; get nil ok 6"),
+        ("kv", "append nil ok \"a\"; append nil ok \"b\"; get nil ok \"ab\""),
+        ("counter", "add nil ok 6; add nil ok 4; read nil ok 10"),
+        ("counter", "add nil ok -1; add nil ok -1; read nil ok -2"),
+    ] {
+        assert_strict_code(model, operations, 0);
+    }
+}
+
+#[test]
+#[rustfmt::skip]
+fn strict_rejects_late_arguments_that_may_hide_a_bug() {
+    for (model, operations) in [
+        // An increment is applied twice, or is lost.
+        ("counter", "add nil ok 2; read nil ok 2"),
+        ("counter", "add nil ok 1; add nil ok 3; read nil ok 4"),
+        ("counter", "add nil ok 0; add nil ok 1; read nil ok 1"),
+        // A write of null returns the previous value, and is lost.
+        ("kv", "put 4 ok nil; put nil ok 4; get nil ok 4"),
+        ("kv", "append \"a\" ok nil; append \"b\" ok nil; put nil ok \"ab\"; get nil ok \"ab\""),
+        // A read gets the reply to a write.
+        ("register", "write 4 ok \"OK\"; write nil ok \"OK\"; read nil ok \"OK\""),
+        // The removal of null returns a number of elements, and is lost.
+        ("set", "add nil ok nil; remove nil ok 1; read nil ok [nil]"),
+        // Only the unknown value of a write could explain the read.
+        ("kv", "put nil ok 4; get nil ok 4; put nil info nil; get nil ok nil"),
+    ] {
+        assert_strict_code(model, operations, 3);
+    }
+}

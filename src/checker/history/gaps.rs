@@ -3,6 +3,9 @@
 use super::values::is_query;
 use super::{History, LogError, Model, Operation, Report, Violation};
 
+/// The end of the warning about [`History::unrecorded_updates`].
+pub(super) const UNRECORDED: &str = "with an unknown outcome is not recorded";
+
 /// The part of a check that needs a field.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Need {
@@ -82,16 +85,19 @@ impl History {
                 return Err(self.advice.add_to(LogError::new(&gap.error.place, why)));
             }
         }
-        let mut unrecorded = 0;
-        for gap in &self.gaps {
-            if let Need::LateArgument(index) = gap.need {
-                unrecorded += usize::from(self.operations[index].argument.is_null());
-            }
-        }
-        report.omit(unrecorded, "update", |updates| {
-            format!("the value of {updates} with an unknown outcome is not recorded")
+        report.omit(self.unrecorded_updates().len(), "update", |updates| {
+            format!("the value of {updates} {UNRECORDED}")
         });
         Ok(report)
+    }
+
+    /// Returns the indices of the updates with an unknown outcome that never got their argument.
+    pub(super) fn unrecorded_updates(&self) -> Vec<usize> {
+        let indices = self.gaps.iter().filter_map(|gap| match gap.need {
+            Need::LateArgument(index) if self.operations[index].argument.is_null() => Some(index),
+            _ => None,
+        });
+        indices.collect()
     }
 }
 

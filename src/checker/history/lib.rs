@@ -20,6 +20,7 @@
 
 mod convergence;
 mod eventual;
+mod evidence;
 mod gaps;
 mod inference;
 mod linearizability;

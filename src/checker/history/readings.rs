@@ -8,8 +8,9 @@ use std::time::Instant;
 use concord_conformance::reached;
 use concord_search::readable::counted;
 
+use super::gaps::UNRECORDED;
 use super::meter::{Meter, remaining};
-use super::{History, Limits, LogError, Operation, Report, Stop};
+use super::{History, Limits, LogError, Operation, Outcome, Report, Stop};
 
 /// The search states for the second reading of a history that conforms under the first, beyond twice those of the
 /// first. That search decides only whether there is a warning.
@@ -41,23 +42,33 @@ impl History {
     ) -> Result<Report, LogError> {
         self.validate()?;
         let started = Instant::now();
-        let (first_fit, first) = self.check_reading(has_sessions, limits, check);
+        let (first_fit, mut first) = self.check_reading(has_sessions, limits, check);
+        let mut limits = limits.clone();
+        if let (Fit::Unrefuted, Ok(report)) = (first_fit, &mut first) {
+            let states = CONFIRMATION_STATES + 2 * report.counts.states;
+            limits.max_states = Some(limits.state_limit().min(states));
+            self.excuse_unrecorded_updates(report, &remaining(&limits, started), check);
+        }
         let Some(other) = self.with_values_as_results(limits.memory)? else {
             return first;
         };
-        let mut limits = remaining(limits, started);
-        if let (Fit::Unrefuted, Ok(report)) = (first_fit, &first) {
-            let states = CONFIRMATION_STATES + 2 * report.counts.states;
-            limits.max_states = Some(limits.state_limit().min(states));
+        let updates = counted(self.guessed_arguments.len(), "update");
+        let note =
+            |chosen| format!("the value in the completion of {updates} is read as the {chosen}");
+        if let (Fit::Unrefuted, Ok(report)) = (first_fit, &mut first)
+            && self.rules_out(&other, &report.model)
+        {
+            report.notes.push(note("argument"));
+            return first;
         }
+        let limits = remaining(&limits, started);
         let (second_fit, second) = other.check_reading(has_sessions, &limits, check);
         let (mut report, [chosen, rejected]) = if first_fit >= second_fit {
             (first?, ["argument", "result"])
         } else {
             (second?, ["result", "argument"])
         };
-        let updates = counted(self.guessed_arguments.len(), "update");
-        let note = format!("the value in the completion of {updates} is read as the {chosen}");
+        let note = note(chosen);
         match (first_fit.max(second_fit), first_fit.min(second_fit)) {
             (Fit::Unrefuted, Fit::Undecided) => report.warn(format!(
                 "{note}; the search that reads it as the {rejected} was cut short. \
@@ -75,6 +86,34 @@ impl History {
             _ => report.notes.push(note),
         }
         Ok(report)
+    }
+
+    /// Turns the warning about updates without an argument into a note, if the history also conforms when they all
+    /// fail. Their arguments then cannot change the verdict.
+    fn excuse_unrecorded_updates(&self, report: &mut Report, limits: &Limits, check: Check<'_>) {
+        let unrecorded = self.unrecorded_updates();
+        if unrecorded.is_empty() {
+            return;
+        }
+        let Ok(mut operations) = self.copy_operations(&Meter::new(limits)) else {
+            return;
+        };
+        for index in unrecorded {
+            operations[index].outcome = Outcome::Fail;
+        }
+        // Some violations are only warnings, so a new warning counts as one.
+        if let Ok(other) = check(&self.with_operations(operations), limits)
+            && other.verdict == report.verdict
+            && other.limit.is_none()
+            && other
+                .warnings
+                .iter()
+                .all(|warning| report.warnings.contains(warning))
+        {
+            report
+                .warnings
+                .retain(|warning| !warning.ends_with(UNRECORDED));
+        }
     }
 
     fn check_reading(
@@ -122,7 +161,12 @@ impl History {
         for (index, argument) in &self.guessed_arguments {
             operations[*index].argument = argument.clone();
         }
-        Ok(Some(History {
+        Ok(Some(self.with_operations(operations)))
+    }
+
+    /// Returns a copy with these operations, whose arguments are not in doubt.
+    fn with_operations(&self, operations: Vec<Operation>) -> History {
+        History {
             operations,
             files: self.files.clone(),
             torn: self.torn.clone(),
@@ -133,7 +177,7 @@ impl History {
             guessed_arguments: Vec::new(),
             advice: self.advice.clone(),
             ..*self
-        }))
+        }
     }
 
     fn copy_operations(&self, meter: &Meter<'_>) -> Result<Vec<Operation>, Stop> {

@@ -51,7 +51,7 @@ pub struct Counts {
     pub unknown: usize,
     /// The number of records that are not client operations, such as those of Jepsen's nemesis.
     pub ignored: usize,
-    /// The number of operations that a part of the check left out. The [warnings](Report::warnings) give the reasons.
+    /// The number of operations that a part of the check left out. The [notes](Report::notes) give the reasons.
     pub omitted: usize,
     /// The number of successful operations whose result was compared with the model, such as reads. A history without
     /// one cannot violate anything, so its check is inconclusive.

@@ -40,7 +40,7 @@ fn history_conforms_if_either_reading_does() {
         ("add nil ok true; read nil ok 2", Refused, "result", false),
         ("write 1 ok \"OK\"; write nil ok \"OK\"; read nil ok nil", Conforms, "result", true),
         ("write [7,1] ok [7,1]; write [7,nil] ok [7,1]; read [7,nil] ok [7,nil]", Conforms, "result", true),
-        ("add nil ok 5; read nil ok [5]", Conforms, "argument", true),
+        ("add nil ok 5; read nil ok [5]", Conforms, "argument", false),
         ("add nil ok 5; read nil ok []", Refused, "argument", false),
     ] {
         for report in reports(operations) {
