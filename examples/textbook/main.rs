@@ -3,9 +3,6 @@
 //! Run `cargo run --example textbook -- prove`. Most designs are from Shapiro, Preguiça, Baquero and Zawirski, "A
 //! comprehensive study of convergent and commutative replicated data types" (2011).
 
-#[cfg(test)]
-#[path = "../../tests/prove/installed.rs"]
-mod installed;
 mod library;
 #[cfg(test)]
 mod tests;

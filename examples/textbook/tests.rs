@@ -5,28 +5,25 @@ use concord::crdt::Convergence;
 use concord::prove::prelude::{OpBased, StateBased};
 use concord::prove::{Proof, Verdict, op_replica, state_replica};
 
-use crate::installed::is_installed;
 use crate::library::counters::{by_operations, grow_only};
 use crate::library::proofs;
 use crate::library::registers::last_writer_wins;
 
 #[test]
+#[ignore = "needs z3"]
 fn every_type_is_proved() {
     assert!(proofs().len() >= 12);
-    if is_installed("z3") {
-        proofs()
-            .iter()
-            .for_each(|proof| proof.run().assert_proved());
-    }
+    proofs()
+        .iter()
+        .for_each(|proof| proof.run().assert_proved());
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn every_variant_is_violated() {
-    if is_installed("z3") {
-        for variant in proofs().iter().flat_map(Proof::variants) {
-            let report = variant.run();
-            assert_eq!(report.verdict(), Verdict::Violated, "{report}");
-        }
+    for variant in proofs().iter().flat_map(Proof::variants) {
+        let report = variant.run();
+        assert_eq!(report.verdict(), Verdict::Violated, "{report}");
     }
 }
 

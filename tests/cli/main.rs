@@ -16,9 +16,6 @@ mod graph;
 mod history;
 #[cfg(all(unix, feature = "nodes", feature = "proofs"))]
 mod hostile;
-#[cfg(feature = "proofs")]
-#[path = "../prove/installed.rs"]
-mod installed;
 #[cfg(unix)]
 mod junit;
 mod logs;

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use concord::models::SYSTEMS;
 
-use crate::installed::is_installed;
 use crate::schemas::assert_valid;
 use crate::support::{Ran, run};
 
@@ -27,10 +26,8 @@ fn every_proof_is_listed_under_a_name_that_no_model_has() {
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn proof_report_matches_the_schema_and_its_counterexample_reruns() {
-    if !is_installed("z3") {
-        return;
-    }
     let folder = tempfile::tempdir().unwrap();
     let found = folder.path().display();
     let ran = concord(&format!(

@@ -2,7 +2,6 @@
 
 use concord_prove::{Verdict, provable};
 
-use crate::installed::is_installed;
 use crate::{assert_contains, assert_report, proof, variant};
 
 #[provable]
@@ -51,22 +50,21 @@ mod two_phase {
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn receiver_subsumes_the_source_of_a_message() {
-    if is_installed("z3") {
-        proof::<two_phase::TwoPhase>().run().assert_proved();
-        for (name, verdict, part) in [
-            (
-                "no_hint",
-                Verdict::NotInductive,
-                "a delivery violates invariant",
-            ),
-            ("false_hint", Verdict::Violated, "violates subsumes"),
-            ("removes_anything", Verdict::Violated, "violates invariant"),
-        ] {
-            let variant = variant::<two_phase::TwoPhase>(name);
-            assert!(!variant.is_inductive(), "{name}");
-            assert_report(&variant.run(), verdict, part);
-        }
+    proof::<two_phase::TwoPhase>().run().assert_proved();
+    for (name, verdict, part) in [
+        (
+            "no_hint",
+            Verdict::NotInductive,
+            "a delivery violates invariant",
+        ),
+        ("false_hint", Verdict::Violated, "violates subsumes"),
+        ("removes_anything", Verdict::Violated, "violates invariant"),
+    ] {
+        let variant = variant::<two_phase::TwoPhase>(name);
+        assert!(!variant.is_inductive(), "{name}");
+        assert_report(&variant.run(), verdict, part);
     }
 }
 
@@ -103,13 +101,12 @@ mod increments {
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn source_of_a_message_leads_its_receiver() {
-    if is_installed("z3") {
-        let counter = proof::<increments::Counter>();
-        counter.run().assert_proved();
-        for variant in counter.variants() {
-            assert!(!variant.is_inductive(), "{}", variant.name());
-        }
+    let counter = proof::<increments::Counter>();
+    counter.run().assert_proved();
+    for variant in counter.variants() {
+        assert!(!variant.is_inductive(), "{}", variant.name());
     }
 }
 
@@ -150,22 +147,21 @@ mod local_field {
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn states_converge_up_to_their_equivalence() {
-    if is_installed("z3") {
-        let report = proof::<local_field::Maximum>().run();
-        assert_report(
-            &report,
-            Verdict::Proved,
-            "only up to `is_equivalent`, and may differ in `own`",
+    let report = proof::<local_field::Maximum>().run();
+    assert_report(
+        &report,
+        Verdict::Proved,
+        "only up to `is_equivalent`, and may differ in `own`",
+    );
+    let report = variant::<local_field::Maximum>("trivial").run();
+    assert_contains(report.error().unwrap(), "holds for any two states");
+    for name in ["strict", "not_transitive", "leaks"] {
+        assert!(
+            !variant::<local_field::Maximum>(name).is_inductive(),
+            "{name}"
         );
-        let report = variant::<local_field::Maximum>("trivial").run();
-        assert_contains(report.error().unwrap(), "holds for any two states");
-        for name in ["strict", "not_transitive", "leaks"] {
-            assert!(
-                !variant::<local_field::Maximum>(name).is_inductive(),
-                "{name}"
-            );
-        }
     }
 }
 
@@ -203,11 +199,10 @@ mod arrival_order {
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn operations_commute_up_to_an_equivalence() {
-    if is_installed("z3") {
-        proof::<arrival_order::Inbox>().run().assert_proved();
-        let leaking = variant::<arrival_order::Inbox>("order_decides");
-        assert!(!leaking.is_inductive());
-        assert_report(&leaking.run(), Verdict::Violated, "converges");
-    }
+    proof::<arrival_order::Inbox>().run().assert_proved();
+    let leaking = variant::<arrival_order::Inbox>("order_decides");
+    assert!(!leaking.is_inductive());
+    assert_report(&leaking.run(), Verdict::Violated, "converges");
 }

@@ -8,7 +8,8 @@ use concord_prove::{Verdict, provable, state_replica};
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 
-use crate::installed::is_installed;
+#[cfg(unix)]
+use crate::solvers::assert_forms_agree;
 use crate::types::counter;
 use crate::{assert_report, proof, variant};
 
@@ -111,16 +112,21 @@ mod nested {
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn nested_maps_with_enum_keys_are_proved_and_refuted() {
-    if is_installed("z3") {
-        proof::<nested::Nested>().run().assert_proved();
-        for (name, step) in [
-            ("skips_one_slot", "Numbered(-77)"),
-            ("panics_for_one_key", "violates no_slot_77"),
-        ] {
-            let variant = variant::<nested::Nested>(name);
-            assert!(!variant.is_inductive());
-            assert_report(&variant.run(), Verdict::Violated, step);
-        }
+    proof::<nested::Nested>().run().assert_proved();
+    for (name, step) in [
+        ("skips_one_slot", "Numbered(-77)"),
+        ("panics_for_one_key", "violates no_slot_77"),
+    ] {
+        let variant = variant::<nested::Nested>(name);
+        assert!(!variant.is_inductive());
+        assert_report(&variant.run(), Verdict::Violated, step);
     }
+}
+
+#[test]
+#[cfg(unix)]
+fn symbolic_nested_maps_agree_with_native_ones() {
+    assert_forms_agree(proof::<nested::Nested>());
 }

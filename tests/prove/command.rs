@@ -9,7 +9,6 @@ use serde_json::Value;
 
 use crate::assert_contains;
 use crate::console::run_with;
-use crate::installed::is_installed;
 use crate::types::counter::{self, Counter};
 
 /// Runs the command, asserts its exit code, and returns its output followed by its diagnostics.
@@ -41,10 +40,8 @@ fn names_are_listed_and_checked_without_a_solver() {
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn exit_codes_follow_the_verdicts() {
-    if !is_installed("z3") {
-        return;
-    }
     let proved = command(correct(), "prove counter@correct counter@overwrites", 0);
     assert_contains(&proved, "counter:\n  proved for any number of replicas");
     assert_contains(&proved, "restrictions: a test");
@@ -78,10 +75,8 @@ fn exit_codes_follow_the_verdicts() {
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn reports_have_the_formats_of_check() {
-    if !is_installed("z3") {
-        return;
-    }
     let folder = tempfile::tempdir().unwrap();
     let junit = folder.path().join("prove.xml");
     let arguments = format!(
@@ -110,10 +105,8 @@ fn reports_have_the_formats_of_check() {
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn saved_counterexample_is_confirmed_until_the_bug_is_fixed() {
-    if !is_installed("z3") {
-        return;
-    }
     let folder = tempfile::tempdir().unwrap();
     let found = folder.path().display();
     let broken = || Proof::new::<counter::one_bad_amount::Counter>("counter");
@@ -153,10 +146,8 @@ fn saved_counterexample_is_confirmed_until_the_bug_is_fixed() {
 }
 
 #[test]
+#[ignore = "needs z3 and cvc5"]
 fn second_solver_confirms_the_saved_queries() {
-    if !is_installed("z3") || !is_installed("cvc5") {
-        return;
-    }
     let folder = tempfile::tempdir().unwrap();
     let arguments = format!(
         "prove *@correct *@one_bad_amount --solver z3 --save-queries {}",

@@ -2,7 +2,8 @@
 
 use concord_prove::{Verdict, provable};
 
-use crate::installed::is_installed;
+#[cfg(unix)]
+use crate::solvers::run_undecided;
 use crate::{assert_contains, assert_report, proof, variant};
 
 #[provable]
@@ -87,42 +88,40 @@ mod queried {
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn functions_that_a_proof_does_not_run_are_named() {
-    if is_installed("z3") {
-        let report = proof::<queried::Cell>().run();
-        report.assert_proved();
-        let restrictions = [
-            "proved only as this proof calls them: `Cell::store`",
-            "not covered by this proof: `Cell::before`, `Cell::is_in`, `Cell::test`, `Cell::reset`, \
-             `<Cell as From>::from`, `Cell::digits` (it has too many paths)",
-        ];
-        assert_eq!(report.restrictions(), restrictions);
-    }
+    let report = proof::<queried::Cell>().run();
+    report.assert_proved();
+    let restrictions = [
+        "proved only as this proof calls them: `Cell::store`",
+        "not covered by this proof: `Cell::before`, `Cell::is_in`, `Cell::test`, `Cell::reset`, \
+         `<Cell as From>::from`, `Cell::digits` (it has too many paths)",
+    ];
+    assert_eq!(report.restrictions(), restrictions);
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn queries_are_proved() {
-    if is_installed("z3") {
-        for (name, verdict, part) in [
-            (
-                "underflows",
-                Verdict::Violated,
-                "Cell::half(state = Cell(77777)) panics",
-            ),
-            (
-                "trait_overflows",
-                Verdict::Violated,
-                "<Cell as Shift>::shifted(",
-            ),
-            ("divides_by_zero", Verdict::Violated, "parts = 0) panics"),
-            (
-                "rare_argument",
-                Verdict::Proved,
-                "`Cell::share` (it may panic or overflow)",
-            ),
-        ] {
-            assert_report(&variant::<queried::Cell>(name).run(), verdict, part);
-        }
+    for (name, verdict, part) in [
+        (
+            "underflows",
+            Verdict::Violated,
+            "Cell::half(state = Cell(77777)) panics",
+        ),
+        (
+            "trait_overflows",
+            Verdict::Violated,
+            "<Cell as Shift>::shifted(",
+        ),
+        ("divides_by_zero", Verdict::Violated, "parts = 0) panics"),
+        (
+            "rare_argument",
+            Verdict::Proved,
+            "`Cell::share` (it may panic or overflow)",
+        ),
+    ] {
+        assert_report(&variant::<queried::Cell>(name).run(), verdict, part);
     }
 }
 
@@ -219,29 +218,28 @@ impl hidden_target::Inner {
 }
 
 #[test]
+#[cfg(unix)]
 fn method_that_hides_a_proved_one_is_an_error() {
-    if is_installed("z3") {
-        // Each hiding method is correct, so no comparison of results could notice it.
-        for (proof, part) in [
-            (
-                proof::<hidden_derive::Outer>(),
-                "`max` of the native `Inner`",
-            ),
-            (
-                proof::<hidden_method::Outer>(),
-                "`join` of the native `Inner`",
-            ),
-            (
-                proof::<hidden_by_std::Outer>(),
-                "`abs_diff` of the native integers",
-            ),
-            (
-                proof::<hidden_target::Outer>(),
-                "`saturating_add` of the native `Inner`",
-            ),
-        ] {
-            assert_contains(proof.run().error().unwrap(), part);
-        }
+    // Each hiding method is correct, so no comparison of results could notice it.
+    for (proof, part) in [
+        (
+            proof::<hidden_derive::Outer>(),
+            "`max` of the native `Inner`",
+        ),
+        (
+            proof::<hidden_method::Outer>(),
+            "`join` of the native `Inner`",
+        ),
+        (
+            proof::<hidden_by_std::Outer>(),
+            "`abs_diff` of the native integers",
+        ),
+        (
+            proof::<hidden_target::Outer>(),
+            "`saturating_add` of the native `Inner`",
+        ),
+    ] {
+        assert_contains(run_undecided(proof).error().unwrap(), part);
     }
 }
 
@@ -277,13 +275,12 @@ impl Drop for extended::Items {
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn outside_method_that_no_proved_code_calls_is_only_named() {
-    if is_installed("z3") {
-        let report = proof::<extended::Items>().run();
-        report.assert_proved();
-        let unproved = "not covered by this proof: `Items::merge` outside of the module, `Items::drop` outside of the module";
-        assert_eq!(report.restrictions(), [unproved]);
-    }
+    let report = proof::<extended::Items>().run();
+    report.assert_proved();
+    let unproved = "not covered by this proof: `Items::merge` outside of the module, `Items::drop` outside of the module";
+    assert_eq!(report.restrictions(), [unproved]);
 }
 
 #[provable]
@@ -314,11 +311,10 @@ mod cloned {
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn handwritten_clone_of_a_map_value_is_proved() {
-    if is_installed("z3") {
-        proof::<cloned::Counts>().run().assert_proved();
-        assert!(!variant::<cloned::Counts>("lossy").is_inductive());
-    }
+    proof::<cloned::Counts>().run().assert_proved();
+    assert!(!variant::<cloned::Counts>("lossy").is_inductive());
 }
 
 #[provable]
@@ -354,17 +350,16 @@ mod assumed {
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn unchecked_assumptions_are_restrictions() {
-    if is_installed("z3") {
-        let report = proof::<assumed::Inbox>().run();
-        for part in [
-            "the `serde` attributes of `Inbox` lose no data",
-            "no `impl Items` outside of its module defines `clear`",
-            "no trait that is implemented elsewhere hides a proved method",
-            "how `std` implements `capacity`",
-        ] {
-            assert_report(&report, Verdict::Proved, part);
-        }
+    let report = proof::<assumed::Inbox>().run();
+    for part in [
+        "the `serde` attributes of `Inbox` lose no data",
+        "no `impl Items` outside of its module defines `clear`",
+        "no trait that is implemented elsewhere hides a proved method",
+        "how `std` implements `capacity`",
+    ] {
+        assert_report(&report, Verdict::Proved, part);
     }
 }
 
@@ -411,19 +406,18 @@ mod imports {
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn imported_modules_add_their_restrictions() {
-    if is_installed("z3") {
-        let report = proof::<imports::Wrapper<u8>>().run();
-        assert_report(
-            &report,
-            Verdict::Proved,
-            "this build has no overflow checks",
-        );
-        assert_contains(
-            &report.to_string(),
-            "not covered by this proof: `Cell::half`",
-        );
-    }
+    let report = proof::<imports::Wrapper<u8>>().run();
+    assert_report(
+        &report,
+        Verdict::Proved,
+        "this build has no overflow checks",
+    );
+    assert_contains(
+        &report.to_string(),
+        "not covered by this proof: `Cell::half`",
+    );
 }
 
 #[provable]
@@ -441,11 +435,10 @@ mod recursive {
 }
 
 #[test]
+#[cfg(unix)]
 fn recursive_type_is_an_error() {
-    if is_installed("z3") {
-        assert_contains(
-            proof::<recursive::Tree>().run().error().unwrap(),
-            "contains itself",
-        );
-    }
+    assert_contains(
+        run_undecided(proof::<recursive::Tree>()).error().unwrap(),
+        "contains itself",
+    );
 }

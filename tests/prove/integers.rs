@@ -2,13 +2,14 @@
 
 use concord_prove::provable;
 
-use crate::installed::is_installed;
 use crate::proof;
+#[cfg(unix)]
+use crate::solvers::assert_forms_agree;
 
 macro_rules! arithmetic {
     ($($module:ident $type:ident $narrow:ident;)*) => {$(
         #[provable]
-        mod $module {
+        pub mod $module {
             use concord_prove::prelude::*;
 
             const SEVEN: $type = 7;
@@ -59,10 +60,9 @@ macro_rules! arithmetic {
         }
 
         #[test]
+        #[ignore = "needs z3"]
         fn $type() {
-            if is_installed("z3") {
-                proof::<$module::Register>().effort(fuzzer::soak(4, 1000)).run().assert_proved();
-            }
+            proof::<$module::Register>().effort(fuzzer::soak(4, 1000)).run().assert_proved();
         }
     )*};
 }
@@ -103,8 +103,16 @@ mod division {
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn signed_division_rounds_towards_zero() {
-    if is_installed("z3") {
-        proof::<division::Division>().run().assert_proved();
-    }
+    proof::<division::Division>().run().assert_proved();
+}
+
+#[test]
+#[cfg(unix)]
+fn symbolic_arithmetic_agrees_with_native_arithmetic() {
+    assert_forms_agree(proof::<operations_match_native_ones_for::bytes::Register>());
+    assert_forms_agree(proof::<operations_match_native_ones_for::unsigned::Register>());
+    assert_forms_agree(proof::<operations_match_native_ones_for::signed::Register>());
+    assert_forms_agree(proof::<division::Division>());
 }

@@ -1,4 +1,4 @@
-//! Tests of the prover. Those that need z3 or cvc5 say so and pass if it is not in `PATH`.
+//! Tests of the prover. Those that need z3 or cvc5 are ignored, and run with `--include-ignored`.
 
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 #![allow(
@@ -13,7 +13,6 @@ mod command;
 #[allow(dead_code, reason = "these tests have no models")]
 mod console;
 mod coverage;
-mod installed;
 mod integers;
 mod lockstep;
 mod records;

@@ -2,7 +2,8 @@
 
 use concord_prove::{Verdict, provable};
 
-use crate::installed::is_installed;
+#[cfg(unix)]
+use crate::solvers::assert_forms_agree;
 use crate::{assert_report, proof};
 
 #[provable]
@@ -151,16 +152,15 @@ mod wide {
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn record_of_twenty_flags_and_options_is_proved() {
-    if is_installed("z3") {
-        let order = proof::<wide::Order>();
-        let report = order.run();
-        report.assert_proved();
-        assert!(report.restrictions().is_empty(), "{report}");
-        for variant in order.variants() {
-            assert!(!variant.is_inductive(), "{}", variant.name());
-            assert_report(&variant.run(), Verdict::Violated, "replayed natively");
-        }
+    let order = proof::<wide::Order>();
+    let report = order.run();
+    report.assert_proved();
+    assert!(report.restrictions().is_empty(), "{report}");
+    for variant in order.variants() {
+        assert!(!variant.is_inductive(), "{}", variant.name());
+        assert_report(&variant.run(), Verdict::Violated, "replayed natively");
     }
 }
 
@@ -233,12 +233,11 @@ mod nested {
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn map_of_nested_records_is_proved() {
-    if is_installed("z3") {
-        let board = proof::<nested::Board>();
-        board.run().assert_proved();
-        assert!(!board.variants()[0].is_inductive());
-    }
+    let board = proof::<nested::Board>();
+    board.run().assert_proved();
+    assert!(!board.variants()[0].is_inductive());
 }
 
 #[provable]
@@ -356,12 +355,11 @@ mod ordered {
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn record_is_compared_as_a_whole_and_counted_in_a_local_variable() {
-    if is_installed("z3") {
-        let flags = proof::<ordered::Flags>();
-        flags.run().assert_proved();
-        assert!(!flags.variants()[0].is_inductive());
-    }
+    let flags = proof::<ordered::Flags>();
+    flags.run().assert_proved();
+    assert!(!flags.variants()[0].is_inductive());
 }
 
 /// Code that the lazy form must leave as it is.
@@ -437,10 +435,9 @@ mod awkward {
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn lazy_form_accepts_code_that_it_cannot_join() {
-    if is_installed("z3") {
-        proof::<awkward::Switches>().run().assert_proved();
-    }
+    proof::<awkward::Switches>().run().assert_proved();
 }
 
 #[provable]
@@ -477,8 +474,14 @@ mod destructured {
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn hints_that_a_type_does_not_define_add_no_paths() {
-    if is_installed("z3") {
-        proof::<destructured::Marks>().run().assert_proved();
-    }
+    proof::<destructured::Marks>().run().assert_proved();
+}
+
+#[test]
+#[cfg(unix)]
+fn lazy_form_agrees_with_the_native_one() {
+    assert_forms_agree(proof::<wide::Order>());
+    assert_forms_agree(proof::<awkward::Switches>());
 }

@@ -2,7 +2,6 @@
 
 use concord_prove::{Verdict, provable};
 
-use crate::installed::is_installed;
 use crate::{assert_contains, assert_report, proof, variant};
 
 #[provable]
@@ -31,19 +30,18 @@ mod maximum {
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn scope_has_the_number_of_ids() {
-    if is_installed("z3") {
-        for (name, scope) in [
-            ("anonymous", "for any number of replicas"),
-            ("two_ids", "for up to 2 replicas"),
-            ("few_ids", "for up to 257 replicas"),
-        ] {
-            assert_report(
-                &variant::<maximum::Maximum>(name).run(),
-                Verdict::Proved,
-                scope,
-            );
-        }
+    for (name, scope) in [
+        ("anonymous", "for any number of replicas"),
+        ("two_ids", "for up to 2 replicas"),
+        ("few_ids", "for up to 257 replicas"),
+    ] {
+        assert_report(
+            &variant::<maximum::Maximum>(name).run(),
+            Verdict::Proved,
+            scope,
+        );
     }
 }
 
@@ -75,15 +73,14 @@ mod anonymous {
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn anonymous_replicas_are_concurrent() {
-    if is_installed("z3") {
-        for register in [
-            proof::<anonymous::Register>(),
-            variant::<anonymous::Register>("rarely"),
-        ] {
-            assert!(!register.is_inductive());
-            assert_report(&register.run(), Verdict::Violated, "converges");
-        }
+    for register in [
+        proof::<anonymous::Register>(),
+        variant::<anonymous::Register>("rarely"),
+    ] {
+        assert!(!register.is_inductive());
+        assert_report(&register.run(), Verdict::Violated, "converges");
     }
 }
 
@@ -139,16 +136,15 @@ mod primary {
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn precondition_without_concurrency_limits_the_scope() {
-    if is_installed("z3") {
-        for register in [
-            proof::<single_writer::Register>(),
-            proof::<primary::Maximum>(),
-        ] {
-            let report = register.run();
-            assert_report(&report, Verdict::Proved, "for one writer at a time");
-            assert_eq!(report.restrictions(), ["clients respect `precondition`"]);
-        }
+    for register in [
+        proof::<single_writer::Register>(),
+        proof::<primary::Maximum>(),
+    ] {
+        let report = register.run();
+        assert_report(&report, Verdict::Proved, "for one writer at a time");
+        assert_eq!(report.restrictions(), ["clients respect `precondition`"]);
     }
 }
 
@@ -181,16 +177,15 @@ mod late {
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn operation_that_no_search_reaches_is_a_warning() {
-    if is_installed("z3") {
-        let report = proof::<late::Timer>().run();
-        assert_report(
-            &report,
-            Verdict::Proved,
-            "warning: no short execution allows `Ring`",
-        );
-        let report = variant::<late::Timer>("large_first_operation").run();
-        report.assert_proved();
-        assert_contains(&report.warnings()[0], "allows any operation");
-    }
+    let report = proof::<late::Timer>().run();
+    assert_report(
+        &report,
+        Verdict::Proved,
+        "warning: no short execution allows `Ring`",
+    );
+    let report = variant::<late::Timer>("large_first_operation").run();
+    report.assert_proved();
+    assert_contains(&report.warnings()[0], "allows any operation");
 }

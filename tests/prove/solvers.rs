@@ -10,7 +10,6 @@ use concord_prove::{Proof, Report, Verdict, provable};
 use tempfile::TempDir;
 
 use crate::command::command;
-use crate::installed::is_installed;
 use crate::types::counter::Counter;
 use crate::{assert_contains, assert_report, proof, variant};
 
@@ -18,6 +17,22 @@ use crate::{assert_contains, assert_report, proof, variant};
 fn run_with(proof: Proof, commands: &str) -> Report {
     let folder = tempfile::tempdir().unwrap();
     proof.solver(script(&folder, commands)).run()
+}
+
+/// Runs the parts of a proof that need no solver: the translation, the comparison of both forms and the native checks.
+pub(crate) fn run_undecided(proof: Proof) -> Report {
+    run_with(proof, "echo unknown")
+}
+
+/// Asserts that a proof finds no fault before it asks the solver.
+#[track_caller]
+pub(crate) fn assert_forms_agree(proof: Proof) {
+    let report = run_undecided(proof);
+    assert_eq!(report.error(), None);
+    assert!(
+        report.violation().is_none() && report.details().compared > 0,
+        "{report}"
+    );
 }
 
 fn script(folder: &TempDir, commands: &str) -> PathBuf {
@@ -90,41 +105,40 @@ fn native_checks_overrule_a_solver_that_proves_everything() {
 
 #[test]
 fn model_that_does_not_replay_is_no_violation() {
-    let zeros =
-        r#"echo sat; sed -n 's/^(get-value (\(.*\)))$/\1/p' "$1" | sed 's/t[0-9]*/(& 0)/g'"#;
+    let zeros = r#"echo sat
+        while read -r command terms || [ -n "$command" ]; do
+            [ "$command" = '(get-value' ] && printf '(%s 0) ' $(echo "$terms" | tr -d '()')
+        done <"$1"; echo"#;
     let report = run_with(proof::<Counter>(), zeros);
     assert_report(&report, Verdict::Unknown, "does not replay natively");
 }
 
 #[test]
 fn standard_error_is_no_answer() {
-    if is_installed("z3") {
-        run_with(proof::<Counter>(), r#"echo sat >&2; exec z3 "$@""#).assert_proved();
-    }
+    let report = run_with(proof::<Counter>(), "echo sat >&2; echo unknown");
+    assert_report(&report, Verdict::Unknown, "given up");
     let report = run_with(proof::<Counter>(), "echo no licence >&2");
     assert_contains(report.error().unwrap(), "has failed on a query: no licence");
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn proof_runs_under_limits_that_it_cannot_raise() {
-    if is_installed("z3") {
-        // Queries may take 10 seconds, and are longer than one block.
-        let script = r#"ulimit -t 8 && ulimit -f 1 && ulimit -n 32 && exec "$0" --exact solvers::z3_proves_a_counter"#;
-        let mut shell = Command::new("/bin/sh");
-        let output = shell
-            .args(["-c", script])
-            .arg(std::env::current_exe().unwrap())
-            .output()
-            .unwrap();
-        assert_contains(&String::from_utf8_lossy(&output.stdout), "ok. 1 passed");
-    }
+    // Queries may take 10 seconds, and are longer than one block.
+    let script = r#"ulimit -t 8 && ulimit -f 1 && ulimit -n 32 && exec "$0" --ignored --exact solvers::z3_proves_a_counter"#;
+    let mut shell = Command::new("/bin/sh");
+    let output = shell
+        .args(["-c", script])
+        .arg(std::env::current_exe().unwrap())
+        .output()
+        .unwrap();
+    assert_contains(&String::from_utf8_lossy(&output.stdout), "ok. 1 passed");
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn z3_proves_a_counter() {
-    if is_installed("z3") {
-        proof::<Counter>().solver("z3").run().assert_proved();
-    }
+    proof::<Counter>().solver("z3").run().assert_proved();
 }
 
 #[test]

@@ -4,16 +4,15 @@ use std::time::Duration;
 
 use concord_prove::{Verdict, provable};
 
-use crate::installed::is_installed;
+#[cfg(unix)]
+use crate::solvers::run_undecided;
 use crate::types::{counter::Counter, impure::Impure};
 use crate::{assert_contains, assert_report, proof, variant};
 
 #[test]
+#[ignore = "needs z3 and cvc5"]
 fn both_solvers_prove_and_refute() {
-    for solver in ["z3", "cvc5"]
-        .into_iter()
-        .filter(|solver| is_installed(solver))
-    {
+    for solver in ["z3", "cvc5"] {
         let report = proof::<Counter>().solver(solver).run();
         assert_report(&report, Verdict::Proved, solver);
         let details = report.details();
@@ -32,53 +31,50 @@ fn both_solvers_prove_and_refute() {
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn hints_are_proved_and_not_assumed() {
-    if is_installed("z3") {
-        let false_hint = variant::<Counter>("false_hint");
-        assert!(!false_hint.is_inductive());
-        assert_report(&false_hint.run(), Verdict::Violated, "violates leads");
-    }
+    let false_hint = variant::<Counter>("false_hint");
+    assert!(!false_hint.is_inductive());
+    assert_report(&false_hint.run(), Verdict::Violated, "violates leads");
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn missing_hint_is_not_inductive_and_shows_the_states() {
-    if is_installed("z3") {
-        let report = variant::<Counter>("missing_hint")
-            .query_timeout(Duration::from_secs(1))
-            .run();
-        assert_report(&report, Verdict::NotInductive, "an update violates effect");
-        let names = Vec::from_iter(
-            report
-                .details()
-                .states
-                .iter()
-                .map(|(name, _)| name.as_str()),
-        );
-        assert_eq!(names, ["state", "me", "op", "other"]);
-        assert!(report.violation().is_none());
-    }
+    let report = variant::<Counter>("missing_hint")
+        .query_timeout(Duration::from_secs(1))
+        .run();
+    assert_report(&report, Verdict::NotInductive, "an update violates effect");
+    let names = Vec::from_iter(
+        report
+            .details()
+            .states
+            .iter()
+            .map(|(name, _)| name.as_str()),
+    );
+    assert_eq!(names, ["state", "me", "op", "other"]);
+    assert!(report.violation().is_none());
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn closure_with_a_side_effect_is_never_proved() {
-    if is_installed("z3") {
-        assert!(
-            proof::<Impure>().is_inductive(),
-            "the solver alone is fooled"
-        );
-        assert_report(
-            &proof::<Impure>().run(),
-            Verdict::Violated,
-            "found by the bounded search",
-        );
-        // Three replicas never have four entries.
-        let report = variant::<Impure>("rarely").run();
-        assert_ne!(report.verdict(), Verdict::Proved);
-        assert_contains(
-            &report.to_string(),
-            "the native and the symbolic form differ on merge(",
-        );
-    }
+    assert!(
+        proof::<Impure>().is_inductive(),
+        "the solver alone is fooled"
+    );
+    assert_report(
+        &proof::<Impure>().run(),
+        Verdict::Violated,
+        "found by the bounded search",
+    );
+    // Three replicas never have four entries.
+    let report = variant::<Impure>("rarely").run();
+    assert_ne!(report.verdict(), Verdict::Proved);
+    assert_contains(
+        &report.to_string(),
+        "the native and the symbolic form differ on merge(",
+    );
 }
 
 #[provable]
@@ -121,47 +117,44 @@ mod cell {
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn contradictory_precondition_is_an_error() {
-    if is_installed("z3") {
-        proof::<cell::Cell>().run().assert_proved();
-        for (name, op) in [
-            ("never", "any operation"),
-            ("unreachable", "any operation"),
-            ("never_resets", "`Reset`"),
-        ] {
-            let report = variant::<cell::Cell>(name).run();
-            assert_report(&report, Verdict::Unknown, "contradictory `precondition`");
-            assert!(report.error().unwrap().ends_with(op), "{report}");
-        }
+    proof::<cell::Cell>().run().assert_proved();
+    for (name, op) in [
+        ("never", "any operation"),
+        ("unreachable", "any operation"),
+        ("never_resets", "`Reset`"),
+    ] {
+        let report = variant::<cell::Cell>(name).run();
+        assert_report(&report, Verdict::Unknown, "contradictory `precondition`");
+        assert!(report.error().unwrap().ends_with(op), "{report}");
     }
 }
 
 #[test]
+#[cfg(unix)]
 fn loop_on_a_symbolic_value_is_unknown() {
-    if is_installed("z3") {
-        for name in ["counts_down", "never_ends"] {
-            let report = variant::<cell::Cell>(name).run();
-            assert_report(
-                &report,
-                Verdict::Unknown,
-                "unknown: a loop depends on a symbolic value",
-            );
-        }
+    for name in ["counts_down", "never_ends"] {
+        let report = run_undecided(variant::<cell::Cell>(name));
+        assert_report(
+            &report,
+            Verdict::Unknown,
+            "unknown: a loop depends on a symbolic value",
+        );
     }
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn overflows_and_panics_are_violations() {
-    if is_installed("z3") {
-        assert_report(
-            &variant::<cell::Cell>("panics").run(),
-            Verdict::Violated,
-            "unlucky",
-        );
-        let report = variant::<cell::Cell>("overflows").run();
-        assert_ne!(report.verdict(), Verdict::Proved);
-        assert_contains(&report.to_string(), "no_overflow");
-    }
+    assert_report(
+        &variant::<cell::Cell>("panics").run(),
+        Verdict::Violated,
+        "unlucky",
+    );
+    let report = variant::<cell::Cell>("overflows").run();
+    assert_ne!(report.verdict(), Verdict::Proved);
+    assert_contains(&report.to_string(), "no_overflow");
 }
 
 #[provable]
@@ -192,11 +185,10 @@ mod lone {
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn id_with_one_value_does_not_make_a_proof_vacuous() {
-    if is_installed("z3") {
-        proof::<lone::Lone>().run().assert_proved();
-        assert!(!variant::<lone::Lone>("breaks_invariant").is_inductive());
-    }
+    proof::<lone::Lone>().run().assert_proved();
+    assert!(!variant::<lone::Lone>("breaks_invariant").is_inductive());
 }
 
 #[provable]
@@ -225,11 +217,10 @@ mod guarded {
 }
 
 #[test]
+#[ignore = "needs z3"]
 fn lemmas_about_a_sum_hide_no_other_path() {
-    if is_installed("z3") {
-        proof::<guarded::Guarded>().run().assert_proved();
-        assert!(!variant::<guarded::Guarded>("panics_off_the_path").is_inductive());
-    }
+    proof::<guarded::Guarded>().run().assert_proved();
+    assert!(!variant::<guarded::Guarded>("panics_off_the_path").is_inductive());
 }
 
 #[provable]
@@ -256,12 +247,11 @@ mod nonzero_default {
 }
 
 #[test]
+#[cfg(unix)]
 fn map_value_with_a_nonzero_default_is_an_error() {
-    if is_installed("z3") {
-        let report = proof::<nonzero_default::Levels>().run();
-        assert_contains(
-            report.error().unwrap(),
-            "Level` cannot be the value of a map",
-        );
-    }
+    let report = run_undecided(proof::<nonzero_default::Levels>());
+    assert_contains(
+        report.error().unwrap(),
+        "Level` cannot be the value of a map",
+    );
 }
