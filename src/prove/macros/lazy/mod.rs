@@ -16,7 +16,7 @@ use quote::{format_ident, quote};
 use syn::visit_mut::{self, VisitMut};
 use syn::{BinOp, Block, Expr, Item, Pat, Stmt, Type, parse_quote};
 
-use crate::tokens::text_of;
+use crate::tokens::{text_of, words};
 use fields::{Fields, INTEGERS, Kind};
 
 /// The methods of the collections that take `&self`.
@@ -102,7 +102,10 @@ impl Converter {
 
     /// Converts an expression whose type is `Data`, and joins its paths if it only reads.
     fn join_value(&mut self, value: &mut Expr, usage: Use) {
-        if self.convert(value, usage).is_some_and(|it| it.is_empty()) {
+        // A value without variables has one path, and a `'static` reference to it may rely on its being constant.
+        let is_variable = |word: &String| self.scope.iter().any(|(name, _)| name == word);
+        let has_variable = words(value).iter().any(is_variable);
+        if self.convert(value, usage).is_some_and(|it| it.is_empty()) && has_variable {
             *value = parse_quote!(__prove::joined(|| #value));
         }
     }
@@ -142,6 +145,10 @@ impl Converter {
             _ if self.record(expression, usage) => {}
             Expr::Field(access) => self.visit_use(&mut access.base, usage),
             Expr::Paren(inner) => self.visit_use(&mut inner.expr, usage),
+            Expr::Const(_) => {}
+            Expr::Unary(unary) if self.fields.operators_move && text_of(&unary.op) != "*" => {
+                self.visit_expr_mut(&mut unary.expr);
+            }
             Expr::Unary(unary) => self.visit_use(&mut unary.expr, usage),
             Expr::Reference(it) if it.mutability.is_none() => {
                 self.visit_use(&mut it.expr, Use::Read)
@@ -185,12 +192,12 @@ impl Converter {
     fn visit_call(&mut self, call: &mut syn::ExprMethodCall) {
         let method = call.method.to_string();
         let usage = match self.kind(&call.receiver) {
-            _ if self.fields.mutators.contains(&method) => Use::Write,
             // All mutators of a `Copy` field are known. Those of an imported type are not.
             Kind::Copy | Kind::Lazy => Use::Read,
             Kind::Data if READERS.contains(&&*method) => Use::Read,
             _ => Use::Unknown,
         };
+        let usage = self.fields.use_by_mutator(call).unwrap_or(usage);
         self.visit_use(&mut call.receiver, usage);
         for argument in &mut call.args {
             self.visit_expr_mut(argument);
@@ -200,10 +207,12 @@ impl Converter {
     fn visit_operands(&mut self, binary: &mut syn::ExprBinary) {
         let is_logical = |op: &BinOp| matches!(op, BinOp::And(_) | BinOp::Or(_));
         let operator = text_of(&binary.op);
-        let is_comparison = ["==", "!=", "<=", ">="].contains(&&*operator);
+        let is_comparison = ["==", "!=", "<", "<=", ">", ">="].contains(&&*operator);
         let is_assignment = operator.ends_with('=') && !is_comparison;
-        let left = if is_assignment { Use::Write } else { Use::Read };
-        for (operand, usage) in [(&mut *binary.left, left), (&mut *binary.right, Use::Read)] {
+        let may_move = self.fields.operators_move && !is_comparison && !is_logical(&binary.op);
+        let right = if may_move { Use::Value } else { Use::Read };
+        let left = if is_assignment { Use::Write } else { right };
+        for (operand, usage) in [(&mut *binary.left, left), (&mut *binary.right, right)] {
             match operand {
                 // A join runs again on each path of the enclosing one, so a chain must not nest them.
                 Expr::Binary(inner) if is_logical(&inner.op) => self.visit_use(operand, usage),
