@@ -48,7 +48,7 @@ pub(crate) fn implement(item: &Item) -> Option<TokenStream> {
         let types = fields.iter().map(|field| &field.ty);
         let values = quote!([#(__prove::Data::to_value(#bindings)),*].into());
         let decoded = quote!(#path { #(#members: __prove::Data::from_value(#bindings)),* });
-        let fields = quote!(vec![#((#labels, <#types as __prove::Data>::shape())),*]);
+        let fields = quote!(::std::vec![#((#labels, <#types as __prove::Data>::shape())),*]);
         shapes.push(quote!((stringify!(#name), #fields)));
         encoders.push(quote! {
             #path { #(#members: #bindings),* } => __prove::Value::Case(#tag, #values)
@@ -63,7 +63,7 @@ pub(crate) fn implement(item: &Item) -> Option<TokenStream> {
         #data {
             fn shape() -> __prove::Shape {
                 let __call = __MODULE.enter(usize::MAX, &[]);
-                __prove::Shape::of_cases(vec![#(#shapes),*])
+                __prove::Shape::of_cases(::std::vec![#(#shapes),*])
             }
 
             fn to_value(&self) -> __prove::Value {
@@ -71,7 +71,7 @@ pub(crate) fn implement(item: &Item) -> Option<TokenStream> {
             }
 
             fn from_value(value: &__prove::Value) -> Self {
-                match value.case() { #(#decoders,)* _ => unreachable!("a value has its type's shape") }
+                match value.case() { #(#decoders,)* _ => ::std::unreachable!("a value has its type's shape") }
             }
         }
 

@@ -11,7 +11,7 @@ mod tests;
 mod tokens;
 mod variant;
 
-use proc_macro2::TokenStream;
+use proc_macro2::{Span, TokenStream};
 use quote::{ToTokens as _, format_ident, quote};
 use syn::{Error, File, ImplItem, ImplItemFn, Item, ItemImpl, ItemMod, Result, Type, Visibility};
 
@@ -35,7 +35,8 @@ use variant::Variant;
 /// | could not find `symbolic` in … | An import from a module that is not provable. |
 /// | expected `Int<u64>`, found integer | A literal in a pattern or in an untyped `let`. Write `x == 0` or `let n: u64 = 0`. |
 /// | no method or operator for `Int<u64>` | An operation that provable integers do not have. |
-/// | duplicate definitions, or type annotations needed, at `#[provable]` or at a type | A method outside the module has the name of a trait's method of that type. |
+/// | duplicate definitions, mismatched types or type annotations needed, at `#[provable]` or at a type | A method outside the module has the name of a trait's method of that type, and cannot be probed: it is generic, or the module names no instance of its type that has it. |
+/// | `allow(unused)` incompatible with previous forbid | The symbolic form allows `unused`, `unreachable_pub` and `clippy::all`. Use `deny` for their lints. |
 /// | multiple applicable items in scope | A trait that is implemented outside the module has a method with the name of one of the type's own. |
 /// | conflicting implementations of `MustNotImplementDrop` | A generic type implements `Drop` outside the module. |
 /// | `assert` or another macro is ambiguous | A macro of that name is defined before the module. |
@@ -44,6 +45,7 @@ use variant::Variant;
 ///
 /// An inherent method hides a trait's method of the same name. If the inherent method is written outside the module, or belongs
 /// to the integers of `std`, it does so only in the native form. A proof of code that calls such a method ends with an error.
+/// For a derived method such as `max`, any call of that name counts, unless the two methods differ in their number of parameters.
 /// A trait that could hide the method of another trait is listed as a restriction.
 ///
 /// # Records with many flags
@@ -51,7 +53,7 @@ use variant::Variant;
 /// A record can have dozens of flags, options and enums if they are named `Copy` fields of a struct in the type's own module.
 /// Each then doubles the paths only within a statement that reads it. This does not apply to a field that a pattern destructures
 /// or an `assert!` names, to flags that are copied into an array, or to a statement that changes a local variable without a
-/// declared type.
+/// declared type. A constant in a pattern destructures all of its fields, so compare it with `==` instead.
 #[proc_macro_attribute]
 pub fn provable(
     included: proc_macro::TokenStream,
@@ -59,6 +61,40 @@ pub fn provable(
 ) -> proc_macro::TokenStream {
     let expanded = expand(included.into(), module.into());
     expanded.unwrap_or_else(Error::into_compile_error).into()
+}
+
+/// Expands to the items in the attribute `unlinted`, as if this derive had written them.
+#[doc(hidden)]
+#[proc_macro_derive(Unlinted, attributes(unlinted))]
+pub fn derive_unlinted(carrier: proc_macro::TokenStream) -> proc_macro::TokenStream {
+    let carrier = syn::parse_macro_input!(carrier as syn::DeriveInput);
+    let lists = carrier
+        .attrs
+        .iter()
+        .flat_map(|attribute| attribute.meta.require_list());
+    let items = lists
+        .filter(|list| list.path.is_ident("unlinted"))
+        .map(|list| &list.tokens);
+    let items = tokens::replace(&quote!(#(#items)*), &|mut token| {
+        // The new span has the edition of this crate, in which `gen` is a keyword.
+        if token.to_string() == "gen" {
+            return quote!(r#gen);
+        }
+        token.set_span(Span::call_site().located_at(token.span()));
+        token.into()
+    });
+    items.into()
+}
+
+/// Hides generated items from lints. An `allow` is an error in a crate that forbids its lint, and only the output of a
+/// derive may use deprecated items without one. The items lose their hygiene, so they must not contain the user's statements.
+fn unlinted(items: &TokenStream) -> TokenStream {
+    quote! {
+        #[derive(__prove::Unlinted)]
+        #[unlinted(#items)]
+        #[allow(unused, reason = "it only carries the attribute")]
+        struct __Unlinted;
+    }
 }
 
 fn expand(mut text: TokenStream, module: TokenStream) -> Result<TokenStream> {
@@ -99,24 +135,34 @@ fn all_forms(text: TokenStream, depth: usize, variants: &[Variant]) -> Result<To
     }
     let is_rule = |block: &&ItemImpl| block.generics.params.is_empty() && rule_of(block).is_some();
     let rules: Vec<_> = blocks(&items).filter(is_rule).collect();
-    let macros: TokenStream = purity::MACROS.parse()?;
+    let text = quote!(#(#items)*);
+    let macros = purity::MACROS
+        .split(", ")
+        .filter(|name| tokens::mentions(&text, &[name]));
+    let macros: Vec<_> = macros.map(|name| format_ident!("{name}")).collect();
+    let queries: TokenStream = rules
+        .iter()
+        .map(|rule| queries::implement(rule, &items))
+        .collect();
     let complete = |form: &[Item]| {
         let data = form.iter().map(data::implement);
-        let queries = rules.iter().map(|rule| queries::implement(rule, &items));
         quote! {
             // A macro of the same name from outside of the module is now ambiguous, instead of replacing one of these.
-            #[allow(unused_imports, reason = "most modules use few macros")]
-            use ::std::{#macros};
-            #(#form)* #(#data)* #(#queries)*
+            #(#[allow(unused_imports, reason = "the name may not be that of a macro")] use ::std::#macros;)*
+            #(#form)* #(#data)*
         }
     };
     let mut output = complete(&items);
     let mut symbolic = items.clone();
-    let mut import = None;
+    let mut generated = None;
     // Without the prelude, a module has neither symbolic values nor the names that generated code uses.
-    if text_of(&output).contains("prelude::*") || tokens::mentions(&output, &["__prove"]) {
-        output.extend(inventory::describe(&items, &mut symbolic));
-        import = Some(quote! { use super::__MODULE; });
+    if text_of(&text).contains("prelude::*")
+        || tokens::mentions(&quote!(#output #queries), &["__prove"])
+    {
+        let description = inventory::describe(&items, &mut symbolic);
+        output.extend(unlinted(&quote!(#description #queries)));
+        let queries = unlinted(&queries);
+        generated = Some(quote! { use super::__MODULE; #queries });
     }
     let symbolic: Vec<_> = symbolic.into_iter().map(symbolic::convert).collect();
     let lazy = rules.first().and_then(|_| lazy::convert(symbolic.clone()));
@@ -129,10 +175,12 @@ fn all_forms(text: TokenStream, depth: usize, variants: &[Variant]) -> Result<To
         output.extend(implement_provable(rule, &quote!(#proved::#alias), variants));
     }
     for (name, form) in [(quote!(symbolic), Some(symbolic)), (quote!(__lazy), lazy)] {
-        output.extend(form.as_deref().map(complete).map(|form| quote! {
-            #[doc(hidden)]
-            #[allow(unused, unreachable_pub, nonstandard_style, clippy::all, reason = "the native form is linted")]
-            pub mod #name { #import #form #(#aliases)* }
+        output.extend(form.as_deref().map(complete).map(|form| {
+            quote! {
+                #[doc(hidden)]
+                #[allow(unused, unreachable_pub, clippy::all, reason = "the native form is linted")]
+                pub mod #name { #generated #form #(#aliases)* }
+            }
         }));
     }
     Ok(output)
@@ -151,10 +199,10 @@ fn implement_provable(block: &ItemImpl, form: &TokenStream, variants: &[Variant]
             fn text() -> __prove::Text {
                 __prove::Text {
                     rule: __prove::Rule::#rule,
-                    module: &__MODULE,
+                    module: &__MODULE.module,
                     written: &[#(#written),*],
                     forms: [<Self as __prove::Form>::form, <#form as __prove::Form>::form],
-                    variants: vec![#(#variants),*],
+                    variants: ::std::vec![#(#variants),*],
                 }
             }
         }

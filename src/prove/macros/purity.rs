@@ -7,8 +7,9 @@ use proc_macro2::{Ident, TokenStream, TokenTree};
 use quote::ToTokens as _;
 use syn::{Error, Item, Path, Result, UseTree};
 
+use crate::data;
+use crate::inventory::DERIVES;
 use crate::tokens::flatten;
-use crate::{data, symbolic};
 
 const STD: &str = "core, std";
 
@@ -43,8 +44,13 @@ pub(crate) fn check(items: &[Item]) -> Result<()> {
 /// The symbolic form derives the traits of `std`, so the native one must not use another macro of the same name.
 fn check_derive(path: &Path) -> Result<()> {
     let names: Vec<_> = path.segments.iter().map(|it| &it.ident).collect();
+    let has_methods = |name: &Ident| {
+        DERIVES
+            .iter()
+            .any(|(known, methods)| name == known && !methods.is_empty())
+    };
     match &names[..] {
-        [first, .., last] if !is_one_of(first, STD) && symbolic::is_kept(last) => {
+        [first, .., last] if !is_one_of(first, STD) && has_methods(last) => {
             Err(refusal(first, &format!("derive the `{last}` of `std`")))
         }
         _ => Ok(()),

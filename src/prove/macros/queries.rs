@@ -3,9 +3,10 @@
 
 use proc_macro2::TokenStream;
 use quote::quote;
-use syn::{FnArg, ImplItemFn, Item, ItemImpl, Type};
+use syn::visit::{self, Visit};
+use syn::{Attribute, Expr, FnArg, ImplItemFn, Item, ItemImpl, Lit, Meta, Type};
 
-use crate::tokens::{mentions, text_of, words};
+use crate::tokens::{text_of, words};
 use crate::{blocks, is_public, methods, owner_of, rule_of, trait_of};
 
 /// Implements `Form` for the type of a rule's block. The code is valid in every form.
@@ -27,11 +28,11 @@ pub(crate) fn implement(rule: &ItemImpl, items: &[Item]) -> TokenStream {
     }
     let functions = rule_of(rule);
     quote! {
-        #[allow(unused, deprecated, clippy::all, reason = "generated")]
+        #[allow(unused, clippy::all, reason = "generated")]
         impl __prove::Form for #state {
             fn form() -> __prove::Functions {
                 use __prove::Unsupported as _;
-                (__prove::#functions::<Self>(), vec![#(#queries),*])
+                (__prove::#functions::<Self>(), ::std::vec![#(#queries),*])
             }
         }
     }
@@ -42,14 +43,14 @@ fn query(owner: &str, path: &TokenStream, method: &ImplItemFn) -> Option<TokenSt
     let signature = &method.sig;
     let receiver = signature.receiver()?;
     let changes_state = receiver.reference.is_some() && receiver.mutability.is_some();
-    // A returned function or iterator would not run, and an associated type cannot be named outside of its trait.
-    let is_opaque = mentions(&signature.output, &["fn"])
-        || mentions(signature, &["impl", "dyn", "async", "where"])
-        || text_of(&signature.inputs).contains("Self::")
+    let mut types = OpaqueTypes::default();
+    types.visit_signature(signature);
+    let is_opaque = types.is_found
+        || signature.asyncness.is_some()
         || receiver.colon_token.is_some()
+        || signature.generics.where_clause.is_some()
         || !signature.generics.params.is_empty();
-    let mut attributes = method.attrs.iter();
-    if changes_state || is_opaque || attributes.any(|it| text_of(it).contains("#Panics")) {
+    if changes_state || is_opaque || method.attrs.iter().any(documents_panics) {
         return None;
     }
     let mut parameters = Vec::new();
@@ -71,11 +72,62 @@ fn query(owner: &str, path: &TokenStream, method: &ImplItemFn) -> Option<TokenSt
     // The closure returns `None` if the type of a parameter is not `Data`.
     Some(quote!((|| ::std::option::Option::Some(__prove::Function {
         name: #name,
-        parameters: vec![#(#parameters),*],
+        parameters: ::std::vec![#(#parameters),*],
         result: <() as __prove::Data>::shape(),
         call: |values| {
             let _ = #path::#method(#(#arguments),*);
             __prove::Data::to_value(&())
         },
     }))()))
+}
+
+/// Returns whether an attribute is documentation with the heading `Panics`.
+fn documents_panics(attribute: &Attribute) -> bool {
+    if let Meta::NameValue(pair) = &attribute.meta
+        && pair.path.is_ident("doc")
+        && let Expr::Lit(syn::ExprLit {
+            lit: Lit::Str(text),
+            ..
+        }) = &pair.value
+    {
+        return text
+            .value()
+            .split('#')
+            .skip(1)
+            .any(|heading| heading.trim_start().starts_with("Panics"));
+    }
+    false
+}
+
+/// Finds the types in a signature that keep a proof from covering its function.
+#[derive(Default)]
+struct OpaqueTypes {
+    is_in_parameter: bool,
+    is_found: bool,
+}
+
+impl Visit<'_> for OpaqueTypes {
+    fn visit_fn_arg(&mut self, parameter: &FnArg) {
+        self.is_in_parameter = true;
+        visit::visit_fn_arg(self, parameter);
+        self.is_in_parameter = false;
+    }
+
+    fn visit_type(&mut self, kind: &Type) {
+        self.is_found |= match kind {
+            // A proof cannot make up a function or an iterator, and a returned one would not run.
+            Type::BareFn(_) | Type::ImplTrait(_) | Type::TraitObject(_) => true,
+            // An associated type cannot be named outside of its trait.
+            Type::Path(syn::TypePath { qself, path }) if self.is_in_parameter => {
+                qself.is_some() || path.segments.len() > 1 && path.segments[0].ident == "Self"
+            }
+            _ => false,
+        };
+        visit::visit_type(self, kind);
+    }
+
+    fn visit_lifetime(&mut self, lifetime: &syn::Lifetime) {
+        // An argument lives only as long as the call.
+        self.is_found |= self.is_in_parameter && lifetime.ident == "static";
+    }
 }

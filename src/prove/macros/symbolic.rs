@@ -23,7 +23,8 @@ pub(crate) fn convert(mut item: Item) -> Item {
         | Item::Enum(syn::ItemEnum { attrs, vis, .. }) => {
             let names = data::derived(attrs).filter_map(|mut path| path.segments.pop());
             let derives: Vec<_> = names.filter(|name| is_kept(&name.value().ident)).collect();
-            *attrs = vec![parse_quote!(#[derive(#(#derives),*)])];
+            attrs.retain(is_lint_level);
+            attrs.push(parse_quote!(#[derive(#(#derives),*)]));
             *vis = parse_quote!(pub);
         }
         Item::Const(syn::ItemConst { vis, .. })
@@ -38,8 +39,12 @@ pub(crate) fn convert(mut item: Item) -> Item {
 }
 
 /// Returns whether the symbolic form keeps a derive.
-pub(crate) fn is_kept(derive: &syn::Ident) -> bool {
+fn is_kept(derive: &syn::Ident) -> bool {
     DERIVES.iter().any(|(name, _)| derive == name)
+}
+
+fn is_lint_level(attribute: &syn::Attribute) -> bool {
+    attribute.path().is_ident("allow") || attribute.path().is_ident("expect")
 }
 
 /// Adjusts a relative import for a module that is `depth` levels deeper.
@@ -166,17 +171,28 @@ impl VisitMut for Converter {
     }
 
     fn visit_field_mut(&mut self, field: &mut syn::Field) {
-        field.attrs.clear();
+        field.attrs.retain(is_lint_level);
+        self.visit_attributes_mut(&mut field.attrs);
         self.visit_visibility_mut(&mut field.vis);
     }
 
     fn visit_variant_mut(&mut self, variant: &mut syn::Variant) {
-        variant.attrs.retain(|it| it.path().is_ident("default"));
+        variant
+            .attrs
+            .retain(|it| it.path().is_ident("default") || is_lint_level(it));
+        self.visit_attributes_mut(&mut variant.attrs);
         self.visit_fields_mut(&mut variant.fields);
     }
 
-    fn visit_attributes_mut(&mut self, attributes: &mut Vec<syn::Attribute>) {
-        attributes.retain(|attribute| !attribute.path().is_ident("expect"));
+    /// A lint that the native form expects may or may not occur in this one.
+    fn visit_attribute_mut(&mut self, attribute: &mut syn::Attribute) {
+        if let syn::Meta::List(list) = &mut attribute.meta
+            && list.path.is_ident("expect")
+        {
+            list.path = parse_quote!(allow);
+            attribute.pound_token = Default::default();
+            attribute.bracket_token = Default::default();
+        }
     }
 
     fn visit_pat_mut(&mut self, _: &mut syn::Pat) {}

@@ -1,6 +1,6 @@
 //! Questions about the tokens of any piece of code.
 
-use proc_macro2::TokenTree;
+use proc_macro2::{Group, TokenStream, TokenTree};
 use quote::ToTokens;
 
 /// Returns all tokens in order. The contents of a group follow the group.
@@ -13,6 +13,20 @@ pub(crate) fn flatten(code: &impl ToTokens) -> Vec<TokenTree> {
         }
     }
     tokens
+}
+
+/// Replaces each token that is not a group. The groups get the span of the running macro.
+pub(crate) fn replace(
+    code: &impl ToTokens,
+    change: &impl Fn(TokenTree) -> TokenStream,
+) -> TokenStream {
+    let replaced = code.to_token_stream().into_iter().map(|token| match token {
+        TokenTree::Group(group) => {
+            Group::new(group.delimiter(), replace(&group.stream(), change)).into_token_stream()
+        }
+        _ => change(token),
+    });
+    replaced.collect()
 }
 
 /// Returns the identifiers and the keywords.

@@ -8,6 +8,7 @@ use super::leaves::{load, store};
 use super::paths::{branch, for_every_key};
 use super::term::{Head, Term};
 use crate::coverage;
+use crate::coverage::Running;
 use crate::data::{Data, Key};
 use crate::property::ensure;
 use crate::shape::Shape;
@@ -143,6 +144,8 @@ impl<K: Key, V: Data + Default> PartialEq for Map<K, V> {
 
 impl<K: Key, V: Data + Default> Data for Map<K, V> {
     fn shape() -> Shape {
+        // The default of a recursive `V` asks for this shape again.
+        let _call = Running::start();
         Shape::of_map::<K, V>()
     }
 
