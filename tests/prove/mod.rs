@@ -13,6 +13,8 @@ mod command;
 #[allow(dead_code, reason = "these tests have no models")]
 mod console;
 mod coverage;
+#[cfg(unix)]
+mod harmless;
 mod integers;
 mod lockstep;
 mod records;
