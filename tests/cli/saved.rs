@@ -1,5 +1,6 @@
-//! Tests that data stored by the first release still opens completely. `tests/cli/saved` holds that release's files and
-//! the values that it read back (`expected.json`). Databases and long files are compressed with gzip.
+//! Tests that data stored by earlier releases still opens completely. `tests/cli/saved` holds their files and the values
+//! that they read back (`expected.json`). `format5` is from 0.1.2, and the rest from the first release.
+//! Databases and long files are compressed with gzip.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -189,6 +190,21 @@ fn saved_counter_stores_open_and_keep_counting() {
     }
     shared.writer().increment("/").unwrap();
     assert_eq!(shared.read("/"), 4);
+}
+
+/// The nodes ran with `--durability on-demand`. The log of `killed` has flagged records, of which the last are unsynced.
+#[test]
+fn saved_counter_stores_of_format_5_keep_unsynced_counts() {
+    let (home, expected) = copied("format5");
+    for name in ["killed.redb", "stopped.redb"] {
+        let file = home.path().join(name);
+        let verified = concord(&["verify", file.to_str().unwrap()], b"");
+        assert_eq!(verified.code, 0, "{verified:?}");
+        let counter = SharedCounter::open(file, "a", Offline, Durability::EachIncrement).unwrap();
+        for (key, count) in &expected {
+            assert_eq!(json!(counter.read(key)), *count, "{name}: {key}");
+        }
+    }
 }
 
 #[test]
