@@ -178,6 +178,10 @@ pub mod prove {
     #[cfg(doctest)]
     #[doc = include_str!("prove/example.md")]
     struct Example;
+
+    #[cfg(doctest)]
+    #[doc = include_str!("prove/hidden_methods.md")]
+    struct HiddenMethods;
 }
 
 /// The counterexamples, statistics and errors that checks return.

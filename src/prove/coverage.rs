@@ -36,34 +36,6 @@ pub struct Module {
     pub overflow: fn() -> u8,
 }
 
-/// A module and its place in its crate.
-pub struct Source {
-    pub module: Module,
-    /// The path of the module.
-    pub path: &'static str,
-    /// The names of the structs and enums that have parameters.
-    pub generic_types: &'static [&'static str],
-}
-
-impl Source {
-    /// Records the use of this source, and calls [`Module::enter`].
-    pub fn enter(&'static self, index: usize, methods: &[Method]) -> Running {
-        SOURCES.with_borrow_mut(|all| {
-            if !all.iter().any(|known| ptr::eq(*known, self)) {
-                all.push(self);
-            }
-        });
-        self.module.enter(index, methods)
-    }
-
-    /// Returns whether this module can call private methods that the probes of another one cannot see.
-    fn sees_more_than(&self, other: &Self) -> bool {
-        let parent = self.path.trim_end_matches(|letter| letter != ':');
-        self.path.split("::").next() == other.path.split("::").next()
-            && !other.path.starts_with(parent)
-    }
-}
-
 /// A type, a member that it gets from a trait, whether the module has that member's body, and whether the native type
 /// also has an inherent member of this name.
 pub type Member = (&'static str, &'static str, bool, bool);
@@ -82,7 +54,6 @@ struct Used {
 
 thread_local! {
     static USED: RefCell<Vec<Used>> = RefCell::default();
-    static SOURCES: RefCell<Vec<&'static Source>> = RefCell::default();
     static DEPTH: Cell<usize> = Cell::default();
 }
 
@@ -183,30 +154,15 @@ impl Coverage {
 
     /// Accounts for the inherent members that hide those of traits, or could do so.
     fn add_hidden(&mut self, used: &Used, all: &[Used]) {
-        let sources = SOURCES.with_borrow(Vec::clone);
-        let source = sources
-            .iter()
-            .find(|source| ptr::eq(&source.module, used.module));
         for (owner, member, is_written, is_hidden) in (used.module.probes)() {
-            let generic = source.filter(|source| source.generic_types.contains(&owner));
             let is_called = all.iter().any(|it| it.module.called.contains(&member));
             let method = (owner, member);
             let has_run = all.iter().any(|it| it.dispatched.contains(&method));
             if is_hidden && is_called && (has_run || !is_written) {
                 self.object(owner, member);
-            } else if is_hidden && (is_written || generic.is_some()) && owner != "Int" {
+            } else if is_hidden && is_written && owner != "Int" {
                 let name = format!("`{owner}::{member}` outside of the module");
                 self.unproved.insert(name);
-            } else if let Some(own) = generic
-                && (has_run || !is_written)
-                && sources.iter().any(|caller| {
-                    caller.sees_more_than(own) && caller.module.called.contains(&member)
-                })
-            {
-                let assumed = format!(
-                    "no private method of `{owner}` outside of its module hides a proved one"
-                );
-                self.assumptions.insert(assumed);
             }
         }
         // The module of a type has probed only for the traits that it knows.
@@ -268,53 +224,10 @@ impl Coverage {
 /// The type of a member that a probe has not found.
 pub struct Absent;
 
-/// Returns whether a probe has found an inherent member. Otherwise it has a pair of `Absent` and the probed type.
+/// Returns whether a probe has found an inherent member.
 pub fn is_inherent<T>(_member: T) -> bool {
-    !type_name::<T>()
-        .trim_start_matches('(')
-        .starts_with(type_name::<Absent>())
+    type_name::<T>() != type_name::<Absent>()
 }
-
-/// Compiles only if a probe of all instances of a type finds the same member as the probe of one instance.
-pub fn unify<T>(_of_any: &mut T, _of_one: &mut T) {}
-
-/// Returns whether provable code has called this method of a trait on a type, or has dereferenced that type.
-pub fn has_reached(owner: &'static str, method: &'static str) -> bool {
-    USED.with_borrow(|all| {
-        let has_run = |name| {
-            all.iter()
-                .any(|used| used.dispatched.contains(&(owner, name)))
-        };
-        [method, "deref", "deref_mut"].into_iter().any(has_run)
-    })
-}
-
-/// A probed member that is a function.
-pub trait Callable<Parameters> {
-    /// Returns whether the number of parameters, including `self`, is one of these.
-    fn may_take(self, counts: &[usize]) -> bool;
-}
-
-macro_rules! callable {
-    ($($count:literal($($parameter:ident)*))*) => {$(
-        impl<F: FnOnce($($parameter),*) -> R, R, $($parameter),*> Callable<($($parameter,)*)> for F {
-            fn may_take(self, counts: &[usize]) -> bool {
-                counts.contains(&$count)
-            }
-        }
-    )*};
-}
-
-callable!(0() 1(A) 2(A B) 3(A B C) 4(A B C D) 5(A B C D E));
-
-/// Any probed member. Its method borrows, so a call prefers that of [`Callable`].
-pub trait Uncallable {
-    fn may_take(&self, _counts: &[usize]) -> bool {
-        true
-    }
-}
-
-impl<T> Uncallable for T {}
 
 /// Tests whether a type implements a trait. Its inherent items exist only if so, and then hide those of [`Unsupported`].
 pub struct Probe<T: ?Sized>(PhantomData<T>);

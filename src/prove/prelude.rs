@@ -8,10 +8,7 @@ pub use crate::traits::{OpBased, StateBased, StateMachine};
 /// The names that generated code uses.
 #[doc(hidden)]
 pub mod __prove {
-    pub use crate::coverage::{
-        Absent, Callable, Member, Module, Probe, Source, Uncallable, Unsupported, has_reached,
-        is_inherent, unify,
-    };
+    pub use crate::coverage::{Absent, Member, Module, Probe, Unsupported, is_inherent};
     pub use crate::data::{Data, Key};
     pub use crate::shape::Shape;
     pub use crate::symbolic::int::literal;
@@ -20,6 +17,10 @@ pub mod __prove {
     pub use crate::text::*;
     pub use crate::value::Value;
     pub use concord_prove_macros::Unlinted;
+
+    pub mod accessor {
+        pub use crate::accessor::*;
+    }
 }
 
 /// The prelude of the symbolic form.

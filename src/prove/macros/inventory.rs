@@ -7,11 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proc_macro2::{TokenStream, TokenTree};
 use quote::{format_ident, quote};
-use syn::visit::{self, Visit};
 use syn::visit_mut::{self, VisitMut};
-use syn::{Block, DeriveInput, GenericParam, Ident, ImplItem, Item, TraitItem, parse_quote};
+use syn::{Block, DeriveInput, Ident, ImplItem, Item, TraitItem, parse_quote};
 
-use crate::tokens::{flatten, mentions, replace, text_of, words};
+use crate::accessors::AccessorProbe;
+use crate::tokens::{flatten, replace, text_of};
 use crate::{blocks, data, is_public, methods, name_of, owner_of, rule_of, trait_of};
 
 /// The traits that the symbolic form can derive, with their methods.
@@ -31,31 +31,6 @@ const HINTS: &str = "precondition invariant agrees leads subsumes is_equivalent 
 
 /// The methods that blanket implementations give to every type.
 const BLANKET: &[&str] = &["into", "try_into", "to_owned"];
-
-/// The way to tell whether proved code may use a member that a type gets from a trait.
-#[derive(Clone, Copy, PartialEq)]
-enum Origin {
-    /// A block for the type has its body, which records its calls.
-    Written,
-    /// The default body in a trait records its calls, or the type's `deref` does.
-    Indirect,
-    /// It is a derived method or a hint. A call compiles in both forms, so only a method with as many parameters can hide it.
-    Provided,
-    /// Any use of its name counts.
-    Unknown,
-}
-
-/// Returns the numbers of parameters that a provided method can have, including `self`.
-fn parameter_counts(method: &Ident) -> &'static [usize] {
-    match &*method.to_string() {
-        "default" => &[0],
-        "clone" | "invariant" => &[1],
-        "clamp" | "leads" => &[3],
-        "precondition" => &[2, 3],
-        "effect" => &[3, 4, 5],
-        _ => &[2],
-    }
-}
 
 /// The entries of `Module::functions`.
 struct Functions(Vec<TokenStream>);
@@ -104,8 +79,16 @@ impl VisitMut for Functions {
     }
 }
 
-/// Returns the static `__MODULE` for the native `items`, and makes the `symbolic` ones record their calls in it.
-pub(crate) fn describe(items: &[Item], symbolic: &mut [Item]) -> TokenStream {
+/// The generated items that describe and guard a module.
+pub(crate) struct Inventory {
+    /// The static `__MODULE`, the probes and the guards.
+    pub(crate) native: TokenStream,
+    /// The stand-ins for outside accessors, which each symbolic form needs.
+    pub(crate) stand_ins: TokenStream,
+}
+
+/// Returns the inventory of the native `items`, and makes the `symbolic` ones record their calls in `__MODULE`.
+pub(crate) fn describe(items: &[Item], symbolic: &mut [Item]) -> Inventory {
     let mut functions = Functions(Vec::new());
     for item in symbolic {
         functions.visit_item_mut(item);
@@ -113,7 +96,8 @@ pub(crate) fn describe(items: &[Item], symbolic: &mut [Item]) -> TokenStream {
     let functions = functions.0;
     let called = called_names(items);
     let mut names = BTreeSet::new();
-    let [mut types, mut generic_types, mut probes, mut guards] = [const { Vec::new() }; 4];
+    let [mut types, mut probes, mut guards, mut constants] = [const { Vec::new() }; 4];
+    let mut stand_ins = TokenStream::new();
     let mut assumptions = Vec::new();
     for declared in items.iter().filter_map(data::declaration) {
         let name = &declared.ident;
@@ -122,33 +106,43 @@ pub(crate) fn describe(items: &[Item], symbolic: &mut [Item]) -> TokenStream {
         if text_of(&declared).contains("#[serde(") {
             assumptions.push(format!("the `serde` attributes of `{name}` lose no data"));
         }
-        let (parameters, arguments, conditions) = declared.generics.split_for_impl();
-        let mut probed = quote!(super::#name);
-        let is_generic = !declared.generics.params.is_empty();
-        if is_generic {
-            generic_types.push(quote!(stringify!(#name)));
-            guards.push(
-                quote!(impl #parameters MustNotImplementDrop for #name #arguments #conditions {}),
-            );
-            let Some(instance) = instance_of(&declared, items) else {
-                // These items hide nothing, but conflict with any inherent item of their name.
-                let located = |it| format_ident!("{it}", span = name.span());
-                let members = members.into_keys().map(located);
-                guards.push(
-                    quote!(impl #parameters #name #arguments #conditions { #(fn #members() {})* }),
-                );
-                continue;
-            };
-            let alias = format_ident!("__Instance{}", name);
-            guards.push(quote!(pub(super) type #alias = #instance;));
-            probed = quote!(super::__guards::#alias);
-        }
-        for (member, origin) in members {
-            probes.push(probe(name, &probed, &member, origin));
-            names.insert(member);
-        }
-        if !is_generic {
-            probes.push(quote!((stringify!(#name), "drop", true, <Probe<#probed>>::HAS_DROP)));
+        if declared.generics.params.is_empty() {
+            for (member, is_written) in members {
+                let mut found = quote!(is_inherent(super::#name::#member));
+                // A call that reaches the accessor would reach the method of `Ord` in the symbolic form, and lack an argument.
+                if !is_written
+                    && let Some(AccessorProbe {
+                        constant,
+                        definition,
+                        ..
+                    }) = AccessorProbe::new(&declared, &member, items)
+                {
+                    found.extend(quote!(&& #constant == super::__prove::accessor::NONE));
+                    constants.push(definition);
+                }
+                probes.push(quote!((stringify!(#name), stringify!(#member), #is_written, #found)));
+                names.insert(member);
+            }
+            probes.push(quote!((stringify!(#name), "drop", true, <Probe<super::#name>>::HAS_DROP)));
+        } else {
+            // A generic type cannot be probed for all of its arguments. These items hide nothing, but conflict with
+            // any inherent item of their name, and with an implementation of `Drop`.
+            let (parameters, arguments, conditions) = declared.generics.split_for_impl();
+            let mut reserved = Vec::new();
+            for member in members.into_keys() {
+                if let Some(probe) = AccessorProbe::new(&declared, &member, items) {
+                    guards.push(probe.reservation());
+                    stand_ins.extend(probe.stand_in());
+                    constants.push(probe.definition);
+                    names.insert(member);
+                } else {
+                    reserved.push(format_ident!("{member}", span = name.span()));
+                }
+            }
+            guards.push(quote! {
+                impl #parameters #name #arguments #conditions { #(fn #reserved() {})* }
+                impl #parameters MustNotImplementDrop for #name #arguments #conditions {}
+            });
         }
     }
     // Native integers have many inherent methods that symbolic ones lack.
@@ -167,32 +161,29 @@ pub(crate) fn describe(items: &[Item], symbolic: &mut [Item]) -> TokenStream {
         assumptions.push("no trait that is implemented elsewhere hides a proved method".to_owned());
     }
     let [called, names] = [called, names].map(BTreeSet::into_iter);
-    quote! {
+    let native = quote! {
         #[allow(unused, reason = "a module may have no functions")]
-        static __MODULE: __prove::Source = __prove::Source {
-            module: __prove::Module {
-                functions: &[#(#functions),*],
-                types: &[#(#types),*],
-                called: &[#(stringify!(#called)),*],
-                assumptions: &[#(#assumptions),*],
-                probes: __probes::all,
-                overflow: || ::std::hint::black_box(255_u8) + 1,
-            },
-            path: ::std::module_path!(),
-            generic_types: &[#(#generic_types),*],
+        static __MODULE: __prove::Module = __prove::Module {
+            functions: &[#(#functions),*],
+            types: &[#(#types),*],
+            called: &[#(stringify!(#called)),*],
+            assumptions: &[#(#assumptions),*],
+            probes: __probes::all,
+            overflow: || ::std::hint::black_box(255_u8) + 1,
         };
 
         // No other trait is in scope here, so a path finds an inherent item or else the constant of `Fallback`.
         #[no_implicit_prelude]
         #[allow(unused, warnings, clippy::all, reason = "a probe may name an unstable method of the integers")]
         mod __probes {
-            use ::std::{marker::{PhantomData, Sized}, stringify};
-            use super::__prove::{Absent, Callable as _, Probe, Uncallable as _, Unsupported as _};
-            use super::__prove::{has_reached, is_inherent, unify};
+            use ::std::stringify;
+            use super::__prove::{Absent, Probe, Unsupported as _, is_inherent};
 
-            trait Fallback { #(const #names: (Absent, PhantomData<Self>) = (Absent, PhantomData);)* }
+            trait Fallback { #(const #names: Absent = Absent;)* }
 
-            impl<T: ?Sized> Fallback for T {}
+            impl<T: ?::std::marker::Sized> Fallback for T {}
+
+            #(#constants)*
 
             pub(super) fn all() -> ::std::vec::Vec<super::__prove::Member> {
                 ::std::vec![#(#probes),*]
@@ -206,78 +197,8 @@ pub(crate) fn describe(items: &[Item], symbolic: &mut [Item]) -> TokenStream {
             impl<__T: ::std::ops::Drop> MustNotImplementDrop for __T {}
             #(#guards)*
         }
-    }
-}
-
-/// Returns the code that builds a `Member`. `probed` is the type `name`, or one of its instances.
-fn probe(name: &Ident, probed: &TokenStream, member: &Ident, origin: Origin) -> TokenStream {
-    let names = quote!(stringify!(#name), stringify!(#member));
-    let counts = parameter_counts(member);
-    let may_hide = match origin {
-        Origin::Written | Origin::Unknown => quote!(true),
-        Origin::Indirect => quote!(has_reached(#names)),
-        Origin::Provided => {
-            quote!(has_reached(#names) || #probed::#member.may_take(&[#(#counts),*]))
-        }
     };
-    let is_written = origin == Origin::Written;
-    quote!({
-        // The first path is resolved before the arguments of its type are inferred, so it finds a member of any instance.
-        let mut members = (super::#name::#member, #probed::#member);
-        unify(&mut members.0, &mut members.1);
-        (#names, #is_written, is_inherent(members.1) && (#may_hide))
-    })
-}
-
-/// Returns an instance of a generic type: the first that the module names, or else data whose arguments are integers.
-fn instance_of(declared: &DeriveInput, items: &[Item]) -> Option<TokenStream> {
-    let name = &declared.ident;
-    let mut search = InstanceSearch { name, found: None };
-    for item in items {
-        match item {
-            Item::Type(alias) if alias.generics.params.is_empty() => search.visit_type(&alias.ty),
-            Item::Impl(block) if block.generics.params.is_empty() => {
-                search.visit_type(&block.self_ty)
-            }
-            Item::Struct(record) if record.generics.params.is_empty() => search.visit_item(item),
-            Item::Enum(choice) if choice.generics.params.is_empty() => search.visit_item(item),
-            _ => {}
-        }
-    }
-    let generics = &declared.generics;
-    let holds_for_integers = |bound: &String| {
-        ["Data", "Key"].contains(&&**bound) || DERIVES.iter().any(|(known, _)| known == bound)
-    };
-    let arguments = generics.params.iter().map(|parameter| match parameter {
-        GenericParam::Type(kind) if words(&kind.bounds).iter().all(holds_for_integers) => {
-            Some(quote!(u64))
-        }
-        GenericParam::Const(length) if text_of(&length.ty) == "usize" => Some(quote!(1)),
-        _ => None,
-    });
-    let is_plain = data::derives(declared, "PartialEq") && generics.where_clause.is_none();
-    let arguments = arguments.collect::<Option<Vec<_>>>().filter(|_| is_plain);
-    // An alias cannot elide a lifetime.
-    let named = search
-        .found
-        .filter(|_| generics.lifetimes().next().is_none());
-    named.or(arguments.map(|arguments| quote!(#name<#(#arguments),*>)))
-}
-
-/// Finds the first instance of a generic type that an alias can name.
-struct InstanceSearch<'a> {
-    name: &'a Ident,
-    found: Option<TokenStream>,
-}
-
-impl Visit<'_> for InstanceSearch<'_> {
-    fn visit_type_path(&mut self, kind: &syn::TypePath) {
-        let is_closed = !mentions(kind, &["Self"]) && !text_of(kind).contains(['&', '\'']);
-        if is_closed && kind.path.segments[0].ident == *self.name {
-            self.found.get_or_insert(quote!(#kind));
-        }
-        visit::visit_type_path(self, kind);
-    }
+    Inventory { native, stand_ins }
 }
 
 /// Returns the names after a dot or a path separator.
@@ -291,13 +212,14 @@ fn called_names(items: &[Item]) -> BTreeSet<Ident> {
     names.collect()
 }
 
-/// Returns the names that a type gets from traits, and adds a guard for each other method that is called.
+/// Returns the names that a type gets from traits, each with whether this module has its body. Adds a guard for
+/// each other method that is called.
 fn trait_members(
     declared: &DeriveInput,
     items: &[Item],
     called: &BTreeSet<Ident>,
     guards: &mut Vec<TokenStream>,
-) -> BTreeMap<Ident, Origin> {
+) -> BTreeMap<Ident, bool> {
     let resolve = |name: String, item: &Item| match item {
         Item::Type(alias) if alias.ident == name => name_of(&alias.ty),
         _ => name,
@@ -315,44 +237,19 @@ fn trait_members(
     let derived = DERIVES.iter().filter(|it| has(it.0)).map(|it| it.1);
     let hints = own.iter().find_map(|it| rule_of(it)).map(|_| HINTS);
     for name in derived.chain(hints).flat_map(str::split_whitespace) {
-        members.insert(format_ident!("{name}"), Origin::Provided);
+        members.insert(format_ident!("{name}"), false);
     }
     for (_, name) in declared_members(items).filter(|(owner, _)| has(&owner.to_string())) {
-        // Nothing records the use of a constant.
-        let is_constant = |member: &TraitItem| matches!(member, TraitItem::Const(constant) if constant.ident == *name);
-        if items
-            .iter()
-            .any(|item| matches!(item, Item::Trait(owner) if owner.items.iter().any(is_constant)))
-        {
-            members.insert(name.clone(), Origin::Unknown);
-        }
-        members.entry(name.clone()).or_insert(Origin::Indirect);
+        members.insert(name.clone(), false);
     }
-    // `Iterator` and `Deref` give a type methods whose names are unknown here.
+    // These traits give a type methods whose names are unknown here.
+    let is_open_ended = has("Deref") || has("Iterator");
     for name in called {
         let text = name.to_string();
-        let is_method = text.starts_with(char::is_lowercase);
-        if BLANKET.contains(&&*text) || is_method && has("Iterator") {
-            members.insert(name.clone(), Origin::Unknown);
-        } else if is_method && has("Deref") {
-            // The type may get one of these from a trait instead of its target, and then nothing records the call.
-            let lists = DERIVES
-                .iter()
-                .map(|(_, methods)| *methods)
-                .chain([HINTS, "clone_into from try_from"]);
-            let is_unrecorded = lists
-                .flat_map(str::split_whitespace)
-                .any(|known| known == text);
-            let origin = if is_unrecorded {
-                Origin::Unknown
-            } else {
-                Origin::Indirect
-            };
-            members.entry(name.clone()).or_insert(origin);
+        if BLANKET.contains(&&*text) || is_open_ended && text.starts_with(char::is_lowercase) {
+            members.insert(name.clone(), false);
         }
     }
-    let is_generic = !declared.generics.params.is_empty();
-    let mut hidden = BTreeSet::new();
     // An inherent item of this module hides a member in both forms, so the inherent blocks come last.
     own.sort_by_key(|block| block.trait_.is_none());
     for block in own {
@@ -363,18 +260,8 @@ fn trait_members(
                 _ => continue,
             };
             if block.trait_.is_some() {
-                let origin = match (item, members.get(name)) {
-                    // Another instance of the type may still have the provided method.
-                    (ImplItem::Fn(_), Some(Origin::Provided)) if is_generic => Origin::Provided,
-                    (ImplItem::Fn(_), _) => Origin::Written,
-                    _ => Origin::Unknown,
-                };
-                members.insert(name.clone(), origin);
-            } else if members.remove(name).is_some() {
-                hidden.insert(name);
-            } else if let ImplItem::Fn(method) = item
-                && !hidden.contains(name)
-            {
+                members.insert(name.clone(), matches!(item, ImplItem::Fn(_)));
+            } else if let (None, ImplItem::Fn(method)) = (members.remove(name), item) {
                 guards.extend(guard(block, &method.sig).filter(|_| called.contains(name)));
             }
         }

@@ -1,5 +1,6 @@
 //! The attribute `concord::prove::provable`.
 
+mod accessors;
 mod data;
 mod inventory;
 mod lazy;
@@ -35,7 +36,8 @@ use variant::Variant;
 /// | could not find `symbolic` in … | An import from a module that is not provable. |
 /// | expected `Int<u64>`, found integer | A literal in a pattern or in an untyped `let`. Write `x == 0` or `let n: u64 = 0`. |
 /// | no method or operator for `Int<u64>` | An operation that provable integers do not have. |
-/// | duplicate definitions, mismatched types or type annotations needed, at `#[provable]` or at a type | A method outside the module has the name of a trait's method of that type, and cannot be probed: it is generic, or the module names no instance of its type that has it. |
+/// | duplicate definitions or type annotations needed, at `#[provable]` or at a type | A method outside the module has the name of a trait's method, and it or its type is generic. |
+/// | an argument of type `HiddenByOutsideAccessor` is expected | The native form of this call reaches an accessor outside the module. |
 /// | `allow(unused)` incompatible with previous forbid | The symbolic form allows `unused`, `unreachable_pub` and `clippy::all`. Use `deny` for their lints. |
 /// | multiple applicable items in scope | A trait that is implemented outside the module has a method with the name of one of the type's own. |
 /// | conflicting implementations of `MustNotImplementDrop` | A generic type implements `Drop` outside the module. |
@@ -45,7 +47,8 @@ use variant::Variant;
 ///
 /// An inherent method hides a trait's method of the same name. If the inherent method is written outside the module, or belongs
 /// to the integers of `std`, it does so only in the native form. A proof of code that calls such a method ends with an error.
-/// For a derived method such as `max`, any call of that name counts, unless the two methods differ in their number of parameters.
+/// A type that derives `Ord` may still have outside accessors `max` and `min`, whose only parameter is `self` or `&self`. If the type
+/// is generic, its module must see them, and their block must cover all instances without a further bound.
 /// A trait that could hide the method of another trait is listed as a restriction.
 ///
 /// # Records with many flags
@@ -159,10 +162,10 @@ fn all_forms(text: TokenStream, depth: usize, variants: &[Variant]) -> Result<To
     if text_of(&text).contains("prelude::*")
         || tokens::mentions(&quote!(#output #queries), &["__prove"])
     {
-        let description = inventory::describe(&items, &mut symbolic);
-        output.extend(unlinted(&quote!(#description #queries)));
-        let queries = unlinted(&queries);
-        generated = Some(quote! { use super::__MODULE; #queries });
+        let inventory::Inventory { native, stand_ins } = inventory::describe(&items, &mut symbolic);
+        output.extend(unlinted(&quote!(#native #queries)));
+        let additions = unlinted(&quote!(#stand_ins #queries));
+        generated = Some(quote! { use super::__MODULE; #additions });
     }
     let symbolic: Vec<_> = symbolic.into_iter().map(symbolic::convert).collect();
     let lazy = rules.first().and_then(|_| lazy::convert(symbolic.clone()));
@@ -199,7 +202,7 @@ fn implement_provable(block: &ItemImpl, form: &TokenStream, variants: &[Variant]
             fn text() -> __prove::Text {
                 __prove::Text {
                     rule: __prove::Rule::#rule,
-                    module: &__MODULE.module,
+                    module: &__MODULE,
                     written: &[#(#written),*],
                     forms: [<Self as __prove::Form>::form, <#form as __prove::Form>::form],
                     variants: ::std::vec![#(#variants),*],

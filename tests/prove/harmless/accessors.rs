@@ -1,9 +1,9 @@
 //! Tests of methods outside of a module that have the name of a trait's method.
 
-use concord_prove::{Verdict, provable};
+use concord_prove::provable;
 
 use crate::solvers::{assert_forms_agree, run_undecided};
-use crate::{assert_contains, assert_report, proof};
+use crate::{assert_contains, proof};
 
 /// Declares a module with a generic `Peak`, a `Gauge` that raises it by this statement, and further items.
 macro_rules! gauge {
@@ -34,32 +34,29 @@ macro_rules! gauge {
 
 gauge!(
     uncalled,
-    |peak, value| peak.0 = peak.get().max(value).min(9).saturating_add(0),
-    #[derive(Clone, PartialEq)]
-    pub struct Unnamed<K: Key, const N: usize>(List<K, N>);,
+    |peak, value| peak.0 = peak.get().max(value).min(9),
+    #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+    pub struct Bounded<K: Key + Copy, const N: usize>(K);,
     impl<T: Copy> Peak<T> where Self: Clone { fn get(&self) -> T { self.0 } },
     impl std::ops::Deref for Gauge { type Target = u8; fn deref(&self) -> &u8 { &self.0.0 } }
 );
 
-impl<T: Ord> uncalled::Peak<T> {
+impl<T> uncalled::Peak<T> {
     fn max(&self) -> &T {
         &self.0
     }
-    fn lt(&self, _: T) {}
-}
-
-impl uncalled::Peak<u8> {
-    fn min(&mut self) {}
+    fn min(self) -> T {
+        self.0
+    }
 }
 
 impl uncalled::Gauge {
     fn max(self) {}
-    fn min() {}
-    fn saturating_add(&self, _: u8) {}
+    fn min(&self) {}
 }
 
-impl<const N: usize> uncalled::Unnamed<u64, N> {
-    fn ne(&self) {}
+impl<K: concord_prove::prelude::Key + Copy, const N: usize> uncalled::Bounded<K, N> {
+    fn max(&self) {}
 }
 
 #[test]
@@ -67,64 +64,25 @@ fn outside_accessor_that_no_proved_code_calls_is_accepted() {
     assert_forms_agree(proof::<uncalled::Gauge>());
 }
 
-gauge!(by_value, |peak, value| *peak = (*peak).max(Peak(value)));
+gauge!(ordered, |peak, value| *peak =
+    Peak::min(*peak, Peak(9)).max(Peak(value)));
 
-impl<T: Ord> by_value::Peak<T> {
+#[test]
+fn generic_type_without_an_accessor_keeps_the_methods_of_ord() {
+    assert_forms_agree(proof::<ordered::Gauge>());
+}
+
+gauge!(hidden, |peak, value| *peak =
+    Gauge(*peak).max(Gauge(Peak(value))).0);
+
+impl hidden::Gauge {
     fn max(self, other: Self) -> Self {
         Ord::max(self, other)
     }
 }
 
-gauge!(by_reference, |peak, value| *peak =
-    *(&*peak).max(&Peak(value)));
-
-impl by_reference::Peak<u8> {
-    fn max<'a>(&'a self, other: &'a Self) -> &'a Self {
-        Ord::max(self, other)
-    }
-}
-
 #[test]
-fn outside_method_that_hides_one_of_a_generic_type_is_an_error() {
-    for gauge in [proof::<by_value::Gauge>(), proof::<by_reference::Gauge>()] {
-        assert_contains(
-            run_undecided(gauge).error().unwrap(),
-            "`max` of the native `Peak`",
-        );
-    }
-}
-
-gauge!(exported, |peak, value| peak.0 = value);
-
-mod elsewhere {
-    impl super::exported::Peak<u8> {
-        fn max(self, other: Self) -> Self {
-            Ord::max(self, other)
-        }
-    }
-
-    #[concord_prove::provable]
-    pub mod importer {
-        use concord_prove::prelude::*;
-
-        use super::super::exported::Peak;
-
-        #[derive(Clone, Default, PartialEq)]
-        pub struct Gauge(Peak<u8>);
-
-        impl StateMachine for Gauge {
-            type Op = u8;
-
-            fn update(&mut self, value: &u8) {
-                self.0 = self.0.max(Peak(*value));
-            }
-        }
-    }
-}
-
-#[test]
-#[ignore = "needs z3"]
-fn private_method_that_no_probe_can_see_is_a_restriction() {
-    let report = proof::<elsewhere::importer::Gauge>().run();
-    assert_report(&report, Verdict::Proved, "no private method of `Peak`");
+fn outside_method_that_hides_one_of_ord_is_an_error() {
+    let report = run_undecided(proof::<hidden::Gauge>());
+    assert_contains(report.error().unwrap(), "`max` of the native `Gauge`");
 }
