@@ -81,6 +81,8 @@ def help_facts(programs: Programs, command: str) -> Iterator[str]:
     yield f"{command}: requires {' '.join(sorted(required)) or 'nothing'}"
     position = 0
     for section in sections:
+        if section.startswith("More flags"):  # It repeats flags without their values.
+            continue
         for entry in re.split(r"\n(?:  (?=\S)| {6}(?=--))", section)[1:]:
             syntax, text = re.split(r"\s{2,}", entry)[0], " ".join(entry.split())
             values = re.findall(r"[^, ]+", "".join(re.findall(r"\[possible values: (.*?)\]", text)))
@@ -127,7 +129,9 @@ def fields(value: Json, path: str) -> Iterator[str]:
         return
     if isinstance(value, dict):
         for key, child in value.items():
-            yield from fields(child, f"{path}.{key}")
+            # The keys of `checked_by` are the model's properties, but its values have a fixed form.
+            name = "*" if path.endswith(".checked_by") else key
+            yield from fields(child, f"{path}.{name}")
     elif isinstance(value, list):
         for child in value:
             yield from fields(child, f"{path}[]")

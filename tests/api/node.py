@@ -7,16 +7,19 @@ It appends each request to saved/requests.jsonl. Its argument selects a variant:
 - `overcounts`: adds the counts that it receives, up to a maximum.
 - `timed`: has timers with durations, ordered keys, a history invariant and a choice at its start.
 - `live`: keeps instances, derives choices from seeds, and also sends its counts at each call.
-- `error`, `assertion`, `needs_time`: gives that answer to a call.
+- `connected`: sends one count over a connection, describes it, and has a view that reads the clock.
+- `error`, `assertion`, `unsupported`, `needs_time`: gives that answer to a call.
 """
 
 import json
+import os
 import sys
 from typing import Any
 
 Json = Any
 VARIANT = sys.argv[1]
 MAX_COUNT = 2
+OPEN_PORT, CLOSED_PORT = 80, 81
 instances: dict[int, list[int]] = {}
 
 
@@ -44,7 +47,7 @@ def step(request: Json) -> Json:
     for event in request["inputs"]:
         outputs = {}
         match event["type"]:
-            case "call" if VARIANT in ("error", "assertion"):
+            case "call" if VARIANT in ("error", "assertion", "unsupported"):
                 return {VARIANT: "the call failed"}
             case "call" if VARIANT == "needs_time":
                 return {"needs_time": True}
@@ -98,8 +101,52 @@ def describe(request: Json, counts: list[int]) -> Json:
     return {name: value for name, value in fields.items() if name not in skipped}
 
 
+def connected_step(request: Json) -> Json:
+    """Uses every command for connections. When its timer fires, node 0 sends a count to node 1."""
+    [count] = instances[request["instance"]] if request.get("resume") else request["state"] or [0]
+    commands: list[Json] = []
+    for event in request["inputs"]:
+        commands = []
+        match event["type"]:
+            case "timer":
+                count = 1
+                commands = [
+                    {"type": "connect", "connection": 0, "to": 1, "port": OPEN_PORT},
+                    {"type": "keepalive", "connection": 0},
+                    {"type": "write", "connection": 0, "body": count},
+                    {"type": "shutdown", "connection": 0},
+                    {"type": "connect", "connection": 2, "to": 1, "port": CLOSED_PORT},
+                ]
+            case "accept" if event["port"] == CLOSED_PORT:
+                commands = [{"type": "reset", "connection": event["connection"]}]
+            case "data":
+                count = event["body"]
+            case "end":
+                commands = [{"type": "close", "connection": event["connection"]}]
+    if "instance" in request:
+        instances[request["instance"]] = [count]
+    return {
+        "instance": request.get("instance"),
+        "state": [count],
+        "view": count,
+        "view_reads_clock": "instance" in request,
+        "timers": {"send": 1} if request["node"] == 0 and count == 0 else {},
+        "connections": commands,
+        "describes": True,
+        "restrictions": ["one count"],
+    }
+
+
+def answer(request: Json) -> Json:
+    if "describe" in request:
+        return {"text": "a count"}
+    if "invariant" in request:
+        return evaluate(request)
+    return connected_step(request) if VARIANT == "connected" else step(request)
+
+
+assert "CONCORD_NODE" in os.environ, "the node libraries need this variable"
 with open("saved/requests.jsonl", "a") as log:
     for line in sys.stdin:
         print(line, end="", file=log, flush=True)
-        request = json.loads(line)
-        print(json.dumps((evaluate if "invariant" in request else step)(request)), flush=True)
+        print(json.dumps(answer(json.loads(line))), flush=True)

@@ -115,7 +115,113 @@ mod state_machine {
     }
 }
 
-fn proofs() -> [Proof; 4] {
+/// A record with four or more flags, options and enums expands to a third, lazy form.
+#[provable]
+#[variant(needs_both, "A merge drops a flag that one side lacks.", { || other.is_read } => { && other.is_read })]
+mod record {
+    use concord::prove::prelude::*;
+
+    #[derive(Clone, Copy, Default, PartialEq)]
+    pub enum Folder {
+        #[default]
+        Inbox,
+        Archive,
+    }
+
+    #[derive(Clone, Default, PartialEq)]
+    pub struct Mail {
+        is_read: bool,
+        is_selected: bool,
+        label: Option<u8>,
+        folder: Folder,
+    }
+
+    impl StateBased for Mail {
+        type Id = ();
+        type Op = Option<u8>;
+
+        fn update(&mut self, _me: (), label: &Option<u8>) {
+            self.is_read = true;
+            self.is_selected = !self.is_selected;
+            if matches!(self.folder, Folder::Inbox) && self.label.is_none() {
+                self.label = *label;
+                self.folder = Folder::Archive;
+            }
+        }
+
+        fn merge(&mut self, other: &Self) {
+            self.is_read = self.is_read || other.is_read;
+        }
+
+        fn is_equivalent(&self, other: &Self) -> bool {
+            self.is_read == other.is_read
+        }
+    }
+}
+
+/// The expansion calls each query, and must still compile if a proof cannot call one.
+#[provable]
+mod queries {
+    use concord::prove::prelude::*;
+
+    #[derive(Clone, Default, PartialEq)]
+    pub struct Tags(Set<u64>);
+
+    impl OpBased for Tags {
+        type Id = ();
+        type Op = u64;
+        type Message = u64;
+
+        fn prepare(&self, _me: (), tag: &u64) -> u64 {
+            *tag
+        }
+
+        fn apply(&mut self, tag: &u64) {
+            self.0.insert(*tag);
+        }
+
+        fn subsumes(&self, other: &Self) -> bool {
+            other.0.all(|tag| self.has(tag))
+        }
+
+        fn is_equivalent(&self, other: &Self) -> bool {
+            self.subsumes(other) && other.subsumes(self)
+        }
+    }
+
+    impl Tags {
+        pub fn has(&self, tag: u64) -> bool {
+            self.0.contains(tag)
+        }
+
+        pub fn has_nth(&self, tags: &[u64], index: usize) -> bool {
+            self.has(tags[index])
+        }
+
+        pub fn has_any(&self, is_wanted: impl Fn(u64) -> bool) -> bool {
+            self.0.any(|tag| is_wanted(tag))
+        }
+
+        /// # Panics
+        ///
+        /// If the tag is missing.
+        pub fn require(&self, tag: u64) {
+            assert!(self.has(tag));
+        }
+    }
+
+    pub trait Overlap {
+        fn overlaps(&self, other: &Self) -> bool;
+    }
+
+    impl Overlap for Tags {
+        fn overlaps(&self, other: &Self) -> bool {
+            self.0.any(|tag| other.has(tag))
+        }
+    }
+}
+
+fn proofs() -> [Proof; 6] {
     concord::crdt::Convergence::new(state_replica::<state_based::Counter>);
     concord::crdt::Convergence::new(op_replica::<op_based::Edits>);
     [
@@ -123,5 +229,7 @@ fn proofs() -> [Proof; 4] {
         Proof::new::<state_based::keeps_less::Counter>("variant"),
         Proof::new::<op_based::Edits>("op_based"),
         Proof::new::<state_machine::Machine>("state_machine"),
+        Proof::new::<record::Mail>("record"),
+        Proof::new::<queries::Tags>("queries"),
     ]
 }

@@ -35,6 +35,14 @@ def reply_facts(replies: BinaryIO, path: str) -> Iterator[str]:
             yield f"{path}: {TYPES.get(kind, f'unexpected reply {line!r}')}"
 
 
+def encode(command: str) -> bytes:
+    """Encodes a command as an inline request if it has quotes, and otherwise as an array."""
+    if '"' in command:
+        return f"{command}\r\n".encode()
+    words = [f"${len(word)}\r\n{word}\r\n" for word in command.split()]
+    return f"*{len(words)}\r\n{''.join(words)}".encode()
+
+
 def session_facts(address: str, commands: list[str]) -> Iterator[str]:
     """Sends the commands on one connection, which speaks RESP2 until `HELLO 3`."""
     host, _, port = address.rpartition(":")
@@ -43,6 +51,5 @@ def session_facts(address: str, commands: list[str]) -> Iterator[str]:
         for command in commands:
             if command == "HELLO 3":
                 protocol = "resp3"
-            words = [f"${len(word)}\r\n{word}\r\n" for word in command.split()]
-            client.sendall(f"*{len(words)}\r\n{''.join(words)}".encode())
+            client.sendall(encode(command))
             yield from reply_facts(file, f"{protocol} {command} ")
