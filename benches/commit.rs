@@ -3,12 +3,6 @@
 //! Times are wall-clock times, because a commit waits for the disk, and means, because some commits merge more than
 //! others. Each file is opened in a separate process, so that the peak memory is that of opening it.
 
-#[path = "common/mod.rs"]
-#[allow(dead_code, reason = "each bench takes what it needs")]
-mod common;
-#[path = "common/memory.rs"]
-mod memory;
-
 use std::env;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -21,7 +15,7 @@ use rand::seq::index::sample;
 use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
 
-use common::Goals;
+use support::Goals;
 
 type Counter = SharedCounter<Database<MerkleTables<Ids>>, Offline>;
 
@@ -47,12 +41,12 @@ fn main() {
         println!("skipped: this bench reads /proc");
         return;
     }
-    match &common::arguments()[..] {
+    match &support::arguments()[..] {
         [option, file, keys] if option == FILE => {
             let cost = cost(file.as_ref(), keys.parse().expect("a number of keys"));
             println!("{}", serde_json::to_string(&cost).expect("plain data"));
         }
-        _ => common::measure("commit", goal),
+        _ => support::measure("commit", goal),
     }
 }
 
@@ -93,7 +87,7 @@ fn cost_of_new_file(keys: usize) -> Cost {
 fn cost(file: &Path, keys: usize) -> Cost {
     let start = Instant::now();
     let counter = open(file);
-    let (open, mebibytes) = (start.elapsed(), memory::peak_bytes() >> 20);
+    let (open, mebibytes) = (start.elapsed(), support::memory::peak_bytes() >> 20);
 
     let mut random = ChaCha8Rng::seed_from_u64(1);
     let mut expected = vec![1; keys];

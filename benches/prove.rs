@@ -1,24 +1,20 @@
 //! Benchmarks the native form of a provable merge against a handwritten loop over a `BTreeMap`.
 
-#[path = "common/mod.rs"]
-#[allow(dead_code, reason = "each bench takes what it needs")]
-mod common;
-
 use std::collections::BTreeMap;
 use std::hint::black_box;
 
 use concord::goals::Bound::AtMost;
 use concord::prove::prelude::Map;
 
-use common::Goals;
-use common::rounds::Rounds;
+use support::Goals;
+use support::rounds::Rounds;
 
 const MAP: &str = "Map::merge";
 const LOOP: &str = "a loop over BTreeMap::entry";
 
 fn main() {
-    if common::is_bench() {
-        common::repeat("prove", goals);
+    if support::is_bench() {
+        support::repeat("prove", goals);
     }
 }
 

@@ -2,9 +2,6 @@
 //!
 //! Each log is validated in a separate process, to measure its peak memory. The baseline only parses the same lines.
 
-#[path = "common/memory.rs"]
-mod memory;
-
 use std::env;
 use std::fs::File;
 use std::hint::black_box;
@@ -191,7 +188,7 @@ fn measure(width: u32, period: u32, lines: u32) -> Result<()> {
     );
     println!(
         "{states:6} {width:6} {lines:9} {rate:10.0} {ratio:10.1} {:4}",
-        memory::peak_bytes() >> 20
+        support::memory::peak_bytes() >> 20
     );
     Ok(())
 }

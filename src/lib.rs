@@ -94,11 +94,6 @@
 pub mod advanced;
 #[cfg(all(feature = "cli", feature = "systems"))]
 mod commands;
-#[cfg(feature = "systems")]
-mod criterion_home;
-#[cfg(feature = "systems")]
-#[doc(hidden)]
-pub mod goals;
 
 #[cfg(feature = "nodes")]
 #[doc(inline)]
@@ -113,6 +108,9 @@ pub use concord_checker::{Check, Checked, Verdict, checker::Walks, crdt, laws, s
 pub use concord_checker::{conformance, history};
 #[cfg(feature = "cli")]
 pub use concord_cli::command;
+#[cfg(feature = "systems")]
+#[doc(hidden)]
+pub use concord_goals as goals;
 #[cfg(feature = "node")]
 #[doc(inline)]
 pub use concord_node as node;
@@ -174,7 +172,8 @@ pub mod prove {
     pub use concord_proofs::proofs;
     pub use concord_prove::*;
 
-    /// Runs the example of `Proof`. Its own crate has no doctests, and cannot name `concord`.
+    /// Runs the example of `Proof`. Its own crate has no doctests, and cannot name `concord`. The example is a
+    /// standalone crate, because `--include-ignored` would pass a merged doctest without running it.
     #[cfg(doctest)]
     #[doc = include_str!("prove/example.md")]
     struct Example;

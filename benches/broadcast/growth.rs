@@ -4,9 +4,9 @@ use std::hint::black_box;
 
 use criterion::BenchmarkId;
 
-use super::groups::{SIZES, group};
 use super::peers::Channel as _;
 use super::{Concord, Criterion, message};
+use support::groups::{SIZES, group};
 
 pub(crate) fn grown(criterion: &mut Criterion) {
     let mut group = group(criterion, "broadcast/growth");

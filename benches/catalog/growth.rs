@@ -2,13 +2,13 @@
 
 use std::hint::black_box;
 
-use concord::systems::catalog::shell::SharedEngine;
+use concord_systems::catalog::shell::SharedEngine;
 use criterion::{BenchmarkId, Throughput};
 
 use super::durable::save_one;
-use super::groups::{SIZES, group};
 use super::lookups::{AT_ONCE, look};
 use super::tables::{Ours, Table, asked, routes};
+use support::groups::{SIZES, group};
 
 type Criterion = super::Criterion;
 type Key = [u8; 16];

@@ -9,19 +9,19 @@ use std::cell::RefCell;
 use std::hint::black_box;
 
 use bytes::Bytes;
-use concord::goals::Bound::{AtLeast, AtMost};
-use concord::systems::catalog::engine::table::owner;
-use concord::systems::catalog::shell::SharedEngine;
-use concord::systems::catalog::{EngineRoute, Route};
-use concord::systems::sync::Published;
+use concord_goals::Bound::{AtLeast, AtMost};
+use concord_systems::catalog::engine::table::owner;
+use concord_systems::catalog::shell::SharedEngine;
+use concord_systems::catalog::{EngineRoute, Route};
+use concord_systems::sync::Published;
 use criterion::{BenchmarkGroup, BenchmarkId, Throughput};
 
 use super::CONCORD;
-use super::common::Goals;
-use super::common::cpu::CpuTime;
-use super::common::rounds::Rounds;
-use super::groups::group;
 use super::tables::{Limit, Locked, Ours, Ranges, Shape, Table, Tree, asked, numbers, routes};
+use support::Goals;
+use support::cpu::CpuTime;
+use support::groups::group;
+use support::rounds::Rounds;
 
 type Criterion = super::Criterion;
 

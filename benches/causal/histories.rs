@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use concord::systems::causal::replica::{Replica, Store, Update};
-use concord::systems::causal::{Clock, FramedRequest, Group, Node, Profile, Settings, Strategies};
+use concord_systems::causal::replica::{Replica, Store, Update};
+use concord_systems::causal::{Clock, FramedRequest, Group, Node, Profile, Settings, Strategies};
 use rand::seq::SliceRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;

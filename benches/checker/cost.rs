@@ -10,12 +10,12 @@ use classics::promela::Pan;
 use rustix::time::ClockId;
 use serde::{Deserialize, Serialize};
 
-use super::common::arguments;
-use super::common::cpu::CpuTime;
-use super::common::pairs::TOGETHER;
-use super::memory::peak_bytes;
 use super::search::{Engine, Search};
 use super::spaces::{Class, Space};
+use support::arguments;
+use support::cpu::CpuTime;
+use support::memory::peak_bytes;
+use support::pairs::TOGETHER;
 
 /// The first argument of a process that makes one search.
 const SEARCH: &str = "--search";

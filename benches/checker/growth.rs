@@ -9,7 +9,7 @@ use concord::models::checker::{Job, Limits, check};
 use criterion::{BenchmarkId, Throughput};
 
 use super::Criterion;
-use super::groups::group;
+use support::groups::group;
 
 /// The side length of each grid, and its approximate number of states.
 const GRIDS: [(u32, usize); 4] = [

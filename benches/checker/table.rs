@@ -6,11 +6,11 @@ use classics::promela::INSTALL;
 use concord::goals::Bound::{AtLeast, AtMost};
 use concord::goals::{Bound, Run, median};
 
-use super::common::Goals;
 use super::cost::{self, Cost, Quantity};
 use super::search::Engine::{self, Bfs, Checkpoint, Concord, Declared, DepthFirst, Dfs, Spin};
 use super::search::Search;
 use super::spaces::{Class, SPACES, Space};
+use support::Goals;
 
 /// The baseline's label. Runs are merged by label, so it must not depend on which search was faster.
 const FASTER: &str = "stateright 0.31, faster of BFS and DFS";

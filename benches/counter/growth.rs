@@ -5,7 +5,7 @@ use concord_systems::counter::transfer::{Entries, Version};
 use criterion::{BatchSize, BenchmarkId};
 
 use super::Criterion;
-use super::groups::{SIZES, group};
+use support::groups::{SIZES, group};
 
 pub(crate) fn grown(criterion: &mut Criterion) {
     let mut group = group(criterion, "counter/growth");

@@ -9,9 +9,9 @@ use criterion::{BatchSize, Bencher, BenchmarkId, Throughput};
 use rustix::time::ClockId;
 
 use super::Criterion;
-use super::cpu::CpuTime;
-use super::groups::group;
 use super::replica::{Node, key};
+use support::cpu::CpuTime;
+use support::groups::group;
 
 const SIZES: [usize; 2] = [1_000, 1_000_000];
 

@@ -18,9 +18,9 @@ use concord::systems::counter::{DataKey, Direction};
 use crdt_kit::Crdt as _;
 use crdts::CmRDT as _;
 
-use super::common::Goals;
-use super::common::pairs::{Pairs, TOGETHER, Threads};
-use super::common::rounds::{Rounds, timed};
+use support::Goals;
+use support::pairs::{Pairs, TOGETHER, Threads};
+use support::rounds::{Rounds, timed};
 
 const CRDTS: &str = "crdts 7.3.2 PNCounter";
 const CRDT_KIT: &str = "crdt-kit 0.5.1 PNCounter";

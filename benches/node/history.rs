@@ -8,10 +8,10 @@ use concord::goals::Bound::AtMost;
 use concord::history::{Eventual, History, Limits, Model};
 use serde_json::{Value, json};
 
-use crate::common::Goals;
-use crate::common::rounds::Rounds;
 use crate::server::Server;
 use crate::{KEY, folder};
+use support::Goals;
+use support::rounds::Rounds;
 
 /// The clients of each node. Their increments share one commit.
 const CLIENTS: usize = 10;

@@ -5,20 +5,20 @@ use std::hint::black_box;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use concord::goals::Bound::AtMost;
-use concord::systems::pullsync::chunk;
-use concord::systems::pullsync::limits::{MAX_PAGE, PENDING_CANCELS, STAMP_SIZE};
-use concord::systems::pullsync::wire::{self, Kind, Reader};
-use concord::systems::pullsync::{
+use concord_goals::Bound::AtMost;
+use concord_systems::pullsync::chunk;
+use concord_systems::pullsync::limits::{MAX_PAGE, PENDING_CANCELS, STAMP_SIZE};
+use concord_systems::pullsync::wire::{self, Kind, Reader};
+use concord_systems::pullsync::{
     Address, Batches, Chunk, Disk, Exchange, Message, Mode, Ranged, Real, Server, Storage as _,
     Strategies,
 };
 use criterion::{BenchmarkId, Throughput};
 
-use crate::common::Goals;
-use crate::common::rounds::Rounds;
-use crate::groups::group;
 use crate::{CONCORD, Criterion};
+use support::Goals;
+use support::groups::group;
+use support::rounds::Rounds;
 
 const VALIDATION: &str = "limit: validation alone";
 

@@ -8,8 +8,8 @@ use std::hint::black_box;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use concord::goals::Bound::AtLeast;
-use concord::systems::pullsync::IntervalSet;
+use concord_goals::Bound::AtLeast;
+use concord_systems::pullsync::IntervalSet;
 use criterion::{BenchmarkId, Throughput};
 use rand::seq::SliceRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
@@ -19,9 +19,9 @@ use rangemap::RangeInclusiveSet;
 use roaring::RoaringTreemap;
 
 use super::CONCORD;
-use super::common::Goals;
-use super::common::rounds::{Rounds, timed};
-use super::groups::{SIZES, group};
+use support::Goals;
+use support::groups::{SIZES, group};
+use support::rounds::{Rounds, timed};
 
 type Criterion = super::Criterion;
 type Range = (u64, u64);

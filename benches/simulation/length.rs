@@ -10,9 +10,9 @@ use concord::crdt::{Convergence, Replicated};
 use concord::node::{Context, Node, Nodes, Scenario, Walks};
 use rustix::time::ClockId;
 
-use super::common::cpu::CpuTime;
-use super::memory::peak_bytes;
 use super::{number, option, seeds};
+use support::cpu::CpuTime;
+use support::memory::peak_bytes;
 
 const DEPTHS: [usize; 3] = [1_000, 10_000, 100_000];
 /// The option of a process that takes one walk, before `SUBJECT,DEPTH,SEED`.

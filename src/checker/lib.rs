@@ -10,30 +10,6 @@
 //! - [`laws`]: algebraic laws of merging, delivery and codecs.
 //! - [`registry`]: models and their variants by name, for the command.
 
-// The unit tests inject defects into the search, so they compile the lower crates as modules of this one.
-#[cfg(test)]
-#[path = "conformance/lib.rs"]
-pub mod conformance;
-#[cfg(test)]
-#[path = "counterexample/lib.rs"]
-pub mod counterexample;
-#[cfg(test)]
-#[path = "distributed/lib.rs"]
-pub mod distributed;
-#[cfg(test)]
-#[path = "search/lib.rs"]
-pub mod search;
-#[cfg(test)]
-extern crate self as concord_checker;
-#[cfg(test)]
-extern crate self as concord_counterexample;
-#[cfg(test)]
-extern crate self as concord_distributed;
-#[cfg(test)]
-extern crate self as concord_search;
-#[cfg(test)]
-pub use {counterexample::*, distributed::*, search::*};
-
 mod actors;
 pub mod check;
 pub mod checker;
@@ -49,16 +25,14 @@ pub mod processes;
 #[cfg(feature = "registry")]
 pub mod registry;
 
-#[cfg(all(feature = "logs", not(test)))]
+#[cfg(feature = "logs")]
 #[doc(inline)]
 pub use concord_conformance as conformance;
-#[cfg(all(feature = "logs", not(test)))]
+#[cfg(feature = "logs")]
 #[doc(inline)]
 pub use concord_history as history;
-#[cfg(not(test))]
 #[doc(inline)]
 pub use concord_search::readable;
-#[cfg(not(test))]
 #[doc(hidden)]
 pub use concord_search::simulator;
 

@@ -1,7 +1,7 @@
 //! Tests the broadcaster's shell under loom: the scenarios of spec 5, their seeded bugs, and whether their outcomes
 //! match the model.
 
-pub use concord::systems::broadcast::*;
+pub use concord_systems::broadcast::*;
 
 // These instrumented types replace the production ones, here and inside the shell.
 #[allow(unused_imports, reason = "tests take what they need")]

@@ -20,7 +20,6 @@ mod primitives {
 
 mod small_streams;
 
-#[path = "explored_sync.rs"]
 #[allow(dead_code, unused_imports, reason = "shells take what they need")]
 mod sync;
 

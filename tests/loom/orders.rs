@@ -1,6 +1,6 @@
 //! Checks whether some sequential order of concurrent calls explains their results.
 
-use concord::systems::counter::Direction;
+use concord_systems::counter::Direction;
 
 /// A call on one counter.
 #[derive(Clone, Copy, Debug)]

@@ -123,38 +123,12 @@ fn every_flag_is_documented() {
 #[test]
 fn every_dependency_is_documented() {
     let mut used = BTreeSet::new();
-    for package in [
-        "",
-        "src/trace/",
-        "src/checker/",
-        "src/checker/search/",
-        "src/checker/counterexample/",
-        "src/checker/conformance/",
-        "src/checker/history/",
-        "src/checker/distributed/",
-        "src/cli/",
-        "src/node/",
-        "src/foreign/",
-        "src/prove/",
-        "src/prove/macros/",
-        "src/systems/",
-        "src/adapters/",
-        "models/",
-        "models/command/",
-        "models/definitions/",
-        "models/scale/",
-        "proofs/",
-        "benches/",
-        "tests/",
-        "tests/checker/",
-        "tests/common/",
-        "tests/fuzzer/",
-        "tests/prove/",
-        "tests/systems/",
-        "tools/instructions/",
-        "tools/mutants/",
-    ] {
-        let manifest = Page::read(&format!("{package}Cargo.toml")).text;
+    let workspace: toml::Table = Page::read("Cargo.toml").text.parse().expect("it is TOML");
+    let members = workspace["workspace"]["members"]
+        .as_array()
+        .expect("a list");
+    for package in members.iter().filter_map(toml::Value::as_str).chain(["."]) {
+        let manifest = Page::read(&format!("{package}/Cargo.toml")).text;
         let mut is_listed = false;
         for line in manifest.lines() {
             if line.starts_with('[') {
@@ -164,7 +138,7 @@ fn every_dependency_is_documented() {
             }
         }
     }
-    used.retain(|name| !name.starts_with("concord"));
+    used.retain(|name| !name.starts_with("concord") && name != "#");
 
     let prose = Page::read("docs/internals/dependencies.md").prose();
     let (_, tables) = prose.split_once("\n## What ships\n").expect("the heading");

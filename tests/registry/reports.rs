@@ -125,6 +125,6 @@ fn check_passes_all_built_in_models() {
 
 #[test]
 fn stored_reports_are_up_to_date() {
-    let reports = concat!(env!("CARGO_MANIFEST_DIR"), "/../reports");
+    let reports = concat!(env!("CARGO_MANIFEST_DIR"), "/reports");
     assert_succeeds(&["report", "--check", "--out", reports]);
 }

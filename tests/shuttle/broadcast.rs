@@ -5,10 +5,10 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use common::soak;
+use fuzzer::soak;
 use shuttle::thread;
 
-pub use concord::systems::broadcast::*;
+pub use concord_systems::broadcast::*;
 
 // These instrumented types replace the production ones, here and inside the shell.
 #[allow(unused_imports, reason = "tests take what they need")]

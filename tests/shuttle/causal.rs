@@ -2,7 +2,7 @@
 
 use std::num::NonZeroUsize;
 
-use common::soak;
+use fuzzer::soak;
 use shuttle::sync::Arc;
 use shuttle::thread::{self, JoinHandle};
 

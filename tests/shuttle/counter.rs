@@ -1,10 +1,10 @@
 //! Tests the thread-safe counter under shuttle, with more threads than loom can handle.
 
-use common::soak;
+use fuzzer::soak;
 use shuttle::sync::{Arc, Mutex};
 use shuttle::thread;
 
-pub(crate) use concord::systems::counter::{DataKey, Direction, Totals, saturate};
+pub(crate) use concord_systems::counter::{DataKey, Direction, Totals, saturate};
 
 use crate::explore::{explore, fails};
 

@@ -31,7 +31,7 @@ mod primitives {
     }
 }
 
-#[path = "../loom/explored_sync.rs"]
+#[path = "../loom/sync.rs"]
 #[allow(dead_code, unused_imports, reason = "shells take what they need")]
 mod sync;
 

@@ -18,7 +18,6 @@ use stateright::actor::{
 use stateright::{Expectation, Model};
 
 use crate::checker::{Disk, MarkKind, Process, Verdict};
-use crate::engine::tests::fixtures::together;
 use crate::{Check, Checked};
 
 fn draw(key: impl Hash, end: u64) -> u64 {
@@ -281,9 +280,13 @@ fn random_systems_agree_with_a_search_by_equality_on_every_backend() {
                     .unwrap();
                 all.push(check().run_on_disk(&disk).unwrap());
             }
-            1 if may_share => all.extend(together(&Process::workers(2), |_, process| {
-                check().run_distributed(process).unwrap()
-            })),
+            1 if may_share => std::thread::scope(|scope| {
+                let start = |process| scope.spawn(move || check().run_distributed(&process));
+                let threads = Vec::from_iter(Process::workers(2).into_iter().map(start));
+                for thread in threads {
+                    all.push(thread.join().unwrap().unwrap());
+                }
+            }),
             _ => all.push(check().run_on_disk(&spilling).unwrap()),
         }
         assert_eq!(counts(&plain), expected);

@@ -28,8 +28,6 @@ mod search;
 mod space;
 mod spelling;
 mod stepper;
-#[cfg(test)]
-mod tests;
 #[doc(hidden)]
 pub mod time;
 mod validated;

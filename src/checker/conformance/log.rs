@@ -143,6 +143,14 @@ impl Log {
         self
     }
 
+    /// Skips the breadth-first search, so that tests reach the depth-first search with short logs.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn depth_first(mut self) -> Self {
+        self.max_visits = Some(0);
+        self
+    }
+
     /// Enables symmetry reduction with the model's representative (`Check::representative`). Lines may then give
     /// only kinds, and neither kinds nor line constraints may distinguish interchangeable nodes.
     #[must_use]

@@ -466,3 +466,22 @@ pub(super) fn text(value: &Value) -> Cow<'_, str> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::matches;
+
+    #[test]
+    fn pattern_matches_a_value_partially() {
+        let value = json!({ "n": 1, "list": [{ "x": 1 }, 2], "big": u64::MAX });
+        let said = json!([{ "n": "1" }, { "n": 1.0 }, { "list": { "1": 2, "len": 2, "has": { "x": 1 } } }, { "gone": [] }, { "gone": "none" }]);
+        let wrong = json!([{ "n": 1.5 }, { "list": [{}] }, { "list": { "has": 3 } }, { "gone": 0 }, { "big": u64::MAX - 1 }, 1]);
+        for (patterns, expected) in [(said, true), (wrong, false)] {
+            for pattern in patterns.as_array().unwrap() {
+                assert_eq!(matches(pattern, &value), expected, "{pattern}");
+            }
+        }
+    }
+}

@@ -184,3 +184,69 @@ fn date(text: &str) -> Option<Time> {
         fraction: fraction(rest)?,
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use crate::time::{self, Scale};
+
+    #[test]
+    fn notations_of_one_instant_are_equal() {
+        let parse = |text: &str| time::parse(&text.into()).map(|time| (time.scale, time.whole));
+        let nanoseconds = 1_709_251_199_250_000_000;
+        for text in [
+            "2024-02-29T23:59:59.25Z",
+            "2024-03-01t05:29:59,250+05:30",
+            "2024-02-29 15:59:59.250000000000-08",
+            "20240229T235959.25+0000",
+            "2024-03-01 00:59:59.25 +0100 CET m=+0.001",
+            "2024-03-01T00:59:59.25+01:00[Europe/Paris]",
+            "2024-02-29 23:59:59,250{GMT}",
+        ] {
+            assert_eq!(parse(text), Some((Scale::Utc, nanoseconds)), "{text}");
+        }
+        assert_eq!(
+            parse("2024/02/29 23:59:59.25"),
+            Some((Scale::Local, nanoseconds))
+        );
+        for text in [
+            "2023-02-29T00:00:00Z",
+            "2024-00-01T00:00:00Z",
+            "2024-01-01 00:00:00 CET",
+            "12:00:00",
+            "1s",
+            "",
+        ] {
+            assert_eq!(parse(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn times_are_ordered_exactly() {
+        let numbers = json!([
+            -1.5,
+            "-1.25",
+            -1,
+            0,
+            "1e-30",
+            0.1,
+            "0.10000000000000000001",
+            u64::MAX,
+            "18446744073709551616"
+        ]);
+        let dates = json!([
+            "1969-12-31T23:59:59.9Z",
+            "2016-12-31T23:59:59.999999999Z",
+            "2016-12-31T23:59:59.9999999991Z",
+            "2016-12-31T23:59:60Z",
+            "2016-12-31T23:59:60.5Z",
+            "2017-01-01T01:00+01:00",
+        ]);
+        for times in [numbers, dates] {
+            let parse = |time: &Value| time::parse(time).unwrap();
+            let times = Vec::from_iter(times.as_array().unwrap().iter().map(parse));
+            assert!(times.is_sorted_by(|one, other| one < other), "{times:?}");
+        }
+    }
+}

@@ -14,7 +14,7 @@ pub(crate) mod simulation;
 mod slow_property;
 mod symmetry;
 #[cfg(test)]
-pub(crate) mod tests;
+mod tests;
 mod vacuity;
 
 use concord_counterexample::explanation::Explanation;

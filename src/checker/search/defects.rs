@@ -1,4 +1,6 @@
-//! Bugs that tests inject into the search, to verify that each is detected.
+//! Bugs that tests inject into the search, to verify that each is detected, and other hooks for tests.
+
+use std::cell::Cell;
 
 /// An injected bug that would silently make a search unsound.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -17,28 +19,36 @@ pub enum Defect {
     IgnoredFairness,
 }
 
-#[cfg(test)]
+/// Whether tests can change the search. Cargo enables the features of the workspace's tests for its benchmarks too, so
+/// the feature alone would leave the hooks in the code that they measure.
+const HAS_HOOKS: bool = cfg!(all(feature = "defects", debug_assertions));
+
 thread_local! {
-    static PRESENT: std::cell::Cell<Option<Defect>> = const { std::cell::Cell::new(None) };
+    static PRESENT: Cell<Option<Defect>> = const { Cell::new(None) };
+    static IS_LOOKAHEAD_EARLY: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Returns whether the defect is injected into this thread's search.
-#[cfg(test)]
+#[inline]
 pub fn has(defect: Defect) -> bool {
-    PRESENT.get() == Some(defect)
-}
-
-/// Returns `false`: defects are injected only in tests.
-#[cfg(not(test))]
-pub const fn has(_: Defect) -> bool {
-    false
+    HAS_HOOKS && PRESENT.get() == Some(defect)
 }
 
 /// Runs `work` with a defect injected.
-#[cfg(test)]
-pub(crate) fn with<R>(defect: Defect, work: impl FnOnce() -> R) -> R {
+#[cfg(feature = "defects")]
+pub fn with<R>(defect: Defect, work: impl FnOnce() -> R) -> R {
     PRESENT.set(Some(defect));
     let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(work));
     PRESENT.set(None);
     result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
+
+/// Makes the searches that this thread starts use the lookahead even in small models.
+#[cfg(feature = "defects")]
+pub fn start_lookahead_early() {
+    IS_LOOKAHEAD_EARLY.set(true);
+}
+
+pub(crate) fn is_lookahead_early() -> bool {
+    HAS_HOOKS && IS_LOOKAHEAD_EARLY.get()
 }

@@ -205,6 +205,7 @@ fn patches(sources: &Path) -> Result<String> {
         "cli",
         "distributed",
         "foreign",
+        "goals",
         "model-definitions",
         "models",
         "proofs",

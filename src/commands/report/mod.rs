@@ -14,7 +14,7 @@ use clap::Args;
 use concord_cli::internal::{GREEN, Page, RED, Registry, Which, check_quick, verdict};
 use concord_cli::{Console, exit};
 
-use crate::criterion_home;
+use crate::goals::criterion_home;
 use crate::models::checker::{Judgement, Outcome};
 use crate::models::registry::Variant;
 use benchmarks::Benchmarks;

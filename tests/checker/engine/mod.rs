@@ -5,6 +5,9 @@
 mod assumptions;
 mod builder;
 mod clusters;
+// The search has its hooks only with debug assertions.
+#[cfg(debug_assertions)]
+mod defects;
 mod differential;
 mod disk;
 mod distributed;
@@ -15,6 +18,8 @@ mod gossip;
 mod graph;
 mod limits;
 mod line;
+#[cfg(debug_assertions)]
+mod lookahead;
 mod oracle;
 mod random;
 mod records;

@@ -6,10 +6,10 @@ use std::fmt::Write as _;
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
-use common::soak;
-use concord::models::broadcast::cases::{
+use concord_model_definitions::broadcast::cases::{
     Case, Outcome, Returned, W1, W2, W3, W4, W5, W6, W7, W8A, W8B, W8C, W8D, W9, outcomes,
 };
+use fuzzer::soak;
 
 use crate::broadcast::{Choice, Receipt, Stop, Strategies};
 use crate::explore::explore;

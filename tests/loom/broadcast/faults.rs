@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use concord::models::broadcast::cases::{Case, W2, W3, W4, W5, W6, W7, W8A, W8B, W8C, W8D, W9};
+use concord_model_definitions::broadcast::cases::{
+    Case, W2, W3, W4, W5, W6, W7, W8A, W8B, W8C, W8D, W9,
+};
 
 use loom::thread;
 

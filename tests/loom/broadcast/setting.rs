@@ -2,7 +2,7 @@
 
 use std::num::NonZeroU64;
 
-use concord::models::broadcast::cases::{Call, Case};
+use concord_model_definitions::broadcast::cases::{Call, Case};
 
 use crate::broadcast::{Choice, Strategies};
 
@@ -101,7 +101,7 @@ pub(super) fn publishes(calls: &[Call]) -> bool {
 
 #[test]
 fn choices_enumerate_every_combination() {
-    use concord::models::broadcast::cases::{W5, W8C};
+    use concord_model_definitions::broadcast::cases::{W5, W8C};
 
     let made = choices(&options(&W5, Drive::Thread));
     let made: Vec<_> = made.iter().map(|threads| threads.concat()).collect();

@@ -143,7 +143,7 @@ ${SIMULATED_FINDINGS.map((finding) => `- ${link(finding)}: ${finding.title}`).jo
 Each finding is confirmed by a program that uses only yjs. This section is generated:
 
     npm ci --ignore-scripts --prefix tools/libraries/yjs
-    node tools/libraries/yjs/survey.js target/debug/concord
+    node tools/libraries/yjs/survey.js target/release/concord
 
 ### Exhaustive searches of yjs
 

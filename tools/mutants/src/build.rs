@@ -21,7 +21,7 @@ const LINTS: &str = "#![allow(warnings, arithmetic_overflow, unconditional_panic
 const FEATURES: &str = "concord/cli,concord/nodes,concord/distributed";
 
 /// The key in [`Built::tests`] of the cores' unit tests.
-pub(crate) const UNIT_TESTS: &str = "systems_unit";
+pub(crate) const UNIT_TESTS: &str = "concord_systems";
 
 /// The directories of a mutation run.
 #[derive(Debug)]
@@ -60,6 +60,7 @@ struct Line {
 #[derive(Deserialize)]
 struct Target {
     name: String,
+    kind: Vec<String>,
 }
 
 #[derive(Deserialize)]
@@ -83,10 +84,10 @@ pub(crate) fn build(
     mutants: &[Mutant],
     judges: &BTreeSet<&str>,
 ) -> Result<Built> {
-    let mut arguments = vec!["test", "--no-run"];
+    let mut arguments = vec!["test", "--no-run", "-p", "concord-systems", "--lib"];
     arguments.extend(["-p", "concord", "-p", "concord-systems-tests"]);
     // Cargo builds the command for any integration test of its package.
-    arguments.extend(["--test", "architecture", "--test", UNIT_TESTS]);
+    arguments.extend(["--test", "architecture"]);
     arguments.extend(judges.iter().flat_map(|judge| ["--test", judge]));
     // The proofs include the text of some cores, and cannot be built with switches in it.
     arguments.extend(["--no-default-features", "--features", FEATURES]);
@@ -191,7 +192,10 @@ fn blame(error: &Message, written: &BTreeMap<PathBuf, Written>) -> Option<usize>
 fn programs(lines: Vec<Line>) -> BTreeMap<String, PathBuf> {
     lines
         .into_iter()
-        .filter_map(|line| Some((line.target?.name, line.executable?)))
+        .filter_map(|line| Some((line.target?, line.executable?)))
+        // The unit tests of the root library have the command's name.
+        .filter(|(target, _)| target.name != "concord" || target.kind == ["bin"])
+        .map(|(target, executable)| (target.name, executable))
         .collect()
 }
 
@@ -199,11 +203,9 @@ fn cargo(folders: &Folders, arguments: &[&str]) -> Result<(bool, Vec<Line>)> {
     let cargo = env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let output = Command::new(cargo)
         .args(arguments)
-        .arg("--message-format=json")
+        .args(["--profile=ci", "--message-format=json"])
         .current_dir(folders.copy())
         .env("CARGO_TARGET_DIR", folders.work.join("build"))
-        // Debug information is not needed.
-        .env("CARGO_PROFILE_DEV_DEBUG", "false")
         .stderr(Stdio::inherit())
         .output()
         .context("cannot run cargo")?;

@@ -92,6 +92,7 @@ impl Program<'_> {
             .arg(self.file)
             .args(&self.arguments)
             .env("CONCORD_REACHED", &reached)
+            .env("CONCORD_FULL", "1")
             .env("TMPDIR", scratch)
             // The first failure is enough.
             .env("PROPTEST_MAX_SHRINK_ITERS", "0")

@@ -49,7 +49,9 @@ impl Test {
 
     /// Runs the test without mutants, and returns it with those results.
     pub(crate) fn baseline(&self, folders: &Folders) -> Result<Self> {
-        let arguments = vec!["--exact".to_owned(), self.name.clone()];
+        let arguments = ["--exact", "--include-ignored", &self.name]
+            .map(str::to_owned)
+            .into();
         let ended = run(&self.program, arguments, None, 300.0, folders)?;
         if ended.end != End::Code(0) {
             let Ended { output, errors, .. } = &ended;
@@ -85,7 +87,7 @@ pub(crate) fn find(tests: &[Test], mutant: usize, folders: &Folders) -> Result<O
                 .filter(|test| test.program == *program)
                 .collect();
             let names = tests.iter().map(|test| test.name.clone());
-            let options = ["--exact", "--test-threads=1"].map(str::to_owned);
+            let options = ["--exact", "--include-ignored", "--test-threads=1"].map(str::to_owned);
             let arguments = options.into_iter().chain(names).collect();
             let seconds: f64 = tests.iter().map(|test| test.seconds).sum();
             let timeout = 10.0 + 4.0 * seconds;

@@ -37,9 +37,9 @@ use turn::Turn;
 
 /// The number of speculative depth-first expansions allowed for each state that the breadth-first search needs. It
 /// bounds the factor by which the lookahead delays a shallow state.
-const BUDGET: usize = if cfg!(test) { 8 } else { 256 };
+const BUDGET: usize = 256;
 /// The number of states that are explored purely breadth first, before the lookahead starts.
-const MIN_STATES: usize = if cfg!(test) { 16 } else { 1024 };
+const MIN_STATES: usize = 1024;
 /// The number of states that each thread expands depth first before the breadth-first search continues.
 const TURN: usize = 4096;
 /// The maximum number of states in a batch of the breadth-first search.
@@ -90,9 +90,13 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
     /// Returns the number of speculative expansions allowed for each state that the breadth-first search needs. It is
     /// zero for a small graph, after a violation, and once half of the time or memory limit is used.
     fn budget(&self, clock: &Clock<'_>) -> usize {
-        match self.graph.len() <= MIN_STATES || self.is_violated() || clock.is_half_spent() {
+        let (min_states, budget) = match self.speculation.is_early {
+            true => (MIN_STATES / 64, BUDGET / 32),
+            false => (MIN_STATES, BUDGET),
+        };
+        match self.graph.len() <= min_states || self.is_violated() || clock.is_half_spent() {
             true => 0,
-            false => BUDGET,
+            false => budget,
         }
     }
 

@@ -5,6 +5,7 @@ use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::bfs::SearchContext;
+use crate::defects;
 use crate::identifier::Restart;
 
 /// Tracks whether a search may use the depth-first lookahead, and whether it has.
@@ -15,6 +16,8 @@ pub struct Speculation {
     is_depth_first: AtomicBool,
     has_begun: AtomicBool,
     is_withdrawn: AtomicBool,
+    /// Whether a test has asked for the lookahead in a small model.
+    pub(super) is_early: bool,
 }
 
 impl Speculation {
@@ -22,6 +25,7 @@ impl Speculation {
     pub fn new(is_depth_first: bool) -> Self {
         Speculation {
             is_depth_first: is_depth_first.into(),
+            is_early: defects::is_lookahead_early(),
             ..Speculation::default()
         }
     }

@@ -4,7 +4,7 @@ use concord_counterexample::explanation::Saved;
 use serde_json::{Value, json};
 
 use super::outcome;
-use crate::conformance::value::canonical;
+use crate::value::canonical;
 
 #[test]
 fn itf_expressions_convert_to_json() {

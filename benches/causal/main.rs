@@ -1,0 +1,101 @@
+//! Benchmarks causal delivery in the replica that nodes run. `crdts` does not implement delivery, so its clocks run
+//! under upstream's algorithm, which rescans the receive log after each message.
+//!
+//! Both sides decode the same records. The baseline does less: it has no incarnations, and keeps no delivered message
+//! for peers that lack it. Neither writes to a disk. Results are compared before anything is timed.
+
+mod histories;
+mod naive;
+
+use std::hint::black_box;
+
+use concord_goals::Bound::AtLeast;
+use criterion::{BenchmarkId, Throughput, criterion_group};
+use mimalloc::MiMalloc;
+use rustix::time::ClockId;
+
+use histories::Arrivals;
+use naive::rescan;
+use support::Goals;
+use support::cpu::CpuTime;
+use support::groups::{SIZES, group};
+use support::rounds::Rounds;
+
+/// The allocator of the command.
+#[global_allocator]
+static ALLOCATOR: MiMalloc = MiMalloc;
+
+type Criterion = criterion::Criterion<CpuTime>;
+
+const CONCORD: &str = "concord";
+const CRDTS: &str = "rescan on crdts 7.3.2 `VClock`";
+const MESSAGES: usize = 1_000;
+
+/// Receives the messages one at a time, and returns the number of delivered messages.
+fn deliver(arrivals: &Arrivals) -> usize {
+    let mut replica = arrivals.receiver.clone();
+    let commits = arrivals.updates.iter().filter_map(|update| {
+        let commit = replica.apply(update.clone());
+        commit.expect("a member sent it")
+    });
+    commits.map(|commit| commit.delivered.len()).sum()
+}
+
+/// Returns the histories to deliver, each with its goal id and its name.
+fn histories() -> Vec<(&'static str, String, Arrivals)> {
+    let mut histories = Vec::new();
+    for (id, window) in [("V1", 10), ("V2", 1_000)] {
+        for members in [3, 10, 30] {
+            let arrivals = Arrivals::new(members, MESSAGES).shuffled(window);
+            assert_eq!([deliver(&arrivals), rescan(&arrivals)], [MESSAGES; 2]);
+            histories.push((id, format!("window {window}, {members} members"), arrivals));
+        }
+    }
+    histories
+}
+
+fn goals(goals: &mut Goals) {
+    for (id, name, arrivals) in &histories() {
+        let mut rounds = Rounds::few();
+        rounds.add(CONCORD, || deliver(black_box(arrivals)));
+        rounds.add(CRDTS, || rescan(black_box(arrivals)));
+        let what = format!("delivery of 1,000 messages, {name}, `Replica::apply`");
+        goals.record(id, &what, AtLeast(1.0), [CONCORD, CRDTS], &rounds.measure());
+    }
+}
+
+fn deliveries(criterion: &mut Criterion) {
+    let mut group = group(criterion, "causal/delivery");
+    group.throughput(Throughput::Elements(MESSAGES as u64));
+    for (_, name, arrivals) in &histories() {
+        let id = |function| BenchmarkId::new(function, name);
+        group.bench_function(id(CONCORD), |b| b.iter(|| deliver(black_box(arrivals))));
+        group.bench_function(id(CRDTS), |b| b.iter(|| rescan(black_box(arrivals))));
+    }
+    group.finish();
+}
+
+/// Times histories that arrive in reverse, so that almost every message waits for the last arrivals.
+fn growth(criterion: &mut Criterion) {
+    let mut group = group(criterion, "causal/growth");
+    for size in SIZES {
+        let mut arrivals = Arrivals::new(3, size);
+        arrivals.updates.reverse();
+        assert_eq!(deliver(&arrivals), size);
+        group.throughput(Throughput::Elements(size as u64));
+        let id = BenchmarkId::new("delivery, by messages held back", size);
+        group.bench_function(id, |b| b.iter(|| deliver(black_box(&arrivals))));
+    }
+    group.finish();
+}
+
+criterion_group! {
+    name = benches;
+    config = criterion::Criterion::default().with_measurement(CpuTime(ClockId::ThreadCPUTime));
+    targets = growth, deliveries
+}
+
+fn main() {
+    support::measure("causal", goals);
+    support::groups::run(benches);
+}

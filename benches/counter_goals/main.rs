@@ -1,0 +1,52 @@
+//! Compares the counter's in-memory counts with other libraries, and benchmarks trace replay. The bench `counter` has
+//! the hot paths of a node.
+
+mod goals;
+
+use std::io::Cursor;
+
+use concord::models::counter::workload::trace;
+use concord::systems::counter::trace::replay;
+use concord::systems::replay::Outcome;
+use criterion::{Throughput, criterion_group};
+use rustix::time::ClockId;
+use serde_json::Value;
+
+use support::cpu::CpuTime;
+use support::groups::group;
+
+type Criterion = criterion::Criterion<CpuTime>;
+
+/// Times replaying an in-memory trace, against only parsing its lines twice as replay does. Unlike a node,
+/// `concord replay counter` runs the reference core for such a trace.
+fn replays(criterion: &mut Criterion) {
+    const STEPS: usize = 10_000;
+    let trace = trace(1, 3, 100, STEPS);
+    let read = || {
+        let lines = trace.lines().chain(trace.lines());
+        let objects = lines.map(serde_json::from_str::<Value>);
+        objects.filter(|object| object.is_ok()).count()
+    };
+    let run = || replay(Cursor::new(&trace)).expect("memory can be read");
+    let replayed = run();
+    assert_eq!(replayed.outcome, Outcome::Conforms);
+    // One line is the header.
+    assert_eq!(2 * (replayed.steps as usize + 1), read());
+
+    let mut group = group(criterion, "replay/steps");
+    group.throughput(Throughput::Elements(replayed.steps));
+    group.bench_function("concord", |b| b.iter(run));
+    group.bench_function("limit: serde_json alone, twice", |b| b.iter(read));
+    group.finish();
+}
+
+criterion_group! {
+    name = benches;
+    config = criterion::Criterion::default().with_measurement(CpuTime(ClockId::ThreadCPUTime));
+    targets = replays
+}
+
+fn main() {
+    support::measure("counter", goals::measure);
+    support::groups::run(benches);
+}

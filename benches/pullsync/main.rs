@@ -1,0 +1,32 @@
+//! Benchmarks pullsync: interval sets, chunk validation and exchanges.
+
+mod chunks;
+mod exchange;
+mod intervals;
+
+use criterion::criterion_group;
+use rustix::time::ClockId;
+
+use support::Goals;
+use support::cpu::CpuTime;
+
+type Criterion = criterion::Criterion<CpuTime>;
+
+const CONCORD: &str = "concord";
+
+fn goals(goals: &mut Goals) {
+    intervals::goals(goals);
+    chunks::goals(goals);
+    exchange::goals(goals);
+}
+
+criterion_group! {
+    name = benches;
+    config = criterion::Criterion::default().with_measurement(CpuTime(ClockId::ThreadCPUTime));
+    targets = intervals::grown, intervals::added, intervals::coded, chunks::validated, exchange::exchanged
+}
+
+fn main() {
+    support::measure("pullsync", goals);
+    support::groups::run(benches);
+}

@@ -1,0 +1,225 @@
+//! Tests how the stages of a plan share their time, on a stopwatch that only the checked code advances.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use concord_search::limits::{Clock, Limits, Notice, Observer, Progress, Stop};
+use concord_search::model::{Description, Settings, Verdict};
+use concord_search::time::Stopwatch;
+
+use crate::Check;
+use crate::crdt::{Convergence, Replicated};
+use crate::engine::backend::Backend;
+use crate::engine::diagnostics::LongSearchWatch;
+use crate::engine::findings::{Findings, Job};
+use crate::engine::plan::stages::{self, OpenBound, Stage};
+use crate::engine::plan::{Change, Models, Plan};
+use crate::engine::run::Search;
+
+const JOB: Job<'static> = Job {
+    model: "set",
+    variant: None,
+};
+
+/// Counts a millisecond for each message that a replica receives.
+#[derive(Default)]
+struct Receipts(AtomicU64);
+
+impl Stopwatch for Receipts {
+    fn elapsed(&self) -> Duration {
+        Duration::from_millis(self.0.load(Ordering::Relaxed))
+    }
+}
+
+/// A grow-only set that ignores messages once it has `capacity` items.
+struct Set {
+    items: BTreeSet<char>,
+    capacity: usize,
+    stopwatch: Arc<Receipts>,
+}
+
+impl Replicated for Set {
+    type Op = char;
+    type Message = char;
+    type Value = BTreeSet<char>;
+
+    fn ops(&self, fresh: char) -> Vec<char> {
+        vec![fresh]
+    }
+
+    fn apply(&mut self, item: &char) -> Option<char> {
+        self.items.insert(*item);
+        Some(*item)
+    }
+
+    fn receive(&mut self, item: &char) {
+        self.stopwatch.0.fetch_add(1, Ordering::Relaxed);
+        if self.items.len() < self.capacity {
+            self.items.insert(*item);
+        }
+    }
+
+    fn value(&self) -> BTreeSet<char> {
+        self.items.clone()
+    }
+}
+
+fn describe_set(capacity: usize, stopwatch: Arc<Receipts>) -> Description<'static> {
+    let new = move |_| Set {
+        items: BTreeSet::new(),
+        capacity,
+        stopwatch: Arc::clone(&stopwatch),
+    };
+    let (model, options) = Check::from(Convergence::new(new)).erase();
+    Description::new(model, options)
+}
+
+/// The findings of a plan, and its time in milliseconds.
+struct Ran {
+    findings: Findings,
+    millis: u128,
+}
+
+impl Ran {
+    fn operations(&self) -> Option<u64> {
+        self.findings.exhausted.as_ref()?.bounds["operations"].as_u64()
+    }
+
+    fn walks(&self) -> u64 {
+        self.findings.sampled.as_ref().map_or(0, |it| it.walks)
+    }
+}
+
+fn run(capacity: usize, stages: impl FnOnce(&Description<'_>) -> Vec<Stage>) -> Ran {
+    let stopwatch = Arc::new(Receipts::default());
+    let describe = &mut |changes: &[Change]| {
+        let mut model = describe_set(capacity, Arc::clone(&stopwatch));
+        let bounds = changes.iter().map(|(name, to)| ((*name).to_owned(), *to));
+        let settings = Settings {
+            bounds: bounds.collect(),
+            ..Settings::default()
+        };
+        model.configure(&settings).unwrap();
+        model
+    };
+    let stages = stages(&describe(&[]));
+    let limits = Limits::default();
+    let plan = Plan::new(Search::new(JOB, &limits, &()));
+    let (_, findings) = plan
+        .run(&stages, Models::new(describe), &*stopwatch)
+        .unwrap();
+    let millis = stopwatch.elapsed().as_millis();
+    Ran { findings, millis }
+}
+
+fn check(capacity: usize, millis: u64) -> Ran {
+    run(capacity, |model| {
+        stages::check(model, Some(Duration::from_millis(millis)), None)
+    })
+}
+
+fn convergence(capacity: usize, millis: u64) -> Ran {
+    run(capacity, |model| {
+        let bound = OpenBound {
+            required: 2,
+            ..OpenBound::of(model).unwrap()
+        };
+        stages::convergence(bound, Some(Duration::from_millis(millis)))
+    })
+}
+
+#[test]
+fn larger_budget_widens_the_search_and_walks_use_the_rest() {
+    let [small, large] = [10_000, 100_000].map(|millis| check(usize::MAX, millis));
+    assert!(small.operations() >= Some(3) && large.operations() > small.operations());
+    for (ran, budget) in [(small, 10_000), (large, 100_000)] {
+        assert!(ran.findings.run.complete && ran.findings.stop.is_none());
+        assert!(ran.walks() > 0);
+        // The audit repeats four walks after the end.
+        assert!(
+            (budget..budget * 3 / 2).contains(&ran.millis),
+            "{}",
+            ran.millis
+        );
+    }
+}
+
+#[test]
+fn check_finishes_its_required_search_after_the_walks() {
+    let ran = check(usize::MAX, 20);
+    assert_eq!((ran.operations(), ran.findings.stop), (Some(3), None));
+    assert!(ran.findings.sampled.is_some());
+}
+
+#[test]
+fn walks_find_a_violation_while_the_required_search_is_postponed() {
+    let unhurried = check(12, 100_000);
+    assert!(unhurried.findings.has_violation() && unhurried.findings.run.complete);
+    let hurried = run(12, |model| {
+        let mut stages = stages::check(model, Some(Duration::from_millis(100_000)), None);
+        stages[0] = stages::check(model, Some(Duration::ZERO), None).remove(0);
+        stages
+    });
+    assert!(hurried.findings.has_violation() && !hurried.findings.run.complete);
+}
+
+#[test]
+fn convergence_is_inconclusive_if_its_required_search_takes_the_whole_budget() {
+    let ran = convergence(usize::MAX, 1);
+    assert_eq!(ran.findings.stop, Some(Stop::Time));
+    assert!(ran.operations() < Some(2));
+}
+
+#[test]
+fn convergence_ends_at_the_fewest_operations_that_violate_a_property() {
+    let ran = convergence(1, 100_000);
+    assert_eq!(ran.findings.changes, [("operations", 2)]);
+    assert_eq!((ran.operations(), ran.walks()), (Some(1), 0));
+    assert_eq!(ran.findings.properties[0].verdict, Verdict::Violated);
+}
+
+#[derive(Default)]
+struct Notices(Mutex<Vec<String>>);
+
+impl Observer for Notices {
+    fn progress(&self, _: &Progress) {}
+
+    fn notice(&self, notice: &Notice) {
+        self.0.lock().unwrap().push(notice.to_string());
+    }
+}
+
+#[test]
+fn only_a_search_without_a_limit_reports_its_progress() {
+    let reports = |limits: Limits| {
+        let model = describe_set(1, Arc::default());
+        let notices = Notices::default();
+        let clock = Clock::start(&limits);
+        let watch = LongSearchWatch::new(
+            &Search::new(JOB, &limits, &notices),
+            &model,
+            &Backend::Memory,
+            &clock,
+        );
+        for seconds in 0..=100 {
+            watch.progress(&Progress {
+                states: 7,
+                transitions: 9,
+                depth: 2,
+                queue: 1,
+                elapsed: Duration::from_secs(seconds),
+            });
+        }
+        notices.0.into_inner().unwrap()
+    };
+    let expected = [30, 90]
+        .map(|seconds| format!("still searching after {seconds} s: 7 states, depth 2, queue 1"));
+    assert_eq!(reports(Limits::default()), expected);
+    let limited = Limits {
+        max_states: Some(usize::MAX),
+        ..Limits::default()
+    };
+    assert!(reports(limited).is_empty());
+}

@@ -1,0 +1,201 @@
+//! Tests that the depth-first lookahead agrees with the plain breadth-first search.
+
+use std::hash::{Hash, Hasher};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
+
+use concord_search::defects::start_lookahead_early;
+use concord_search::fingerprint::hash;
+use fuzzer::soak;
+use stateright::Model;
+
+use concord_checker::checker::Verdict;
+use concord_checker::{Check, Checked};
+
+/// A pseudo-random graph model whose states own heap memory, so that the lookahead applies.
+#[derive(Clone, Default)]
+struct Maze {
+    seed: u64,
+    rooms: u64,
+    /// Whether the order of actions depends on the path, which `==` ignores.
+    is_shuffled: bool,
+    expanded: Arc<Mutex<Vec<u64>>>,
+}
+
+#[derive(Clone, Debug)]
+struct Room {
+    number: u64,
+    path: Vec<u64>,
+}
+
+impl PartialEq for Room {
+    fn eq(&self, other: &Self) -> bool {
+        self.number == other.number
+    }
+}
+
+impl Hash for Room {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.number.hash(hasher);
+    }
+}
+
+impl Model for Maze {
+    type State = Room;
+    type Action = u64;
+
+    fn init_states(&self) -> Vec<Room> {
+        let path = Vec::new;
+        [0, 1, 0]
+            .map(|number| Room {
+                number,
+                path: path(),
+            })
+            .into()
+    }
+
+    fn actions(&self, room: &Room, doors: &mut Vec<u64>) {
+        self.expanded.lock().unwrap().push(room.number);
+        let start = doors.len();
+        doors.extend((0..3).map(|door| hash(&(self.seed, room.number, door)) % self.rooms));
+        if self.is_shuffled {
+            doors[start..].rotate_left(room.path.len() % 3);
+        }
+    }
+
+    fn next_state(&self, room: &Room, number: u64) -> Option<Room> {
+        let path = [&room.path, &[room.number][..]].concat();
+        (number % 11 != 3).then_some(Room { number, path })
+    }
+
+    fn within_boundary(&self, room: &Room) -> bool {
+        room.number % 13 != 5
+    }
+}
+
+fn check(seed: u64, is_shuffled: bool) -> Check<Maze> {
+    let maze = Maze {
+        seed,
+        rooms: 1500,
+        is_shuffled,
+        ..Maze::default()
+    };
+    Check::new(maze)
+        .always("safe", |maze, room| room.number != 100 + maze.seed % 100)
+        .sometimes("far", |_, room| room.number % 400 == 399)
+}
+
+/// Runs a check without the depth-first lookahead, by setting a state limit.
+fn breadth_first(check: Check<Maze>) -> Checked<Maze> {
+    check.max_states(usize::MAX).run()
+}
+
+#[test]
+fn lookahead_matches_breadth_first_counts_depth_and_paths() {
+    start_lookahead_early();
+    for seed in 0..soak(40, 2000) {
+        println!("seed {seed}");
+        let expected = breadth_first(check(seed, seed % 4 == 0));
+        let checked = check(seed, seed % 4 == 0)
+            .threads(1 + seed as usize % 3)
+            .run();
+        if seed % 4 != 0 {
+            assert_eq!(checked.to_string(), expected.to_string());
+        }
+        let summary = |it: &Checked<Maze>| {
+            let last = |name| Some(it.path(name)?.steps.last()?.1.number);
+            let ends = (last("safe"), last("far").map(|number| number % 400));
+            (
+                it.is_complete(),
+                it.states(),
+                it.transitions(),
+                it.depth(),
+                it.steps("safe"),
+                it.steps("far"),
+                ends,
+            )
+        };
+        assert_eq!(summary(&checked), summary(&expected));
+    }
+}
+
+#[test]
+fn depth_first_keeps_counts_verdicts_and_counterexamples() {
+    start_lookahead_early();
+    let mut verdicts = Vec::new();
+    for seed in 0..soak(24, 1000) {
+        println!("seed {seed}");
+        let check = || check(seed, false).sometimes("never", |_, _| false);
+        let expected = breadth_first(check());
+        let checked = check().depth_first().threads(1 + seed as usize % 3).run();
+        let summary = |it: &Checked<Maze>| {
+            let verdicts = ["safe", "far", "never"].map(|name| it.verdict(name));
+            (
+                it.is_complete(),
+                it.states(),
+                it.transitions(),
+                verdicts,
+                it.counterexample("safe").cloned(),
+            )
+        };
+        assert_eq!(summary(&checked), summary(&expected));
+        if checked.verdict("safe") == Verdict::Holds && checked.states() > 100 {
+            assert!(checked.depth() > expected.depth() && checked.path("far").is_none());
+            verdicts.push(Verdict::Holds);
+        }
+        verdicts.extend(checked.steps("safe").map(|_| Verdict::Violated));
+    }
+    assert!(verdicts.contains(&Verdict::Holds) && verdicts.contains(&Verdict::Violated));
+}
+
+#[test]
+fn deep_states_are_expanded_early() {
+    start_lookahead_early();
+    let order = |max_states: Option<usize>| {
+        let maze = Maze {
+            rooms: 1500,
+            ..Maze::default()
+        };
+        let check = Check::new(maze.clone());
+        let checked = max_states.into_iter().fold(check, Check::max_states).run();
+        assert!(checked.states() > 1000);
+        maze.expanded.lock().unwrap().clone()
+    };
+    assert_ne!(order(None), order(Some(usize::MAX)));
+}
+
+#[test]
+fn predicate_panic_after_the_property_is_decided_is_ignored() {
+    static PANICS: AtomicUsize = AtomicUsize::new(0);
+    start_lookahead_early();
+    let checked = check(1, false).sometimes("early", |_, room| {
+        if room.path.len() > 6 {
+            PANICS.fetch_add(1, Ordering::Relaxed);
+            panic!("too deep");
+        }
+        room.path.len() == 6
+    });
+    let checked = checked.run();
+    assert!(
+        checked.is_complete() && PANICS.load(Ordering::Relaxed) > 0,
+        "{checked}"
+    );
+    assert_eq!(checked.verdict("early"), Verdict::Reached);
+}
+
+/// The smaller mazes fit into one page of the lookahead's graph.
+#[test]
+fn lookahead_matches_breadth_first_across_pages() {
+    let check = || {
+        Check::new(Maze {
+            rooms: 15_000,
+            ..Maze::default()
+        })
+    };
+    let expected = breadth_first(check());
+    assert!(expected.states() > 2 * 4096, "{expected}");
+    for threads in 1..=3 {
+        let checked = check().threads(threads).run();
+        assert_eq!(checked.to_string(), expected.to_string());
+    }
+}
