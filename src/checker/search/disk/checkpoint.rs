@@ -8,12 +8,12 @@ use std::sync::OnceLock;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use sha2::{Digest as _, Sha256};
+use xxhash_rust::xxh3::Xxh3;
 
 use super::SearchError;
 use super::log::Extent;
 use crate::bfs::Explored;
-use crate::digest::{digest, first_digits};
+use crate::digest::digest;
 use crate::fairness::Instance;
 use crate::fingerprint::Hashing;
 use crate::notes::{Notes, SharedNotes};
@@ -144,11 +144,12 @@ fn program() -> io::Result<&'static str> {
         return Ok(digest);
     }
     let mut program = File::open(std::env::current_exe()?)?;
-    let (mut sum, mut buffer) = (Sha256::new(), vec![0; 1 << 16]);
+    // SHA-256 would take a second for an unoptimized executable.
+    let (mut sum, mut buffer) = (Xxh3::new(), vec![0; 1 << 16]);
     while let read @ 1.. = program.read(&mut buffer)? {
         sum.update(&buffer[..read]);
     }
-    Ok(DIGEST.get_or_init(|| first_digits(&sum.finalize())))
+    Ok(DIGEST.get_or_init(|| format!("{:016x}", sum.digest())))
 }
 
 impl Checkpoint {
