@@ -350,3 +350,15 @@ fn replaced_counterexamples_are_replayed_by_name_but_not_by_a_glob() {
         (1, current + 2)
     );
 }
+
+#[test]
+fn earlier_counterexample_stays_if_it_cannot_be_set_aside() {
+    let (directory, file) = saved(OVERFLOW);
+    let mut earlier: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
+    earlier["steps"].as_array_mut().unwrap().truncate(1);
+    fs::write(&file, earlier.to_string()).unwrap();
+    fs::write(directory.path().join(".replaced"), "").unwrap();
+    let ran = toys(&format!("check tank --out {}", directory.path().display()));
+    assert!(ran.errors.contains("cannot copy"), "{ran:?}");
+    assert_eq!(fs::read_to_string(&file).unwrap(), earlier.to_string());
+}

@@ -54,10 +54,12 @@ impl<'a> Out<'a> {
         let name = self.file_name(&saved.counterexample, earlier);
         let file = self.directory.join(&name);
         // A later version from the same command is a better form of the same finding.
-        if files.written.insert(name.clone()) {
+        if !files.written.contains(&name) {
             files
                 .notes
                 .extend(self.set_aside(&name, &saved.counterexample)?);
+            // If the copy has failed, the next attempt must not overwrite the earlier file.
+            files.written.insert(name.clone());
         }
         write(&file, &saved).map(|()| name)
     }
