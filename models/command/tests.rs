@@ -64,6 +64,7 @@ fn saved_counterexample_is_replayed_and_drawn() {
 }
 
 #[test]
+#[ignore = "long"]
 fn hints_quote_paths() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();

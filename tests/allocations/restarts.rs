@@ -124,6 +124,7 @@ type Log = fn(u64) -> String;
 type Replay = fn(Cursor<String>) -> io::Result<Replayed>;
 
 #[test]
+#[ignore = "long"]
 fn replay_memory_is_linear_in_restarts() {
     let bytes = |log: String, replay: Replay| {
         let measured = measure(|| {

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use concord_checker::check::{Check, Checked};
 use concord_checker::checker::{Disk, Verdict};
 use concord_checker::processes::{Part, Parts, Processes};
-use fuzzer::soak;
+use fuzzer::sized;
 use stateright::Model;
 
 const CELLS: usize = 3;
@@ -169,7 +169,7 @@ fn results(checked: &Checked<Program>) -> String {
 #[test]
 fn memoized_search_matches_unmemoized_search() {
     let mut verdicts = Vec::new();
-    for seed in 0..soak(60, 3_000) {
+    for seed in 0..sized(10, 60, 3_000) {
         println!("seed {seed}");
         let (expected, memoized) = (check(program(seed)).run(), check(program(seed)).memoize());
         let actual = match seed % 6 {

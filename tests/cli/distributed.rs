@@ -53,6 +53,7 @@ fn ended(children: Vec<Child>) -> Vec<Ran> {
 }
 
 #[test]
+#[ignore = "long"]
 fn every_process_prints_the_single_process_report() {
     let name = common::soak("counter/relay", "counter/publication");
     let alone = concord(&["check", name, "--format", "json"], b"");
@@ -65,6 +66,7 @@ fn every_process_prints_the_single_process_report() {
 }
 
 #[test]
+#[ignore = "long"]
 fn killed_process_is_reported_and_the_search_resumes() {
     let (name, folder) = ("counter/replicated@correct", tempfile::tempdir().unwrap());
     let mut children = start(folder.path(), 3, &format!("check {name} --checkpoint run"));

@@ -155,6 +155,7 @@ fn assert_itf_conforms(variant: &str, command: impl Fn(&str) -> Ran) {
 }
 
 #[test]
+#[ignore = "long"]
 fn exported_itf_of_each_system_conforms() {
     for variant in [
         "broadcast/steps@losses_unreported",

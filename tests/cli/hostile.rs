@@ -152,6 +152,7 @@ const LINES: &[(&str, &[&str])] = &[
 ];
 
 #[test]
+#[ignore = "long"]
 fn hostile_text_stays_text_in_every_subcommand() {
     let covered: BTreeSet<_> = LINES.iter().map(|(name, _)| name.to_string()).collect();
     assert_eq!(covered, subcommands(&[]), "add the subcommand to `LINES`");

@@ -160,6 +160,7 @@ fn unreadable_log_is_rejected_with_the_cause() {
 
 /// A killed writer leaves a log that is truncated at any byte, possibly followed by zeros.
 #[test]
+#[ignore = "long"]
 fn truncated_log_is_checked_up_to_its_last_complete_step() {
     for (system, sample) in samples() {
         let last = sample.trim_end().rfind('\n').unwrap() - 20;
@@ -241,6 +242,7 @@ fn growing_log_is_checked_incrementally() {
 }
 
 #[test]
+#[ignore = "long"]
 fn line_length_and_nesting_depth_are_limited() {
     let (system, sample) = samples().next().unwrap();
     let with = |step: &str| {

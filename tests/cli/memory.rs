@@ -100,6 +100,7 @@ fn history_of_small_records_beyond_the_address_space_is_refused() {
 }
 
 #[test]
+#[ignore = "long"]
 fn history_of_many_keys_beyond_the_address_space_does_not_abort() {
     let write = |key| write_of("1").replacen('{', &format!(r#"{{"key":{key},"#), 1);
     let ran = limited("history input", (0..250_000).map(write).collect::<String>());

@@ -178,6 +178,7 @@ fn list_prints_a_json_document() {
 
 #[test]
 #[cfg(unix)]
+#[ignore = "long"]
 fn sigint_exits_130_with_partial_results() {
     let mut command = command(&["check", "counter", "-v"]);
     let mut child = command
@@ -198,6 +199,7 @@ fn sigint_exits_130_with_partial_results() {
 /// Starts the command with SIGHUP ignored, as `nohup` does.
 #[test]
 #[cfg(unix)]
+#[ignore = "long"]
 fn ignored_sighup_does_not_stop_the_run() {
     let mut child = Command::new("sh")
         .args(["-c", "trap '' HUP; exec \"$0\" \"$@\""])
@@ -260,6 +262,7 @@ fn completions_and_man_page_list_every_subcommand() {
 }
 
 #[test]
+#[ignore = "long"]
 fn failures_are_reported_to_github_actions() {
     let directory = tempfile::tempdir().unwrap();
     let summary = directory.path().join("summary.md");

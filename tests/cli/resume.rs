@@ -64,6 +64,7 @@ fn disk_limit_exits_3_and_is_reported() {
 }
 
 #[test]
+#[ignore = "long"]
 fn repeatedly_killed_check_resumes_to_the_same_report() {
     let folder = tempfile::tempdir().unwrap();
     let directory = folder.path().to_str().unwrap();
@@ -92,13 +93,14 @@ fn repeatedly_killed_check_resumes_to_the_same_report() {
 }
 
 #[test]
+#[ignore = "long"]
 fn liveness_over_the_memory_limit_is_skipped_and_safety_continues() {
     // Runs in its own process, because the memory limit also counts the other tests.
     const ALONE: &str = "CONCORD_TEST_ALONE";
     if env::var_os(ALONE).is_none() {
         let mut again = Command::new(env::current_exe().unwrap());
         let output = again
-            .arg("liveness_over_the_memory_limit")
+            .args(["liveness_over_the_memory_limit", "--include-ignored"])
             .env(ALONE, "1")
             .output()
             .unwrap();

@@ -56,6 +56,7 @@ fn panic_during_a_walk_is_a_counterexample() {
 }
 
 #[test]
+#[ignore = "long"]
 fn walk_counterexample_beyond_search_bounds_is_confirmed() {
     let folder = tempfile::tempdir().unwrap();
     let out = folder.path().to_str().unwrap();

@@ -7,6 +7,8 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use anstream::StripStream;
+#[cfg(unix)]
+pub(crate) use common::process::send_signal;
 use concord::cli::{self, Console};
 use concord::models::registry::System;
 use serde_json::Value;
@@ -113,12 +115,4 @@ impl From<Child> for Ran {
             errors: String::from_utf8(output.stderr).unwrap(),
         }
     }
-}
-
-/// Signals a process, or a process group if the id is negative.
-#[cfg(unix)]
-pub(crate) fn send_signal(signal: &str, id: &str) {
-    let kill = format!("kill -s {signal} -- {id}");
-    let status = Command::new("sh").args(["-c", &kill]).status();
-    assert!(status.unwrap().success());
 }

@@ -11,6 +11,7 @@ fn check(arguments: &str) -> Ran {
 }
 
 #[test]
+#[ignore = "long"]
 fn symmetry_reduces_states_and_keeps_verdicts_and_lengths() {
     for selection in [
         "counter/publication@correct --bound replicas=3 --bound calls=1",

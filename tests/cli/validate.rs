@@ -290,6 +290,7 @@ fn log_text_is_escaped_on_terminal_and_page() {
 }
 
 #[test]
+#[ignore = "long"]
 fn generated_cases_conform_cover_the_model_and_catch_a_variant() {
     let folder = Folder::with(&[]);
     let of = |arguments| concord(&Vec::from_iter(folder.expand(arguments).split(' ')), b"");

@@ -19,7 +19,7 @@ use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use crate::{seed, soak};
+use crate::{seed, sized};
 
 /// The result of decoding: success or an error code.
 pub type Outcome = Result<(), &'static str>;
@@ -49,7 +49,7 @@ pub struct Suite {
     pub answers: &'static [&'static str],
     /// The corpus folder.
     pub folder: &'static str,
-    /// The number of valid encodings to mutate per target, in a short run and in a soak.
+    /// The number of valid encodings to mutate per target, in the full suite and in a soak.
     pub rounds: (u64, u64),
 }
 
@@ -102,9 +102,9 @@ impl Suite {
     }
 
     /// Checks generated inputs, half mutated and half arbitrary, and asserts that every error code occurs. `least` is
-    /// the minimum number of inputs in a short run and in a soak.
+    /// the minimum number of inputs in the full suite and in a soak.
     pub fn judge_inputs(&self, least: (u64, u64)) {
-        let rounds = soak(self.rounds.0, self.rounds.1);
+        let rounds = sized(self.rounds.0 / 20, self.rounds.0, self.rounds.1);
         println!("CONCORD_SEED={}", seed());
         let mut total = 0;
         let mut by_code: BTreeMap<&str, u64> = BTreeMap::new();
@@ -140,8 +140,12 @@ impl Suite {
             }
         }
         println!("{total} inputs: {by_code:?}");
-        assert!(total >= soak(least.0, least.1), "{total} inputs");
-        for code in self.codes {
+        assert!(
+            total >= sized(least.0 / 25, least.0, least.1),
+            "{total} inputs"
+        );
+        // The default suite has too few inputs for the rare codes, which the corpus covers.
+        for code in crate::full(&[][..], self.codes) {
             assert!(by_code.contains_key(code), "{code} never occurred");
         }
     }

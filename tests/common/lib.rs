@@ -17,13 +17,13 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 
 use proptest::test_runner::{Config, FileFailurePersistence, RngSeed};
 
-pub use fuzzer::{seed, soak};
+pub use fuzzer::{full, seed, sized, soak};
 
-/// Returns a proptest configuration with `short` cases from [`seed`], or 100 times as many in a soak.
-pub fn cases(short: u32) -> Config {
-    let cases = soak(short.into(), 100 * u64::from(short));
+/// Returns a proptest configuration with `count` cases from [`seed`] in the full suite. The default suite has a tenth
+/// of them, and a soak a hundred times as many.
+pub fn cases(count: u32) -> Config {
     Config {
-        cases: u32::try_from(cases).expect("a soak of fewer than four thousand million cases"),
+        cases: sized(count.div_ceil(10), count, 100 * count),
         failure_persistence: Some(Box::new(FileFailurePersistence::WithSource("regressions"))),
         rng_seed: RngSeed::Fixed(seed()),
         ..Config::default()

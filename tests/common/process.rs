@@ -33,11 +33,11 @@ pub fn say(line: String) {
     out.flush().expect("the parent listens");
 }
 
-/// Sends a signal, given as an argument of `kill`, to the process with this id.
+/// Sends a signal such as `TERM` or `-TERM` to a process, or to a process group if the id is negative.
 #[cfg(unix)]
-pub fn send_signal(signal: &str, id: u32) {
+pub fn send_signal(signal: &str, id: &str) {
     // Minimal systems have `kill` only as a builtin of the shell.
-    let script = format!("kill {signal} {id}");
+    let script = format!("kill -s {} -- {id}", signal.trim_start_matches('-'));
     let status = Command::new("sh").args(["-c", &script]).status();
     assert!(status.expect("there is a shell").success(), "{script}");
 }

@@ -291,7 +291,7 @@ impl Node {
     /// Sends a signal, given as an argument of `kill`.
     #[cfg(unix)]
     pub fn send(&self, signal: &str) {
-        crate::process::send_signal(signal, self.id());
+        crate::process::send_signal(signal, &self.id().to_string());
     }
 
     /// Waits for the node to exit, and asserts its exit code and that its standard error contains `reason`.

@@ -10,7 +10,7 @@ use concord_adapters::StorageBackend;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use crate::{seed, soak};
+use crate::{seed, sized};
 
 /// How the disk handles a flush.
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -272,7 +272,7 @@ pub trait Records: Sized {
 /// keeps the page cache. Finally drops the cache, and checks every record that was acknowledged or read.
 pub fn check_failed_syncs<T: Records>() {
     let rng = &mut ChaCha8Rng::seed_from_u64(seed());
-    let stride = soak(5, 1);
+    let stride = sized(23, 5, 1);
     for first in 0.. {
         if !survives::<T>(&[first], rng) {
             assert!(first > 8, "only {first} syncs");

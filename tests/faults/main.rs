@@ -29,7 +29,7 @@ use std::time::Duration;
 use std::{env, thread};
 
 use common::served::PATIENCE;
-use common::{seed, soak};
+use common::{full, seed, soak};
 
 use cluster::{Cluster, KILLS_IN_FOLDS};
 use schedule::{Fault, Step};
@@ -76,15 +76,21 @@ fn catch<T>(run: impl FnOnce() -> Outcome<T>) -> Outcome<T> {
     outcome.unwrap_or_else(|_| Err("the driver panicked".to_owned()))
 }
 
-/// Returns the schedules of consecutive seeds, enough of them to contain every fault.
+/// Returns the faults that every kind of node must go through.
+fn required_faults() -> BTreeSet<Fault> {
+    full([Fault::Kill].into(), Fault::ALL.into())
+}
+
+/// Returns the schedules of consecutive seeds, enough of them to contain every required fault.
 fn schedules() -> Vec<(u64, Vec<Step>)> {
     let (mut schedules, mut faults) = (Vec::new(), BTreeSet::new());
     for seed in seed().. {
         let steps = schedule::generate(seed);
         faults.extend(steps.iter().filter_map(Step::fault));
         schedules.push((seed, steps));
-        let has_all_faults = faults.len() == Fault::ALL.len();
-        if has_all_faults && schedules.len() as u64 >= seed_count(3, 200) {
+        if faults.is_superset(&required_faults())
+            && schedules.len() as u64 >= seed_count(full(1, 3), 200)
+        {
             break;
         }
     }
@@ -137,7 +143,8 @@ fn run_seeds<S: System>() {
         summary.reactions,
     );
     assert!(failed.is_empty(), "failed seeds: {failed:?}");
-    assert_eq!(summary.injected, BTreeSet::from(Fault::ALL));
+    let injected = summary.injected;
+    assert!(injected.is_superset(&required_faults()), "{injected:?}");
     // Whether a kill hits a fold depends on timing, so only a long run is sure to have one.
     let is_long = S::FOLDS && schedules.len() >= 50 && env::var_os("CONCORD_BINARY").is_none();
     assert!(!is_long || summary.reactions.contains_key(KILLS_IN_FOLDS));

@@ -9,7 +9,18 @@ use std::time::Instant;
 
 use loom::model::Builder;
 
-/// Runs every interleaving of `case` within the optional preemption bound, and returns their number.
+/// Returns the minimum number of interleavings and the preemption bound with which this suite runs a case.
+///
+/// The default suite allows fewer preemptions in a case with thousands of interleavings.
+pub(crate) fn scaled(minimum: u64, preemption_bound: Option<usize>) -> (u64, Option<usize>) {
+    if minimum <= 1_000 {
+        return (minimum, preemption_bound);
+    }
+    let lower = preemption_bound.map_or(2, |bound| (bound - 1).clamp(1, 2));
+    fuzzer::full((10, Some(lower)), (minimum, preemption_bound))
+}
+
+/// Runs every interleaving of `case` within the optional preemption bound, as [`scaled`], and returns their number.
 ///
 /// # Panics
 /// If the case panics, or if there are fewer than `minimum` interleavings, which means that the case lost its
@@ -20,6 +31,7 @@ pub(crate) fn explore(
     preemption_bound: Option<usize>,
     case: impl Fn() + Send + Sync + 'static,
 ) -> u64 {
+    let (minimum, preemption_bound) = scaled(minimum, preemption_bound);
     let start = Instant::now();
     let iterations = Arc::new(AtomicU64::new(0));
     let counted = Arc::clone(&iterations);
@@ -29,7 +41,8 @@ pub(crate) fn explore(
     });
     let iterations = iterations.load(Ordering::Relaxed);
     let seconds = start.elapsed().as_secs_f64();
-    println!("{name} {iterations} {seconds:.2}");
+    let bound = preemption_bound.map_or("none".to_owned(), |bound| bound.to_string());
+    println!("{name}: {iterations} interleavings in {seconds:.2} s, preemption bound {bound}");
     assert!(
         iterations >= minimum,
         "{name}: {iterations} interleavings, expected at least {minimum}"
@@ -82,7 +95,14 @@ pub(crate) fn both_ways(
 /// If no such interleaving fails.
 pub(crate) fn fails<T>(case: impl Fn() -> T + Send + Sync + 'static) -> String {
     silence_this_thread(true);
-    let search = || builder(Some(3)).check(move || drop(case()));
+    let case = Arc::new(case);
+    // Most bugs need few preemptions, and each further one multiplies the interleavings.
+    let search = || {
+        for bound in 1..=3 {
+            let case = Arc::clone(&case);
+            builder(Some(bound)).check(move || drop(case()));
+        }
+    };
     let found = panic::catch_unwind(AssertUnwindSafe(search));
     silence_this_thread(false);
     let failure = found.expect_err("an interleaving that fails");

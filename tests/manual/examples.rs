@@ -25,11 +25,13 @@ fn guides_to_code_produce_the_documented_output() {
 }
 
 #[test]
+#[ignore = "long"]
 fn guides_to_running_systems_produce_the_documented_output() {
     Page::of("docs/use/running").into_iter().for_each(run);
 }
 
 #[test]
+#[ignore = "long"]
 fn guides_to_built_in_systems_produce_the_documented_output() {
     Page::of("docs/use/systems").into_iter().for_each(run);
 }

@@ -62,6 +62,7 @@ fn missing_solver_is_an_error_that_says_how_to_install_one() {
 }
 
 #[test]
+#[ignore = "long"]
 fn answer_after_an_error_is_no_proof() {
     for commands in [
         "echo '(error \"line 1\")'; echo unsat",
@@ -75,6 +76,7 @@ fn answer_after_an_error_is_no_proof() {
 }
 
 #[test]
+#[ignore = "long"]
 fn solver_that_gives_up_or_exceeds_its_cpu_limit_leaves_the_verdict_unknown() {
     for commands in [
         "echo unknown",

@@ -30,6 +30,7 @@ fn a_counterexample_with_identical_added_calls_still_reruns() {
 }
 
 #[test]
+#[ignore = "long"]
 fn higher_crash_bound_enables_recovery_actions() {
     let calm = [
         ("crashes", 2),

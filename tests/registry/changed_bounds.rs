@@ -97,6 +97,7 @@ fn broken_assumption(model: &dyn Subject, found: &Counterexample) -> Option<Stri
 }
 
 #[test]
+#[ignore = "long"]
 fn every_violation_opens_with_the_assumption_that_the_bound_breaks() {
     let mut violations = 0;
     let mut unexplained = Vec::new();
@@ -116,6 +117,7 @@ fn every_violation_opens_with_the_assumption_that_the_bound_breaks() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_fault_is_named_exactly_if_it_never_fires() {
     let mut idle = 0;
     for change in sweep() {
@@ -144,6 +146,7 @@ fn seeded_bugs_break_no_assumption() {
 }
 
 #[test]
+#[ignore = "long"]
 fn faults_that_a_statement_allows_do_not_violate_it() {
     for (name, bounds, property) in [
         (
@@ -178,6 +181,7 @@ fn faults_that_a_statement_allows_do_not_violate_it() {
 }
 
 #[test]
+#[ignore = "long"]
 fn cores_hold_under_other_faults_of_the_real_network() {
     let crash = &[("crashes", 1), ("data_losses", 0)][..];
     for (name, bounds) in [
@@ -208,6 +212,7 @@ fn divergence_after_a_block_is_lost_everywhere_names_that_assumption() {
 }
 
 #[test]
+#[ignore = "long"]
 fn causal_delivery_survives_a_partition() {
     let model = model(
         "causal/text_three_writers",

@@ -37,6 +37,7 @@ fn distinct_calls(walks: &[Vec<Value>], kind: &str) -> usize {
 }
 
 #[test]
+#[ignore = "long"]
 fn added_calls_are_distinct() {
     for (name, calls, kind, writes) in [
         ("causal/text", 4, "submit", 4),
@@ -77,7 +78,7 @@ fn properties_hold_with_added_calls() {
         ("pullsync/removals", 18),
         ("stats/shipped", 9),
     ] {
-        let walks = Walks::new(SEED, common::soak(10, 1_000), 300);
+        let walks = Walks::new(SEED, common::sized(1, 10, 1_000), common::full(60, 300));
         let walked =
             model(name, calls).simulate(None, Budget::Quick, walks, &Limits::default(), &());
         assert_eq!(walked.unwrap().outcome.counterexamples, [], "{name}");

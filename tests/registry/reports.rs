@@ -11,7 +11,7 @@ use concord::models::checker::{
 use concord::models::registry::{Budget, Claimed, Property, Subject, System, Variant};
 use serde_json::Value;
 
-use super::checked;
+use crate::runs::{check, checked};
 
 /// The built-in systems, with every model wrapped in [`Cached`].
 const CACHED: [System; SYSTEMS.len()] = [
@@ -42,13 +42,17 @@ impl Subject for Cached {
         &self,
         variant: Option<&str>,
         budget: Budget,
-        _: &Limits,
+        limits: &Limits,
         _: &dyn Observer,
     ) -> Outcome {
         assert_eq!(budget, Budget::Quick);
-        let mut runs = checked().iter();
+        let mut runs = SYSTEMS.iter().flat_map(checked);
         let run = runs.find(|run| run.subject.name() == self.name() && run.variant == variant);
-        run.expect("every run is shared").outcome.clone()
+        match run {
+            Some(run) => run.outcome.clone(),
+            // Only the full suite shares every run.
+            None => check(&*self.0, variant, limits).0,
+        }
     }
 
     fn name(&self) -> &'static str {
@@ -119,11 +123,13 @@ fn assert_succeeds(arguments: &[&str]) {
 }
 
 #[test]
+#[ignore = "long"]
 fn check_passes_all_built_in_models() {
     assert_succeeds(&["check"]);
 }
 
 #[test]
+#[ignore = "long"]
 fn stored_reports_are_up_to_date() {
     let reports = concat!(env!("CARGO_MANIFEST_DIR"), "/reports");
     assert_succeeds(&["report", "--check", "--out", reports]);

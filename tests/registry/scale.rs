@@ -36,7 +36,7 @@ fn assert_caught(faulty: Core) {
 #[test]
 fn correct_cores_converge() {
     for core in Core::CORRECT {
-        for (seed, replicas) in (1..).zip([20, 2, 3, 7, 50]) {
+        for (seed, replicas) in (1..).zip([20, 2, 3, 7, 50]).take(common::full(3, 5)) {
             let scenario = Scenario {
                 replicas,
                 seed,
@@ -48,6 +48,7 @@ fn correct_cores_converge() {
 }
 
 #[test]
+#[ignore = "long"]
 fn simulation_is_determined_by_its_seed() {
     for core in Core::CORRECT {
         let first = run(core, ROUGH);
@@ -57,6 +58,7 @@ fn simulation_is_determined_by_its_seed() {
 }
 
 #[test]
+#[ignore = "long"]
 fn configured_faults_are_injected() {
     for core in Core::CORRECT {
         assert_eq!(run(core, CALM).faults, Faults::default());
@@ -153,7 +155,7 @@ const ENTRY_BYTES: u64 = "/STATS/incr/LIKES/t1/0/".len() as u64 + 32 + 8 + 8;
 fn node_cores_converge_despite_lost_disks() {
     for core in [COUNTER, CAUSAL] {
         let mut disks_lost = 0;
-        for (seed, replicas) in (1..).zip([20, 2, 3, 7, 30]) {
+        for (seed, replicas) in (1..).zip([20, 2, 3, 7, 30]).take(common::full(3, 5)) {
             let scenario = Scenario {
                 replicas,
                 seed,
@@ -170,6 +172,7 @@ fn node_cores_converge_despite_lost_disks() {
 }
 
 #[test]
+#[ignore = "long"]
 fn node_core_outcomes_depend_only_on_the_seed() {
     for core in [COUNTER, CAUSAL] {
         let first = run_nodes(core, ROUGH);

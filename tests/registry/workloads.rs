@@ -10,6 +10,7 @@ use concord::models::counter::{self, Call, Counter};
 
 /// Models the three likes of T-3 as three increments across two incarnations of one node.
 #[test]
+#[ignore = "long"]
 fn counter_holds_under_the_total_loss_workload() {
     let faults = Faults {
         crashes: 1,
@@ -21,6 +22,7 @@ fn counter_holds_under_the_total_loss_workload() {
 
 /// Models the two likes of T-4 as two concurrent increments.
 #[test]
+#[ignore = "long"]
 fn counter_keeps_the_order_of_concurrent_writes() {
     counter_holds(&[1, 1], Faults::default(), Publications::Awaited);
 }

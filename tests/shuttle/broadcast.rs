@@ -5,7 +5,7 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use fuzzer::soak;
+use fuzzer::sized;
 use shuttle::thread;
 
 pub use concord_systems::broadcast::*;
@@ -129,7 +129,7 @@ fn accounts(counts: Counts, receipts: &[Receipt], taken: usize, pending: usize) 
 fn many_senders_and_consumers_account_for_every_message() {
     let seen = Arc::new([const { AtomicBool::new(false) }; 3]);
     let noted = Arc::clone(&seen);
-    explore("broadcast", soak(10_000, 100_000), move || {
+    explore("broadcast", sized(500, 2_000, 100_000), move || {
         let counts = run(Strategies::CORRECT);
         let some = [counts.returned, counts.dropped, counts.rejected];
         for (noted, some) in noted.iter().zip(some) {

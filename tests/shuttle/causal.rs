@@ -2,7 +2,7 @@
 
 use std::num::NonZeroUsize;
 
-use fuzzer::soak;
+use fuzzer::sized;
 use shuttle::sync::Arc;
 use shuttle::thread::{self, JoinHandle};
 
@@ -160,21 +160,21 @@ fn a_close_among_all(strategies: Strategies) {
 
 #[test]
 fn all_routines_finish_their_work() {
-    explore("causal: everyone", soak(300, 30_000), || {
+    explore("causal: everyone", sized(30, 300, 30_000), || {
         everyone_works(CORRECT);
     });
 }
 
 #[test]
 fn close_terminates_all_routines() {
-    explore("causal: a close among all", soak(300, 30_000), || {
+    explore("causal: a close among all", sized(30, 300, 30_000), || {
         a_close_among_all(CORRECT);
     });
 }
 
 #[test]
 fn silent_peer_does_not_block_others() {
-    explore("causal: a silent peer", soak(300, 30_000), || {
+    explore("causal: a silent peer", sized(30, 300, 30_000), || {
         a_silent_peer(CORRECT);
     });
 }

@@ -1,6 +1,6 @@
 //! Tests the thread-safe counter under shuttle, with more threads than loom can handle.
 
-use fuzzer::soak;
+use fuzzer::sized;
 use shuttle::sync::{Arc, Mutex};
 use shuttle::thread;
 
@@ -63,7 +63,7 @@ fn everyone_does_everything() {
 fn no_increment_is_lost_and_flushes_are_monotonic() {
     explore(
         "counter: everyone",
-        soak(300, 30_000),
+        sized(30, 300, 30_000),
         everyone_does_everything,
     );
 }
@@ -112,7 +112,7 @@ fn everyone_commits(join: Join) {
 #[test]
 fn returned_increments_are_durable() {
     let case = || everyone_commits(Join::Next);
-    explore("counter: group commit", soak(300, 30_000), case);
+    explore("counter: group commit", sized(30, 300, 30_000), case);
 }
 
 #[test]

@@ -175,6 +175,7 @@ fn is_in_gap(gaps: &[Gap], key: &[u8]) -> bool {
 }
 
 #[test]
+#[ignore = "long"]
 fn flipped_header_bit_is_harmless_or_refused() {
     let fixture = Fixture::closed();
     let mut refused = 0;

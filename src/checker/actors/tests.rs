@@ -250,6 +250,7 @@ fn paths(checked: &Checked<System>, is_live: bool) -> Vec<(Verdict, String)> {
 }
 
 #[test]
+#[ignore = "long"]
 fn random_systems_agree_with_a_search_by_equality_on_every_backend() {
     let (mut settings, mut verdicts, mut actions) =
         (HashMap::new(), BTreeSet::new(), String::new());

@@ -131,6 +131,7 @@ fn convergence(capacity: usize, millis: u64) -> Ran {
 }
 
 #[test]
+#[ignore = "long"]
 fn larger_budget_widens_the_search_and_walks_use_the_rest() {
     let [small, large] = [10_000, 100_000].map(|millis| check(usize::MAX, millis));
     assert!(small.operations() >= Some(3) && large.operations() > small.operations());

@@ -114,6 +114,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "long"]
     fn spooling_stops_early_on_an_unbounded_line() {
         assert!(copy(&mut io::repeat(b'x'), &mut io::sink(), 1 << 30).is_ok());
     }

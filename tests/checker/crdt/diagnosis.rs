@@ -45,6 +45,7 @@ fn weakest<R: Replicated + 'static>(check: Convergence<R>) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "long"]
 fn network_table_reports_the_weakest_safe_networks() {
     assert_eq!(weakest(pn_counter(false)), ["any order, with duplicates"]);
     assert_eq!(
@@ -140,6 +141,7 @@ fn assert_printed(printed: &str, file: &str, test: fn()) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_printed_test_compiles_and_fails() {
     let found = violation(naive_set().replicas(2));
     let printed = found.to_test("|_| NaiveSet::default()");

@@ -185,6 +185,7 @@ fn random_bounds(random: &mut ChaCha8Rng) -> Bounds {
 }
 
 #[test]
+#[ignore = "long"]
 fn reductions_and_walks_preserve_verdicts_on_random_types() {
     let count = soak(24, 10_000);
     let mut violated = 0;

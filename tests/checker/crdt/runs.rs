@@ -77,6 +77,7 @@ fn state_based_walk_counterexamples_are_shrunk() {
 }
 
 #[test]
+#[ignore = "long"]
 fn result_is_independent_of_threads_and_disk() {
     let states = |threads| {
         let report = rga(false).threads(threads).run();

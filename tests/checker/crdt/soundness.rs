@@ -239,6 +239,7 @@ impl Replicated for Handle {
 }
 
 #[test]
+#[ignore = "long"]
 fn values_are_compared_by_eq_on_any_thread() {
     for threads in [1, 3] {
         let check = |has_bug| {

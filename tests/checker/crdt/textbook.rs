@@ -7,7 +7,7 @@ use concord::Check;
 use concord::checker::Walks;
 use concord::crdt::spec::{self, Edit, MapOp, SetOp, Specification};
 use concord::crdt::{Convergence, Delivery, Replicated};
-use fuzzer::{seed, soak};
+use fuzzer::{full, seed, soak};
 
 use crate::violation;
 
@@ -53,7 +53,7 @@ fn broadcast<R: Replicated>(replica: &mut R, message: R::Message) -> Option<R::M
 
 #[track_caller]
 fn assert_caught<R: Replicated + 'static>(check: fn(bool) -> Convergence<R>, operations: usize) {
-    check(false).operations(3).run().assert_holds();
+    check(false).operations(full(2, 3)).run().assert_holds();
     assert_no_walk_fails(check(false).unicode());
     let found = violation(check(true).operations(3));
     assert_eq!(found.operations(), operations);
@@ -63,7 +63,10 @@ fn assert_caught<R: Replicated + 'static>(check: fn(bool) -> Convergence<R>, ope
 #[track_caller]
 fn assert_no_walk_fails<R: Replicated + 'static>(check: Convergence<R>) {
     let timeout = soak(Duration::MAX, Duration::from_secs(30));
-    let walks = soak(Walks::new(seed(), 4, 120), Walks::mixed(seed(), u64::MAX));
+    let walks = soak(
+        Walks::new(seed(), full(1, 4), 120),
+        Walks::mixed(seed(), u64::MAX),
+    );
     let checked = Check::from(check)
         .threads(1)
         .timeout(timeout)
@@ -475,6 +478,7 @@ impl Replicated for Node<LwwMap> {
 }
 
 #[test]
+#[ignore = "long"]
 fn lww_map_with_requests_holds_and_its_bug_is_caught() {
     // The bug leaves tombstones out of a reply.
     let check = |has_bug| {

@@ -123,7 +123,10 @@ fn disk_search_of_a_variant_stops_at_the_same_layer() {
 /// A run that is interrupted and resumed many times ends like an uninterrupted one. Data after a checkpoint is ignored.
 #[test]
 fn repeatedly_resumed_search_matches_an_uninterrupted_one() {
-    let (model, folder) = (of_managers(5), tempfile::tempdir().unwrap());
+    let (model, folder) = (
+        of_managers(fuzzer::full(4, 5)),
+        tempfile::tempdir().unwrap(),
+    );
     let disk = Disk::checkpoint(folder.path()).spill_at(50);
     let mut pieces = (0..).map(|piece| {
         let limits = Limits {

@@ -68,6 +68,7 @@ fn distributed_search_matches_single_process_search() {
 }
 
 #[test]
+#[ignore = "long"]
 fn spilling_does_not_change_distributed_results() {
     for (count, used, table) in [(1, 2, 100), (2, 1, 60), (3, 1, 400)] {
         let processes = spilling(count, &Disk::temporary().spill_at(table));

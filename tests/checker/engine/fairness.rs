@@ -244,6 +244,7 @@ fn unanswered_second_premise_violates_leads_to() {
 }
 
 #[test]
+#[ignore = "long"]
 fn long_cycle_does_not_overflow_the_stack() {
     let length = 100_000;
     let ring: Vec<Arrow> = (0..length)

@@ -55,6 +55,7 @@ fn one_fairness_constraint_for_all_gossip_is_insufficient() {
 }
 
 #[test]
+#[ignore = "long"]
 fn result_is_independent_of_thread_count() {
     let limits = [None, Some(1), Some(777), Some(24_999), Some(25_000)];
     assert_same_for_any_threads(&FAIR, &limits);

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use concord_search::defects::start_lookahead_early;
 use concord_search::fingerprint::hash;
-use fuzzer::soak;
+use fuzzer::{sized, soak};
 use stateright::Model;
 
 use concord_checker::checker::Verdict;
@@ -93,7 +93,7 @@ fn breadth_first(check: Check<Maze>) -> Checked<Maze> {
 #[test]
 fn lookahead_matches_breadth_first_counts_depth_and_paths() {
     start_lookahead_early();
-    for seed in 0..soak(40, 2000) {
+    for seed in 0..sized(8, 40, 2000) {
         println!("seed {seed}");
         let expected = breadth_first(check(seed, seed % 4 == 0));
         let checked = check(seed, seed % 4 == 0)

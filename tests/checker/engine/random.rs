@@ -2,7 +2,7 @@
 
 use concord_checker::Check;
 use concord_checker::checker::{Disk, Fairness, Process, Trial, Verdict, trial};
-use fuzzer::soak;
+use fuzzer::{full, sized};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::{select, subsequence};
@@ -86,7 +86,7 @@ fn cases(cases: u32) -> ProptestConfig {
 
 proptest! {
     // Starting the workers and creating the files takes far longer than these searches.
-    #![proptest_config(cases(soak(60, 3000)))]
+    #![proptest_config(cases(sized(6, 60, 3000)))]
 
     #[test]
     fn parallel_and_disk_searches_find_the_same_lassos(graph in graphs()) {
@@ -113,7 +113,7 @@ proptest! {
 }
 
 proptest! {
-    #![proptest_config(cases(3000))]
+    #![proptest_config(cases(full(300, 3000)))]
 
     #[test]
     fn verdicts_and_lassos_agree_with_the_oracle(graph in graphs()) {

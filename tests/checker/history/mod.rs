@@ -14,7 +14,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use concord_checker::history::*;
-use fuzzer::soak;
+use fuzzer::{sized, soak};
 use serde_json::{Value, json};
 
 use self::workload::Workload;
@@ -83,7 +83,7 @@ fn long_histories_take_few_states_per_operation() {
         (Model::Set, Some(5)),
         (Model::Counter, Some(5)),
     ] {
-        let operations = soak(10_000, 200_000);
+        let operations = sized(2_000, 10_000, 200_000);
         let workload = Workload {
             operations,
             values,

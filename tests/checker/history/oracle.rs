@@ -98,7 +98,7 @@ fn random_history(model: Model, functions: &'static [&'static str], seed: u64) -
 }
 
 fn agrees(model: Model, functions: &'static [&'static str], check: impl Fn(&History) -> Report) {
-    let cases = soak(3_000, 100_000);
+    let cases = fuzzer::sized(300, 3_000, 100_000);
     let mut refused = 0;
     for seed in 0..cases {
         let operations = random_history(model, functions, seed);
@@ -211,7 +211,7 @@ fn order_of_each_process_at_equal_times_agrees_with_brute_force() {
         (Model::Counter, &["read", "add", "decrement"]),
     ];
     for (model, functions) in workloads {
-        let cases = soak(1_000, 50_000);
+        let cases = fuzzer::sized(200, 1_000, 50_000);
         let mut warned = 0;
         for seed in 0..cases {
             let mut random = ChaCha8Rng::seed_from_u64(seed);

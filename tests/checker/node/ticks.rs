@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use concord_checker::Verdict;
 use concord_node::{Context, Method, Node, Nodes, Scenario, Walks};
-use fuzzer::{seed, soak};
+use fuzzer::{seed, sized, soak};
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -409,7 +409,7 @@ fn spend(world: &World, kind: usize) -> Option<World> {
 
 #[test]
 fn timed_verdicts_agree_with_a_brute_force_over_ticks() {
-    let cases = soak(20, 2_000);
+    let cases = sized(5, 20, 2_000);
     let max_worlds = soak(1_000, 20_000);
     let mut saved_by_time = 0;
     let mut violated = 0;

@@ -177,6 +177,7 @@ fn summary(case: &Case, nodes: fn(Scenario) -> Nodes<Allocator>) -> String {
 }
 
 #[test]
+#[ignore = "long"]
 fn cloned_and_replayed_nodes_have_the_counts_and_verdicts_of_python() {
     let mut lines = Vec::new();
     for case in serde_json::from_str::<Vec<Case>>(CASES).unwrap() {

@@ -744,6 +744,7 @@ fn calls_can_be_minutes_apart_without_a_timer() {
 }
 
 #[test]
+#[ignore = "long"]
 fn walks_depose_one_leader_after_another() {
     let checked = nodes(cluster(3).calls(0), takes_over).simulate(walks(200, 700));
     violation(&checked, "assertions", "a seventh election");

@@ -18,7 +18,7 @@ use classics::paxos;
 use classics::two_phase::TwoPhase;
 use concord_checker::checker::{Checkable, Job, Judgement, Limits, Outcome, check, peer};
 use concord_checker::{Check, Disk, Verdict};
-use fuzzer::soak;
+use fuzzer::{full, sized, soak};
 use stateright::{Checker as _, Model};
 
 /// Checks `model` on two threads, which must give the results of one thread.
@@ -56,7 +56,7 @@ fn assert_space<M: Checkable>(model: M, states: usize, depth: usize) {
 #[test]
 fn two_phase_commit_matches_published_state_counts() {
     let spaces = [(3, 288), (5, 8_832), (7, 296_448), (9, 10_340_352)];
-    let sizes = soak(3, 4) as usize;
+    let sizes = sized(2, 3, 4) as usize;
     for (managers, states) in spaces.into_iter().take(sizes) {
         // Each manager prepares, is heard and commits, and the coordinator commits once.
         let depth = 3 * managers as usize + 1;
@@ -74,6 +74,7 @@ fn paxos_with(clients: usize) -> paxos::System {
 }
 
 #[test]
+#[ignore = "long"]
 fn paxos_state_space_matches_stateright() {
     let spaces = [(2, 16_668, 20), (3, 1_194_428, 27)];
     let sizes = soak(1, 2) as usize;
@@ -121,8 +122,10 @@ where
 fn check_builder_finds_the_published_state_counts() {
     assert_holds(TwoPhase::new(3), 288);
     assert_holds(TwoPhase::new(5), 8_832);
-    assert_holds(TwoPhase::new(7), 296_448);
-    assert_holds(paxos_with(2), 16_668);
+    if full(false, true) {
+        assert_holds(TwoPhase::new(7), 296_448);
+        assert_holds(paxos_with(2), 16_668);
+    }
 }
 
 #[test]

@@ -84,6 +84,7 @@ fn alone(test: &str, body: fn(&Path)) {
 }
 
 #[test]
+#[ignore = "long"]
 fn disk_search_restarts_without_memoization() {
     alone("disk_search_restarts_without_memoization", |_| {
         let checked = check().run_on_disk(&Disk::temporary()).unwrap();
@@ -103,6 +104,7 @@ fn assert_resumes(run: impl Fn(Check<Tree>) -> Checked<Tree>) {
 }
 
 #[test]
+#[ignore = "long"]
 fn checkpoint_resumes_without_memoization() {
     alone("checkpoint_resumes_without_memoization", |folder| {
         assert_resumes(|check| check.run_on_disk(&Disk::checkpoint(folder)).unwrap());
@@ -110,6 +112,7 @@ fn checkpoint_resumes_without_memoization() {
 }
 
 #[test]
+#[ignore = "long"]
 fn workers_restart_without_memoization_and_resume() {
     alone("workers_restart_without_memoization_and_resume", |folder| {
         thread::scope(|scope| {

@@ -222,6 +222,7 @@ fn each_distinct_step_is_requested_once_and_matches_the_schema() {
 
 #[test]
 #[rustfmt::skip]
+#[ignore = "long"]
 fn scenario_properties_hold_or_report_their_values() {
     let register = r#"{"calls":[[{"type":"write","value":"$fresh"}],[{"type":"read"},{"type":"write","value":7},{"type":"read"}]],"linearizable":"register"}"#;
     let (three, crdt) = ("calls = [[1], [], []]", "[crdt]\nmerges = 2\nspecification = 'counter'");
@@ -312,6 +313,7 @@ fn a_misbehaving_node_gets_a_clear_error() {
 }
 
 #[test]
+#[ignore = "long"]
 fn every_subcommand_reports_a_violation_of_the_second_model() {
     let crdt = "[crdt]\noperations = 2\nmerges = 2\nspecification = 'counter'";
     let project = Project::new(format!("calls = [[2], []]\n{crdt}"));
@@ -476,6 +478,7 @@ fn shrinker_does_not_restart_a_node_whose_steps_are_unchanged() {
 }
 
 #[test]
+#[ignore = "long"]
 fn counterexample_of_a_livelock_shows_the_calls() {
     let project = Project::new(format!("{SMALL}settle_steps = 100"));
     let ran = project.run("simulate --scenario scenario --walks 50", Some("by_value"));

@@ -119,6 +119,7 @@ fn run_small<S: System>() -> u64 {
 }
 
 #[test]
+#[ignore = "long"]
 fn counter_store_survives_damage() {
     // A large case costs as much as a hundred small ones.
     let large_count = run_small::<Counter>() / 200;
@@ -133,6 +134,7 @@ fn causal_store_survives_damage() {
 }
 
 #[test]
+#[ignore = "long"]
 fn pullsync_store_survives_damage() {
     run_small::<Pullsync>();
 }

@@ -12,7 +12,7 @@ use concord_model_definitions::broadcast::cases::{
 use fuzzer::soak;
 
 use crate::broadcast::{Choice, Receipt, Stop, Strategies};
-use crate::explore::explore;
+use crate::explore::{explore, scaled};
 use crate::process::own_process;
 
 use super::checks::{assert_reference, assert_remedied};
@@ -64,7 +64,7 @@ impl Exploration {
         match soak(0, 1) {
             0 => Self {
                 preemption_bound: Some(5),
-                minima: [1_000; 2],
+                minima: [2_000; 2],
                 ..self
             },
             _ => self,
@@ -93,7 +93,8 @@ impl Exploration {
         self.holds_on_remedied(sights);
     }
 
-    fn holds(&self, strategies: Strategies, minimum: u64, sights: &[Sight]) {
+    fn holds(mut self, strategies: Strategies, mut minimum: u64, sights: &[Sight]) {
+        (minimum, self.preemption_bound) = scaled(minimum, self.preemption_bound);
         let found = Arc::new(Mutex::new(Found::default()));
         let choices = choices(&options(&self.case, self.drive));
         let start = Instant::now();

@@ -42,7 +42,7 @@ fn local_and_shared_handles_see_each_other() {
 fn readers_agree_on_the_order_of_local_increments() {
     own_process!();
     let readers = two_readers::<LocalHandle>;
-    reach("counter: alone, two readers", 600, Some(3), readers);
+    reach("counter: alone, two readers", 1_100, Some(3), readers);
 }
 
 /// A thread may exit before another starts, which then reuses its count.

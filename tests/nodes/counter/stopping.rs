@@ -71,7 +71,7 @@ fn signal_during_a_flood_of_requests_loses_nothing() {
         for signal in ["-TERM", "-INT"] {
             let (mut client, input) = UnixStream::pair().unwrap();
             thread::spawn(move || while client.write_all(INCREMENT.as_bytes()).is_ok() {});
-            let stop = |node: &Child| common::process::send_signal(signal, node.id());
+            let stop = |node: &Child| common::process::send_signal(signal, &node.id().to_string());
             assert_nothing_is_lost((durability, signal == "-TERM"), input, stop, 0);
         }
     }

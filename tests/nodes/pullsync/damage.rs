@@ -196,6 +196,7 @@ fn unrestored_chunk_stays_lost_until_the_loss_is_accepted() {
 }
 
 #[test]
+#[ignore = "long"]
 fn running_node_repairs_damage_instead_of_reporting_an_absent_chunk() {
     let home = Home::new();
     let chunks = replicate(&home, 700);

@@ -198,6 +198,7 @@ fn failed(node: &mut Node) -> u64 {
 }
 
 #[test]
+#[ignore = "long"]
 fn chunks_arrive_exactly_once_under_cuts_kills_and_cancels() {
     let seed = seed();
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
@@ -289,6 +290,7 @@ fn peaks(count: u64) -> [u64; 2] {
 
 #[cfg(target_os = "linux")]
 #[test]
+#[ignore = "long"]
 fn memory_does_not_grow_with_the_number_of_chunks() {
     let count = soak(1_000, 2_000);
     let [few, many] = [count, 10 * count].map(peaks);

@@ -149,6 +149,7 @@ fn confined(home: &Home, name: &'static str, overlay: Address, arguments: &[&str
 
 #[cfg(unix)]
 #[test]
+#[ignore = "long"]
 fn node_exits_on_a_full_disk_and_recovers_with_space() {
     let home = Home::new();
     let file = home.0.path().join("file");

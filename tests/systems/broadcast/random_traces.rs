@@ -201,6 +201,7 @@ const SPOILS: &[Spoil] = &[
 
 /// Checks that the random traces cover every result with every number of enabled cases.
 #[test]
+#[ignore = "long"]
 fn random_traces_cover_every_result() {
     let mut runner = TestRunner::deterministic();
     let mut kinds = BTreeMap::<String, BTreeSet<usize>>::new();

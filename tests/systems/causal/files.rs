@@ -210,6 +210,7 @@ fn run() -> (Sim, Vec<Span>) {
 }
 
 #[test]
+#[ignore = "long"]
 fn every_crash_image_recovers_to_a_specified_state() {
     let settings = settings("a");
     let (sim, spans) = run();
@@ -257,6 +258,7 @@ fn assert_told_is_durable(sim: &Sim, what: &str) {
 }
 
 #[test]
+#[ignore = "long"]
 fn recovery_syncs_unsynced_writes_before_exposing_them() {
     let operations = run().0.operations();
     for at in 0..=operations.len() {
@@ -348,6 +350,7 @@ pub(crate) fn assert_conforms(path: &Path, what: &str) {
 
 /// Restarts a node from each directory, trace and intent file that a kill can leave.
 #[test]
+#[ignore = "long"]
 fn trace_conforms_after_a_kill_at_any_point() {
     let settings = settings("a");
     let folder = tempfile::tempdir().expect("a directory");

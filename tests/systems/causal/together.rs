@@ -5,7 +5,6 @@ use std::fs;
 use std::io::Cursor;
 
 use bytes::Bytes;
-use common::soak;
 use concord_adapters::causal::{Durable, Folder, Relief};
 use concord_systems::causal::trace::together::{self, Rule};
 use concord_systems::causal::{FramedRequest, Input, Node, Output, Request};

@@ -113,6 +113,7 @@ fn open(file: &Path) -> Blocks {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_block_peer_converges_across_pruning_and_the_loss_of_its_disk() {
     let folder = TempDir::new().unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();

@@ -1,7 +1,7 @@
 //! Tests the database on a simulated disk that keeps, drops or tears unflushed writes when it crashes.
 
 use common::simulated::{self, Crashes, Flush};
-use common::{seed, soak};
+use common::{seed, sized};
 use concord_adapters::{Counter, Database, Error, Ids, MerkleTables, Offline};
 use concord_systems::counter::{Direction, Generation};
 use concord_systems::merkle::driver::Backend;
@@ -137,7 +137,7 @@ where
 
 #[test]
 fn acknowledged_increments_survive_power_loss() {
-    let seeds = soak(100, 2_000);
+    let seeds = sized(20, 100, 2_000);
     let (figures, losses) = run(seeds, Flush::Kept, |database| database);
     assert!(losses.is_empty(), "{losses:#?}");
     // The run covered the hard cases.
@@ -149,7 +149,7 @@ fn acknowledged_increments_survive_power_loss() {
 
 #[test]
 fn an_adapter_that_does_not_sync_is_caught() {
-    let (_, losses) = run(soak(20, 100), Flush::Kept, Forgetful);
+    let (_, losses) = run(sized(8, 20, 100), Flush::Kept, Forgetful);
     assert!(
         losses.iter().any(|loss| loss.contains("acknowledged")),
         "{losses:#?}"
@@ -158,6 +158,6 @@ fn an_adapter_that_does_not_sync_is_caught() {
 
 #[test]
 fn a_disk_that_ignores_flushes_is_caught() {
-    let (_, losses) = run(soak(20, 100), Flush::Ignored, |database| database);
+    let (_, losses) = run(sized(8, 20, 100), Flush::Ignored, |database| database);
     assert!(!losses.is_empty());
 }

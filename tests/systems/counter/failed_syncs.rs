@@ -31,6 +31,7 @@ impl Records for Logged {
 }
 
 #[test]
+#[ignore = "long"]
 fn committed_counts_survive_failed_syncs() {
     check_failed_syncs::<Logged>();
 }

@@ -8,7 +8,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use common::simulated::{self, Crashes, Flush};
-use common::{seed, soak};
+use common::{seed, sized, soak};
 use concord_adapters::integrity::verify;
 use concord_adapters::{
     Database, Durability, Error, Ids, MerkleTables, Offline, OpenError, SharedCounter,
@@ -403,7 +403,7 @@ fn commits_survive_power_loss_during_appends_folds_and_recovery() {
     const KEYS: usize = 40;
     let mut crashes = Crashes::default();
     let mut commits = 0;
-    for seed in seed()..seed() + soak(30, 3_000) {
+    for seed in seed()..seed() + sized(6, 30, 3_000) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let open = |disk| Store::with_backend("simulated", disk);
         // Every commit has all keys, so their values are equal.
@@ -490,6 +490,7 @@ fn commits_survive_power_loss_during_checkpoints() {
 }
 
 #[test]
+#[ignore = "long"]
 fn recovery_in_several_batches_keeps_the_latest_versions() {
     const KEYS: usize = 70_000;
     let folder = TempDir::new().unwrap();

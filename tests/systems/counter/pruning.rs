@@ -63,6 +63,7 @@ fn size(file: &Path) -> u64 {
 }
 
 #[test]
+#[ignore = "long"]
 fn storage_does_not_grow_with_commits() {
     let folder = TempDir::new().unwrap();
     let [few, many] = [400, 1600].map(|commits| {
@@ -75,6 +76,7 @@ fn storage_does_not_grow_with_commits() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_node_prunes_and_shrinks_a_store_with_history() {
     let folder = TempDir::new().unwrap();
     let file = folder.path().join("a");
@@ -105,6 +107,7 @@ fn a_node_can_keep_its_blocks() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_pruned_store_still_replicates_by_blocks() {
     type Sync = fn(&Path, &mut Counter);
     let openers: [Sync; 4] = [

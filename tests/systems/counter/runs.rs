@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use common::simulated::{self, Crashes, Flush};
-use common::{seed, soak};
+use common::{full, seed, sized, soak};
 use concord_adapters::{Database, Durability, Ids, MerkleTables, Offline, SharedCounter};
 use concord_systems::counter::{Direction, Generation};
 use concord_systems::merkle::driver::Backend;
@@ -47,6 +47,7 @@ fn values(counter: &Counter, keys: usize) -> Vec<u64> {
 }
 
 #[test]
+#[ignore = "long"]
 fn commits_of_any_size_are_read_after_restart_and_by_peers() {
     const KEYS: usize = 200;
     let mut rng = ChaCha8Rng::seed_from_u64(seed());
@@ -83,7 +84,7 @@ fn commits_of_any_size_are_read_after_restart_and_by_peers() {
 fn commits_are_atomic_under_power_loss() {
     const KEYS: usize = 100;
     let mut inside = 0;
-    for seed in seed()..seed() + soak(15, 500) {
+    for seed in seed()..seed() + sized(3, 15, 500) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let mut acknowledged = 0;
         let found = |counter: &Counter, acknowledged| {
@@ -109,7 +110,7 @@ fn commits_are_atomic_under_power_loss() {
         let last = last.unwrap_or_else(|error| panic!("seed {seed}: {error}"));
         found(&on(last, rng), acknowledged);
     }
-    assert!(inside >= 15, "{inside} crashes within a commit");
+    assert!(inside >= full(1, 15), "{inside} crashes within a commit");
 }
 
 /// Counts the bytes that are written.
@@ -140,6 +141,7 @@ impl StorageBackend for Metered {
 }
 
 #[test]
+#[ignore = "long"]
 fn commit_write_volume_is_independent_of_stored_keys() {
     let [few, many] = [300, soak(30_000, 1_000_000) as usize].map(|keys| {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed());

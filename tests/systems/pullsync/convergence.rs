@@ -56,6 +56,7 @@ fn is_found_out(how: Strategies) -> bool {
 }
 
 #[test]
+#[ignore = "long"]
 fn faulty_nodes_do_not_converge() {
     let reference = Strategies::CORRECT;
     let faulty = [

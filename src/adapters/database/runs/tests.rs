@@ -58,7 +58,7 @@ fn writes() -> impl Strategy<Value = Vec<Record>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(24))]
+    #![proptest_config(ProptestConfig::with_cases(fuzzer::full(3, 24)))]
 
     #[test]
     fn table_matches_btree_map(writes in prop::collection::vec((writes(), keys()), 1..80)) {
@@ -155,6 +155,7 @@ fn filters_skip_most_runs_but_none_with_a_current_record() {
 }
 
 #[test]
+#[ignore = "long"]
 fn compaction_bounds_runs_and_chunks() {
     for keys in [1_000, 32_000] {
         let database = database();

@@ -177,6 +177,8 @@ mod tests {
     use super::*;
 
     proptest! {
+        #![proptest_config(ProptestConfig::with_cases(fuzzer::full(24, 256)))]
+
         #[test]
         fn replay_joins_records_in_any_order(first in reference(), second in reference(), local in any::<Vec<u8>>()) {
             let records = [&first, &second].map(|entries| {

@@ -24,6 +24,8 @@ impl IntervalSet {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(fuzzer::full(24, 256)))]
+
     #[test]
     fn large_sets_keep_their_invariants_and_match_the_proved_list(
         // Covers both dense and sparse ranges.

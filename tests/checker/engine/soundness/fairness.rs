@@ -54,6 +54,7 @@ fn equal_actions_with_different_debug_text_are_one_constraint() {
 }
 
 #[test]
+#[ignore = "long"]
 fn fairness_group_is_enabled_and_taken_if_any_member_is() {
     let exits = || ends(ring(|x| go(x, x, at(GOAL))));
     assert_verdicts(
@@ -115,10 +116,11 @@ fn pass_reports_the_cut_transitions() {
 
 #[test]
 fn long_strongly_fair_cycle_is_built() {
-    let ring = plane(|point| vec![go(point.0, point.0, at((point.0 + 1) % 20_000))]);
+    let length = fuzzer::full(1_000, 20_000);
+    let ring = plane(move |point| vec![go(point.0, point.0, at((point.0 + 1) % length))]);
     assert_eq!(
         ends(ring).strongly_fair(|_| true).run().steps("ends"),
-        Some(20_000)
+        Some(length as usize)
     );
 }
 

@@ -20,6 +20,7 @@ fn with_twins(max: i64, has_twin: fn(Point) -> bool) -> Check<Plane> {
 }
 
 #[test]
+#[ignore = "long"]
 fn signed_states_are_all_found_with_any_fingerprint() {
     let model = plane(|Point(x, y, _)| {
         let targets = [Point(!x, y, 0), Point(y, x, 0), Point((x + 1) % 60, y, 0)];
@@ -38,6 +39,7 @@ fn signed_states_are_all_found_with_any_fingerprint() {
 }
 
 #[test]
+#[ignore = "long"]
 fn single_collision_in_a_small_space_is_resolved_or_refused() {
     let check = || with_twins(98, |point| point.0 + point.1 == 196);
     for checked in locally(&check) {
@@ -53,6 +55,7 @@ fn single_collision_in_a_small_space_is_resolved_or_refused() {
 }
 
 #[test]
+#[ignore = "long"]
 fn collision_in_the_sample_restarts_the_search() {
     for checked in locally(&|| with_twins(129, |point| point.0.min(point.1) >= 100)) {
         assert_eq!(checked.states(), 130 * 130 + 30 * 30);
@@ -160,6 +163,7 @@ fn checkpoints_and_peers_of_another_model_are_refused() {
 }
 
 #[test]
+#[ignore = "long"]
 fn wide_and_deep_spaces_are_not_replayed_from_the_start() {
     static EXPANDED: AtomicUsize = AtomicUsize::new(0);
     let mut lanes = plane(|Point(lane, depth, _)| {

@@ -20,6 +20,7 @@ fn descending(point: &Point) -> Point {
 }
 
 #[test]
+#[ignore = "long"]
 fn symmetry_that_a_property_breaks_is_refused() {
     // The reduced search generates neither state, and neither is a representative.
     for (max, hidden) in [(9, Point(2, 7, 0)), (200, Point(0, 190, 0))] {

@@ -56,6 +56,7 @@ fn widened(case: Case, proof: &Proof) -> Case {
 }
 
 #[test]
+#[ignore = "long"]
 fn no_violated_random_node_is_proved() {
     let (count, max_states) = soak((30, 1_000), (5_000, 30_000));
     let first = seed() * 1_000_000;

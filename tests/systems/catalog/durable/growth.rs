@@ -375,6 +375,7 @@ proptest! {
 }
 
 #[test]
+#[ignore = "long"]
 fn generated_steps_cover_in_place_splits() {
     let mut runner = TestRunner::deterministic();
     let mut in_place = 0;

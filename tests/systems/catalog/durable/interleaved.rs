@@ -281,6 +281,7 @@ fn generated_events_cover_every_outcome() {
 }
 
 #[test]
+#[ignore = "long"]
 fn invariants_catch_each_variant() {
     let variants: [fn(&mut Strategies); 6] = [
         |how| how.timestamp = Timestamp::BeforeWrite,

@@ -228,6 +228,7 @@ proptest! {
 }
 
 #[test]
+#[ignore = "long"]
 fn generated_steps_cover_every_outcome() {
     use proptest::strategy::ValueTree as _;
     use proptest::test_runner::TestRunner;

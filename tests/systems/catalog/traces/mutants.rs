@@ -56,6 +56,7 @@ const VARIANTS: &[Strategies] = variants! {
 };
 
 #[test]
+#[ignore = "long"]
 fn a_random_trace_diverges_on_each_variant() {
     let mut left = VARIANTS.to_vec();
     for seed in 4_000..4_060 {

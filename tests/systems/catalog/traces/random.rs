@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io::{BufReader, BufWriter, Seek, Write};
 
 use common::alterations::{Line, assert_a_spoilt_line_is_named};
-use common::{seed, soak};
+use common::{seed, sized, soak};
 use concord_systems::catalog::trace::replay;
 use concord_systems::replay::Outcome;
 use rand::SeedableRng;
@@ -33,7 +33,7 @@ pub(super) fn file(header: &Value, lines: impl IntoIterator<Item = Value>) -> St
 
 #[test]
 fn long_oracle_trace_conforms() {
-    let (rounds, steps) = soak((1, 2_500), (50, 12_500));
+    let (rounds, steps) = sized((1, 250), (1, 2_500), (50, 12_500));
     for round in 0..rounds {
         for config in CONFIGS {
             let seed = seed() + round;
@@ -52,6 +52,7 @@ fn long_oracle_trace_conforms() {
 
 /// The trace is longer than the replay's in-memory buffer.
 #[test]
+#[ignore = "long"]
 fn oracle_trace_larger_than_the_buffer_conforms() {
     let steps = soak(2_000, 1_000_000);
     for config in CONFIGS.into_iter().step_by(2) {
@@ -77,6 +78,7 @@ fn replay_file(file: File) -> (u64, Outcome) {
 
 /// Checks that the random traces cover every result.
 #[test]
+#[ignore = "long"]
 fn random_traces_cover_every_result() {
     let mut results = BTreeMap::<&str, BTreeSet<&str>>::new();
     for config in CONFIGS {
@@ -101,7 +103,7 @@ fn corrupted_line_is_reported() {
     let mut rng = ChaCha8Rng::seed_from_u64(seed());
     for config in CONFIGS {
         let (header, lines) = record(seed() + 1000, config, 400);
-        for _ in 0..soak(30, 2_000) {
+        for _ in 0..sized(3, 30, 2_000) {
             assert_a_spoilt_line_is_named(&lines, &mut rng, |steps| verdict(&file(&header, steps)));
         }
     }

@@ -95,6 +95,7 @@ fn downgraded(directory: &Sim) -> Sim {
 }
 
 #[test]
+#[ignore = "long"]
 fn every_flipped_byte_is_refused_or_repaired() {
     let (current, peer) = killed(3);
     for (directory, file) in [

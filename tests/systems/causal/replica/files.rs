@@ -18,6 +18,7 @@ fn mailboxes(store: &Store) -> usize {
 
 /// The run migrates a directory, submits, receives, restarts after a kill, and closes.
 #[test]
+#[ignore = "long"]
 fn every_crash_keeps_the_acknowledged_messages() {
     let directory = Sim::default();
     let mut old = Durable::open(directory.clone(), settings("a"), None).unwrap();

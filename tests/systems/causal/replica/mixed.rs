@@ -1,6 +1,6 @@
 //! Groups of replicas and members of the earlier design (spec 6.10).
 
-use common::{seed, soak};
+use common::{seed, sized};
 use concord_systems::causal::incarnation::{Incarnations, Member};
 use concord_systems::causal::replica::{Bridge, Incompatible, LegacyRequest, Replica, Store};
 use concord_systems::causal::{FramedRequest, Input, Node, Output, Request};
@@ -149,7 +149,7 @@ fn assert_all_hold(group: &[Release; 3], names: &[&str]) {
 /// A message that an old member delivered must be recognized after the member's upgrade.
 #[test]
 fn a_rolling_upgrade_delivers_each_message_once() {
-    for seed in (seed()..).take(soak(150, 20_000) as usize) {
+    for seed in (seed()..).take(sized(15, 150, 20_000) as usize) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let mut group = [0, 1, 2].map(|at| old(at, 1 + at as u64));
         let mut submitted = [0; 3];

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use common::{seed, soak};
+use common::{full, seed, sized, soak};
 use concord_checker::checker::digest;
 use concord_systems::causal::replica::{Defect, MessageId, Replica, Store, Update};
 use concord_systems::causal::{
@@ -147,7 +147,7 @@ impl Oracle {
 #[test]
 fn replicas_converge_after_restores_clones_and_stale_updates() {
     let (mut forks, mut snapshots) = (0, 0);
-    for seed in (seed()..).take(soak(150, 20_000) as usize) {
+    for seed in (seed()..).take(sized(15, 150, 20_000) as usize) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let names = ["a", "b", "c", "a"];
         let mut replicas = [0, 1, 2, 3].map(|at| start(names[at], None, 1 + at as u64));
@@ -200,7 +200,7 @@ fn replicas_converge_after_restores_clones_and_stale_updates() {
         forks += u64::from(!replicas[1].store().is_linear());
     }
     assert!(
-        forks > 100 && snapshots > 30,
+        forks > full(10, 100) && snapshots > full(3, 30),
         "{forks} forks, {snapshots} snapshots"
     );
 }
@@ -211,7 +211,7 @@ fn clocks_and_messages_stay_bounded_over_restarts_and_restores() {
     for restores in [false, true] {
         let (mut a, mut b) = (start("a", None, 1), start("b", None, 1));
         let mut sizes = Vec::new();
-        for round in 1..=soak(300, 1_000) {
+        for round in 1..=sized(60, 300, 1_000) {
             let backup = a.store().clone();
             if restores {
                 a.submit(&create(&format!("lost {round}"))).unwrap();

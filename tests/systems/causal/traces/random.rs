@@ -98,6 +98,7 @@ fn file(config: &Value, lines: impl Iterator<Item = Value>) -> String {
 
 /// Checks that the random traces cover every result.
 #[test]
+#[ignore = "long"]
 fn random_traces_cover_every_result() {
     let mut runner = TestRunner::deterministic();
     let mut answers = BTreeMap::<String, BTreeSet<String>>::new();

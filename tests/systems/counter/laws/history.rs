@@ -238,7 +238,7 @@ proptest! {
 
 quickcheck::quickcheck! {
     fn replicas_match_the_history_oracle(seed: u64, operations: u8, faults: bool) -> Result<bool, String> {
-        let shape = shape(usize::from(operations) % 100, faults);
+        let shape = shape(usize::from(operations) % common::full(20, 100), faults);
         follows_history(Strategies::CORRECT, seed, shape)?.settle()?;
         Ok(true)
     }

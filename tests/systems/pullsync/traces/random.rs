@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use common::alterations::{Line, assert_a_spoilt_line_is_named};
-use common::{seed, soak};
+use common::{full, seed, sized, soak};
 use concord_systems::replay::Outcome;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
@@ -31,10 +31,15 @@ fn file(lines: impl IntoIterator<Item = Value>) -> String {
 #[test]
 fn long_oracle_trace_conforms() {
     for round in 0..soak(1, 100) {
-        let lines = record(seed() + round, 12_000);
+        let lines = record(seed() + round, full(600, 12_000));
         let replayed = run(&file(lines.iter().map(Line::json)));
         let told = replayed.to_json("pullsync", "x").to_string();
-        assert_eq!(replayed.steps, 12_000, "seed {}: {told}", seed() + round);
+        assert_eq!(
+            replayed.steps,
+            full(600, 12_000),
+            "seed {}: {told}",
+            seed() + round
+        );
         assert_eq!(replayed.outcome, Outcome::Conforms);
     }
 }
@@ -107,7 +112,7 @@ fn random_traces_cover_every_result() {
 fn corrupted_line_is_reported() {
     let lines = record(seed() + 1000, 600);
     let mut rng = ChaCha8Rng::seed_from_u64(seed());
-    for _ in 0..soak(150, 5_000) {
+    for _ in 0..sized(8, 150, 5_000) {
         assert_a_spoilt_line_is_named(&lines, &mut rng, |steps| verdict(&file(steps)));
     }
 }

@@ -131,6 +131,7 @@ fn members(case: Case, defect: Option<Defect>) -> Nodes<Member> {
 }
 
 #[test]
+#[ignore = "long"]
 fn all_messages_are_delivered_in_causal_order() {
     let short = vec![Case::new(Line, &[1, 1, 0], 0), Case::new(Line, &[1, 0], 1)];
     let long = vec![

@@ -204,6 +204,7 @@ fn counters(case: Case, has_resets: bool, defect: Option<Defect>) -> Nodes<Count
 }
 
 #[test]
+#[ignore = "long"]
 fn counters_reach_the_sum_despite_reconnections() {
     let short = vec![Case::new(Line, &[1, 0, 0], 1)];
     let long = vec![

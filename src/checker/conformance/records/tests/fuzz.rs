@@ -97,10 +97,9 @@ fn mutate(log: &mut Vec<u8>, random: &mut ChaCha8Rng) {
 
 #[test]
 fn mutated_logs_end_with_a_result_and_never_panic() {
-    let soaks = std::env::var("CONCORD_SOAK").is_ok_and(|soak| soak == "1");
     for (name, sample, _) in SAMPLES {
         let (formats, mut intact) = ([format(name), format("auto")], 0);
-        let seeds = if soaks { 200_000 } else { 1_000 };
+        let seeds = fuzzer::sized(100, 1_000, 200_000);
         for seed in 0..seeds {
             let mut random = ChaCha8Rng::seed_from_u64(seed);
             let mut log = sample.as_bytes().to_vec();
@@ -118,6 +117,8 @@ fn mutated_logs_end_with_a_result_and_never_panic() {
             intact += u64::from(named.error.is_none());
         }
         // Both the errors and the code behind the syntax checks are reached.
-        assert!(0 < intact && intact < seeds, "{name}: {intact}");
+        // A regular expression skips most damage, so few mutations may all leave the log readable.
+        let most = fuzzer::full(seeds, seeds - 1);
+        assert!((1..=most).contains(&intact), "{name}: {intact}");
     }
 }

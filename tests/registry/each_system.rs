@@ -1,0 +1,300 @@
+//! The tests that every system gets in a module of its own.
+
+use concord::models::checker::{
+    Counterexample, Disk, Kind, Limits, Process, Reproduction, Run, Trial, Verdict, Walks,
+};
+use concord::models::conformance::{Cases, Log};
+use concord::models::registry::{Budget, CheckOptions, System};
+
+use crate::runs::{Checked, checked, correct, counterexamples, limits, samples, targets};
+
+/// Declares a module for each system, with a test for each function of this file. The compiler reports a function
+/// that is not listed as dead code.
+macro_rules! test_modules {
+    ($($system:ident),+) => {
+        const _: () = assert!([$(stringify!($system)),+].len() == concord::models::SYSTEMS.len());
+        $(mod $system {
+            crate::each_system::test_modules! {
+                $system:
+                correct_models_hold_and_are_covered,
+                correct_models_do_not_deadlock,
+                variants_are_caught,
+                counterexamples_take_at_least_two_steps,
+                counterexamples_are_confirmed,
+                counterexamples_survive_a_round_trip_through_json,
+                counterexamples_are_harmless_on_the_correct_model,
+                counterexamples_match_snapshots,
+                stateright_finds_the_same_states_and_verdicts,
+                results_are_independent_of_thread_count,
+                disk_search_matches_in_memory_search,
+                distributed_search_matches_single_process_search,
+                random_walks_of_every_model_conform_as_logs,
+                truncated_search_never_reports_holds,
+            }
+        })+
+    };
+    ($system:ident: $($test:ident,)+) => {
+        $(#[test]
+        fn $test() {
+            crate::each_system::$test(&concord::models::$system::SYSTEM);
+        })+
+    };
+}
+pub(crate) use test_modules;
+
+/// Returns `run` without the fields that vary between runs.
+fn fixed(run: &Run) -> Run {
+    Run {
+        seconds: 0.0,
+        states_per_second: 0,
+        threads: 0,
+        peak_bytes: 0,
+        ..run.clone()
+    }
+}
+
+pub(crate) fn correct_models_hold_and_are_covered(system: &System) {
+    for Checked {
+        outcome, warnings, ..
+    } in correct(system)
+    {
+        let run = &outcome.run;
+        assert!(warnings.is_empty(), "{}: {warnings:?}", run.name());
+        assert_eq!(run.failures(), Vec::<String>::new(), "{}", run.name());
+        assert!(run.complete, "{}", run.name());
+        for property in &run.properties {
+            let wanted = match property.kind {
+                Kind::Sometimes => Verdict::Reached,
+                Kind::Always | Kind::Eventually | Kind::LeadsTo => Verdict::Holds,
+            };
+            assert_eq!(property.verdict, wanted, "{} {}", run.name(), property.name);
+        }
+    }
+}
+
+/// Random walks reach the final states of large models sooner than a search does.
+pub(crate) fn correct_models_do_not_deadlock(system: &System) {
+    let mut options = CheckOptions::default();
+    options.no_deadlock = true;
+    options.only = vec!["no_deadlock".to_owned()];
+    let seed = 1;
+    for mut subject in (system.models)() {
+        subject
+            .set_options(&options)
+            .expect("every model has this property");
+        let walks = Walks::new(seed, common::sized(1, 10, 10_000), common::full(30, 100));
+        let walked = subject.simulate(None, Budget::Quick, walks, &limits(1), &());
+        let found = walked.expect("it can be walked").outcome.counterexamples;
+        assert_eq!(found, [], "{}, seed {seed}", subject.name());
+    }
+}
+
+pub(crate) fn variants_are_caught(system: &System) {
+    for Checked { outcome, .. } in checked(system)
+        .iter()
+        .filter(|checked| checked.variant.is_some())
+    {
+        let run = &outcome.run;
+        assert_eq!(run.failures(), Vec::<String>::new(), "{}", run.name());
+        let expected = run.properties.iter().filter(|p| p.expected.is_some());
+        let caught: Vec<_> = expected.map(|p| p.verdict).collect();
+        assert!(!caught.is_empty(), "{}", run.name());
+        assert!(
+            caught.iter().all(|v| *v == Verdict::Violated),
+            "{}",
+            run.name()
+        );
+    }
+}
+
+pub(crate) fn counterexamples_take_at_least_two_steps(system: &System) {
+    for (_, found) in counterexamples(system) {
+        let length = found.steps.len();
+        assert!(
+            length >= 2,
+            "{} {}: {length}",
+            found.file_name(),
+            found.property
+        );
+    }
+}
+
+pub(crate) fn counterexamples_are_confirmed(system: &System) {
+    for (checked, found) in counterexamples(system) {
+        let reproduction = checked.subject.reproduce(found, None);
+        assert_eq!(
+            reproduction,
+            Reproduction::Confirmed,
+            "{}",
+            found.file_name()
+        );
+    }
+}
+
+pub(crate) fn counterexamples_survive_a_round_trip_through_json(system: &System) {
+    for (checked, found) in counterexamples(system) {
+        let text = serde_json::to_string(found).expect("counterexamples have a JSON form");
+        let read: Counterexample = serde_json::from_str(&text).expect("and are read from it");
+        assert_eq!(&read, found);
+        assert_eq!(checked.subject.rerun(&read).exit_code(), 0);
+    }
+}
+
+/// The seeded bug causes each counterexample: on the correct model, its actions are disabled or violate nothing.
+pub(crate) fn counterexamples_are_harmless_on_the_correct_model(system: &System) {
+    for (checked, found) in counterexamples(system) {
+        let trial = checked.subject.trial(None, Budget::Quick, &found.actions());
+        let name = found.file_name();
+        assert!(trial.is_harmless(), "{name}: {trial:?}");
+        assert!(!matches!(trial, Trial::Unknown { .. }), "{name}: {trial:?}");
+    }
+}
+
+pub(crate) fn counterexamples_match_snapshots(system: &System) {
+    let wanted = counterexamples(system).filter(|(checked, found)| {
+        let mut faults = checked.subject.faults().iter();
+        let fault = faults.find(|fault| Some(fault.name) == checked.variant);
+        fault.is_some_and(|fault| fault.violates.contains(&found.property.as_str()))
+    });
+    for (_, found) in wanted {
+        let steps: Vec<String> = found
+            .steps
+            .iter()
+            .enumerate()
+            .map(|(at, step)| match found.cycle_start {
+                Some(start) if start == at => format!("{:2}. [for ever] {}", at + 1, step.text),
+                _ => format!("{:2}. {}", at + 1, step.text),
+            })
+            .collect();
+        let name = found.file_name();
+        let name = name.trim_end_matches(".json");
+        insta::with_settings!({ snapshot_path => "../snapshots/counterexamples", prepend_module_to_snapshot => false, omit_expression => true }, {
+            insta::assert_snapshot!(name, steps.join("\n"));
+        });
+    }
+}
+
+pub(crate) fn stateright_finds_the_same_states_and_verdicts(system: &System) {
+    let smallest = correct(system)
+        .map(|checked| checked.outcome.run.states)
+        .min();
+    let max_states = common::sized(smallest.expect("a model"), 20_000, usize::MAX);
+    let is_small = |checked: &&Checked| checked.outcome.run.states <= max_states;
+    let correct: Vec<_> = correct(system).filter(is_small).collect();
+    assert!(!correct.is_empty());
+    for Checked {
+        subject, outcome, ..
+    } in correct
+    {
+        let peer = subject.peer(None, Budget::Quick);
+        let run = &outcome.run;
+        assert_eq!(peer.states, run.states, "{}", run.name());
+        let safety = run
+            .properties
+            .iter()
+            .filter(|p| matches!(p.kind, Kind::Always | Kind::Sometimes));
+        for property in safety {
+            let theirs = peer.verdicts.get(property.name.as_str());
+            let name = format!("{} {}", run.name(), property.name);
+            assert_eq!(theirs, Some(&property.verdict), "{name}");
+        }
+    }
+}
+
+pub(crate) fn results_are_independent_of_thread_count(system: &System) {
+    for Checked {
+        subject,
+        variant,
+        outcome,
+        ..
+    } in samples(system, common::full(2_000, 10_000))
+    {
+        let alone = subject.check(*variant, Budget::Quick, &limits(1), &());
+        assert_eq!(fixed(&alone.run), fixed(&outcome.run));
+        assert_eq!(alone.counterexamples, outcome.counterexamples);
+    }
+}
+
+pub(crate) fn disk_search_matches_in_memory_search(system: &System) {
+    // The other tests share this process and its memory.
+    let limits = Limits {
+        memory: Some(16 << 30),
+        ..limits(1)
+    };
+    for Checked {
+        subject,
+        variant,
+        outcome,
+        ..
+    } in samples(system, 1_000)
+    {
+        let disk = Disk::temporary().spill_at(outcome.run.states / 20);
+        let spilled = subject.check_on_disk(*variant, Budget::Quick, &limits, &disk, &());
+        let spilled = spilled.unwrap_or_else(|error| panic!("{}: {error}", outcome.run.name()));
+        assert_eq!(fixed(&spilled.run), fixed(&outcome.run));
+        assert_eq!(spilled.counterexamples, outcome.counterexamples);
+    }
+}
+
+pub(crate) fn distributed_search_matches_single_process_search(system: &System) {
+    let processes = Process::workers(2);
+    std::thread::scope(|scope| {
+        for process in processes {
+            scope.spawn(move || {
+                for Checked {
+                    subject,
+                    variant,
+                    outcome,
+                    ..
+                } in samples(system, 1_000)
+                {
+                    let shared = subject.check_distributed(
+                        *variant,
+                        Budget::Quick,
+                        &limits(1),
+                        &process,
+                        &(),
+                    );
+                    let shared =
+                        shared.unwrap_or_else(|error| panic!("{}: {error}", outcome.run.name()));
+                    assert_eq!(fixed(&shared.run), fixed(&outcome.run));
+                    assert_eq!(shared.counterexamples, outcome.counterexamples);
+                }
+            });
+        }
+    });
+}
+
+/// Fails if distinct states or actions serialize alike, or equal ones differently.
+pub(crate) fn random_walks_of_every_model_conform_as_logs(system: &System) {
+    let seed = 1;
+    println!("seed {seed}");
+    for subject in (system.models)() {
+        let model = subject
+            .specification(None, Budget::Quick)
+            .expect("it can be stepped through");
+        for case in
+            Cases::none(&model).and_walks(seed, common::sized(1, 4, 500), common::full(8, 30))
+        {
+            let lines: String = case.iter().map(|line| line.to_string() + "\n").collect();
+            let log = Log::default().text(subject.name(), lines);
+            model
+                .validate(&log)
+                .expect("it can be read")
+                .assert_conforms();
+        }
+    }
+}
+
+pub(crate) fn truncated_search_never_reports_holds(system: &System) {
+    for (subject, variant) in targets(system) {
+        let few = Limits {
+            max_states: Some(3),
+            ..limits(1)
+        };
+        let run = subject.check(variant, Budget::Quick, &few, &()).run;
+        assert!(!run.complete, "{}", run.name());
+        let proved = run.properties.iter().find(|p| p.verdict == Verdict::Holds);
+        assert_eq!(proved, None, "{}", run.name());
+    }
+}

@@ -1,0 +1,199 @@
+//! The searches at the quick bounds. Each runs once, when the first test of its system asks for it.
+
+use std::cell::RefCell;
+use std::sync::{LazyLock, OnceLock};
+
+use concord::models::SYSTEMS;
+use concord::models::checker::{
+    Assurance, Counterexample, Kind, Limits, Observer, Outcome, Progress,
+};
+use concord::models::registry::{Budget, Subject, System, Variant};
+use serde_json::Value;
+
+use crate::parallel;
+
+/// The maximum number of states of a correct model that the default suite searches.
+const MAX_SMALL_STATES: u64 = 10_000;
+
+pub(crate) struct Checked {
+    pub(crate) subject: Box<dyn Subject>,
+    pub(crate) variant: Option<&'static str>,
+    pub(crate) outcome: Outcome,
+    pub(crate) warnings: Vec<String>,
+}
+
+#[derive(Default)]
+struct Warnings(RefCell<Vec<String>>);
+
+impl Observer for Warnings {
+    fn progress(&self, _: &Progress) {}
+
+    fn finished(&self, assurance: &Assurance) {
+        self.0.replace(assurance.warnings.clone());
+    }
+}
+
+/// Checks a model at the quick bounds, and returns the outcome with its warnings.
+pub(crate) fn check(
+    subject: &dyn Subject,
+    variant: Option<&str>,
+    limits: &Limits,
+) -> (Outcome, Vec<String>) {
+    let warnings = Warnings::default();
+    let outcome = subject.check(variant, Budget::Quick, limits, &warnings);
+    (outcome, warnings.0.take())
+}
+
+pub(crate) fn limits(threads: usize) -> Limits {
+    Limits {
+        threads,
+        ..Limits::default()
+    }
+}
+
+/// Returns the number of states that the stored report gives for a correct model, unless the model is new.
+fn reported_states(model: &str) -> Option<u64> {
+    static REPORT: LazyLock<Value> = LazyLock::new(|| {
+        serde_json::from_str(include_str!("../../reports/state-space.json")).expect("it is JSON")
+    });
+    REPORT["models"][model]["states"].as_u64()
+}
+
+/// Returns the length of a variant's longest counterexample in the stored report, unless the variant is new.
+fn reported_steps(model: &str, variant: &str) -> Option<u64> {
+    let report = include_str!("../../reports/faults.md");
+    let (_, section) = report.split_once(&format!(
+        "
+## {model}
+"
+    ))?;
+    let (_, section) = section.split_once(&format!(
+        "
+### {variant}
+"
+    ))?;
+    let lines = section.lines().take_while(|line| !line.starts_with('#'));
+    let steps = |line: &str| {
+        line.strip_suffix(" steps")?
+            .rsplit(' ')
+            .next()?
+            .parse()
+            .ok()
+    };
+    lines.filter_map(steps).max()
+}
+
+/// Returns the variants of a model to check, where `None` is the correct model.
+///
+/// The default suite takes the correct model if it is small, and the seeded bug that a search finds soonest. It leaves
+/// out a bug whose search needs the whole graph of a large model.
+fn variants(subject: &dyn Subject) -> Vec<Option<&'static str>> {
+    let mut seeded = subject.faults().iter();
+    if common::full(false, true) {
+        return [None]
+            .into_iter()
+            .chain(seeded.map(|variant| Some(variant.name)))
+            .collect();
+    }
+    let states = reported_states(subject.name()).unwrap_or(0);
+    let is_small = states <= MAX_SMALL_STATES;
+    let claims = subject.claims(None, Budget::Quick);
+    let needs_whole_graph = |variant: &Variant| {
+        let mut violated = claims
+            .iter()
+            .filter(|claim| variant.violates.contains(&claim.name));
+        violated.any(|claim| claim.kind != Kind::Always)
+    };
+    let affordable = seeded
+        .clone()
+        .filter(|variant| is_small || !needs_whole_graph(variant));
+    let soonest = affordable.min_by_key(|variant| {
+        (
+            needs_whole_graph(variant),
+            reported_steps(subject.name(), variant.name),
+        )
+    });
+    // These give the tests some cycles.
+    let unfair = seeded.find(|variant| variant.name == "unfair" && states <= MAX_SMALL_STATES / 4);
+    let mut chosen = Vec::from_iter(is_small.then_some(None));
+    chosen.extend(
+        soonest
+            .into_iter()
+            .chain(unfair)
+            .map(|variant| Some(variant.name)),
+    );
+    chosen.dedup();
+    chosen
+}
+
+/// Returns every model of a system with each of its variants to check.
+pub(crate) fn targets(system: &System) -> Vec<(Box<dyn Subject>, Option<&'static str>)> {
+    let mut targets = Vec::new();
+    for (at, subject) in (system.models)().iter().enumerate() {
+        for variant in variants(&**subject) {
+            targets.push(((system.models)().swap_remove(at), variant));
+        }
+    }
+    targets
+}
+
+pub(crate) fn checked(system: &System) -> &'static [Checked] {
+    static CHECKED: [OnceLock<Vec<Checked>>; SYSTEMS.len()] = [const { OnceLock::new() }; _];
+    let index = SYSTEMS.iter().position(|other| other.name == system.name);
+    CHECKED[index.expect("it is registered")].get_or_init(|| {
+        let runs = parallel::map(targets(system), |(subject, variant)| {
+            let (outcome, warnings) = check(&*subject, variant, &limits(2));
+            let run = &outcome.run;
+            println!(
+                "{}: {} states in {:.1} s",
+                run.name(),
+                run.states,
+                run.seconds
+            );
+            Checked {
+                subject,
+                variant,
+                outcome,
+                warnings,
+            }
+        });
+        assert!(
+            runs.iter().any(|run| run.variant.is_none()),
+            "{} has no small model",
+            system.name
+        );
+        runs
+    })
+}
+
+pub(crate) fn correct(system: &System) -> impl Iterator<Item = &'static Checked> {
+    checked(system)
+        .iter()
+        .filter(|checked| checked.variant.is_none())
+}
+
+pub(crate) fn counterexamples(
+    system: &System,
+) -> impl Iterator<Item = (&'static Checked, &'static Counterexample)> {
+    checked(system).iter().flat_map(|checked| {
+        let found = checked.outcome.counterexamples.iter();
+        found.map(move |counterexample| (checked, counterexample))
+    })
+}
+
+/// Returns the runs that tests repeat with other searches: one for the system by default, one for each model in the
+/// full suite, and all runs in a soak.
+///
+/// The searches are shared by all models, so a second variant of a model reaches no further code. The chosen run is the
+/// largest with at most `max_states` states or, if there is none, the smallest.
+pub(crate) fn samples(system: &System, max_states: usize) -> Vec<&'static Checked> {
+    let states = |run: &&Checked| run.outcome.run.states;
+    let groups = checked(system).chunk_by(|one, other| {
+        common::sized(true, one.subject.name() == other.subject.name(), false)
+    });
+    let samples = groups.filter_map(|runs| {
+        let small = runs.iter().filter(|run| states(run) <= max_states);
+        small.max_by_key(states).or(runs.iter().min_by_key(states))
+    });
+    samples.collect()
+}
