@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Fails if the machine code of an optimized crate exceeds its budget in code-size.txt.
 
-Reads the JSON messages of `cargo test --no-run` from standard input. The time to compile optimized
-code is roughly proportional to its size, and unlike the time, the size is reproducible.
+Reads the JSON messages of a build with the profile `ci` from standard input. The time to compile
+optimized code is roughly proportional to its size, and unlike the time, the size is reproducible.
 """
 
 import argparse
@@ -39,7 +39,7 @@ class Table:
     def __str__(self) -> str:
         rows = [*sorted(self.budgets.items()), ("limit", self.limit)]
         lines = [
-            "# Machine code in kB of each crate that `cargo test` optimizes. See CONTRIBUTING.md.",
+            "# Machine code in kB of each crate that profile `ci` optimizes. See CONTRIBUTING.md.",
             self.compiler,
             *(f"{name:26}{size:7}" for name, size in rows),
         ]

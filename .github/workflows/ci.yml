@@ -22,7 +22,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        job: [lints, features, systems, checker, prove, models, starters, tools]
+        job: [lints, features, tests, starters, tools]
     steps:
       - uses: actions/checkout@v7
         with:
@@ -34,5 +34,5 @@ jobs:
           cache-on-failure: true
       # Valkey, actionlint and recent releases of Node.js come from conda-forge.
       - uses: mamba-org/setup-micromamba@v3
-        if: matrix.job == 'models' || matrix.job == 'starters'
+        if: matrix.job == 'tests' || matrix.job == 'starters'
       - run: .ci/run ${{ matrix.job }}
