@@ -21,6 +21,8 @@ OPTIMIZED = {
     *("checker", "crdt", "node", "published", "simulation"),
     *("cli", "faults", "manual", "nodes", "registry"),
 }
+# This test writes a log of 256 MiB, which takes minutes.
+SOAK_ONLY = "dropping_a_backlog_needs_no_receipts"
 
 
 @dataclass(frozen=True)
@@ -71,7 +73,7 @@ def plan(targets: Iterable[Target], config: str) -> list[list[str]]:
 def main() -> int:
     has_failed = False
     for arguments in plan(build_targets(), sys.argv[1]):
-        command = [*CARGO_TEST, "--no-fail-fast", *arguments]
+        command = [*CARGO_TEST, "--no-fail-fast", *arguments, f"--skip={SOAK_ONLY}"]
         print(f"\n== {VARIABLE}=1", *command, flush=True)
         has_failed |= subprocess.call(command, env=os.environ | {VARIABLE: "1"}) != 0
     return int(has_failed)
