@@ -67,7 +67,8 @@ def plan(targets: Iterable[Target], config: str) -> list[list[str]]:
         [*(["--config", config] if is_optimized else []), *sorted(selectors), "--", tests]
         for (is_optimized, tests), selectors in sorted(groups.items(), reverse=True)
     ]
-    return [*runs, ["--doc", "--", "--include-ignored"]]
+    # `--doc` overrides `doctest = false`. The root package runs the examples of the prover.
+    return [*runs, ["--doc", "--exclude=concord-prove", "--", "--include-ignored"]]
 
 
 def main() -> int:

@@ -18,6 +18,6 @@ class PlanTest(unittest.TestCase):
         libraries = [Target(kind, "a", is_covered=True) for kind in ("lib", "proc-macro")]
         expected = [
             ["--lib", "--", "--include-ignored"],
-            ["--doc", "--", "--include-ignored"],
+            ["--doc", "--exclude=concord-prove", "--", "--include-ignored"],
         ]
         self.assertEqual(plan(libraries, "ci.toml"), expected)
