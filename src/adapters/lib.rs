@@ -9,6 +9,7 @@ mod cluster;
 pub mod counter;
 mod database;
 mod error;
+mod file_lock;
 pub mod gossip;
 pub mod integrity;
 mod lines;

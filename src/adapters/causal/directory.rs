@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use super::error::StoreError;
 use super::layout;
 use crate::database::file::sync_folder;
+use crate::file_lock::{LockedFile, TryLock};
 use crate::integrity::evidence_path;
 
 /// The name of the lock file that marks the directory as in use.
@@ -115,8 +116,7 @@ pub struct Folder {
     path: PathBuf,
     /// The files that are open for writing.
     open: BTreeMap<String, File>,
-    /// The open lock file. The lock is released on drop, or when the process exits.
-    _lock: Option<File>,
+    _lock: Option<LockedFile>,
 }
 
 impl Folder {
@@ -137,7 +137,7 @@ impl Folder {
             .write(true)
             .open(path.join(LOCK))
             .map_err(failed("locked"))?;
-        check_lock(&path, lock.try_lock())?;
+        let lock = lock_directory(&path, lock, File::try_lock)?;
         if let Some(parent) = path.parent() {
             // The parent of a single-component path is the current directory.
             let is_here = parent == Path::new("");
@@ -162,10 +162,7 @@ impl Folder {
                     error,
                 ));
             }
-            Ok(lock) => {
-                check_lock(path, lock.try_lock_shared())?;
-                Some(lock)
-            }
+            Ok(lock) => Some(lock_directory(path, lock, File::try_lock_shared)?),
         };
         Ok(Self {
             path: path.to_owned(),
@@ -196,9 +193,9 @@ impl Folder {
     }
 }
 
-fn check_lock(path: &Path, result: Result<(), TryLockError>) -> Result<(), StoreError> {
+fn lock_directory(path: &Path, file: File, try_lock: TryLock) -> Result<LockedFile, StoreError> {
     let directory = path.display().to_string();
-    result.map_err(|error| match error {
+    LockedFile::new(file, try_lock).map_err(|error| match error {
         TryLockError::WouldBlock => StoreError::InUse { directory },
         TryLockError::Error(source) => StoreError::unchanged(directory, "locked", source),
     })

@@ -19,6 +19,7 @@ use super::pages::{HEADER_SIZE, Header, MAGIC, PAGE_SIZE, Page, PageRef, SLOTS, 
 use super::runs::chunk_len;
 use super::schema::{FORMAT, META};
 use crate::error::Error;
+use crate::file_lock::{LockedFile, TryLock};
 use crate::integrity::Damage;
 use crate::threads::locked;
 
@@ -75,11 +76,7 @@ impl Salvage {
     }
 
     /// Opens a file, and locks it with `lock`. Fails unless it looks like a database, however damaged, of a known format.
-    fn open(
-        path: &Path,
-        options: &OpenOptions,
-        lock: fn(&File) -> Result<(), TryLockError>,
-    ) -> Result<Self, Error> {
+    fn open(path: &Path, options: &OpenOptions, lock: TryLock) -> Result<Self, Error> {
         let name = path.display().to_string();
         let failed = |source| Error::Io {
             file: name.clone(),
@@ -96,11 +93,11 @@ impl Salvage {
             return Err(foreign("no file"));
         }
         let file = options.open(path).map_err(failed)?;
-        match lock(&file) {
-            Ok(()) => {}
+        let file = match LockedFile::new(file, lock) {
+            Ok(file) => file,
             Err(TryLockError::WouldBlock) => return Err(Error::InUse { file: name }),
             Err(TryLockError::Error(source)) => return Err(failed(source)),
-        }
+        };
         let file = ReadOnlyFile(Arc::new(Mutex::new(file)));
         let len = file.len().map_err(failed)?;
         let mut header = Header([0; HEADER_SIZE]);
@@ -401,15 +398,16 @@ fn shown(key: &[u8]) -> String {
 }
 
 #[derive(Clone, Debug)]
-struct ReadOnlyFile(Arc<Mutex<File>>);
+struct ReadOnlyFile(Arc<Mutex<LockedFile>>);
 
 impl StorageBackend for ReadOnlyFile {
     fn len(&self) -> io::Result<u64> {
-        Ok(locked(&self.0).metadata()?.len())
+        Ok(locked(&self.0).file().metadata()?.len())
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        let mut file = locked(&self.0);
+        let guard = locked(&self.0);
+        let mut file = guard.file();
         file.seek(SeekFrom::Start(offset))?;
         file.read_exact(out)
     }

@@ -8,6 +8,7 @@ mod checkpoint;
 mod expansion;
 mod journal;
 mod known;
+mod lock;
 mod log;
 mod replayed;
 mod round;

@@ -1,12 +1,13 @@
 //! The files of a search on disk: the visited states and, for a checkpoint, the journal and the manifest.
 
-use std::fs::{self, File, TryLockError};
+use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::checkpoint::{Checkpoint, Identity, SavedProgress};
 use super::journal::{self, Entry};
+use super::lock::CheckpointLock;
 use super::log::{Extent, Log};
 use super::{Disk, SearchError, known};
 use crate::bfs::Explored;
@@ -39,6 +40,7 @@ struct Resumable<'a> {
     journal: Log,
     encoded: Vec<u8>,
     last: Option<Checkpoint>,
+    _lock: CheckpointLock,
 }
 
 impl<'a> Store<'a> {
@@ -61,11 +63,7 @@ impl<'a> Store<'a> {
         fs::create_dir_all(&directory).map_err(SearchError::io(&directory))?;
         let paths = [KNOWN, JOURNAL].map(|name| directory.join(name));
         let known = open(&paths[0])?;
-        match known.try_lock() {
-            Ok(()) => {}
-            Err(TryLockError::WouldBlock) => return Err(SearchError::InUse { path: directory }),
-            Err(TryLockError::Error(error)) => return Err(SearchError::io(directory)(error)),
-        }
+        let lock = CheckpointLock::acquire(&directory, &known)?;
         let mut last = Checkpoint::read(&directory, identity)?;
         let agreed = agree(last.as_ref().map_or(0, |last| last.saves))?;
         if let Some(ahead) = last.take_if(|last| last.saves > agreed) {
@@ -94,6 +92,7 @@ impl<'a> Store<'a> {
             journal,
             encoded: Vec::new(),
             last,
+            _lock: lock,
         };
         Ok((Self::new(disk, identity, known, Some(resumable)), standing))
     }
