@@ -8,6 +8,7 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use concord_search::defects::start_lookahead_early;
 use concord_search::fingerprint::hash;
 use concord_search::model::{Description, State};
 use fuzzer::soak;
@@ -252,6 +253,7 @@ fn paths(checked: &Checked<System>, is_live: bool) -> Vec<(Verdict, String)> {
 #[test]
 #[ignore = "long"]
 fn random_systems_agree_with_a_search_by_equality_on_every_backend() {
+    start_lookahead_early();
     let (mut settings, mut verdicts, mut actions) =
         (HashMap::new(), BTreeSet::new(), String::new());
     for seed in 0..soak(600, 6000) {
@@ -323,6 +325,7 @@ fn random_systems_agree_with_a_search_by_equality_on_every_backend() {
 
 #[test]
 fn symmetry_gives_the_counts_of_the_unmemoized_search() {
+    start_lookahead_early();
     let forget_delivery = |state: &SystemState| {
         let mut state = state.clone();
         if let Network::UnorderedDuplicating(_, last) = &mut state.network {

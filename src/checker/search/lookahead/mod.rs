@@ -90,14 +90,16 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
     /// Returns the number of speculative expansions allowed for each state that the breadth-first search needs. It is
     /// zero for a small graph, after a violation, and once half of the time or memory limit is used.
     fn budget(&self, clock: &Clock<'_>) -> usize {
-        let (min_states, budget) = match self.speculation.is_early {
-            true => (MIN_STATES / 64, BUDGET / 32),
-            false => (MIN_STATES, BUDGET),
+        let is_early = self.speculation.is_early;
+        let min_states = if is_early {
+            MIN_STATES / 64
+        } else {
+            MIN_STATES
         };
-        match self.graph.len() <= min_states || self.is_violated() || clock.is_half_spent() {
-            true => 0,
-            false => budget,
+        if self.graph.len() <= min_states || self.is_violated() || clock.is_half_spent() {
+            return 0;
         }
+        if is_early { BUDGET / 32 } else { BUDGET }
     }
 
     /// Expands `roots`, and then up to `budget` states depth first. Returns any limit that was reached.
