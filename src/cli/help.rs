@@ -59,10 +59,14 @@ pub(crate) fn lay_out(command: Command) -> Command {
             .into_iter()
             .chain(first_examples(&long));
         let short = parts.collect::<Vec<_>>().join("\n\n");
+        if short.is_empty() && long.is_empty() {
+            return lay_out(subcommand);
+        }
+        // Even an empty long footer is set, or `--help` would show the short one.
         lay_out(
             subcommand
                 .after_help(unless_empty(short))
-                .after_long_help(unless_empty(long)),
+                .after_long_help(long),
         )
     })
 }
