@@ -403,7 +403,13 @@ fn commits_survive_power_loss_during_appends_folds_and_recovery() {
     const KEYS: usize = 40;
     let mut crashes = Crashes::default();
     let mut commits = 0;
-    for seed in seed()..seed() + sized(6, 30, 3_000) {
+    let is_covered = |crashes: &Crashes, commits: usize| crashes.while_opening > 0 && commits > 100;
+    // A background thread folds the log, so the coverage of a seed varies. Further seeds run until it suffices.
+    let required = seed()..seed() + sized(6, 30, 3_000);
+    for seed in required.start..required.end + 100 {
+        if !required.contains(&seed) && is_covered(&crashes, commits) {
+            break;
+        }
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let open = |disk| Store::with_backend("simulated", disk);
         // Every commit has all keys, so their values are equal.
@@ -441,7 +447,7 @@ fn commits_survive_power_loss_during_appends_folds_and_recovery() {
         assert_eq!(start(last, rng, 1), Some(1), "seed {seed}");
     }
     assert!(
-        crashes.while_opening > 0 && commits > 100,
+        is_covered(&crashes, commits),
         "{crashes:?}, {commits} commits"
     );
 }
