@@ -108,7 +108,7 @@ fn late_error_keeps_the_results() {
     let folder = folder();
     let mut check = command(&[
         "check",
-        "pullsync/intervals@correct",
+        "catalog/clean_up@correct",
         "--junit",
         &folder.expand("~/junit"),
     ]);

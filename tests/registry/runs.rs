@@ -62,16 +62,8 @@ fn reported_states(model: &str) -> Option<u64> {
 /// Returns the length of a variant's longest counterexample in the stored report, unless the variant is new.
 fn reported_steps(model: &str, variant: &str) -> Option<u64> {
     let report = include_str!("../../reports/faults.md");
-    let (_, section) = report.split_once(&format!(
-        "
-## {model}
-"
-    ))?;
-    let (_, section) = section.split_once(&format!(
-        "
-### {variant}
-"
-    ))?;
+    let (_, section) = report.split_once(&format!("\n## {model}\n"))?;
+    let (_, section) = section.split_once(&format!("\n### {variant}\n"))?;
     let lines = section.lines().take_while(|line| !line.starts_with('#'));
     let steps = |line: &str| {
         line.strip_suffix(" steps")?

@@ -61,7 +61,7 @@ fn advance(model: &impl Checkable, directory: &Path) -> usize {
 fn distributed_search_matches_single_process_search() {
     for (count, used) in [(1, 2), (2, 1), (5, 1)] {
         let processes = Process::workers(count);
-        assert_same(&of_managers(5), &threads(used), &processes);
+        assert_same(&of_managers(fuzzer::full(4, 5)), &threads(used), &processes);
         assert_same(&gossip::fair(), &threads(used), &processes);
         assert_same(&Line::to(100), &threads(used), &processes);
     }
