@@ -1,15 +1,16 @@
 #!/usr/bin/env python3
 """Runs every test that `cargo test` leaves out or makes smaller, and repeats few others.
 
-The argument is a Cargo configuration file that optimizes the libraries.
+The argument is a Cargo configuration file that optimizes the libraries. This script starts the
+executables itself, because Cargo cannot select the unit tests of one library without changing the
+features of its dependencies, and thus building them again.
 """
 
 import json
 import os
 import subprocess
 import sys
-from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -31,53 +32,79 @@ class Target:
 
     kind: str
     name: str
-    # Whether `cargo test` runs it, and none of its tests is larger in the full suite.
-    is_covered: bool
+    executable: Path
+    package: Path
+    # Whether `cargo test` runs it.
+    is_default: bool
+
+    def needs_optimization(self) -> bool:
+        return self.kind == "test" and self.name in OPTIMIZED
+
+    def command(self) -> list[str]:
+        # The linker keeps the variable's name only if some test can read it.
+        has_sizes = VARIABLE.encode() in self.executable.read_bytes()
+        tests = "--ignored" if self.is_default and not has_sizes else "--include-ignored"
+        return [str(self.executable), tests, f"--skip={SOAK_ONLY}"]
 
 
 def output_of(*command: str) -> str:
     return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
 
 
-def build_targets() -> Iterator[Target]:
+def build(*flags: str) -> Iterator[Target]:
     metadata = json.loads(output_of("cargo", "metadata", "--no-deps", "--format-version=1"))
-    messages = output_of(*CARGO_TEST, "--no-run", "--message-format=json-render-diagnostics")
-    for message in map(json.loads, messages.splitlines()):
+    output = output_of(*CARGO_TEST, *flags, "--no-run", "--message-format=json-render-diagnostics")
+    for message in map(json.loads, output.splitlines()):
         if message.get("executable") and message["profile"]["test"]:
-            is_default = message["package_id"] in metadata["workspace_default_members"]
-            # The linker keeps the variable's name only if some test can read it.
-            has_sizes = VARIABLE.encode() in Path(message["executable"]).read_bytes()
-            target = message["target"]
-            yield Target(target["kind"][0], target["name"], is_default and not has_sizes)
+            yield Target(
+                kind=message["target"]["kind"][0],
+                name=message["target"]["name"],
+                executable=Path(message["executable"]),
+                package=Path(message["manifest_path"]).parent,
+                is_default=message["package_id"] in metadata["workspace_default_members"],
+            )
 
 
-def plan(targets: Iterable[Target], config: str) -> list[list[str]]:
-    """Returns the arguments of each run of `cargo test`. No run leaves a test ignored."""
-    groups: dict[tuple[bool, str], set[str]] = defaultdict(set)
-    for target in targets:
-        if target.kind in ("lib", "proc-macro"):
-            # Only `--package` selects one library, and it would change the dependencies' features.
-            groups[False, "--include-ignored"].add("--lib")
-            continue
-        is_optimized = target.kind == "test" and target.name in OPTIMIZED
-        tests = "--ignored" if target.is_covered else "--include-ignored"
-        groups[is_optimized, tests].add(f"--{target.kind}={target.name}")
-    # The largest group comes first, so that its tests compile beside the models.
-    runs = [
-        [*(["--config", config] if is_optimized else []), *sorted(selectors), "--", tests]
-        for (is_optimized, tests), selectors in sorted(groups.items(), reverse=True)
-    ]
+def commands(config: str) -> Iterator[tuple[list[str], Path]]:
+    """Yields each command with its folder. Each must run before the next one is requested."""
+    for target in build():
+        if not target.needs_optimization():
+            yield target.command(), target.package
     # `--doc` overrides `doctest = false`. The root package runs the examples of the prover.
-    return [*runs, ["--doc", "--exclude=concord-prove", "--", "--include-ignored"]]
+    yield [*CARGO_TEST, "--doc", "--exclude=concord-prove", "--", "--include-ignored"], Path.cwd()
+    # This build replaces the programs that the tests above start.
+    for target in build("--config", config, *(f"--test={name}" for name in sorted(OPTIMIZED))):
+        yield target.command(), target.package
+
+
+def passes(command: Sequence[str], package: Path) -> bool:
+    """Runs a command in the environment that Cargo gives to tests, and prints its CPU time."""
+    environment = os.environ | {
+        VARIABLE: "1",
+        "CARGO_MANIFEST_DIR": str(package),
+        # The tests of procedural macros link the standard library dynamically.
+        "LD_LIBRARY_PATH": output_of("rustc", "--print=target-libdir").strip(),
+    }
+    print(f"\n== {VARIABLE}=1", *command, flush=True)
+    before = cpu_seconds()
+    status = subprocess.call(command, cwd=package, env=environment)
+    print(f"== took {cpu_seconds() - before:.0f} s of CPU time", flush=True)
+    return status == 0
+
+
+def cpu_seconds() -> float:
+    times = os.times()
+    return times.children_user + times.children_system
 
 
 def main() -> int:
-    has_failed = False
-    for arguments in plan(build_targets(), sys.argv[1]):
-        command = [*CARGO_TEST, "--no-fail-fast", *arguments, f"--skip={SOAK_ONLY}"]
-        print(f"\n== {VARIABLE}=1", *command, flush=True)
-        has_failed |= subprocess.call(command, env=os.environ | {VARIABLE: "1"}) != 0
-    return int(has_failed)
+    failed = []
+    for command, package in commands(sys.argv[1]):
+        if not passes(command, package):
+            failed.append(command)
+    for command in failed:
+        print("error: this command failed:", *command, file=sys.stderr)
+    return 1 if failed else 0
 
 
 if __name__ == "__main__":

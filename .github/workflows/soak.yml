@@ -24,6 +24,7 @@ jobs:
           - soak:systems
           - soak:others
           - soak:starters
+          - survey
           - budget:broadcast
           - budget:catalog
           - budget:causal
