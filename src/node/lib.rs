@@ -100,6 +100,7 @@ pub mod internal {
     pub use crate::connections::Command;
     pub use crate::diagnostics::{Diagnostics, Language};
     pub use crate::executor::{Driver, Evaluation, Runtime};
+    pub use crate::growth::probe::set_probe_timeout;
     pub use crate::json::{Json, excerpt};
     pub use crate::ordered::Ordered;
     pub use crate::pairs::defects::{Defect, with as with_defect};

@@ -4,6 +4,7 @@
 //! takes random walks instead, and returns to the state in which a part last set a record (Ecoffet et al., "First return,
 //! then explore", 2021). A part that sets [`ENOUGH`] records keeps growing; one at which many steps fail does not.
 
+use std::cell::Cell;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::successors;
@@ -39,10 +40,18 @@ const MAX_BACKOFF: u32 = 4;
 const WALK_LENGTH: usize = 32;
 const LONG_WALK_LENGTH: usize = 320;
 const MAX_STEPS: usize = 20_000;
-const TIMEOUT: Duration = Duration::from_secs(3);
 /// The weights of timers, deliveries and other actions in each kind of walk: an even one, and ones in which the network
 /// is slow, fast or faulty.
 const WEIGHTS: [[u32; 3]; 4] = [[1, 1, 1], [1000, 1, 30], [1, 1000, 30], [10, 1, 100]];
+
+thread_local! {
+    static TIMEOUT: Cell<Duration> = const { Cell::new(Duration::from_secs(3)) };
+}
+
+/// Sets the maximum time of the probes on this thread. Tests raise it, so that a hint does not depend on the load.
+pub fn set_probe_timeout(timeout: Duration) {
+    TIMEOUT.set(timeout);
+}
 
 /// A state that a walk has reached.
 struct Visit {
@@ -99,7 +108,7 @@ impl Probe {
             durations: BTreeMap::new(),
             is_cut_short: false,
             steps: 0,
-            deadline: Instant::now() + TIMEOUT,
+            deadline: Instant::now() + TIMEOUT.get(),
             visits: Vec::new(),
             origins: HashMap::default(),
             measured: HashSet::default(),

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use concord_checker::Checked;
 use concord_checker::check::model;
+use concord_node::internal::set_probe_timeout;
 use concord_node::{Context, Key, Model, Node, Nodes, Scenario};
 use serde_json::Value;
 
@@ -118,7 +119,9 @@ impl Node for Member {
     }
 }
 
+/// Returns the scenario of every test, and lets the test's probes finish on a busy machine.
 fn scenario() -> Scenario {
+    set_probe_timeout(Duration::from_secs(600));
     Scenario::without_faults()
         .calls(0)
         .converges(false)
