@@ -11,6 +11,8 @@ pub const NONE: usize = 0;
 pub const OWNED: usize = 1;
 /// The accessor takes `&self`.
 pub const BORROWED: usize = 2;
+/// Only some instances of a generic type have the accessor.
+pub const PARTIAL: usize = 3;
 
 /// Returns the result of a probe without running it.
 pub const fn result_of<const RECEIVER: usize>(_probe: fn() -> [(); RECEIVER]) -> usize {

@@ -4,10 +4,13 @@ use proc_macro2::TokenStream;
 use quote::{format_ident, quote};
 use syn::{DeriveInput, GenericParam, Ident, Item};
 
-use crate::data;
 use crate::tokens::{mentions, text_of, words};
+use crate::{INTEGERS, data, name_of};
 
-/// The probe for an accessor that all instances of a type have. No instance can then have a private item of its name.
+/// The names that an accessor may have.
+const NAMES: [&str; 2] = ["max", "min"];
+
+/// The probe for an accessor of a type, or of some of its instances.
 pub(crate) struct AccessorProbe<'a> {
     declared: &'a DeriveInput,
     member: &'a Ident,
@@ -26,12 +29,11 @@ impl<'a> AccessorProbe<'a> {
     ) -> Option<Self> {
         let is_ordered_data =
             data::derives(declared, "Ord") && data::derives(declared, "PartialEq");
-        let is_accessor_name = member == "max" || member == "min";
+        let is_accessor_name = NAMES.iter().any(|name| member == name);
         if !is_ordered_data || !is_accessor_name || declared.generics.where_clause.is_some() {
             return None;
         }
-        // The path is resolved for the parameters. The instance only serves to evaluate the function.
-        let [mut parameters, mut instance] = [const { Vec::new() }; 2];
+        let mut parameters = Vec::new();
         for parameter in &declared.generics.params {
             match parameter {
                 GenericParam::Type(syn::TypeParam { ident, bounds, .. }) => {
@@ -40,28 +42,33 @@ impl<'a> AccessorProbe<'a> {
                         .map(|bound| integer_trait(&bound, items));
                     let paths = paths.collect::<Option<Vec<_>>>()?;
                     parameters.push(quote!(#ident: #(#paths)+*));
-                    instance.push(quote!(u64));
                 }
                 GenericParam::Const(syn::ConstParam { ident, ty, .. })
                     if text_of(ty) == "usize" =>
                 {
                     parameters.push(quote!(const #ident: usize));
-                    instance.push(quote!(1));
                 }
                 _ => return None,
             }
         }
         let name = &declared.ident;
         let (_, arguments, _) = declared.generics.split_for_impl();
-        let kind = quote!(super::#name #arguments);
+        // This path is resolved for the parameters. The arguments only serve to evaluate the function.
+        let of_all = receiver_of(&quote!(super::#name #arguments), member);
+        let any_arguments = integer_arguments(declared, "u64");
+        let instances = instances(declared, items);
+        let of_instances = instances
+            .iter()
+            .map(|instance| receiver_of(instance, member));
         let constant = format_ident!("{}_of_{}", member, name);
         let definition = quote! {
             pub(super) const #constant: usize = {
-                use super::__prove::accessor::{AnyMember as _, Borrowing as _, Owning as _, result_of};
-                const fn probe<#(#parameters),*>() -> usize {
-                    result_of(|| (<#kind>::#member, ::std::marker::PhantomData::<&#kind>).receiver())
+                use super::__prove::accessor::{AnyMember as _, Borrowing as _, NONE, Owning as _, PARTIAL, result_of};
+                const fn probe<#(#parameters),*>() -> usize { #of_all }
+                match probe::<#any_arguments>() {
+                    #(NONE if #of_instances != NONE => PARTIAL,)*
+                    receiver => receiver,
                 }
-                probe::<#(#instance),*>()
             };
         };
         Some(Self {
@@ -87,19 +94,112 @@ impl<'a> AccessorProbe<'a> {
             &quote!(BORROWED),
             &quote!(pub fn #member(&self, #blocker) {}),
         );
-        quote!(#owned #borrowed)
+        let partial = self.block_if(
+            &quote!(PARTIAL),
+            &quote!(pub fn #member(&self, #blocker) {}),
+        );
+        let marks = self.marks();
+        quote!(#owned #borrowed #partial #marks)
+    }
+
+    /// Returns symbolic blocks that subject a type to [`ambiguous_methods`] if only some instances have the accessor.
+    /// Another instance may then have a method of this name with any receiver, which one stand-in cannot imitate.
+    fn marks(&self) -> TokenStream {
+        let name = &self.declared.ident;
+        let (parameters, arguments, _) = self.declared.generics.split_for_impl();
+        let marker = marker(&self.member.to_string());
+        let condition = self.condition(&quote!(PARTIAL));
+        let receivers = [
+            quote!(#name #arguments),
+            quote!(::std::boxed::Box<#name #arguments>),
+        ];
+        quote! {
+            #(impl #parameters ::std::convert::AsRef<#marker> for #receivers where #condition {
+                fn as_ref(&self) -> &#marker { &[] }
+            })*
+        }
     }
 
     /// Returns an inherent block that applies only if the probe has found this kind of receiver.
     fn block_if(&self, receiver: &TokenStream, function: &TokenStream) -> TokenStream {
-        let (name, constant) = (&self.declared.ident, &self.constant);
+        let name = &self.declared.ident;
         let (parameters, arguments, _) = self.declared.generics.split_for_impl();
+        let condition = self.condition(receiver);
+        quote!(impl #parameters #name #arguments where #condition { #function })
+    }
+
+    fn condition(&self, receiver: &TokenStream) -> TokenStream {
+        let constant = &self.constant;
+        quote!(Self: __prove::accessor::IfEqual<{ super::__probes::#constant }, { __prove::accessor::#receiver }>)
+    }
+}
+
+/// Returns traits for the symbolic form of a module, which make its calls of `max` or `min` on a marked type ambiguous.
+pub(crate) fn ambiguous_methods(text: &TokenStream) -> TokenStream {
+    let called = NAMES.into_iter().filter(|name| mentions(text, &[name]));
+    let traits = called.map(|name| {
+        let method = format_ident!("{name}");
+        let hidden = format_ident!("HiddenByOutside{}", name.to_uppercase());
+        let marker = marker(name);
         quote! {
-            impl #parameters #name #arguments
-            where Self: __prove::accessor::IfEqual<{ super::__probes::#constant }, { __prove::accessor::#receiver }>
-            { #function }
+            trait #hidden: ::std::marker::Sized { fn #method(self, _: ::std::convert::Infallible) {} }
+            impl<__T: ::std::convert::AsRef<#marker>> #hidden for __T {}
+        }
+    });
+    traits.collect()
+}
+
+/// Returns the target of the `AsRef` that marks a type with an accessor of this name. References inherit that trait, and
+/// a module without the prelude can name only the items of `std`.
+fn marker(name: &str) -> TokenStream {
+    let index = NAMES.iter().position(|known| *known == name);
+    quote!([[::std::convert::Infallible; #index]; 0])
+}
+
+/// Returns the constant expression for the kind of receiver that a member of a type has.
+fn receiver_of(kind: &TokenStream, member: &Ident) -> TokenStream {
+    quote!(result_of(|| (<#kind>::#member, ::std::marker::PhantomData::<&#kind>).receiver()))
+}
+
+/// Returns the instances of a generic type that are probed: one for each integer type, and the module's aliases.
+fn instances(declared: &DeriveInput, items: &[Item]) -> Vec<TokenStream> {
+    let name = &declared.ident;
+    let mut instances = Vec::new();
+    if declared.generics.params.is_empty() {
+        return instances;
+    }
+    for integer in INTEGERS {
+        let arguments = integer_arguments(declared, integer);
+        instances.push(quote!(super::#name<#arguments>));
+    }
+    for item in items {
+        if let Item::Type(syn::ItemType {
+            ident,
+            generics,
+            ty,
+            ..
+        }) = item
+            && generics.params.is_empty()
+            && *name == name_of(ty)
+        {
+            instances.push(quote!(super::#ident));
         }
     }
+    instances
+}
+
+/// Returns arguments for a type's parameters: this integer type for each type, and 1 for each constant.
+fn integer_arguments(declared: &DeriveInput, integer: &str) -> TokenStream {
+    let integer = format_ident!("{integer}");
+    let arguments = declared
+        .generics
+        .params
+        .iter()
+        .map(|parameter| match parameter {
+            GenericParam::Const(_) => quote!(1),
+            _ => quote!(#integer),
+        });
+    quote!(#(#arguments),*)
 }
 
 /// Returns the path of a bound's trait from the module `__probes`, if `u64` is known to implement it.

@@ -19,6 +19,8 @@ use syn::{Error, File, ImplItem, ImplItemFn, Item, ItemImpl, ItemMod, Result, Ty
 use tokens::text_of;
 use variant::Variant;
 
+const INTEGERS: [&str; 8] = ["u8", "u16", "u32", "u64", "i8", "i16", "i32", "i64"];
+
 /// Compiles an inline module twice: unchanged, and in a hidden submodule whose integers and maps are solver terms.
 ///
 /// The module must import the prelude, and may use nothing that has a side effect. Every struct or enum that derives
@@ -39,16 +41,18 @@ use variant::Variant;
 /// | duplicate definitions or type annotations needed, at `#[provable]` or at a type | A method outside the module has the name of a trait's method, and it or its type is generic. |
 /// | an argument of type `HiddenByOutsideAccessor` is expected | The native form of this call reaches an accessor outside the module. |
 /// | `allow(unused)` incompatible with previous forbid | The symbolic form allows `unused`, `unreachable_pub` and `clippy::all`. Use `deny` for their lints. |
-/// | multiple applicable items in scope | A trait that is implemented outside the module has a method with the name of one of the type's own. |
+/// | multiple applicable items in scope | A trait that is implemented outside the module has a method with the name of one of the type's own, or some instances of the type have an outside accessor of this name. |
 /// | conflicting implementations of `MustNotImplementDrop` | A generic type implements `Drop` outside the module. |
 /// | `assert` or another macro is ambiguous | A macro of that name is defined before the module. |
 ///
 /// # Hidden methods
 ///
 /// An inherent method hides a trait's method of the same name. If the inherent method is written outside the module, or belongs
-/// to the integers of `std`, it does so only in the native form. A proof of code that calls such a method ends with an error.
+/// to the integers of `std`, it does so only in the native form. A proof of code that calls such a method ends with an error,
+/// but a call from another provable module can go unnoticed: `docs/internals/prover.md` lists these cases.
 /// A type that derives `Ord` may still have outside accessors `max` and `min`, whose only parameter is `self` or `&self`. If the type
-/// is generic, its module must see them, and their block must cover all instances without a further bound.
+/// is generic, its module must see them, and their block must cover an instance for one integer type, or an alias in that module.
+/// Unless it covers all instances, provable code must write `Ord::max(a, b)` for values of this type.
 /// A trait that could hide the method of another trait is listed as a restriction.
 ///
 /// # Records with many flags
@@ -177,12 +181,13 @@ fn all_forms(text: TokenStream, depth: usize, variants: &[Variant]) -> Result<To
         aliases.push(quote!(pub(super) type #alias = #self_ty;));
         output.extend(implement_provable(rule, &quote!(#proved::#alias), variants));
     }
+    let ambiguous = accessors::ambiguous_methods(&text);
     for (name, form) in [(quote!(symbolic), Some(symbolic)), (quote!(__lazy), lazy)] {
         output.extend(form.as_deref().map(complete).map(|form| {
             quote! {
                 #[doc(hidden)]
                 #[allow(unused, unreachable_pub, clippy::all, reason = "the native form is linted")]
-                pub mod #name { #generated #form #(#aliases)* }
+                pub mod #name { #generated #ambiguous #form #(#aliases)* }
             }
         }));
     }

@@ -64,6 +64,33 @@ fn outside_accessor_that_no_proved_code_calls_is_accepted() {
     assert_forms_agree(proof::<uncalled::Gauge>());
 }
 
+gauge!(
+    partial,
+    |peak, value| *peak = Ord::max(*peak, Peak(value.min(9).max(peak.0))),
+    #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+    pub struct Last<T>(T);,
+    pub type LastFlag = Last<bool>;
+);
+
+impl<T: Copy> partial::Peak<T> {
+    fn max(&self) -> T {
+        self.0
+    }
+}
+
+impl partial::Peak<u8> {
+    fn min(self) {}
+}
+
+impl partial::LastFlag {
+    fn max(&self) {}
+}
+
+#[test]
+fn outside_accessor_of_some_instances_is_accepted() {
+    assert_forms_agree(proof::<partial::Gauge>());
+}
+
 gauge!(ordered, |peak, value| *peak =
     Peak::min(*peak, Peak(9)).max(Peak(value)));
 

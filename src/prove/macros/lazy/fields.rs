@@ -10,9 +10,7 @@ use syn::{Expr, Item, Pat, Path, Type, parse_quote};
 
 use super::Use;
 use crate::tokens::{flatten, mentions, text_of, words};
-use crate::{blocks, data, methods, name_of, purity, trait_of};
-
-pub(super) const INTEGERS: [&str; 8] = ["u8", "u16", "u32", "u64", "i8", "i16", "i32", "i64"];
+use crate::{INTEGERS, blocks, data, methods, name_of, purity, trait_of};
 
 /// The number of lazy fields, in one record and those within it, from which a module needs the lazy form.
 const MIN_LAZY_FIELDS: usize = 4;

@@ -16,8 +16,9 @@ use quote::{format_ident, quote};
 use syn::visit_mut::{self, VisitMut};
 use syn::{BinOp, Block, Expr, Item, Pat, Stmt, Type, parse_quote};
 
+use crate::INTEGERS;
 use crate::tokens::{text_of, words};
-use fields::{Fields, INTEGERS, Kind};
+use fields::{Fields, Kind};
 
 /// The methods of the collections that take `&self`.
 const READERS: &[&str] = &["all", "any", "contains", "count", "get", "is_empty", "sum"];
