@@ -65,26 +65,26 @@ def build(*flags: str) -> Iterator[Target]:
             )
 
 
-def commands(config: str) -> Iterator[tuple[list[str], Path]]:
-    """Yields each command with its folder. Each must run before the next one is requested."""
+def commands(config: str) -> Iterator[tuple[list[str], Path | None]]:
+    """Yields each command with its package. Each must run before the next one is requested."""
     for target in build():
         if not target.needs_optimization():
             yield target.command(), target.package
     # `--doc` overrides `doctest = false`. The root package runs the examples of the prover.
-    yield [*CARGO_TEST, "--doc", "--exclude=concord-prove", "--", "--include-ignored"], Path.cwd()
+    yield [*CARGO_TEST, "--doc", "--exclude=concord-prove", "--", "--include-ignored"], None
     # This build replaces the programs that the tests above start.
     for target in build("--config", config, *(f"--test={name}" for name in sorted(OPTIMIZED))):
         yield target.command(), target.package
 
 
-def passes(command: Sequence[str], package: Path) -> bool:
-    """Runs a command in the environment that Cargo gives to tests, and prints its CPU time."""
-    environment = os.environ | {
-        VARIABLE: "1",
-        "CARGO_MANIFEST_DIR": str(package),
+def passes(command: Sequence[str], package: Path | None) -> bool:
+    """Runs Cargo or a test executable of a package, and prints its CPU time."""
+    environment = os.environ | {VARIABLE: "1"}
+    # Cargo sets these for tests. Passed to Cargo itself, they would make it build crates again.
+    if package is not None:
+        environment["CARGO_MANIFEST_DIR"] = str(package)
         # The tests of procedural macros link the standard library dynamically.
-        "LD_LIBRARY_PATH": output_of("rustc", "--print=target-libdir").strip(),
-    }
+        environment["LD_LIBRARY_PATH"] = output_of("rustc", "--print=target-libdir").strip()
     print(f"\n== {VARIABLE}=1", *command, flush=True)
     before = cpu_seconds()
     status = subprocess.call(command, cwd=package, env=environment)

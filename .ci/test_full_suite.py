@@ -35,4 +35,4 @@ class FullSuiteTest(unittest.TestCase):
     def test_command_runs_at_full_size_and_can_fail(self) -> None:
         with redirect_stdout(io.StringIO()):
             self.assertTrue(passes(["sh", "-c", 'test "$CONCORD_FULL" = 1'], Path()))
-            self.assertFalse(passes(["false"], Path()))
+            self.assertFalse(passes(["false"], None))
