@@ -14,6 +14,8 @@ pub use concord_checker::*;
 #[doc(inline)]
 pub use concord_scale as scale;
 
+use concord_model_definitions as definitions;
+use definitions::sampled::Sample;
 use registry::{Precompiled, Subject, System};
 
 /// Every system, in the order of reports.
@@ -26,6 +28,28 @@ pub const SYSTEMS: &[System] = &[
     pullsync::SYSTEM,
     catalog::SYSTEM,
 ];
+
+/// Returns the sampled model `SYSTEM/walks` of a built-in system, which `concord check` runs after its searches.
+///
+/// It is not among [`System::models`], because a caller may enumerate the states of those. `stats` has none.
+pub fn walks(system: &System) -> Option<check::Named> {
+    // A program's own system may have the name of a built-in one.
+    SYSTEMS
+        .iter()
+        .find(|built_in| built_in.summary == system.summary)?;
+    Some(match system.name {
+        "broadcast" => sampled(definitions::broadcast::walks::model()),
+        _ => return None,
+    })
+}
+
+fn sampled<M: checker::Checkable>(Sample { model, walks }: Sample<M>) -> check::Named {
+    check::Named::from(model)
+        .with_summary(
+            "Checks the current core at realistic sizes, by random walks instead of a search.",
+        )
+        .sampled(walks)
+}
 
 /// Registers models with a summary that names the core that they check.
 fn checking<M: checker::Checkable>(

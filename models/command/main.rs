@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use anyhow::Result;
 use clap::{CommandFactory as _, Parser};
 use concord_cli::internal::{
-    Check, EXIT_CODES, Inspect, List, Registry, Resume, execute, with_process_console,
+    Check, EXIT_CODES, Inspect, List, RandomWalks, Registry, Resume, execute, with_process_console,
 };
 use concord_cli::{Console, exit};
 
@@ -30,10 +30,9 @@ const FULL_SUBCOMMANDS: &[&str] = &[
     "pullsync",
     "replay",
     "report",
-    "simulate",
     "verify",
 ];
-const FULL_FLAGS: &[&str] = &["--hosts", "--node", "--process", "--workers"];
+const FULL_FLAGS: &[&str] = &["--hosts", "--node", "--process", "--replicas", "--workers"];
 
 /// Model-check the built-in replicated systems.
 ///
@@ -44,6 +43,7 @@ enum Command {
     List(List),
     Check(Box<Check>),
     Resume(Resume),
+    Simulate(RandomWalks),
     #[command(flatten)]
     Inspect(Inspect),
 }
@@ -82,10 +82,12 @@ fn first_unavailable(arguments: &[OsString]) -> Option<&str> {
 }
 
 fn dispatch(command: Command, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
+    let registry = &registry.with_sampled(concord_models::walks);
     match command {
         Command::List(list) => list.run(registry, console),
         Command::Check(check) => check.run(registry, console),
         Command::Resume(resume) => resume.check()?.run(registry, console),
+        Command::Simulate(walks) => walks.run(registry, console),
         Command::Inspect(inspect) => inspect.run(registry, console),
     }
 }

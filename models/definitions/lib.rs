@@ -23,6 +23,8 @@ mod predicates;
 mod protobuf;
 pub mod pullsync;
 pub mod replay;
+pub mod sampled;
+mod shared;
 pub mod stats;
 mod subset;
 mod violation;

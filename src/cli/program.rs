@@ -50,6 +50,7 @@ pub fn execute<C: FromArgMatches>(
         program: program.to_owned(),
         systems,
         install_hint: None,
+        sampled: |_| None,
         named,
         flags: String::new(),
         scenario: None,

@@ -61,6 +61,8 @@ pub struct Registry {
     pub install_hint: Option<&'static str>,
     /// The models passed to [`crate::command()`], which has a single system.
     pub(crate) named: Vec<Named>,
+    /// Returns the sampled model that follows the searched models of a system.
+    pub(crate) sampled: fn(&System) -> Option<Named>,
     /// The flags that select these models, such as `--node`, for suggested commands. Each flag follows a space.
     pub(crate) flags: String,
     /// The keys of the scenario of `--node` that its counterexamples record.
@@ -89,10 +91,20 @@ impl Registry {
             systems: crate::command::SYSTEMS,
             install_hint: None,
             named,
+            sampled: |_| None,
             flags,
             scenario: Some(scenario),
             proofs: Vec::new(),
             is_proving: false,
+        }
+    }
+
+    /// Returns this registry with a sampled model after the other models of each system that has one.
+    #[must_use]
+    pub fn with_sampled(&self, sampled: fn(&System) -> Option<Named>) -> Self {
+        Registry {
+            sampled,
+            ..self.clone()
         }
     }
 
@@ -131,8 +143,11 @@ impl Registry {
                     .filter(|proof| belongs(proof.name()))
                     .collect();
             }
-            let named = self.named.iter().map(|model| Box::new(model.clone()) as _);
-            (system.models)().into_iter().chain(named).collect()
+            let named = self.named.iter().cloned().chain((self.sampled)(system));
+            (system.models)()
+                .into_iter()
+                .chain(named.map(Into::into))
+                .collect()
         }
     }
 

@@ -24,8 +24,7 @@ use crate::{Console, exit};
 
 /// Take random walks through a model, and shrink the counterexamples.
 ///
-/// A CRDT or a node runs on live replicas, and each walk ends with fair steps and a check of liveness. Of any other
-/// model, only safety is checked.
+/// Each walk ends with fair steps and a check of liveness. A CRDT or a node runs on live replicas.
 ///
 /// The exit code is 1 if a correct model is violated, 0 if a variant is caught, and otherwise 3.
 #[derive(Args)]
@@ -42,7 +41,8 @@ pub struct RandomWalks {
     #[arg(long, value_name = "N", default_value_t = 10_000, value_parser = value_parser!(u64).range(1..))]
     walks: u64,
 
-    /// Maximum number of steps in a walk (default: 60 to 2000 for a CRDT or a node, and otherwise 100).
+    /// Maximum number of steps in a walk (default: 60 to 2000 for a CRDT or a node, as in `check` for a sampled
+    /// model, and otherwise 100).
     #[arg(long, value_name = "D", value_parser = value_parser!(u32).range(1..=100_000))]
     depth: Option<u32>,
 
@@ -267,8 +267,12 @@ impl RandomWalks {
         let mut document = serde_json::to_value(report)?;
         for (index, finished) in done.iter().enumerate() {
             document["runs"][index]["checked_by"] = serde_json::to_value(&finished.checked_by)?;
+            let is_live = finished
+                .sampled
+                .as_ref()
+                .is_some_and(|sampled| sampled.max_nodes > 0);
             // Earlier releases have this field. A walk instead drops messages after a crash.
-            if finished.sampled.is_some() && finished.outcome.run.actions.contains_key("crash") {
+            if is_live && finished.outcome.run.actions.contains_key("crash") {
                 document["runs"][index]["actions"]["crash_write"] = 0.into();
             }
         }
@@ -351,23 +355,18 @@ impl RandomWalks {
             counted(run.states, "state"),
             counted(coverage.pairs, "pair"),
         );
-        let open = |is_meant: fn(Kind) -> bool| {
-            let open = run
-                .properties
-                .iter()
-                .filter(|property| is_meant(property.kind) && property.verdict == Verdict::Unknown);
-            text::some(open.map(|property| property.name.as_str()), MAX_NAMES)
-        };
+        let unreached = run.properties.iter().filter(|property| {
+            property.kind == Kind::Sometimes && property.verdict == Verdict::Unknown
+        });
         let silent = run.actions.iter().filter(|(_, times)| **times == 0);
         for (what, names) in [
             (
                 "never taken",
                 text::some(silent.map(|(kind, _)| kind.as_str()), MAX_NAMES),
             ),
-            ("never reached", open(|kind| kind == Kind::Sometimes)),
             (
-                "liveness is not checked",
-                sampled.map_or_else(|| open(Kind::is_liveness), |_| String::new()),
+                "never reached",
+                text::some(unreached.map(|property| property.name.as_str()), MAX_NAMES),
             ),
             (
                 "sampled",

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anstyle::AnsiColor;
 use concord_checker::checker::{
-    self, Assurance, Bounds, Counterexample, Explanation, Judgement, Line, Run, States,
+    self, Assurance, Bounds, Counterexample, Explanation, Judgement, Line, Run, States, Strategy,
 };
 use concord_checker::readable::visible;
 use concord_checker::registry::{Origin, Status, Variant};
@@ -71,7 +71,16 @@ pub(crate) fn caveats(run: &Run, assurance: Option<&Assurance>) -> Vec<String> {
     let proof = proof.unwrap_or_default();
     let proof = proof.lines().map(|line| line.trim().to_owned());
     let restrictions = assurance.restrictions_line();
-    proof.chain(restrictions).chain(warnings).collect()
+    let sample = assurance
+        .sampled
+        .iter()
+        .filter(|_| run.is_by(Strategy::Simulation));
+    let sample = sample.map(|sampled| format!("sampled: {sampled}"));
+    proof
+        .chain(sample)
+        .chain(restrictions)
+        .chain(warnings)
+        .collect()
 }
 
 /// Formats a duration: `0.4 s`, `123 s`.

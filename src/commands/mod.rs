@@ -171,6 +171,8 @@ fn invoke(invocation: Invocation, registry: &Registry, console: &mut Console<'_>
     let registry = &light::with_install_hint(registry);
     #[cfg(feature = "proofs")]
     let registry = &registry.with_proofs(concord_proofs::proofs());
+    #[cfg(feature = "systems")]
+    let registry = &registry.with_sampled(concord_models::walks);
     let Invocation(command, Some(node)) = invocation else {
         return dispatch(invocation.0, registry, console);
     };

@@ -13,6 +13,7 @@ pub mod steps;
 mod text;
 mod threads;
 mod variants;
+pub mod walks;
 
 use std::num::NonZeroU64;
 

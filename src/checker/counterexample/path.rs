@@ -18,7 +18,8 @@ pub struct Path {
 }
 
 impl Path {
-    pub(super) fn new(initial: State) -> Self {
+    /// Creates a path without steps.
+    pub fn new(initial: State) -> Self {
         Path {
             states: vec![initial],
             actions: Vec::new(),
@@ -42,7 +43,8 @@ impl Path {
         Some(())
     }
 
-    pub(super) fn push(&mut self, action: Action, next: State) {
+    /// Appends an action with the state that it leads to.
+    pub fn push(&mut self, action: Action, next: State) {
         self.actions.push(action);
         self.states.push(next);
     }
@@ -151,14 +153,40 @@ impl Path {
         property: usize,
         cycle_start: Option<usize>,
     ) -> Option<String> {
+        let objection = self.satisfaction(model, property, cycle_start);
+        if !model.properties[property].kind.is_liveness() {
+            return objection;
+        }
+        objection.or_else(|| match cycle_start {
+            None => {
+                let enabled = offered(model, self.last()).next();
+                enabled.map(|_| "an action is enabled after the last step".to_owned())
+            }
+            Some(start) if !self.closes(start) => {
+                Some(format!("the cycle from step {start} does not close"))
+            }
+            Some(start) => {
+                let action = model.describe(&self.starved(model, property, start)?);
+                Some(format!("the cycle is not fair to `{action}`"))
+            }
+        })
+    }
+
+    /// Returns why the states of this path satisfy a property, whether or not the path is fair and has ended.
+    pub fn satisfaction(
+        &self,
+        model: &Description<'_>,
+        property: usize,
+        cycle_start: Option<usize>,
+    ) -> Option<String> {
         let holds = |bit| move |state| model.holds(bit, state);
         let mut states = self.states.iter();
-        let objection = match model.compiled.claims[property] {
+        match model.compiled.claims[property] {
             Expectation::Always(_) => {
                 let holds = !(0..states.len())
                     .rev()
                     .any(|at| self.violates_at(model, property, at));
-                return holds.then(|| "the property holds after the last step".to_owned());
+                holds.then(|| "the property holds after the last step".to_owned())
             }
             Expectation::Sometimes(_) => Some("no path violates a `sometimes`".to_owned()),
             Expectation::Stays(p) => {
@@ -183,20 +211,7 @@ impl Path {
                 let met = met.filter(|met| cycle_start.is_some_and(|start| *met >= start));
                 met.map(|met| format!("the goal is met in state {met}, on the cycle"))
             }
-        };
-        objection.or_else(|| match cycle_start {
-            None => {
-                let enabled = offered(model, self.last()).next();
-                enabled.map(|_| "an action is enabled after the last step".to_owned())
-            }
-            Some(start) if !self.closes(start) => {
-                Some(format!("the cycle from step {start} does not close"))
-            }
-            Some(start) => {
-                let action = model.describe(&self.starved(model, property, start)?);
-                Some(format!("the cycle is not fair to `{action}`"))
-            }
-        })
+        }
     }
 
     /// Returns whether the steps from `start` on form a cycle.

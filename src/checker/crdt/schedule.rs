@@ -11,7 +11,7 @@ use super::live::Reach;
 use super::model::ConvergenceModel;
 use super::run::{describe, nothing_compared};
 use super::violation::Violation;
-use crate::engine::simulation::shrink::shrink;
+use crate::engine::simulation::shrink::Shrinker;
 
 /// A list of choices that selects one execution of a replicated type.
 /// [`Convergence::replay`](super::Convergence::replay) runs it.
@@ -68,12 +68,14 @@ pub(super) fn replay(model: &ConvergenceModel, schedule: &Schedule) -> Result<()
     };
     let violation = || {
         let index = (description.properties.iter()).position(|it| it.doc.name == property)?;
-        let path = shrink(
-            &description,
-            index,
-            &indices,
-            &Clock::start(&Limits::default()),
-        )?;
+        let limits = Limits::default();
+        let shrinker = Shrinker {
+            model: &description,
+            property: index,
+            settle_steps: 0,
+            clock: &Clock::start(&limits),
+        };
+        let path = shrinker.shrink(&indices)?.path;
         description.violates(index, path.last()).then_some(())?;
         let property = &description.properties[index];
         let found = Counterexample::new(&description, &origin, property, &path, None);

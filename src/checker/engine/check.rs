@@ -839,6 +839,9 @@ impl<M: Searchable> Check<M> {
     /// Takes random walks instead of searching. They can find violations, but the result never [holds](Checked::holds).
     /// Only the thread count and the timeout apply.
     ///
+    /// If there are liveness properties, each walk continues under the declared fairness until the system is quiet. Only
+    /// a terminal state or a fair cycle violates them. [`Checked::sampled`] counts the walks that do not settle.
+    ///
     /// The live replicas of a CRDT or of nodes cannot evaluate a property that you add to the `Check`. Walks through
     /// the model's states therefore come first, and check such invariants and `sometimes` properties. The report names
     /// an added liveness property as not checked.

@@ -87,7 +87,8 @@ pub struct Run {
     pub transitions: u64,
     /// The maximum distance of a state from the initial states, in steps.
     pub depth: usize,
-    /// Whether the whole state space was explored or covered by a proof, and every property was decided.
+    /// Whether the whole state space was explored or covered by a proof, and every property was decided. For a
+    /// sampled model, whose strategy is `simulation`, it means only that all walks of the check were taken.
     pub complete: bool,
     /// The run's duration in seconds.
     pub seconds: f64,

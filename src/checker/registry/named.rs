@@ -25,7 +25,10 @@ use crate::engine::findings::{Job, Outcome};
 use crate::engine::plan::{OpenCheck, Plan, stages};
 use crate::engine::reproduce;
 use crate::engine::run::Search;
-use crate::engine::simulation::recording;
+use crate::engine::simulation::{Walks, recording, sample};
+
+/// The factor by which the full budget multiplies the walks of a sampled model.
+const FULL_SAMPLE_FACTOR: u64 = 20;
 
 /// A model with a name, and with the variants that its properties must catch.
 #[derive(Clone)]
@@ -45,6 +48,8 @@ pub struct Named {
     may_stop: bool,
     safety_only: bool,
     pub(super) open: Option<OpenCheck>,
+    /// The walks that replace the search, if the model is sampled.
+    pub(super) sample: Option<Walks>,
 }
 
 /// Names a model, or a [`Check`] with properties and fairness. The command sets the limits.
@@ -92,6 +97,7 @@ impl Named {
             may_stop: false,
             safety_only: false,
             open: None,
+            sample: None,
         }
     }
 
@@ -124,6 +130,17 @@ impl Named {
     #[must_use]
     pub fn with_summary(self, summary: &'static str) -> Self {
         Named { summary, ..self }
+    }
+
+    /// Lets `check` take these walks instead of searching, for a model that is too large to search.
+    ///
+    /// The model passes as `sampled` if no walk violates a property, the walks take every declared action kind and
+    /// reach every `sometimes` property, and at most 1 % of them end undecided. `--seed` is added to the seed, and
+    /// `--budget full` takes 20 times as many walks. `simulate` uses the same weights and depth.
+    #[must_use]
+    pub fn sampled(mut self, walks: Walks) -> Self {
+        self.sample = Some(walks);
+        self
     }
 
     /// Sets the larger model that `--budget full` checks.
@@ -228,6 +245,19 @@ impl Named {
         observer: &dyn Observer,
     ) -> Result<Outcome, SearchError> {
         let mut search = Search::new(self.job(variant), limits, observer);
+        if let Some(mut walks) = self.sample {
+            walks.seed = walks
+                .seed
+                .wrapping_add(self.open.map_or(0, |open| open.seed));
+            if budget == Budget::Full {
+                walks.count = walks.count.saturating_mul(FULL_SAMPLE_FACTOR);
+            }
+            return Ok(sample::check(
+                search,
+                &self.describe(variant, budget),
+                walks,
+            ));
+        }
         search.stops_early = matches!(self.source(variant, budget), Source::OnDemand(_));
         let is_in_memory = matches!(backend, Backend::Memory);
         let plan = Plan {
@@ -331,6 +361,19 @@ impl Named {
         recorded: &Counterexample,
         limits: &Limits,
     ) -> Option<Verdict> {
+        if let Some(walks) = self.sample {
+            let limits = Limits {
+                max_states: None,
+                ..limits.clone()
+            };
+            let search = Search::new(self.job(None), &limits, &());
+            return Some(sample::recheck(
+                search,
+                self.candidates(recorded).ok()?.first()?,
+                walks,
+                recorded,
+            ));
+        }
         if !recorded.kind.is_liveness() && recorded.property != NO_DEADLOCK {
             return None;
         }

@@ -24,7 +24,7 @@ use crate::engine::findings::Outcome;
 use crate::engine::plan::{OpenCheck, Plan, stages};
 use crate::engine::run::Search;
 use crate::engine::shape;
-use crate::engine::simulation::{Simulated, Walks};
+use crate::engine::simulation::{Simulated, Walks, sample};
 use crate::graph::drawing::Drawing;
 use crate::graph::picture::Picture;
 use crate::graph::{drawing, picture};
@@ -147,7 +147,9 @@ impl<T: Registered> Subject for T {
             model = named.describe_with(variant, budget, &bounds);
         }
         let plan = Plan {
-            walks,
+            walks: named
+                .sample
+                .map_or(walks, |own| sample::with_defaults(walks, own)),
             selected: &named.settings.only,
             fixed: named
                 .settings

@@ -49,3 +49,4 @@ pub mod simulator;
 pub mod time;
 pub(crate) mod values;
 pub mod visited;
+pub mod walk;

@@ -1,4 +1,4 @@
-//! The extent and the findings of a simulation of live replicas.
+//! The extent and the findings of a simulation.
 
 use std::fmt::{self, Display};
 
@@ -6,7 +6,9 @@ use serde::Serialize;
 
 use crate::readable::counted;
 
-/// The random walks of a CRDT or of nodes. They can find violations, but prove nothing.
+/// The random walks of a simulation. They can find violations, but prove nothing.
+///
+/// Only walks on the live replicas of a CRDT or of nodes count operations and nodes, and group their findings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Sampling {
@@ -91,13 +93,18 @@ impl Sampling {
 impl Display for Sampling {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let walks = counted(self.walks as usize, "random walk");
-        let operations = counted(self.max_operations, "operation");
-        let nodes = counted(self.max_nodes, "node");
-        write!(
-            f,
-            "{walks} of up to {operations} and {nodes}, seed {}",
-            self.seed
-        )?;
+        if self.max_nodes == 0 && self.walks > 0 {
+            write!(
+                f,
+                "{walks} with {} in all",
+                counted(self.steps as usize, "step")
+            )?;
+        } else {
+            let operations = counted(self.max_operations, "operation");
+            let nodes = counted(self.max_nodes, "node");
+            write!(f, "{walks} of up to {operations} and {nodes}")?;
+        }
+        write!(f, ", seed {}", self.seed)?;
         if self.undecided > 0 {
             write!(f, "; a bound left {} undecided", self.undecided)?;
         }

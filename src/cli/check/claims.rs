@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use concord_checker::checker::{Assurance, Comparison, Judgement, Run, Verdict};
+use concord_checker::checker::{Assurance, Comparison, Judgement, Run, Strategy, Verdict};
 use concord_checker::readable::{MAX_COLUMNS, wrap_list};
 
 use super::{Check, Finished, Verbosity};
@@ -39,13 +39,15 @@ impl<'a> Claim<'a> {
             .then_some(claim)
     }
 
-    /// Returns whether a verdict rests on having covered all states, rather than on a path.
+    /// Returns whether a verdict rests on having covered all states or a whole sample, rather than on a path.
     fn is_exhaustive(&self) -> bool {
         self.assurance.symmetry || self.run.complete && self.run.is_correct()
     }
 
     fn is_search(&self) -> bool {
-        self.assurance.proof.is_none() && self.assurance.induction.is_none()
+        self.assurance.proof.is_none()
+            && self.assurance.induction.is_none()
+            && !self.run.is_by(Strategy::Simulation)
     }
 
     fn restrictions(&self) -> &[String] {

@@ -298,6 +298,7 @@ pub(super) fn stop_reason(check: &Check, done: &Finished) -> String {
         Some(Stop::Memory) if check.disk().is_some() => "--memory or the disk",
         Some(Stop::Memory) => "--memory",
         Some(Stop::Interrupt) => "an interrupt",
+        None if run.is_by(Strategy::Simulation) => "the number of walks",
         None => "no limit",
     };
     let is_open = |property: &&PropertyVerdict| {

@@ -63,7 +63,7 @@ Examples:
   concord check --format json --junit check.xml --out counterexamples
 
 A variant is a model with a seeded bug. It is caught if it violates every property that it should.
-Exit codes: 0 if all correct models hold and all variants are caught, 1 if a run fails, 3 if a limit
+Exit codes: 0 if all correct models pass and all variants are caught, 1 if a run fails, 3 if a limit
 left a run inconclusive.";
 
 /// Check the properties of your node or of the built-in models.
@@ -183,7 +183,7 @@ pub struct Check {
     #[arg(long, value_name = "S")]
     fingerprint_seed: Option<u64>,
 
-    /// Seed of the random walks that follow the search of a CRDT or a node without explicit bounds.
+    /// Seed of the random walks of a sampled model, and of a CRDT or a node without explicit bounds.
     #[arg(long, value_name = "S", default_value_t)]
     #[serde(default)]
     seed: u64,

@@ -10,10 +10,11 @@ use crate::console::Style;
 use crate::text::{self, BOLD, DIM, GREEN, RED, YELLOW, counted};
 
 /// The verdicts of runs, in the order in which they are printed.
-const WORDS: [&str; 8] = [
+const WORDS: [&str; 9] = [
     "proved",
     "verified",
     "holds",
+    "sampled",
     "caught",
     "VIOLATED",
     "FAILED",

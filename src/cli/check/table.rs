@@ -14,6 +14,7 @@ pub fn verdict(run: &Run) -> (&'static str, Style) {
     match (run.judgement(), run.is_correct()) {
         (Judgement::Pass, true) if run.is_by(Strategy::Induction) => ("proved", GREEN),
         (Judgement::Pass, true) if run.is_by(Strategy::Pairs) => ("verified", GREEN),
+        (Judgement::Pass, true) if run.is_by(Strategy::Simulation) => ("sampled", GREEN),
         (Judgement::Pass, true) => ("holds", GREEN),
         (Judgement::Pass, false) => ("caught", GREEN),
         (Judgement::Fail, true) if run.properties.iter().any(is_violated) => ("VIOLATED", RED),

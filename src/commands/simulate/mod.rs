@@ -24,7 +24,7 @@ Examples:
 Exit codes: 1 if a correct model violates a property, 0 if a variant is caught, otherwise 3 (walks prove nothing).
 With --replicas: 0 if all runs converged, 1 if one did not, 3 on a timeout.";
 
-/// Run random walks through a model and shrink safety violations, or simulate many replicas of a system.
+/// Run random walks through a model and shrink violations, or simulate many replicas of a system.
 #[derive(Args)]
 #[command(after_help = EXAMPLES, long_about = None, mut_args = extend_help)]
 pub(super) struct Simulate {

@@ -22,9 +22,9 @@ use concord_search::sampling::Sampling;
 use concord_search::simulator::run::{System, Walk, Walker, Witness};
 use concord_search::simulator::{EventKind, Scope, Simulator};
 use concord_search::time::{Deadline, Workers};
+use concord_search::walk::WalkCoverage;
 use serde_json::json;
 
-use super::coverage::WalkCoverage;
 use super::shrinking::Shrinking;
 use super::{Simulation, recording};
 use crate::engine::plan::Plan;

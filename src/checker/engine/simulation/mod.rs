@@ -4,10 +4,12 @@
 //! so are the safety properties that live replicas cannot evaluate.
 
 pub(crate) mod campaign;
-mod coverage;
 mod model_walks;
 mod random_walk;
 pub(crate) mod recording;
+#[cfg(feature = "registry")]
+pub(crate) mod sample;
+mod settle;
 pub(crate) mod shrink;
 mod shrinking;
 pub(super) mod witnesses;
@@ -19,6 +21,7 @@ use concord_search::limits::{Clock, Notice};
 use concord_search::model::{Description, Verdict};
 use concord_search::sampling::Sampling;
 use concord_search::time::{Deadline, Stopwatch};
+use concord_search::walk::WalkCoverage;
 use serde::Serialize;
 
 use super::findings::{Finding, Findings, Outcome};
@@ -26,7 +29,6 @@ use super::plan::Plan;
 use super::report::{Run, Strategy};
 use super::vacuity;
 use campaign::Campaign;
-use coverage::WalkCoverage;
 
 /// The depth of [`Walks::mixed`] on a model that has no live replicas.
 const DEFAULT_DEPTH: usize = 100;
@@ -38,11 +40,14 @@ pub struct Walks {
     pub seed: u64,
     /// The maximum number of walks.
     pub count: u64,
-    /// The maximum number of steps per walk. The fair steps with which a CRDT or nodes settle do not count.
+    /// The maximum number of steps per walk. The fair steps with which it settles do not count.
     pub depth: usize,
     /// Whether each walk of a CRDT or of nodes draws its own length instead.
     has_mixed_depths: bool,
     pub(super) keeps_going: bool,
+    weights: Option<&'static [(&'static str, u32)]>,
+    /// Whether the walks replace the search of a check, so that its limit on states applies to them.
+    is_sample: bool,
 }
 
 impl Walks {
@@ -55,6 +60,8 @@ impl Walks {
             depth,
             has_mixed_depths: false,
             keeps_going: false,
+            weights: None,
+            is_sample: false,
         }
     }
 
@@ -74,6 +81,17 @@ impl Walks {
         self.keeps_going = enabled;
         self
     }
+
+    /// Sets how often each declared action kind is taken, however many of its actions are enabled. Other kinds have the
+    /// weight 1.
+    ///
+    /// Each walk varies these weights, slows down some fair actions, and draws its length. Walks on the live replicas
+    /// of a CRDT or of nodes ignore the weights.
+    #[must_use]
+    pub fn weighted(mut self, weights: &'static [(&'static str, u32)]) -> Self {
+        self.weights = Some(weights);
+        self
+    }
 }
 
 /// The result of a simulation.
@@ -84,7 +102,8 @@ pub struct Simulated {
     /// no single step can be removed, unless a limit is reached or they have dozens of firings of timers.
     pub outcome: Outcome,
     pub coverage: Coverage,
-    /// The extent and the findings of the walks, if they ran on live replicas.
+    /// The extent and the findings of the walks, if they ran on live replicas. Of other walks, only the extent, if
+    /// they checked liveness.
     pub sampled: Option<Sampling>,
     /// The counterexample of each of those findings. The outcome has only the first of each property.
     pub findings: Vec<Saved>,
@@ -99,7 +118,7 @@ impl Simulated {
         Simulated {
             coverage: findings
                 .coverage
-                .unwrap_or_else(|| WalkCoverage::new(0).coverage()),
+                .unwrap_or_else(|| Coverage::of(&WalkCoverage::new(0))),
             sampled: findings.sampled.clone(),
             findings: findings.simulated.clone(),
             checked_by: findings.checked_by(),
@@ -119,6 +138,16 @@ pub struct Coverage {
     /// Whether the run's state count includes all visited states. Counting stops at ten million, and live replicas
     /// are told apart only by their views.
     pub counts_all_states: bool,
+}
+
+impl Coverage {
+    fn of(covered: &WalkCoverage) -> Self {
+        Coverage {
+            walks: covered.walks,
+            pairs: covered.pairs(),
+            counts_all_states: covered.counts_all_states(),
+        }
+    }
 }
 
 /// One stage of random walks. Its methods unwind if the model is invalid.
@@ -181,7 +210,7 @@ impl Simulation<'_> {
         findings.run.actions = sample.actions;
         findings.coverage = Some(Coverage {
             counts_all_states: false,
-            ..sample.covered.coverage()
+            ..Coverage::of(&sample.covered)
         });
         findings.sampled = Some(sample.sampling);
         findings.simulated = sample.findings;
@@ -210,7 +239,7 @@ impl Simulation<'_> {
             ..Run::counted(model, &origin, threads, covered.states(), actions, seconds)
         };
         Findings {
-            coverage: Some(covered.coverage()),
+            coverage: Some(Coverage::of(covered)),
             ..Findings::new(run, Vec::new())
         }
     }

@@ -1,16 +1,19 @@
-//! Random walks through the states of any model. They check only safety.
+//! Random walks through the states of any model. If it has liveness properties, each walk ends with fair steps.
 //!
 //! Walks run in batches. Each walk depends only on the seed, its index and the coverage of earlier batches, so the
 //! result is independent of the number of threads.
 
 use concord_search::diagnostics::Diagnosis;
+use concord_search::invalid::refuse;
 use concord_search::limits::{Clock, Observer, Progress, Stop};
 use concord_search::model::{Description, Kind, Verdict};
 use concord_search::pool::ThreadPool;
+use concord_search::sampling::Sampling;
+use concord_search::walk::{Policy, WalkCoverage};
 
-use super::coverage::WalkCoverage;
-use super::random_walk::{self, Policy, RandomWalk};
-use super::{Simulation, Walks, shrink};
+use super::random_walk::{RandomWalk, Walker};
+use super::shrink::Shrinker;
+use super::{Simulation, Walks, settle};
 use crate::engine::diagnostics::apply_diagnosis;
 use crate::engine::findings::{Finding, Findings, Job};
 use crate::engine::report::Strategy;
@@ -24,10 +27,19 @@ pub(super) fn run(simulation: &Simulation<'_>, model: &Description<'_>) -> Findi
     let plan = simulation.plan;
     let model = &model.with(|options| options.symmetry = false);
     let clock = &simulation.clock();
+    // Live replicas check liveness themselves, and know which timers can fire.
+    let settles = model.has_liveness && model.schema().simulator.is_none();
     let mut walks = ModelWalks {
         model,
         job: plan.search.job,
         walks: plan.walks,
+        settle_steps: settles.then(|| settle::max_steps(plan.walks.depth)),
+        max_states: plan
+            .search
+            .limits
+            .max_states
+            .filter(|_| plan.walks.is_sample),
+        undecided: 0,
         clock,
         covered: WalkCoverage::new(model.compiled.kinds),
         deciding: vec![None; model.properties.len()],
@@ -39,6 +51,7 @@ pub(super) fn run(simulation: &Simulation<'_>, model: &Description<'_>) -> Findi
     let findings = Findings {
         stop: stop.or_else(|| clock.stop()),
         properties,
+        sampled: (settles || plan.walks.is_sample).then(|| walks.sampling()),
         ..simulation.findings(model, covered, &covered.actions, clock)
     };
     let findings = apply_diagnosis(Diagnosis::of([model]), model, plan, findings);
@@ -49,6 +62,11 @@ struct ModelWalks<'a> {
     model: &'a Description<'a>,
     job: Job<'a>,
     walks: Walks,
+    /// The maximum number of fair steps of a walk, if liveness is checked.
+    settle_steps: Option<usize>,
+    max_states: Option<usize>,
+    /// The number of walks that have not settled.
+    undecided: u64,
     clock: &'a Clock<'a>,
     covered: WalkCoverage,
     /// For each property, the [`RandomWalk::choices`] of the first walk that decided it, up to the deciding state.
@@ -62,27 +80,46 @@ impl ModelWalks<'_> {
         } = self.walks;
         let batch = (BATCH / depth.max(1)).clamp(16, 256);
         let mut found = vec![None; self.deciding.len()];
+        let initial = &self.model.initial();
+        let weights = self.weights();
         ThreadPool::run(threads, observer, |pool, observer| {
             for first in (0..count).step_by(batch) {
                 if let Some(stop) = self.clock.stop() {
                     return Some(stop);
                 }
                 let open = self.model.compiled.open(&found) & !self.model.compiled.live();
+                let walker = Walker {
+                    model: self.model,
+                    initial,
+                    depth,
+                    settle_steps: self.settle_steps,
+                    open,
+                    clock: self.clock,
+                };
                 let made = pool.share((first..count).take(batch).collect(), |number| {
-                    let policy = Policy::new(seed, number, &self.covered);
-                    random_walk::make(self.model, policy, depth, open, self.clock)
+                    let mut policy = Policy::new(seed, number, &self.covered);
+                    if let Some(weights) = &weights {
+                        policy.set_weights(weights);
+                    }
+                    walker.walk(policy)
                 });
                 for walk in made {
                     self.take(&walk, &mut found);
                     if self.is_enough() {
                         return None;
                     }
+                    if self
+                        .max_states
+                        .is_some_and(|max| self.covered.states() >= max)
+                    {
+                        return Some(Stop::States);
+                    }
                 }
                 observer.progress(&Progress {
                     states: self.covered.states(),
                     transitions: self.covered.actions.iter().sum(),
                     depth: self.covered.longest,
-                    queue: (count - self.covered.coverage().walks) as usize,
+                    queue: (count - self.covered.walks) as usize,
                     elapsed: self.clock.elapsed(),
                 });
             }
@@ -90,8 +127,44 @@ impl ModelWalks<'_> {
         })
     }
 
+    /// Returns the weight of each action kind, if the user has given any.
+    fn weights(&self) -> Option<Vec<u32>> {
+        let mut weights = vec![1; self.model.compiled.kinds];
+        for (name, weight) in self.walks.weights? {
+            match self
+                .model
+                .kinds
+                .declared
+                .iter()
+                .position(|kind| kind == name)
+            {
+                Some(kind) => weights[kind] = *weight,
+                // The current bounds may rule out a kind.
+                None if self
+                    .model
+                    .model
+                    .declared()
+                    .is_some_and(|model| model.knows(name)) => {}
+                None => refuse(format_args!(
+                    "`{name}` has a weight, but is not a declared action kind"
+                )),
+            }
+        }
+        Some(weights)
+    }
+
+    fn sampling(&self) -> Sampling {
+        let mut sampling = Sampling::with_seed(self.walks.seed);
+        sampling.walks = self.covered.walks;
+        sampling.steps = self.covered.actions.iter().sum();
+        sampling.settle_steps = self.settle_steps.unwrap_or(0);
+        sampling.undecided = self.undecided;
+        sampling
+    }
+
     fn take(&mut self, walk: &RandomWalk, found: &mut [Option<u32>]) {
         self.covered.add(&walk.states, &walk.kinds);
+        self.undecided += u64::from(walk.is_undecided);
         for (index, found) in found.iter_mut().enumerate() {
             if let (None, Some(steps)) = (*found, walk.found[index]) {
                 *found = Some(steps);
@@ -100,14 +173,17 @@ impl ModelWalks<'_> {
         }
     }
 
-    /// Returns whether the simulation can stop: some invariant is violated, and so is each one that is expected to be.
+    /// Returns whether the simulation can stop: some property is violated, and so is each one that is expected to be.
     fn is_enough(&self) -> bool {
         let properties = self.model.properties.iter().zip(&self.deciding);
-        let mut invariants = properties.filter(|(property, _)| property.kind == Kind::Always);
+        let mut checked = properties.filter(|(property, _)| {
+            property.kind == Kind::Always
+                || property.kind.is_liveness() && self.settle_steps.is_some()
+        });
         let is_awaited = |property| self.job.expected(property) == Some(Verdict::Violated);
         !self.walks.keeps_going
-            && invariants.clone().any(|(_, walk)| walk.is_some())
-            && invariants.all(|(property, walk)| walk.is_some() || !is_awaited(property))
+            && checked.clone().any(|(_, walk)| walk.is_some())
+            && checked.all(|(property, walk)| walk.is_some() || !is_awaited(property))
     }
 
     /// Returns the simulation's result for a property, or `None` for the built-in panic invariant if it is not
@@ -115,15 +191,26 @@ impl ModelWalks<'_> {
     fn finding(&self, index: usize) -> Option<Finding> {
         let (model, property) = (&self.model.with(|_| ()), self.model.properties[index]);
         let finding = |verdict| Finding::new(property, verdict).by(Strategy::Simulation);
+        let is_decided = self.settle_steps.is_some() && self.undecided < self.covered.walks;
+        let shrinker = Shrinker {
+            model,
+            property: index,
+            settle_steps: self.settle_steps.unwrap_or(0),
+            clock: self.clock,
+        };
         Some(match &self.deciding[index] {
             None if model.guard == Some(index) => return None,
-            None if property.kind.is_liveness() => Finding::new(property, Verdict::Unknown),
+            None if property.kind.is_liveness() && !is_decided => {
+                Finding::new(property, Verdict::Unknown)
+            }
             None => finding(Verdict::Unknown),
             Some(_) if property.kind == Kind::Sometimes => finding(Verdict::Reached),
-            Some(choices) => match shrink::shrink(model, index, choices, self.clock) {
-                Some(path) => {
-                    finding(Verdict::Violated).with_path(model, Some(path.completed(model, index)))
-                }
+            Some(choices) => match shrinker.shrink(choices) {
+                Some(found) => Finding {
+                    cycle_start: found.cycle_start,
+                    ..finding(Verdict::Violated)
+                        .with_path(model, Some(found.path.completed(model, index)))
+                },
                 None => finding(Verdict::Violated).because(DIVERGED),
             },
         })

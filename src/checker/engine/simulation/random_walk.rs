@@ -1,16 +1,12 @@
-//! One random walk, and its policy for choosing actions.
+//! One random walk through the states of a model.
 
+use concord_counterexample::path::Path;
 use concord_search::frontier::StateSpace as _;
 use concord_search::limits::Clock;
-use concord_search::model::Description;
-use rand::distr::weighted::WeightedIndex;
-use rand::{RngExt as _, SeedableRng as _};
-use rand_chacha::ChaCha8Rng;
+use concord_search::model::{Description, State};
+use concord_search::walk::{Policy, Step};
 
-use super::coverage::WalkCoverage;
-
-/// The weights from which a swarm-testing walk draws one for each action kind. The first nearly disables the kind.
-const WEIGHTS: [f64; 4] = [1e-4, 0.1, 1.0, 1.0];
+use super::settle::{Ending, settle};
 
 /// A completed random walk.
 #[derive(Default)]
@@ -20,99 +16,79 @@ pub(super) struct RandomWalk {
     /// The hashes of the visited states, used only for counting.
     pub(super) states: Vec<u64>,
     pub(super) kinds: Vec<u16>,
-    /// For each property, the number of steps after which the walk decided it.
+    /// For each property, the number of steps after which the walk decided it. For a liveness property, the fair steps
+    /// do not count.
     pub(super) found: Vec<Option<u32>>,
+    /// Whether the fair steps have ended without a verdict on the liveness properties.
+    pub(super) is_undecided: bool,
 }
 
-/// The policy by which a random walk chooses actions. Walks rotate through four policies: uniform, swarm testing
-/// (random weights per action kind), coverage-guided, and both.
-pub(super) struct Policy<'a> {
-    random: ChaCha8Rng,
-    /// The walk's own weight for each action kind, if it uses swarm testing. Some walks then have many crashes and no
-    /// losses.
-    mix: Option<Vec<(u16, f64)>>,
-    /// The coverage so far, if the walk is guided: it prefers action kinds that rarely followed its last step.
-    guide: Option<&'a WalkCoverage>,
+/// The settings that the walks of one batch share.
+pub(super) struct Walker<'a> {
+    pub(super) model: &'a Description<'a>,
+    pub(super) initial: &'a [State],
+    /// The maximum number of random steps.
+    pub(super) depth: usize,
+    /// The maximum number of fair steps afterwards, if liveness is checked.
+    pub(super) settle_steps: Option<usize>,
+    /// The bits of the safety predicates to evaluate in each state.
+    pub(super) open: u64,
+    pub(super) clock: &'a Clock<'a>,
 }
 
-impl<'a> Policy<'a> {
-    pub(super) fn new(seed: u64, number: u64, covered: &'a WalkCoverage) -> Self {
-        let mut random = ChaCha8Rng::seed_from_u64(seed);
-        random.set_stream(number);
-        Policy {
-            random,
-            mix: (number & 1 == 1).then(Vec::new),
-            guide: (number & 2 == 2).then_some(covered),
-        }
-    }
-
-    fn weight(&mut self, last: Option<u16>, kind: u16) -> f64 {
-        let times = self
-            .guide
-            .zip(last)
-            .map_or(0, |(covered, last)| covered.times([last, kind]));
-        self.share(kind) / (1.0 + times as f64).sqrt()
-    }
-
-    fn share(&mut self, kind: u16) -> f64 {
-        let Some(mix) = &mut self.mix else {
-            return 1.0;
+impl Walker<'_> {
+    pub(super) fn walk(&self, mut policy: Policy<'_>) -> RandomWalk {
+        let mut walk = RandomWalk {
+            found: vec![None; self.model.properties.len()],
+            ..RandomWalk::default()
         };
-        if let Some((_, weight)) = mix.iter().find(|(known, _)| *known == kind) {
-            return *weight;
-        }
-        let weight = WEIGHTS[self.random.random_range(0..WEIGHTS.len())];
-        mix.push((kind, weight));
-        weight
-    }
-
-    /// Draws indices by weight, without replacement, until `attempt` returns `Some` or none are left.
-    fn draw<T>(
-        &mut self,
-        weights: &mut [f64],
-        attempt: impl Fn(usize) -> Option<T>,
-    ) -> Option<(usize, T)> {
-        loop {
-            let choice = self.random.sample(WeightedIndex::new(&*weights).ok()?);
-            match attempt(choice) {
-                Some(result) => return Some((choice, result)),
-                None => weights[choice] = 0.0,
+        let Some((choice, state)) = policy.start(self.initial) else {
+            return walk;
+        };
+        self.arrive(&mut walk, choice as u32, &state);
+        let mut path = Path::new(state);
+        for steps in 0..policy.length(self.depth) {
+            if steps.is_multiple_of(16) && self.clock.stop().is_some() {
+                break;
+            }
+            let Some(step) = policy.step(self.model, path.last(), walk.kinds.last().copied())
+            else {
+                break;
+            };
+            self.record(&mut walk, &step);
+            // Only liveness properties read the earlier states.
+            if self.settle_steps.is_some() {
+                path.push(step.action, step.next);
+            } else {
+                path.states[0] = step.next;
             }
         }
+        if let Some(max_steps) = self.settle_steps {
+            let random_steps = walk.kinds.len() as u32;
+            let ending = settle(self.model, &mut path, max_steps, self.clock, &mut |step| {
+                self.record(&mut walk, step)
+            });
+            walk.is_undecided = ending == Ending::Undecided;
+            if let Ending::Violated { properties, .. } = ending {
+                for property in properties {
+                    walk.found[property] = Some(random_steps);
+                }
+            }
+        }
+        walk
     }
-}
 
-/// Runs one random walk of at most `depth` steps, evaluating in each state the predicates whose bits are set in `open`.
-pub(super) fn make(
-    model: &Description<'_>,
-    mut policy: Policy<'_>,
-    depth: usize,
-    open: u64,
-    clock: &Clock<'_>,
-) -> RandomWalk {
-    let mut walk = RandomWalk {
-        found: vec![None; model.properties.len()],
-        ..RandomWalk::default()
-    };
-    let (initial, compiled) = (model.initial(), &model.compiled);
-    let mut weights = vec![1.0; initial.len()];
-    let mut next = policy.draw(&mut weights, |choice| initial.get(choice).cloned());
-    while let Some((choice, state)) = next {
-        let (steps, bits) = (walk.choices.len(), model.evaluate(&state, open));
-        walk.choices.push(choice as u32);
-        walk.states.push(state.cached_hash());
-        compiled.settle(&mut walk.found, steps as u32, bits, open);
-        if steps == depth || steps.is_multiple_of(16) && clock.stop().is_some() {
-            break;
-        }
-        let (actions, last) = (model.listed(&state), walk.kinds.last().copied());
-        let kinds = actions.iter().map(|action| model.listed_kind(action));
-        weights.clear();
-        weights.extend(kinds.map(|kind| policy.weight(last, kind)));
-        next = policy.draw(&mut weights, |at| model.successor(&state, &actions[at]));
-        if let Some((choice, _)) = next {
-            walk.kinds.push(model.kind(&actions[choice]));
-        }
+    fn record(&self, walk: &mut RandomWalk, step: &Step) {
+        walk.kinds.push(self.model.kind(&step.action));
+        self.arrive(walk, step.choice, &step.next);
     }
-    walk
+
+    fn arrive(&self, walk: &mut RandomWalk, choice: u32, state: &State) {
+        walk.choices.push(choice);
+        walk.states.push(state.cached_hash());
+        let bits = self.model.evaluate(state, self.open);
+        self.model
+            .compiled
+            .settle(&mut walk.found, walk.kinds.len() as u32, bits, self.open);
+    }
 }

@@ -3,9 +3,9 @@
 use concord_counterexample::path::Path;
 use concord_search::limits::Clock;
 use concord_search::model::{Description, Kind, Verdict};
+use concord_search::walk::{Policy, WalkCoverage};
 
-use super::coverage::WalkCoverage;
-use super::random_walk::{self, Policy};
+use super::random_walk::Walker;
 use crate::engine::findings::{Finding, Findings};
 use crate::engine::report::Strategy;
 use crate::engine::vacuity;
@@ -46,8 +46,15 @@ pub(in crate::engine) fn find(
             .iter()
             .map(|index| model.compiled.claims[*index].mask());
         let mask = masks.fold(0, |all, mask| all | mask);
-        let policy = Policy::new(seed, number, &covered);
-        let walk = random_walk::make(model, policy, DEPTH, mask, &unlimited);
+        let walker = Walker {
+            model,
+            initial: &model.initial(),
+            depth: DEPTH,
+            settle_steps: None,
+            open: mask,
+            clock: &unlimited,
+        };
+        let walk = walker.walk(Policy::new(seed, number, &covered));
         covered.add(&[], &walk.kinds);
         for (kind, count) in model.coverage(&covered.actions) {
             if count > 0 && !findings.run.has_taken(&kind) {

@@ -1,27 +1,29 @@
 //! The states and actions that the random walks have covered so far.
 
-use concord_search::fingerprint::Fingerprint;
-use concord_search::visited::Visited;
 use foldhash::HashMap;
 
-use super::Coverage;
+use crate::fingerprint::Fingerprint;
+use crate::visited::Visited;
 
 /// The maximum number of states counted, which bounds the memory of a simulation.
 const MAX_STATES: usize = 10_000_000;
 
-pub(crate) struct WalkCoverage {
-    walks: u64,
+/// The counts of the walks so far.
+pub struct WalkCoverage {
+    /// The number of walks.
+    pub walks: u64,
     states: Visited,
     /// The number of steps per action kind.
-    pub(super) actions: Vec<u64>,
+    pub actions: Vec<u64>,
     /// For each pair of action kinds, the number of times that the second directly followed the first.
     pairs: HashMap<[u16; 2], u64>,
     /// The length of the longest walk.
-    pub(super) longest: usize,
+    pub longest: usize,
 }
 
 impl WalkCoverage {
-    pub(super) fn new(kinds: usize) -> Self {
+    /// Creates empty counts for this number of action kinds.
+    pub fn new(kinds: usize) -> Self {
         WalkCoverage {
             walks: 0,
             states: Visited::default(),
@@ -32,7 +34,7 @@ impl WalkCoverage {
     }
 
     /// Counts a walk, given the hashes of its states and the kinds of its actions.
-    pub(super) fn add(&mut self, states: &[u64], kinds: &[u16]) {
+    pub fn add(&mut self, states: &[u64], kinds: &[u16]) {
         self.walks += 1;
         self.longest = self.longest.max(kinds.len());
         for state in states {
@@ -51,7 +53,8 @@ impl WalkCoverage {
         }
     }
 
-    pub(super) fn states(&self) -> usize {
+    /// Returns the number of distinct states.
+    pub fn states(&self) -> usize {
         self.states.len()
     }
 
@@ -59,11 +62,13 @@ impl WalkCoverage {
         self.pairs.get(&pair).copied().unwrap_or(0)
     }
 
-    pub(super) fn coverage(&self) -> Coverage {
-        Coverage {
-            walks: self.walks,
-            pairs: self.pairs.len(),
-            counts_all_states: self.states() < MAX_STATES,
-        }
+    /// Returns the number of distinct pairs of consecutive action kinds.
+    pub fn pairs(&self) -> usize {
+        self.pairs.len()
+    }
+
+    /// Returns whether the count of states is still below its maximum.
+    pub fn counts_all_states(&self) -> bool {
+        self.states() < MAX_STATES
     }
 }

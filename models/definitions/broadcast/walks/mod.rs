@@ -1,0 +1,456 @@
+//! `broadcast/walks`: threads make any calls in any interleaving, and a sequential queue checks each result.
+
+mod action;
+mod properties;
+mod queue;
+
+use std::num::NonZeroU64;
+
+use concord_systems::broadcast::{
+    Call, CallId, Choice, Choices, Input, NextStep, Output, Overflow, Reason, Receipt, ReceiveStep,
+    State, Stop, Strategies,
+};
+use concord_systems::machine::Machine as _;
+use serde_json::{Value, json};
+
+use crate::checker::{Checkable, Mark, MarkKind};
+use crate::registry::Variant;
+use crate::sampled::{
+    self, Condition, Requirement, Sample, Setup, Size, Violation, Witnessed, World, require,
+};
+use action::{Action, Step};
+use properties::{
+    ACCOUNTING, CALLS_RETURN, MATCHES_QUEUE, MUTUAL_EXCLUSION, NO_PANIC, ORDERLY_SHUTDOWN,
+    PUBLISHES_ONCE, SELECTS_READY_CASE,
+};
+use queue::Queue;
+
+/// Returns the sampled model of the broadcaster.
+pub fn model() -> Sample<impl Checkable> {
+    sampled::model::<Process>()
+}
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct Process {
+    core: State<u32>,
+    threads: Vec<Thread>,
+    queue: Queue,
+    /// The number of messages so far, which is also the content of the last one.
+    messages: u32,
+    is_cancelled: bool,
+    was_closed: bool,
+}
+
+/// A thread's call as its caller sees it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Thread {
+    Idle,
+    Receive {
+        message: u32,
+        has_dropped: bool,
+        has_appended: bool,
+    },
+    Next {
+        signal: Option<Reason>,
+    },
+    Broadcast {
+        message: u32,
+    },
+    Publishing,
+}
+
+impl World for Process {
+    type Action = Action;
+
+    const NAME: &'static str = "broadcast/walks";
+    const WALKS: u64 = 1_000;
+    const DEPTH: usize = 400;
+    const SIZES: &'static [Size] = &[
+        Size {
+            name: "capacity",
+            default: 5,
+            range: 1..=100,
+        },
+        Size {
+            name: "threads",
+            default: 5,
+            range: 2..=16,
+        },
+    ];
+    const KINDS: &'static [(&'static str, u32)] = action::KINDS;
+    const INVARIANTS: &'static [Requirement] = &[
+        NO_PANIC,
+        MATCHES_QUEUE,
+        ACCOUNTING,
+        MUTUAL_EXCLUSION,
+        ORDERLY_SHUTDOWN,
+        SELECTS_READY_CASE,
+        PUBLISHES_ONCE,
+    ];
+    const GOALS: &'static [(Requirement, Condition<Self>)] = &[(CALLS_RETURN, Self::calls_return)];
+    const WITNESSES: &'static [(&'static str, &'static str)] = &[
+        (
+            "several_missed",
+            "A Next call reported several dropped messages.",
+        ),
+        (
+            "drained_after_close",
+            "A message was returned from a closed queue.",
+        ),
+    ];
+    const VARIANTS: &'static [Variant] = &[Variant::mutant(
+        "dropped_with_room",
+        &[MATCHES_QUEUE.name],
+        "A Receive call that found the queue full drops the oldest message, even if there is room by then.",
+    )];
+    const RESTRICTIONS: &'static [&'static str] = &[];
+
+    fn initial(setup: &Setup) -> Vec<Self> {
+        let mut strategies = Strategies::CORRECT;
+        if setup.variant.is_some() {
+            strategies.overflow = Overflow::Oldest;
+        }
+        let mut all = Vec::new();
+        for capacity in (1..=setup.size("capacity")).filter_map(NonZeroU64::new) {
+            all.extend((2..=setup.size("threads")).map(|threads| Process {
+                core: State::new(capacity, strategies),
+                threads: vec![Thread::Idle; threads],
+                queue: Queue {
+                    capacity: capacity.get() as usize,
+                    ..Queue::default()
+                },
+                messages: 0,
+                is_cancelled: false,
+                was_closed: false,
+            }));
+        }
+        all
+    }
+
+    fn actions(&self, actions: &mut Vec<Action>) {
+        for (thread, call) in (0..).zip(&self.threads) {
+            let steps: &[Step] = match call {
+                Thread::Idle => &[Step::Receive, Step::Next, Step::Broadcast, Step::Cancel],
+                Thread::Next { signal: None } => &[
+                    Step::Withdraw,
+                    Step::Signal(Reason::Cancelled),
+                    Step::Signal(Reason::Expired),
+                ],
+                Thread::Receive { .. } | Thread::Next { .. } => &[Step::Withdraw],
+                Thread::Broadcast { .. } => &[],
+                Thread::Publishing => {
+                    &[Step::Published { ok: true }, Step::Published { ok: false }]
+                }
+            };
+            actions.extend(steps.iter().map(|&step| Action { thread, step }));
+            let advance = |choice| Action {
+                thread,
+                step: Step::Advance(choice),
+            };
+            let choices = self.core.choices(thread);
+            actions.extend(choices.iter().map(Some).map(advance));
+            if choices.is_empty() && self.core.can_advance(thread) {
+                actions.push(advance(None));
+            }
+        }
+    }
+
+    fn kind(action: &Action) -> &'static str {
+        action.step.kind()
+    }
+
+    fn fair_group(action: &Action) -> Option<u32> {
+        // A publication may never end.
+        matches!(action.step, Step::Advance(_)).then_some(action.thread)
+    }
+
+    fn step(&mut self, action: Action, witnessed: &mut Witnessed) -> Result<(), Violation> {
+        let input = self.input(action);
+        let mut outputs = Vec::new();
+        self.core.step(input, &mut outputs);
+        self.follow_call(action)?;
+        for output in outputs {
+            if let Output::Taken(_, Ok(taken)) = output {
+                witnessed.record("several_missed", taken.missed > 1);
+                witnessed.record("drained_after_close", self.was_closed);
+            }
+            self.follow_output(action, output)?;
+        }
+        self.check_channel()?;
+        self.check_calls()
+    }
+
+    fn displayed(&self) -> Value {
+        let channel = self.core.channel();
+        let mut state = json!({
+            "capacity": channel.capacity(),
+            "queue": Vec::from_iter(channel.pending().copied()),
+            "cancelled": channel.is_cancelled(),
+            "closed": channel.is_closed(),
+            "locked": channel.is_locked(),
+        });
+        for thread in 0..self.threads.len() as CallId {
+            state[format!("thread {thread}")] = self.position(thread).into();
+        }
+        state
+    }
+
+    fn mark(action: &Action) -> Option<Mark> {
+        Some(Mark::new(
+            MarkKind::Local,
+            format!("thread {}", action.thread),
+        ))
+    }
+}
+
+impl Process {
+    /// Records the caller's part of an action, and returns the input for the core.
+    fn input(&mut self, Action { thread: call, step }: Action) -> Input<u32> {
+        self.messages += u32::from(matches!(step, Step::Receive | Step::Broadcast));
+        self.is_cancelled |= step == Step::Cancel;
+        let message = self.messages;
+        let thread = &mut self.threads[call as usize];
+        match step {
+            Step::Receive => {
+                *thread = Thread::Receive {
+                    message,
+                    has_dropped: false,
+                    has_appended: false,
+                };
+                Input::Receive { call, message }
+            }
+            Step::Next => {
+                *thread = Thread::Next { signal: None };
+                Input::Next { call }
+            }
+            Step::Broadcast => {
+                *thread = Thread::Broadcast { message };
+                Input::Broadcast { call, message }
+            }
+            Step::Signal(reason) => {
+                *thread = Thread::Next {
+                    signal: Some(reason),
+                };
+                Input::Signal { call, reason }
+            }
+            Step::Advance(choice) => Input::Advance { call, choice },
+            Step::Published { ok } => Input::Published { call, ok },
+            Step::Withdraw => Input::Withdraw { call },
+            Step::Cancel => Input::Cancel,
+        }
+    }
+
+    /// Follows the two effects that have no output: an append and a withdrawal.
+    fn follow_call(&mut self, action: Action) -> Result<(), Violation> {
+        let thread = &mut self.threads[action.thread as usize];
+        if action.step == Step::Withdraw && self.core.call(action.thread).is_none() {
+            *thread = Thread::Idle;
+        }
+        if let Thread::Receive {
+            message,
+            has_appended: has_appended @ false,
+            ..
+        } = thread
+            && self
+                .core
+                .channel()
+                .pending()
+                .any(|pending| pending == message)
+        {
+            require!(
+                ORDERLY_SHUTDOWN,
+                !self.was_closed,
+                "message {message} is appended to a closed queue"
+            );
+            *has_appended = true;
+            self.queue.append(*message)?;
+        }
+        Ok(())
+    }
+
+    fn follow_output(&mut self, action: Action, output: Output<u32>) -> Result<(), Violation> {
+        let thread = &mut self.threads[action.thread as usize];
+        *thread = match (output, *thread) {
+            (Output::Aborted(abort), _) => return Err(Violation::new(&NO_PANIC, abort)),
+            (Output::Full(_) | Output::Parked(_), call) => call,
+            (
+                Output::Removed(_, dropped),
+                Thread::Receive {
+                    message,
+                    has_appended: false,
+                    ..
+                },
+            ) => {
+                self.queue.drop_oldest(dropped)?;
+                Thread::Receive {
+                    message,
+                    has_dropped: true,
+                    has_appended: false,
+                }
+            }
+            (
+                Output::Received(_, receipt),
+                Thread::Receive {
+                    message,
+                    has_dropped,
+                    has_appended,
+                },
+            ) => {
+                let expected = match (has_appended, has_dropped) {
+                    (true, true) => Receipt::DroppedOldest,
+                    (true, false) => Receipt::Queued,
+                    (false, _) => Receipt::Rejected,
+                };
+                require!(
+                    MATCHES_QUEUE,
+                    has_appended || self.is_cancelled && !has_dropped,
+                    "the new message {message} is discarded"
+                );
+                require!(
+                    ACCOUNTING,
+                    receipt == expected,
+                    "the receipt of message {message} is {receipt:?} instead of {expected:?}"
+                );
+                self.queue.counts.received += 1;
+                self.queue.counts.rejected += u64::from(!has_appended);
+                Thread::Idle
+            }
+            (Output::Taken(_, Ok(taken)), Thread::Next { .. }) => {
+                self.queue.take(taken)?;
+                Thread::Idle
+            }
+            (Output::Taken(_, Err(stop)), Thread::Next { signal }) => {
+                let has_reason = stop == Stop::Ended && self.was_closed
+                    || signal.map(Stop::Caller) == Some(stop);
+                require!(
+                    SELECTS_READY_CASE,
+                    has_reason,
+                    "Next wrongly reports that {stop}"
+                );
+                Thread::Idle
+            }
+            (Output::Publish { message, .. }, call) => {
+                require!(
+                    PUBLISHES_ONCE,
+                    call == Thread::Broadcast { message },
+                    "{call:?} publishes message {message}"
+                );
+                Thread::Publishing
+            }
+            (Output::Broadcast(_, ok), _) => {
+                require!(
+                    PUBLISHES_ONCE,
+                    action.step == Step::Published { ok },
+                    "Broadcast returns {ok} when {action}"
+                );
+                Thread::Idle
+            }
+            (output, call) => {
+                return Err(Violation::new(
+                    &MATCHES_QUEUE,
+                    format_args!("{call:?} has the output {output:?}"),
+                ));
+            }
+        };
+        Ok(())
+    }
+
+    fn check_channel(&mut self) -> Result<(), Violation> {
+        let channel = self.core.channel();
+        let Queue {
+            messages, counts, ..
+        } = &self.queue;
+        require!(
+            MATCHES_QUEUE,
+            channel.pending().eq(messages),
+            "the queue holds {:?} instead of {messages:?}",
+            Vec::from_iter(channel.pending())
+        );
+        // The core counts a message during its Receive call, and the reference at the end.
+        require!(
+            ACCOUNTING,
+            channel.is_locked() || channel.counts() == *counts,
+            "the channel has {:?} instead of {counts:?}",
+            channel.counts()
+        );
+        require!(
+            ORDERLY_SHUTDOWN,
+            self.is_cancelled || !channel.is_closed(),
+            "the queue is closed without a cancellation"
+        );
+        require!(
+            ORDERLY_SHUTDOWN,
+            channel.is_closed() || !self.was_closed,
+            "the queue is open again"
+        );
+        self.was_closed = channel.is_closed();
+        Ok(())
+    }
+
+    fn check_calls(&self) -> Result<(), Violation> {
+        let mut critical = 0;
+        for (thread, call) in self.core.calls() {
+            match call {
+                Call::Receive(receive) => critical += u8::from(receive.at() != ReceiveStep::Lock),
+                Call::Next(next, _) if matches!(next.at(), NextStep::Choose | NextStep::Parked) => {
+                    let ready = self.ready_cases(thread);
+                    let offered = self.core.choices(thread);
+                    require!(
+                        SELECTS_READY_CASE,
+                        offered == ready,
+                        "thread {thread} can select {:?}, but {:?} are ready",
+                        Vec::from_iter(offered.iter()),
+                        Vec::from_iter(ready.iter())
+                    );
+                }
+                Call::Next(next, _) => {
+                    critical += u8::from(matches!(next.at(), NextStep::Close | NextStep::Unlock))
+                }
+                Call::Broadcast(_) => {}
+            }
+        }
+        let holders = u8::from(self.core.channel().is_locked());
+        require!(
+            MUTUAL_EXCLUSION,
+            critical == holders,
+            "{critical} calls are in the critical section, but the mutex admits {holders}"
+        );
+        Ok(())
+    }
+
+    fn ready_cases(&self, thread: CallId) -> Choices {
+        Choices::default()
+            .with(Choice::Data, !self.queue.messages.is_empty())
+            .with(
+                Choice::Caller,
+                self.threads[thread as usize] != Thread::Next { signal: None },
+            )
+            .with(Choice::Parent, self.is_cancelled)
+    }
+
+    fn calls_return(&self) -> Result<(), String> {
+        for (thread, call) in (0..).zip(&self.threads) {
+            match call {
+                Thread::Idle | Thread::Publishing => {}
+                Thread::Next { .. } if self.ready_cases(thread).is_empty() => {}
+                _ => {
+                    return Err(format!(
+                        "thread {thread} never returns: {}",
+                        self.position(thread)
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Describes the next step of a thread.
+    fn position(&self, thread: CallId) -> String {
+        match self.core.call(thread) {
+            None => "idle".to_owned(),
+            Some(Call::Receive(receive)) => format!("Receive at {:?}", receive.at()),
+            Some(Call::Next(next, _)) => format!("Next at {:?}", next.at()),
+            Some(Call::Broadcast(broadcast)) => format!("Broadcast at {broadcast:?}"),
+        }
+    }
+}

@@ -1,0 +1,65 @@
+//! A sequential drop-oldest queue, which follows the outputs of the broadcaster and rejects those that it cannot give.
+
+use std::collections::VecDeque;
+
+use concord_systems::broadcast::{Counts, Taken};
+
+use super::properties::{ACCOUNTING, MATCHES_QUEUE};
+use crate::sampled::{Violation, require};
+
+#[derive(Clone, Default, PartialEq, Eq, Hash)]
+pub(super) struct Queue {
+    pub(super) capacity: usize,
+    pub(super) messages: VecDeque<u32>,
+    pub(super) counts: Counts,
+    /// The number of messages dropped since one was last taken.
+    pub(super) missed: u64,
+}
+
+impl Queue {
+    pub(super) fn append(&mut self, message: u32) -> Result<(), Violation> {
+        require!(
+            MATCHES_QUEUE,
+            self.messages.len() < self.capacity,
+            "message {message} is appended to a full queue"
+        );
+        self.messages.push_back(message);
+        Ok(())
+    }
+
+    pub(super) fn drop_oldest(&mut self, dropped: Option<u32>) -> Result<(), Violation> {
+        require!(
+            MATCHES_QUEUE,
+            self.messages.len() == self.capacity,
+            "a message is dropped although the queue has room"
+        );
+        self.missed += 1;
+        self.counts.dropped += 1;
+        self.remove(dropped, "dropped")
+    }
+
+    pub(super) fn take(&mut self, Taken { message, missed }: Taken<u32>) -> Result<(), Violation> {
+        self.remove(message, "returned")?;
+        let expected = std::mem::take(&mut self.missed);
+        require!(
+            ACCOUNTING,
+            missed == expected,
+            "Next reports {missed} dropped messages instead of {expected}"
+        );
+        self.counts.returned += 1;
+        Ok(())
+    }
+
+    fn remove(&mut self, message: Option<u32>, verb: &str) -> Result<(), Violation> {
+        let message = message
+            .ok_or_else(|| Violation::new(&MATCHES_QUEUE, format_args!("no message is {verb}")))?;
+        require!(
+            MATCHES_QUEUE,
+            self.messages.front() == Some(&message),
+            "message {message} is {verb}, but is not the oldest of {:?}",
+            self.messages
+        );
+        self.messages.pop_front();
+        Ok(())
+    }
+}

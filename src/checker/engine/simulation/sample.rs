@@ -1,0 +1,174 @@
+//! Checks a model by a fixed number of random walks instead of a search.
+//!
+//! A sample passes if it violates nothing, takes every action kind, reaches every `sometimes` property, and settles in
+//! nearly all walks. Its other verdicts stay unknown.
+
+use concord_counterexample::format::Counterexample;
+use concord_counterexample::path::Path;
+use concord_counterexample::rerun::decode;
+use concord_search::assurance::{Assurance, Comparison};
+use concord_search::limits::Clock;
+use concord_search::model::{Description, Kind, PropertyInfo, Verdict};
+
+use super::Walks;
+use super::settle::{self, Ending};
+use crate::engine::findings::{Finding, Findings, Outcome};
+use crate::engine::plan::Plan;
+use crate::engine::report::Strategy;
+use crate::engine::run::Search;
+use crate::engine::vacuity;
+
+/// The pseudo-property that is violated if too many walks end undecided.
+const WALKS_SETTLE: &str = "walks_settle";
+const MAX_UNDECIDED_PERCENT: u64 = 1;
+
+/// Returns the walks of a simulation, with the weights and the depth of the model's sample unless they have their own.
+pub(crate) fn with_defaults(walks: Walks, sample: Walks) -> Walks {
+    let defaults = if walks.has_mixed_depths {
+        sample
+    } else {
+        walks
+    };
+    Walks {
+        depth: defaults.depth,
+        has_mixed_depths: defaults.has_mixed_depths,
+        weights: walks.weights.or(sample.weights),
+        ..walks
+    }
+}
+
+/// Takes the walks, and returns their result as that of a check.
+pub(crate) fn check(search: Search<'_>, model: &Description<'_>, walks: Walks) -> Outcome {
+    let model = &model.guarded();
+    let plan = Plan {
+        walks: Walks {
+            is_sample: true,
+            ..walks
+        },
+        ..Plan::new(search)
+    };
+    let mut findings = plan.simulate(model);
+    if findings.error().is_none() {
+        // A variant that no walk catches is inconclusive, because a longer sample might.
+        if findings.run.is_correct() && findings.stop.is_none() && !findings.has_violation() {
+            complete(&mut findings);
+        }
+        let mut assurance = Assurance::new(model.options.hashing, Comparison::Exact);
+        assurance.restrictions = vacuity::restrictions(model, &findings.run);
+        findings.assurance = Some(assurance);
+        findings.credit_methods();
+    }
+    let mut outcome = findings.outcome(model, search.job, search.observer);
+    for property in &mut outcome.run.properties {
+        if outcome.run.complete && property.verdict == Verdict::Unknown {
+            property.expected = None;
+        }
+    }
+    outcome
+}
+
+/// Records that all walks were taken, and what they have failed to exercise.
+fn complete(findings: &mut Findings) {
+    let Some(sampled) = findings
+        .sampled
+        .as_ref()
+        .filter(|sampled| sampled.walks > 0)
+    else {
+        return;
+    };
+    findings.run.complete = true;
+    for finding in &mut findings.properties {
+        if finding.property.kind == Kind::Sometimes && finding.verdict == Verdict::Unknown {
+            finding.verdict = Verdict::Unreached;
+        }
+    }
+    if sampled.undecided * 100 > sampled.walks * MAX_UNDECIDED_PERCENT {
+        let why = format!(
+            "{} of {} walks have not settled in {} fair steps; the maximum is {MAX_UNDECIDED_PERCENT} %",
+            sampled.undecided, sampled.walks, sampled.settle_steps
+        );
+        let finding = Finding::new(
+            PropertyInfo::new(WALKS_SETTLE, Kind::Always),
+            Verdict::Violated,
+        );
+        findings
+            .properties
+            .push(finding.by(Strategy::Simulation).because(why));
+    }
+}
+
+/// Checks the property of a counterexample that no longer replays: first along its steps, then by the whole sample.
+pub(crate) fn recheck(
+    search: Search<'_>,
+    model: &Description<'_>,
+    walks: Walks,
+    recorded: &Counterexample,
+) -> Verdict {
+    let settle_steps = settle::max_steps(walks.depth.max(recorded.steps.len()));
+    if recurs(
+        &model.guarded(),
+        recorded,
+        settle_steps,
+        &Clock::start(search.limits),
+    ) {
+        return Verdict::Violated;
+    }
+    let outcome = check(search, model, walks);
+    if outcome
+        .counterexamples
+        .iter()
+        .any(|found| found.property == recorded.property)
+    {
+        Verdict::Violated
+    } else if !outcome.run.complete
+        || outcome
+            .run
+            .properties
+            .iter()
+            .any(|property| property.name == WALKS_SETTLE)
+    {
+        Verdict::Unknown
+    } else {
+        Verdict::Holds
+    }
+}
+
+/// Returns whether the saved steps that are still enabled, followed by fair steps, violate the saved property.
+fn recurs(
+    model: &Description<'_>,
+    recorded: &Counterexample,
+    settle_steps: usize,
+    clock: &Clock<'_>,
+) -> bool {
+    let property = model
+        .properties
+        .iter()
+        .position(|known| known.doc.name == recorded.property);
+    let decoded = decode(model, &recorded.actions(), recorded.is_failure());
+    let (Some(property), Ok((model, actions))) = (property, decoded) else {
+        return false;
+    };
+    // A change of the code can change the digest of the saved initial state.
+    for initial in model.initial() {
+        let mut path = Path::new(initial);
+        for saved in &actions {
+            if let Some(action) = model
+                .listed(path.last())
+                .into_iter()
+                .find(|action| saved.matches(action))
+            {
+                path.take(&model, action);
+            }
+        }
+        let ending = settle::settle(&model, &mut path, settle_steps, clock, &mut |_| ());
+        if matches!(ending, Ending::Violated { properties, .. } if properties.contains(&property))
+            || path
+                .states
+                .iter()
+                .any(|state| model.violates(property, state))
+        {
+            return true;
+        }
+    }
+    false
+}
