@@ -12,6 +12,7 @@ import subprocess
 import sys
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 
 CARGO_TEST = ["cargo", "test", "--locked", "--workspace"]
@@ -47,6 +48,7 @@ class Target:
         return [str(self.executable), tests, f"--skip={SOAK_ONLY}"]
 
 
+@cache
 def output_of(*command: str) -> str:
     return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
 

@@ -87,7 +87,8 @@ fn cost_of_new_file(keys: usize) -> Cost {
 fn cost(file: &Path, keys: usize) -> Cost {
     let start = Instant::now();
     let counter = open(file);
-    let (open, mebibytes) = (start.elapsed(), support::memory::peak_bytes() >> 20);
+    let open = start.elapsed();
+    let mebibytes = support::memory::peak_bytes() >> 20;
 
     let mut random = ChaCha8Rng::seed_from_u64(1);
     let mut expected = vec![1; keys];

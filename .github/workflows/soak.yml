@@ -25,6 +25,8 @@ jobs:
           - soak:others
           - soak:starters
           - survey
+          - bugs
+          - walks
           - budget:broadcast
           - budget:catalog
           - budget:causal

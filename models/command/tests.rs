@@ -93,7 +93,7 @@ fn parts_of_the_full_command_say_how_to_get_it() {
     for line in [
         "counter node",
         "prove",
-        "simulate --help",
+        "simulate counter --replicas 10",
         "check --workers=2",
         "explore --node ./node",
     ] {

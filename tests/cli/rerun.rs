@@ -333,7 +333,8 @@ fn replaced_counterexamples_are_replayed_by_name_but_not_by_a_glob() {
         (ran.code, ran.documents().len())
     };
     let current = glob().len();
-    let (hidden, visible) = (format!("{out}/.replaced"), format!("{out}/replaced"));
+    let hidden = format!("{out}/.replaced");
+    let visible = format!("{out}/replaced");
     replace(1);
     assert_eq!(glob().len(), current);
     assert_eq!([replay(&hidden), replay(&visible)], [(1, 1); 2]);

@@ -11,8 +11,10 @@ mod listing;
 mod parallel;
 mod repeated_calls;
 mod reports;
+mod requirements;
 mod runs;
 mod scale;
+mod walks;
 mod workloads;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -119,7 +121,13 @@ fn set_bound_changes_the_reported_bound() {
 #[test]
 fn every_property_is_checked_documented_and_falsifiable() {
     for system in Listing::of(SYSTEMS).systems {
-        for model in system.models {
+        // A model also checks the properties that only the variants of other models violate.
+        let variants_violating = |name: &str| {
+            let properties = system.models.iter().flat_map(|model| &model.properties);
+            let named = properties.filter(|property| property.name == name);
+            Vec::from_iter(named.flat_map(|property| property.killed_by.clone()))
+        };
+        for model in &system.models {
             let names: Vec<&str> = model.properties.iter().map(|p| p.name).collect();
             let distinct: BTreeSet<&str> = names.iter().copied().collect();
             assert_eq!(names.len(), distinct.len(), "{}", model.name);
@@ -129,7 +137,10 @@ fn every_property_is_checked_documented_and_falsifiable() {
                 match property.kind {
                     Kind::Sometimes => assert_eq!(property.witness, None, "{name}"),
                     _ => {
-                        assert!(!property.killed_by.is_empty(), "{name} is never violated");
+                        assert!(
+                            !variants_violating(property.name).is_empty(),
+                            "{name} is never violated"
+                        );
                         let witness = property.witness.expect(&name);
                         assert!(names.contains(&witness), "{name}");
                     }
@@ -138,7 +149,10 @@ fn every_property_is_checked_documented_and_falsifiable() {
                     !fairness.weak.is_empty() || !fairness.strong.is_empty()
                 });
                 if is_fair {
-                    assert!(property.killed_by.contains(&"unfair"), "{name}");
+                    assert!(
+                        variants_violating(property.name).contains(&"unfair"),
+                        "{name}"
+                    );
                 }
             }
         }

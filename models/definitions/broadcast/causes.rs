@@ -38,6 +38,12 @@ pub(super) fn overfull(_: &Threads, process: &Process) -> String {
 
 pub(super) fn newest_lost(threads: &Threads, states: &[Process], actions: &[Action]) -> String {
     let (before, after) = last_step(states);
+    if after.core.channel().pending().len() < before.core.channel().pending().len() {
+        return format!(
+            "a newer message than the oldest is dropped while {}",
+            queue_text(before)
+        );
+    }
     let message = actions
         .last()
         .and_then(|action| threads.message(before, action.thread().into()));

@@ -24,7 +24,8 @@ pub(super) struct History {
 pub(super) enum Fact {
     /// A `Next` call returned neither a message nor an error.
     Phantom,
-    /// A `Receive` call ended before cancellation and close, but its message is neither queued nor consumed.
+    /// A `Receive` call ended before cancellation and close, but its message is neither queued nor consumed. Or it
+    /// dropped another message than the oldest.
     NewestLost,
     /// A message was dropped although the queue had room.
     DroppedWithRoom,
@@ -164,6 +165,8 @@ impl History {
                 self.became(*message, Fate::Dropped);
                 let has_room = pending(last) < last.channel().capacity();
                 self.seen.add(Fact::DroppedWithRoom, has_room);
+                let is_oldest = last.channel().pending().next() == Some(message);
+                self.seen.add(Fact::NewestLost, !is_oldest);
             }
             Output::Received(call, receipt) => {
                 if let Some(message) = message(*call) {

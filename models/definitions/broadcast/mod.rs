@@ -24,12 +24,12 @@ use crate::checker::Checkable;
 use crate::registry::{Budget, Precompiled};
 
 use properties::properties;
-use variants::variants;
+use variants::{dropped_with_room, variants};
 
 pub use threads::{Action, Call, End, Process, Program, Publications, Returned, Thread, Threads};
 
 /// Returns the models of concurrent calls, one for each capacity of the queue.
-pub fn capacities() -> [Precompiled<impl Checkable>; 2] {
+pub fn capacities() -> [Precompiled<impl Checkable>; 3] {
     let model = |name, build: fn(Budget) -> Threads, variants| {
         let check = move |budget| {
             Check::precompiled(build(budget))
@@ -41,11 +41,17 @@ pub fn capacities() -> [Precompiled<impl Checkable>; 2] {
     [
         model("broadcast/capacity_one", capacity_one, variants(ONE)),
         model("broadcast/capacity_two", capacity_two, variants(TWO)),
+        model(
+            "broadcast/capacity_three",
+            capacity_three,
+            vec![dropped_with_room()],
+        ),
     ]
 }
 
 const ONE: NonZeroU64 = NonZeroU64::MIN;
 const TWO: NonZeroU64 = NonZeroU64::new(2).expect("two is not zero");
+const THREE: NonZeroU64 = NonZeroU64::new(3).expect("three is not zero");
 
 /// Returns the model with a queue of capacity 1, in which one consumer's caller cancels its call.
 fn capacity_one(budget: Budget) -> Threads {
@@ -63,6 +69,14 @@ fn capacity_two(budget: Budget) -> Threads {
     match budget {
         Budget::Quick => loops(TWO, &[1, 2], [&[3], &[4]]),
         Budget::Full => loops(TWO, &[], [&[1, 2], &[3, 4]]),
+    }
+}
+
+/// Returns the model with a queue of capacity 3, the smallest with a message that is neither the oldest nor the newest.
+fn capacity_three(budget: Budget) -> Threads {
+    match budget {
+        Budget::Quick => loops(THREE, &[1, 2, 3], [&[4], &[5]]),
+        Budget::Full => loops(THREE, &[1, 2], [&[3, 4], &[5]]),
     }
 }
 

@@ -53,7 +53,7 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
         never!("newest_kept", NewestLost)
             .stated(
                 "If a Receive call ends before cancellation and close, its message is queued or \
-                 already consumed.",
+                 already consumed. A full queue drops only its oldest message.",
             )
             .explains_path(causes::newest_lost)
             .id("BRC-S3")

@@ -27,15 +27,7 @@ pub(super) fn variants(capacity: NonZeroU64) -> Vec<Variant> {
                     "shutdown_ends",
                 ],
             ),
-            Variant::upstream(
-                "dropped_with_room",
-                &["B-3"],
-                &["drop_only_when_full"],
-                Present,
-                "A Receive call that found the queue full drops the oldest message, even if there \
-                 is room by then.",
-                |threads| threads.strategies.overflow = Overflow::Oldest,
-            ),
+            dropped_with_room(),
         ]
     } else {
         vec![upstream(
@@ -45,6 +37,18 @@ pub(super) fn variants(capacity: NonZeroU64) -> Vec<Variant> {
     };
     variants.extend(common());
     variants
+}
+
+pub(super) fn dropped_with_room() -> Variant {
+    Variant::upstream(
+        "dropped_with_room",
+        &["B-3"],
+        &["drop_only_when_full"],
+        Present,
+        "A Receive call that found the queue full drops the oldest message, even if there \
+         is room by then.",
+        |threads| threads.strategies.overflow = Overflow::Oldest,
+    )
 }
 
 fn upstream(ids: &'static [&'static str], violates: &'static [&'static str]) -> Variant {

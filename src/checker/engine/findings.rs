@@ -284,6 +284,19 @@ impl Findings {
         }
     }
 
+    /// Fails a strict check that has warnings.
+    pub(super) fn deny_warnings(&mut self, model: &Description<'_>, method: Strategy) {
+        let has_warnings = self
+            .assurance
+            .iter()
+            .any(|assurance| !assurance.warnings.is_empty());
+        if has_warnings && model.options.denies_warnings {
+            let property = PropertyInfo::new(NO_WARNINGS, Kind::Always);
+            self.properties
+                .push(Finding::new(property, Verdict::Violated).by(method));
+        }
+    }
+
     /// Records that the model panicked or was nondeterministic, and makes every verdict that needs a complete search
     /// unknown.
     pub(super) fn fail(&mut self, why: String) {

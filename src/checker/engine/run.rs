@@ -153,12 +153,7 @@ impl<'a> Search<'a> {
             self.observer.notice(&notice);
             findings.notices.insert(0, notice);
         }
-        let has_warnings = findings.assurance.iter().any(|it| !it.warnings.is_empty());
-        if has_warnings && model.options.denies_warnings {
-            let property = PropertyInfo::new(vacuity::NO_WARNINGS, Kind::Always);
-            let finding = Finding::new(property, Verdict::Violated).by(Strategy::Search);
-            findings.properties.push(finding);
-        }
+        findings.deny_warnings(model, Strategy::Search);
         Ok(findings)
     }
 

@@ -66,6 +66,8 @@ struct CheckedModel {
 
 impl Report {
     pub(super) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
+        // The reports give state spaces and shortest counterexamples, which a sample does not have.
+        let registry = &registry.with_sampled(|_| None);
         if let Some(written) = self.page.write(registry, console)? {
             return Ok(written);
         }

@@ -6,6 +6,7 @@ mod bounds;
 mod console;
 mod reports;
 mod rerun;
+mod sampled;
 
 use concord_checker::Check;
 use concord_checker::check::Named;

@@ -26,6 +26,7 @@ mod records;
 mod schema;
 mod soundness;
 mod two_phase;
+mod walks;
 
 use concord_checker::checker::{
     Checkable, Counterexample, Job, Limits, Outcome, PropertyVerdict, Rerun, RerunVerdict, Verdict,

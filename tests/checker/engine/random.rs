@@ -1,7 +1,7 @@
 //! Tests that liveness checking agrees with a brute-force oracle on random graphs.
 
 use concord_checker::Check;
-use concord_checker::checker::{Disk, Fairness, Process, Trial, Verdict, trial};
+use concord_checker::checker::{Disk, Fairness, Process, Trial, Verdict, Walks, trial};
 use fuzzer::{full, sized};
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -128,6 +128,17 @@ proptest! {
                 let violated = vec!["live"];
                 prop_assert_eq!(trial(&graph, &found.actions()), Trial::Executed { violated });
             }
+        }
+    }
+
+    #[test]
+    fn walks_report_only_violations_that_the_oracle_finds(graph in graphs(), depth in 0_usize..8) {
+        let checked = Check::declared(graph.clone()).simulate(Walks::new(1, 4, depth));
+        if let Some(found) = checked.counterexample("live") {
+            prop_assert!(oracle::distance_to_violation(&graph).is_some());
+            prop_assert_eq!(Check::declared(graph).rerun(found).exit_code(), 0);
+        } else {
+            prop_assert_eq!(checked.verdict("live"), Verdict::Unknown);
         }
     }
 

@@ -3,6 +3,7 @@
 //! All mutants are compiled into one build, each behind a switch that an environment variable enables, so that a mutant
 //! takes seconds instead of a compilation. The terminology follows `cargo-mutants`.
 
+mod bugs;
 mod build;
 mod copy;
 mod equivalent;
@@ -64,6 +65,9 @@ struct Arguments {
     #[arg(long, conflicts_with_all = ["system", "coverage", "only", "list", "format"])]
     proofs: bool,
 
+    /// Apply each patch in tools/mutants/bugs instead, and require that `cargo concord check` fails. Needs git.
+    #[arg(long, conflicts_with_all = ["proofs", "path", "count", "seed", "coverage", "jobs", "format"])]
+    bugs: bool,
     /// Number of mutants per core, or in all with --proofs.
     #[arg(long, default_value_t = 40)]
     count: usize,
@@ -129,6 +133,16 @@ fn run(arguments: &Arguments) -> Result<bool> {
         work: root.join("target/mutants"),
         root,
     };
+    if arguments.bugs {
+        let selected = bugs::select(&folders.root, &arguments.system, &arguments.only)?;
+        if !arguments.list {
+            return bugs::run(&folders, &selected);
+        }
+        for bug in &selected {
+            println!("{}: {}", bug.name, bug.summary);
+        }
+        return Ok(true);
+    }
     if arguments.proofs {
         let jobs = arguments
             .jobs

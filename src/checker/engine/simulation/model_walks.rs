@@ -8,6 +8,7 @@ use concord_search::invalid::refuse;
 use concord_search::limits::{Clock, Observer, Progress, Stop};
 use concord_search::model::{Description, Kind, Verdict};
 use concord_search::pool::ThreadPool;
+use concord_search::properties::Expectation;
 use concord_search::sampling::Sampling;
 use concord_search::walk::{Policy, WalkCoverage};
 
@@ -40,6 +41,7 @@ pub(super) fn run(simulation: &Simulation<'_>, model: &Description<'_>) -> Findi
             .max_states
             .filter(|_| plan.walks.is_sample),
         undecided: 0,
+        triggered: 0,
         clock,
         covered: WalkCoverage::new(model.compiled.kinds),
         deciding: vec![None; model.properties.len()],
@@ -67,6 +69,8 @@ struct ModelWalks<'a> {
     max_states: Option<usize>,
     /// The number of walks that have not settled.
     undecided: u64,
+    /// The bits of the triggers of `leads_to` properties that have held in some state.
+    triggered: u64,
     clock: &'a Clock<'a>,
     covered: WalkCoverage,
     /// For each property, the [`RandomWalk::choices`] of the first walk that decided it, up to the deciding state.
@@ -94,6 +98,7 @@ impl ModelWalks<'_> {
                     depth,
                     settle_steps: self.settle_steps,
                     open,
+                    triggers: self.untriggered().map(|(_, bit)| bit).sum(),
                     clock: self.clock,
                 };
                 let made = pool.share((first..count).take(batch).collect(), |number| {
@@ -159,11 +164,33 @@ impl ModelWalks<'_> {
         sampling.steps = self.covered.actions.iter().sum();
         sampling.settle_steps = self.settle_steps.unwrap_or(0);
         sampling.undecided = self.undecided;
+        // A violation ends the walks early.
+        if !self.is_enough() {
+            let warning = |(name, _)| {
+                format!("`{name}` is never triggered: its premise holds in no state of the walks")
+            };
+            sampling.warnings.extend(self.untriggered().map(warning));
+        }
         sampling
+    }
+
+    /// Returns the name of each checked `leads_to` property that no walk has triggered, with the mask of its trigger.
+    fn untriggered(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        let properties = self
+            .model
+            .properties
+            .iter()
+            .zip(&self.model.compiled.claims);
+        let triggers = properties.filter_map(|(property, claim)| match claim {
+            Expectation::LeadsTo(Some(bit), _) => Some((property.doc.name, 1 << bit)),
+            _ => None,
+        });
+        triggers.filter(|(_, mask)| self.settle_steps.is_some() && self.triggered & mask == 0)
     }
 
     fn take(&mut self, walk: &RandomWalk, found: &mut [Option<u32>]) {
         self.covered.add(&walk.states, &walk.kinds);
+        self.triggered |= walk.triggered;
         self.undecided += u64::from(walk.is_undecided);
         for (index, found) in found.iter_mut().enumerate() {
             if let (None, Some(steps)) = (*found, walk.found[index]) {

@@ -21,6 +21,8 @@ pub(super) struct RandomWalk {
     pub(super) found: Vec<Option<u32>>,
     /// Whether the fair steps have ended without a verdict on the liveness properties.
     pub(super) is_undecided: bool,
+    /// The [`Walker::triggers`] that have held in some state.
+    pub(super) triggered: u64,
 }
 
 /// The settings that the walks of one batch share.
@@ -33,6 +35,8 @@ pub(super) struct Walker<'a> {
     pub(super) settle_steps: Option<usize>,
     /// The bits of the safety predicates to evaluate in each state.
     pub(super) open: u64,
+    /// The bits of the triggers of `leads_to` properties to watch.
+    pub(super) triggers: u64,
     pub(super) clock: &'a Clock<'a>,
 }
 
@@ -86,7 +90,10 @@ impl Walker<'_> {
     fn arrive(&self, walk: &mut RandomWalk, choice: u32, state: &State) {
         walk.choices.push(choice);
         walk.states.push(state.cached_hash());
-        let bits = self.model.evaluate(state, self.open);
+        let bits = self.model.evaluate(state, self.open | self.triggers);
+        walk.triggered |= bits & self.triggers;
+        // A trigger decides nothing.
+        let bits = bits & !self.triggers;
         self.model
             .compiled
             .settle(&mut walk.found, walk.kinds.len() as u32, bits, self.open);

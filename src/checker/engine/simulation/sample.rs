@@ -55,7 +55,14 @@ pub(crate) fn check(search: Search<'_>, model: &Description<'_>, walks: Walks) -
         }
         let mut assurance = Assurance::new(model.options.hashing, Comparison::Exact);
         assurance.restrictions = vacuity::restrictions(model, &findings.run);
+        if !model.schema().premises.is_empty() {
+            assurance
+                .restrictions
+                .push("walks do not evaluate the conditions of `warn_unless`".to_owned());
+        }
+        assurance.warnings = warnings(model, &findings);
         findings.assurance = Some(assurance);
+        findings.deny_warnings(model, Strategy::Simulation);
         findings.credit_methods();
     }
     let mut outcome = findings.outcome(model, search.job, search.observer);
@@ -95,6 +102,19 @@ fn complete(findings: &mut Findings) {
             .properties
             .push(finding.by(Strategy::Simulation).because(why));
     }
+}
+
+/// Returns the ways in which a complete sample has checked less than it seems to.
+fn warnings(model: &Description<'_>, findings: &Findings) -> Vec<String> {
+    let Some(sampled) = findings.sampled.as_ref().filter(|_| findings.run.complete) else {
+        return Vec::new();
+    };
+    let mut warnings = [&sampled.warnings[..], &model.schema().certain_warnings].concat();
+    if findings.properties.is_empty() {
+        warnings.push("no property is checked".to_owned());
+    }
+    warnings.extend(vacuity::unwitnessed(model, &findings.run, &|_| false));
+    warnings
 }
 
 /// Checks the property of a counterexample that no longer replays: first along its steps, then by the whole sample.

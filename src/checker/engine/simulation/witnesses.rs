@@ -52,6 +52,7 @@ pub(in crate::engine) fn find(
             depth: DEPTH,
             settle_steps: None,
             open: mask,
+            triggers: 0,
             clock: &unlimited,
         };
         let walk = walker.walk(Policy::new(seed, number, &covered));

@@ -145,7 +145,8 @@ fn program() -> io::Result<&'static str> {
     }
     let mut program = File::open(std::env::current_exe()?)?;
     // SHA-256 would take a second for an unoptimized executable.
-    let (mut sum, mut buffer) = (Xxh3::new(), vec![0; 1 << 16]);
+    let mut sum = Xxh3::new();
+    let mut buffer = vec![0; 1 << 16];
     while let read @ 1.. = program.read(&mut buffer)? {
         sum.update(&buffer[..read]);
     }

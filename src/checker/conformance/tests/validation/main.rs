@@ -123,7 +123,8 @@ proptest! {
     #[test]
     fn verdicts_and_path_counts_match_the_oracle(nodes in vec(lines(), 1..4), most in 0..3_u16) {
         let log = log(json!(nodes)).hidden(["Tick"], most);
-        let (first, found) = (judged(Log::depth_first(log.clone())), judged(log));
+        let first = judged(Log::depth_first(log.clone()));
+let found = judged(log);
         prop_assert_eq!((first.verdict, first.lines), (found.verdict, found.lines));
         match ways(&Vec::from_iter(nodes.iter().map(Vec::as_slice)), &[], 0, most, most) {
             0 => prop_assert_eq!(found.verdict, Conformance::Refused),

@@ -1,0 +1,30 @@
+"""Tests of core_coverage.py."""
+
+import unittest
+from pathlib import Path
+from typing import Any
+
+from core_coverage import core_path, merge
+
+FILE = "concord/src/systems/counter/wal/mod.rs"
+
+
+def function(first_line: int, *counts: int) -> dict[str, Any]:
+    regions = [[line, 1, line, 9, count] for line, count in enumerate(counts, first_line)]
+    return {"filenames": [FILE], "regions": regions}
+
+
+class CoverageTest(unittest.TestCase):
+    def test_only_current_cores_count(self) -> None:
+        self.assertEqual(core_path(FILE), Path("counter/wal/mod.rs"))
+        for name in ["counter/wal/defect.rs", "counter/reference/step.rs", "stats/step.rs"]:
+            self.assertIsNone(core_path(f"src/systems/{name}"))
+        self.assertIsNone(core_path("models/definitions/counter/mod.rs"))
+
+    def test_region_is_reached_if_any_instance_reaches_it(self) -> None:
+        (file,) = merge([function(1, 1, 0, 0), function(1, 1, 5, 0), function(4, 0)]).values()
+        self.assertEqual((len(file.reached), len(file.regions())), (2, 4))
+        self.assertEqual(
+            list(file.gaps(["pub fn append() {", "", "}", "fn fold() {}"])),
+            ["1: fn append misses regions in the lines 3", "4: fn fold never runs"],
+        )

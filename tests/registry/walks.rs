@@ -1,0 +1,75 @@
+//! Tests the sampled models. `reports::check_passes_all_built_in_models` takes their whole samples.
+
+use concord::models::checker::{Counterexample, Judgement, Reproduction, Walks};
+use concord::models::registry::{Budget, Subject as _, System};
+use concord::models::{SYSTEMS, counter, walks};
+
+use crate::runs::limits;
+
+#[test]
+fn walks_settle_without_a_violation_on_any_number_of_threads() {
+    let seed = common::seed();
+    println!("seed {seed}");
+    for model in SYSTEMS.iter().filter_map(walks) {
+        let [one, two] = [1, 2].map(|threads| {
+            let walks = Walks::mixed(seed, common::sized(2, 20, 5_000));
+            model
+                .simulate(None, Budget::Quick, walks, &limits(threads), &())
+                .expect("it can be walked")
+        });
+        assert_eq!(one.outcome.counterexamples, [], "{}", model.name());
+        assert_eq!(
+            one.outcome.run.actions,
+            two.outcome.run.actions,
+            "{}",
+            model.name()
+        );
+        let sampled = one.sampled.expect("it has goals");
+        assert!(
+            sampled.undecided <= sampled.walks / 100,
+            "{}: {sampled}",
+            model.name()
+        );
+    }
+}
+
+#[test]
+#[ignore = "long"]
+fn findings_of_walks_rerun_only_on_their_variants() {
+    for model in SYSTEMS.iter().filter_map(walks) {
+        let variant = model.faults()[0].name;
+        let outcome = model.check(Some(variant), Budget::Quick, &limits(1), &());
+        assert_eq!(outcome.run.judgement(), Judgement::Pass, "{variant}");
+        for found in &outcome.counterexamples {
+            let text = serde_json::to_string(found).expect("it has a JSON form");
+            let read: Counterexample = serde_json::from_str(&text).expect("it is read from that");
+            assert_eq!(
+                model.reproduce(&read, None),
+                Reproduction::Confirmed,
+                "{variant}"
+            );
+            assert_ne!(
+                model.explain(&read).expect("it replays").cause,
+                "",
+                "{variant}"
+            );
+            let correct = Counterexample {
+                variant: "correct".to_owned(),
+                ..read
+            };
+            assert_eq!(model.rerun(&correct).exit_code(), 1, "{variant}");
+        }
+    }
+}
+
+#[test]
+fn own_system_with_a_built_in_name_gets_no_walks() {
+    assert!(walks(&counter::SYSTEM).is_some());
+    assert!(
+        walks(&System {
+            summary: "another counter",
+            ..counter::SYSTEM
+        })
+        .is_none()
+    );
+}
