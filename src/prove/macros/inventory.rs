@@ -212,6 +212,11 @@ fn called_names(items: &[Item]) -> BTreeSet<Ident> {
     names.collect()
 }
 
+/// Returns the members that a type gets from its derives and from the traits that this module implements.
+pub(crate) fn known_members(declared: &DeriveInput, items: &[Item]) -> impl Iterator<Item = Ident> {
+    trait_members(declared, items, &BTreeSet::new(), &mut Vec::new()).into_keys()
+}
+
 /// Returns the names that a type gets from traits, each with whether this module has its body. Adds a guard for
 /// each other method that is called.
 fn trait_members(

@@ -2,6 +2,7 @@
 
 mod accessors;
 mod data;
+mod hiders;
 mod inventory;
 mod lazy;
 mod purity;
@@ -40,6 +41,7 @@ const INTEGERS: [&str; 8] = ["u8", "u16", "u32", "u64", "i8", "i16", "i32", "i64
 /// | no method or operator for `Int<u64>` | An operation that provable integers do not have. |
 /// | duplicate definitions or type annotations needed, at `#[provable]` or at a type | A method outside the module has the name of a trait's method, and it or its type is generic. |
 /// | an argument of type `HiddenByOutsideAccessor` is expected | The native form of this call reaches an accessor outside the module. |
+/// | any error that names `HiddenByOutsideMethod` | The native form of this call reaches an inherent method outside the type's module. Rename that method, or write `Trait::method(value)`. |
 /// | `allow(unused)` incompatible with previous forbid | The symbolic form allows `unused`, `unreachable_pub` and `clippy::all`. Use `deny` for their lints. |
 /// | multiple applicable items in scope | A trait that is implemented outside the module has a method with the name of one of the type's own, or some instances of the type have an outside accessor of this name. |
 /// | conflicting implementations of `MustNotImplementDrop` | A generic type implements `Drop` outside the module. |
@@ -49,7 +51,7 @@ const INTEGERS: [&str; 8] = ["u8", "u16", "u32", "u64", "i8", "i16", "i32", "i64
 ///
 /// An inherent method hides a trait's method of the same name. If the inherent method is written outside the module, or belongs
 /// to the integers of `std`, it does so only in the native form. A proof of code that calls such a method ends with an error,
-/// but a call from another provable module can go unnoticed: `docs/internals/prover.md` lists these cases.
+/// or the call does not compile. Some calls from another provable module can go unnoticed: `docs/internals/prover.md` lists these cases.
 /// A type that derives `Ord` may still have outside accessors `max` and `min`, whose only parameter is `self` or `&self`. If the type
 /// is generic, its module must see them, and their block must cover an instance for one integer type, or an alias in that module.
 /// Unless it covers all instances, provable code must write `Ord::max(a, b)` for values of this type.
@@ -167,8 +169,12 @@ fn all_forms(text: TokenStream, depth: usize, variants: &[Variant]) -> Result<To
         || tokens::mentions(&quote!(#output #queries), &["__prove"])
     {
         let inventory::Inventory { native, stand_ins } = inventory::describe(&items, &mut symbolic);
-        output.extend(unlinted(&quote!(#native #queries)));
-        let additions = unlinted(&quote!(#stand_ins #queries));
+        // No module imports from a variant.
+        let exported = if depth == 0 { &items[..] } else { &[] };
+        let probes = hiders::probes(exported);
+        let tags = hiders::tags(exported);
+        output.extend(unlinted(&quote!(#native #probes #queries)));
+        let additions = unlinted(&quote!(#stand_ins #tags #queries));
         generated = Some(quote! { use super::__MODULE; #additions });
     }
     let symbolic: Vec<_> = symbolic.into_iter().map(symbolic::convert).collect();
@@ -181,13 +187,14 @@ fn all_forms(text: TokenStream, depth: usize, variants: &[Variant]) -> Result<To
         aliases.push(quote!(pub(super) type #alias = #self_ty;));
         output.extend(implement_provable(rule, &quote!(#proved::#alias), variants));
     }
+    let guards = hiders::guard_calls(&items);
     let ambiguous = accessors::ambiguous_methods(&text);
     for (name, form) in [(quote!(symbolic), Some(symbolic)), (quote!(__lazy), lazy)] {
         output.extend(form.as_deref().map(complete).map(|form| {
             quote! {
                 #[doc(hidden)]
                 #[allow(unused, unreachable_pub, clippy::all, reason = "the native form is linted")]
-                pub mod #name { #generated #ambiguous #form #(#aliases)* }
+                pub mod #name { #generated #guards #ambiguous #form #(#aliases)* }
             }
         }));
     }

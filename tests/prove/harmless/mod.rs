@@ -4,5 +4,6 @@
 
 mod accessors;
 mod flags;
+mod imports;
 mod lints;
 mod queries;
