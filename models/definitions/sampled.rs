@@ -237,6 +237,8 @@ struct Sampled<W> {
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct State<W> {
     world: W,
+    /// The number of calls and faults. It keeps them out of cycles, because the goals assume that they end.
+    disturbances: u64,
     witnessed: Witnessed,
     violation: Option<Violation>,
 }
@@ -245,6 +247,7 @@ impl<W> State<W> {
     fn new(world: W) -> Self {
         State {
             world,
+            disturbances: 0,
             witnessed: Witnessed::default(),
             violation: None,
         }
@@ -283,6 +286,7 @@ impl<W: World> Model for Sampled<W> {
 
     fn next_state(&self, last: &State<W>, action: W::Action) -> Option<State<W>> {
         let mut next = State::new(last.world.clone());
+        next.disturbances = last.disturbances + u64::from(W::fair_group(&action).is_none());
         next.violation = next.world.step(action, &mut next.witnessed).err();
         if let Some(Violation { invariant, .. }) = &next.violation {
             assert!(

@@ -119,6 +119,14 @@ impl Path {
         Ok(path)
     }
 
+    /// Returns the path of the first `steps` steps.
+    pub fn prefix(&self, steps: usize) -> Self {
+        Path {
+            states: self.states[..=steps].to_vec(),
+            actions: self.actions[..steps].to_vec(),
+        }
+    }
+
     /// Returns the state at the end of the path.
     pub fn last(&self) -> &State {
         self.states.last().expect("a path has a first state")
@@ -223,7 +231,7 @@ impl Path {
     fn starved(&self, model: &Description<'_>, property: usize, start: usize) -> Option<Action> {
         let by_kind = model.liveness(property).by_kind;
         let constraints = |state: &State, action: &Action| {
-            let instance = model.instance(state, action);
+            let instance = model.listed_instance(state, action);
             instance.map_or_else(Vec::new, |it| it.constraints(&by_kind).collect())
         };
         let cycle = self.states[start..].iter().zip(&self.actions[start..]);
@@ -238,9 +246,13 @@ impl Path {
             .filter(|state| states.insert(*state))
         {
             let mut here = HashSet::new();
-            for action in offered(model, state) {
+            for action in model.listed(state) {
                 for constraint in constraints(state, &action) {
-                    if !taken.contains(&constraint) && here.insert(constraint) {
+                    // An action that leaves the boundary counts as enabled.
+                    if !taken.contains(&constraint)
+                        && model.target(state, &action).is_some()
+                        && here.insert(constraint)
+                    {
                         untaken.entry(constraint).or_insert((action.clone(), 0)).1 += 1;
                     }
                 }

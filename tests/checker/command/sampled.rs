@@ -73,6 +73,8 @@ fn sample_warns_of_a_vacuous_property() {
 #[test]
 fn sample_that_a_limit_ends_is_inconclusive() {
     command(&counting(50, 50), "check --max-states 5", 3);
+    let stepless = model("q", queue(5, 2).always("small", |_, offered| *offered < 2));
+    command(&[stepless.sampled(Walks::new(0, 5, 0))], "check", 3);
 }
 
 #[test]

@@ -77,6 +77,41 @@ fn liveness_counterexample_keeps_only_the_needed_fault() {
     );
 }
 
+#[test]
+fn random_steps_find_the_cycle_that_weak_fairness_allows() {
+    let retries = [arrow(0, 1, "a", 0), plain(1, 0), arrow(1, 2, "b", 0)];
+    let checked = Check::declared(Graph::eventually(&retries, &[2]).weak(&["a", "b"]))
+        .simulate(Walks::new(1, 20, 100));
+    assert_eq!(checked.steps("live"), Some(2));
+}
+
+#[test]
+fn strongly_fair_cycle_may_visit_a_state_several_times() {
+    let arrows = [
+        arrow(0, 1, "a", 0),
+        arrow(1, 1, "a", 0),
+        arrow(1, 0, "a", 1),
+        arrow(1, 0, "a", 2),
+    ];
+    let checked = settle(Graph::eventually(&arrows, &[2]).strong(&["a"]));
+    assert_eq!(checked.verdict("live"), Verdict::Violated);
+}
+
+#[test]
+fn unfair_steps_can_undo_a_goal_that_must_stay_met() {
+    let check = Check::declared(Graph::eventually(&[plain(0, 1), plain(1, 0)], &[0]));
+    let checked = check
+        .eventually_always("stays", |_, state| *state == 0)
+        .simulate(Walks::new(1, 1, 0));
+    assert_eq!(checked.verdict("stays"), Verdict::Violated);
+}
+
+#[test]
+fn goal_that_is_met_once_needs_no_quiet_system() {
+    let check = Check::new(Ticks(u32::MAX)).eventually("live", |_, count| *count == 9);
+    assert_settles(&check.weakly_fair(|()| true).simulate(Walks::new(1, 1, 0)));
+}
+
 /// Counts without end. States above the field are beyond the boundary.
 struct Ticks(u32);
 

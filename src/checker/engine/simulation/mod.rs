@@ -82,8 +82,8 @@ impl Walks {
         self
     }
 
-    /// Sets how often each declared action kind is taken, however many of its actions are enabled. Other kinds have the
-    /// weight 1.
+    /// Sets how often each action kind of a `Checkable` model is taken, however many of its actions are enabled. Other
+    /// kinds have the weight 1.
     ///
     /// Each walk varies these weights, slows down some fair actions, and draws its length. Walks on the live replicas
     /// of a CRDT or of nodes ignore the weights.

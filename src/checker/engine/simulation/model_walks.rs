@@ -189,9 +189,12 @@ impl ModelWalks<'_> {
     }
 
     fn take(&mut self, walk: &RandomWalk, found: &mut [Option<u32>]) {
-        self.covered.add(&walk.states, &walk.kinds);
         self.triggered |= walk.triggered;
-        self.undecided += u64::from(walk.is_undecided);
+        // A walk that a timeout has cut short says nothing about whether the system settles.
+        if !walk.is_undecided || self.clock.stop().is_none() {
+            self.covered.add(&walk.states, &walk.kinds);
+            self.undecided += u64::from(walk.is_undecided);
+        }
         for (index, found) in found.iter_mut().enumerate() {
             if let (None, Some(steps)) = (*found, walk.found[index]) {
                 *found = Some(steps);

@@ -6,7 +6,7 @@ use concord_search::limits::Clock;
 use concord_search::model::{Description, State};
 use concord_search::walk::{Policy, Step};
 
-use super::settle::{Ending, settle};
+use super::settle::{Ending, settle, violating_cycle};
 
 /// A completed random walk.
 #[derive(Default)]
@@ -23,6 +23,18 @@ pub(super) struct RandomWalk {
     pub(super) is_undecided: bool,
     /// The [`Walker::triggers`] that have held in some state.
     pub(super) triggered: u64,
+}
+
+impl RandomWalk {
+    /// Records the ending that follows this number of random steps.
+    fn conclude(&mut self, ending: Ending, steps: usize) {
+        self.is_undecided = ending == Ending::Undecided;
+        if let Ending::Violated { properties, .. } = ending {
+            for property in properties {
+                self.found[property].get_or_insert(steps as u32);
+            }
+        }
+    }
 }
 
 /// The settings that the walks of one batch share.
@@ -68,16 +80,16 @@ impl Walker<'_> {
             }
         }
         if let Some(max_steps) = self.settle_steps {
-            let random_steps = walk.kinds.len() as u32;
+            if let Some(steps) = policy.revisit(&walk.states)
+                && let Some(ending) = violating_cycle(self.model, &path.prefix(steps))
+            {
+                walk.conclude(ending, steps);
+            }
+            let random_steps = walk.kinds.len();
             let ending = settle(self.model, &mut path, max_steps, self.clock, &mut |step| {
                 self.record(&mut walk, step)
             });
-            walk.is_undecided = ending == Ending::Undecided;
-            if let Ending::Violated { properties, .. } = ending {
-                for property in properties {
-                    walk.found[property] = Some(random_steps);
-                }
-            }
+            walk.conclude(ending, random_steps);
         }
         walk
     }

@@ -79,7 +79,7 @@ fn complete(findings: &mut Findings) {
     let Some(sampled) = findings
         .sampled
         .as_ref()
-        .filter(|sampled| sampled.walks > 0)
+        .filter(|sampled| sampled.steps > 0)
     else {
         return;
     };
@@ -91,7 +91,7 @@ fn complete(findings: &mut Findings) {
     }
     if sampled.undecided * 100 > sampled.walks * MAX_UNDECIDED_PERCENT {
         let why = format!(
-            "{} of {} walks have not settled in {} fair steps; the maximum is {MAX_UNDECIDED_PERCENT} %",
+            "{} of {} walks have not settled within the boundary and {} fair steps; the maximum is {MAX_UNDECIDED_PERCENT} %",
             sampled.undecided, sampled.walks, sampled.settle_steps
         );
         let finding = Finding::new(

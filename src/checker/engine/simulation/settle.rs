@@ -2,7 +2,8 @@
 
 use concord_counterexample::path::Path;
 use concord_search::limits::Clock;
-use concord_search::model::Description;
+use concord_search::model::{Description, State};
+use concord_search::properties::Expectation;
 use concord_search::walk::{FairSchedule, Step};
 
 /// The result of the fair steps at the end of a walk.
@@ -32,25 +33,41 @@ pub(super) fn settle(
     clock: &Clock<'_>,
     observe: &mut dyn FnMut(&Step),
 ) -> Ending {
+    if let Some(violated) = violating_cycle(model, path) {
+        return violated;
+    }
+    let claims = &model.compiled.claims;
+    let must_stay = claims
+        .iter()
+        .any(|claim| matches!(claim, Expectation::Stays(_)));
+    let may_reopen = must_stay
+        || claims
+            .iter()
+            .any(|claim| matches!(claim, Expectation::LeadsTo(Some(_), _)));
     let mut schedule = FairSchedule::new(model);
-    let mut next_check = 0;
+    let mut ending = Ending::Undecided;
+    // A check can read the whole path, so the intervals between those that decide nothing double.
+    let mut next_cycle_check = 0;
+    let mut next_goal_check = 0;
     for steps in 0..max_steps {
         let turn = schedule.turn(path.last());
         let cycle_start = turn.cycle_length.map(|length| path.actions.len() - length);
-        let may_end = cycle_start.is_some() || turn.step.is_none();
-        if may_end || turn.is_quiet && steps >= next_check {
-            // A model without fairness is always quiet, and a check can read the whole path.
-            next_check = 2 * steps;
-            let mut properties = unmet(model, path, cycle_start);
-            if properties.is_empty() {
-                return Ending::Settled;
+        if turn.step.is_none() || cycle_start.is_some() && steps >= next_cycle_check {
+            next_cycle_check = 2 * steps;
+            ending = conclude(model, path, cycle_start);
+            if ending != Ending::Undecided {
+                break;
             }
-            properties.retain(|property| may_end && violates(model, path, *property, cycle_start));
-            if !properties.is_empty() {
-                return Ending::Violated {
-                    properties,
-                    cycle_start,
-                };
+        } else if (turn.is_quiet || !may_reopen) && steps >= next_goal_check {
+            next_goal_check = 2 * steps;
+            ending = if unmet(model, path, None).is_empty() {
+                Ending::Settled
+            } else {
+                Ending::Undecided
+            };
+            // Unless the path may stop here, the unfair actions that follow can undo a goal that must stay met.
+            if ending == Ending::Settled && (!must_stay || model.options.may_stop) {
+                break;
             }
         }
         let is_stopped = steps.is_multiple_of(16) && clock.stop().is_some();
@@ -60,7 +77,36 @@ pub(super) fn settle(
         observe(&step);
         path.push(step.action, step.next);
     }
-    Ending::Undecided
+    ending
+}
+
+/// Returns the violation by the shortest or the longest cycle that ends in the last state of a path, if there is one.
+///
+/// Random steps can form cycles that the fair schedule avoids, such as a message that is sent and lost forever.
+pub(super) fn violating_cycle(model: &Description<'_>, path: &Path) -> Option<Ending> {
+    let last = path.last();
+    let is_last = |state: &State| state.cached_hash() == last.cached_hash() && state == last;
+    let mut visits = (0..path.actions.len()).filter(|index| is_last(&path.states[*index]));
+    let starts = [visits.next_back(), visits.next()].into_iter().flatten();
+    starts
+        .map(|start| conclude(model, path, Some(start)))
+        .find(|ending| matches!(ending, Ending::Violated { .. }))
+}
+
+/// Checks a path that ends in the cycle from `cycle_start` or, without one, has no further step.
+fn conclude(model: &Description<'_>, path: &Path, cycle_start: Option<usize>) -> Ending {
+    let mut properties = unmet(model, path, cycle_start);
+    if properties.is_empty() {
+        return Ending::Settled;
+    }
+    properties.retain(|property| violates(model, path, *property, cycle_start));
+    if properties.is_empty() {
+        return Ending::Undecided;
+    }
+    Ending::Violated {
+        properties,
+        cycle_start,
+    }
 }
 
 /// Returns the indices of the liveness properties whose goals are still open.

@@ -69,12 +69,8 @@ impl Shrinker<'_> {
         for size in halves.take_while(|size| *size > FEW).chain((1..=FEW).rev()) {
             let mut first = 0;
             while first + size <= best.random_steps && self.clock.stop().is_none() {
-                let prefix = Path {
-                    states: best.path.states[..=first].to_vec(),
-                    actions: best.path.actions[..first].to_vec(),
-                };
                 let (gap, rest) = best.random_actions()[first..].split_at(size);
-                match self.replay(prefix, rest, gap) {
+                match self.replay(best.path.prefix(first), rest, gap) {
                     Some(shorter) => best = shorter,
                     None => first += if size > FEW { size } else { 1 },
                 }

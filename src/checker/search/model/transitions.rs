@@ -76,6 +76,15 @@ impl Description<'_> {
         })
     }
 
+    /// Returns the [instance](Description::instance) of an action that may be disabled, and need then not have a
+    /// declared kind.
+    pub fn listed_instance(&self, state: &State, action: &Action) -> Option<Instance> {
+        if self.schema().is_strict && self.listed_kind(action) == self.kinds.pseudo() {
+            return None;
+        }
+        self.instance(state, action)
+    }
+
     /// Returns the state's representative, if symmetry reduction is on.
     pub fn representative(&self, state: &State) -> Option<State> {
         in_model("the representative", || {

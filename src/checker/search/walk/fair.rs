@@ -33,7 +33,7 @@ pub struct Turn {
     pub step: Option<Step>,
     /// Whether no fair action is enabled.
     pub is_quiet: bool,
-    /// The number of steps since an earlier visit of the state, if they have taken every constraint that it enables.
+    /// The number of steps since the first visit of the state, if they have taken every constraint that it enables.
     /// Such a cycle is weakly fair. It may still starve a strongly fair action, or one that leaves the boundary.
     pub cycle_length: Option<usize>,
 }
@@ -103,12 +103,6 @@ impl<'a> FairSchedule<'a> {
 
     /// Returns the longest wait among the constraints of an action, if it has any. A new constraint begins to wait.
     fn longest_wait(&mut self, state: &State, action: &Action) -> Option<Waiting> {
-        // An undeclared kind is an error only if the action is enabled, and has no constraint of its own.
-        if self.model.schema().is_strict
-            && usize::from(self.model.listed_kind(action)) >= self.by_kind.len()
-        {
-            return None;
-        }
         let new = Waiting {
             since: self.steps,
             was_taken: false,
@@ -116,7 +110,7 @@ impl<'a> FairSchedule<'a> {
         let mut longest = None;
         for constraint in self
             .model
-            .instance(state, action)?
+            .listed_instance(state, action)?
             .constraints(&self.by_kind)
         {
             let waiting = *self.waiting.entry(constraint).or_insert(new);
@@ -130,11 +124,6 @@ impl<'a> FairSchedule<'a> {
     fn visit(&mut self, state: &State, longest: Option<Waiting>) -> Option<usize> {
         let first = *self.visited.entry(state.clone()).or_insert(self.steps);
         let is_fair = longest.is_none_or(|waiting| waiting.was_taken && waiting.since >= first);
-        if first == self.steps || !is_fair {
-            return None;
-        }
-        // If the caller rejects this cycle, every further step would otherwise close a longer one.
-        self.visited.clear();
-        Some(self.steps - first)
+        (first < self.steps && is_fair).then(|| self.steps - first)
     }
 }

@@ -1,6 +1,8 @@
 //! The random choices of one walk.
 
+use foldhash::HashSet;
 use rand::distr::weighted::WeightedIndex;
+use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 
@@ -76,6 +78,18 @@ impl<'a> Policy<'a> {
         self.draw(&mut weights, |choice| {
             Step::take(model, state, &actions, choice)
         })
+    }
+
+    /// Draws the index of a state that has also occurred earlier, given the hashes of a walk's states.
+    pub fn revisit(&mut self, hashes: &[u64]) -> Option<usize> {
+        let mut visited = HashSet::default();
+        let mut revisits = Vec::new();
+        for (index, hash) in hashes.iter().enumerate() {
+            if !visited.insert(*hash) {
+                revisits.push(index);
+            }
+        }
+        revisits.choose(&mut self.random).copied()
     }
 
     fn weight(&mut self, last: Option<u16>, kind: u16) -> f64 {

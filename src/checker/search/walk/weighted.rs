@@ -68,7 +68,7 @@ impl<'a> WeightedMix<'a> {
         loop {
             let position = self.draw(&candidates, random)?;
             let (choice, _) = candidates[position];
-            let instance = model.instance(state, &actions[choice]);
+            let instance = model.listed_instance(state, &actions[choice]);
             if instance.is_some_and(|instance| self.postpones(instance, random)) {
                 continue;
             }
