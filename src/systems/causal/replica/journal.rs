@@ -17,7 +17,7 @@
 //! A journal ends with the byte [`END`], which each append overwrites. Without it, a journal that was cut between two
 //! entries would equal an earlier state of itself.
 //!
-//! Model: `causal/damage`.
+//! Models: `causal/damage`, `causal/walks`.
 
 use std::ops::Range;
 

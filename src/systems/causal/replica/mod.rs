@@ -8,7 +8,7 @@
 //! identifier. Safety never depends on a replica's knowledge of its peers; that knowledge only selects what to send.
 //!
 //! Models: `causal/backups`, `causal/damage`, `causal/lost_disks`, `causal/network`, `causal/relay`, `causal/restarts`,
-//! `causal/writers`.
+//! `causal/writers`, `causal/conflicts`, `causal/walks`.
 
 mod defect;
 mod history;

@@ -1,7 +1,7 @@
 //! The durable state of a replica.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::mem;
+use std::{fmt, mem};
 
 use bytes::Bytes;
 use prost::Message as _;
@@ -17,7 +17,7 @@ use crate::map::SortedMap;
 use crate::provable::provable;
 
 /// The durable state of a replica: a checkpoint with all later updates applied.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Serialize)]
 pub struct Store {
     pub(crate) snapshot: Snapshot,
     /// The latest delivered messages of each incarnation, kept while some peer lacks them.
@@ -27,6 +27,22 @@ pub struct Store {
     waiting: SortedMap<Origin, BTreeMap<u64, Message>>,
     /// The messages that each peer last reported having, indexed by member.
     pub(crate) peers: Vec<Peer>,
+    /// The maximum of `log_bytes`, which is [`BACKLOG`] outside models.
+    #[serde(skip)]
+    backlog: usize,
+}
+
+// Omits `backlog`, because saved counterexamples identify a state by its JSON or its `Debug` text.
+impl fmt::Debug for Store {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Store")
+            .field("snapshot", &self.snapshot)
+            .field("log", &self.log)
+            .field("log_bytes", &self.log_bytes)
+            .field("waiting", &self.waiting)
+            .field("peers", &self.peers)
+            .finish()
+    }
 }
 
 /// A peer's latest report of the messages that it has. A report from another incarnation always replaces it, because a
@@ -129,7 +145,21 @@ impl Store {
             log_bytes: 0,
             waiting: SortedMap::new(),
             peers: vec![Peer::default(); members],
+            backlog: BACKLOG,
         }
+    }
+
+    /// Replaces [`BACKLOG`], so that a model can exceed it. A checkpoint does not store the value.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_backlog(self, backlog: usize) -> Self {
+        Self { backlog, ..self }
+    }
+
+    /// Returns the encoded messages that are kept for peers.
+    #[doc(hidden)]
+    pub fn logged(&self) -> impl Iterator<Item = &Bytes> {
+        self.log.values().flatten()
     }
 
     /// Applies an update atomically, and returns the delivered messages in order.
@@ -211,14 +241,14 @@ impl Store {
                 }
             }
             // Only a peer that the log could serve until now becomes late in this call.
-            if self.log_bytes > BACKLOG && self.has_records(&missing) {
+            if self.log_bytes > self.backlog && self.has_records(&missing) {
                 timely.push((peer, missing));
             }
         }
         self.log.retain(|origin, records| {
             let needed = needed.get(origin).copied().unwrap_or(0);
             // The latest message stays, so that one large message does not cost a snapshot.
-            while (records.len() > needed || (self.log_bytes > BACKLOG && records.len() > 1))
+            while (records.len() > needed || (self.log_bytes > self.backlog && records.len() > 1))
                 && let Some(record) = records.pop_front()
             {
                 self.log_bytes -= record.len();
