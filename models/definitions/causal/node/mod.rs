@@ -18,13 +18,14 @@ use crate::check::Check;
 use crate::checker::{Checkable, claims, set_bound};
 use crate::cluster::{self, Timers};
 use crate::registry::{Budget, Precompiled, VariantOf};
-use properties::properties;
+use properties::{Witness, properties};
+pub(super) use protocol::id_text;
 use protocol::{Design, Replicas};
 
 type Cluster = cluster::Cluster<Replicas>;
 
 /// Returns the models of clusters that run the current core.
-pub fn models() -> [Precompiled<impl Checkable>; 6] {
+pub fn models() -> [Precompiled<impl Checkable>; 7] {
     let with_losses = |violates, statement| {
         vec![
             handshake(violates, statement),
@@ -72,6 +73,7 @@ pub fn models() -> [Precompiled<impl Checkable>; 6] {
         Precompiled::new("causal/restarts", restarts, vec![restart_variant, unfair()]),
         network::model(),
         Precompiled::new("causal/writers", writers, vec![fifo_variant]),
+        Precompiled::new("causal/conflicts", conflicts, vec![unfair()]),
     ]
 }
 
@@ -105,7 +107,12 @@ fn backups(budget: Budget) -> Check<Cluster> {
             vec![delete("A")],
         ),
     };
-    checked(cluster(2, &[&first, &second], 1, 1).with_backups(1))
+    let mut cluster = cluster(2, &[&first, &second], 1, 1).with_backups(1);
+    if budget == Budget::Quick {
+        // A third call lets the history fork after a common message. Saved counterexamples name their own bound.
+        set_bound(&mut cluster, "calls", 3).expect("every cluster has this bound");
+    }
+    checked(cluster)
 }
 
 /// Returns the check of `causal/lost_disks`: disks are lost in a group whose members may never have connected. The full
@@ -159,7 +166,16 @@ fn writers(budget: Budget) -> Check<Cluster> {
         Budget::Quick => cluster(3, &[&a, &b], 0, 0),
         Budget::Full => cluster(3, &[&a, &b, &a], 0, 0),
     };
-    cluster.protocol.checks_order_only = true;
+    cluster.protocol.witness = Witness::MessageWaits;
+    checked(cluster)
+}
+
+/// Returns the check of `causal/conflicts`: two nodes add the same element, one removes it, and either crashes
+/// and may lose its disk. The full budget has a second crash.
+fn conflicts(budget: Budget) -> Check<Cluster> {
+    let (a, b) = ([create("A", "1")], [create("A", "1"), delete("A")]);
+    let mut cluster = cluster(2, &[&a, &b], 1 + u8::from(budget == Budget::Full), 1);
+    cluster.protocol.witness = Witness::AddSurvives;
     checked(cluster)
 }
 
@@ -171,7 +187,7 @@ fn cluster(replicas: usize, programs: &[&[Call]], crashes: u8, data_losses: u8) 
         dialers: replicas,
         syncs_heads: replicas > 2,
         checks_refusals: false,
-        checks_order_only: false,
+        witness: Witness::OfFaults,
         fair: true,
     };
     Cluster::new(protocol, bounds, |cluster| claims(properties(cluster)))
@@ -180,18 +196,12 @@ fn cluster(replicas: usize, programs: &[&[Call]], crashes: u8, data_losses: u8) 
 fn checked(cluster: Cluster) -> Check<Cluster> {
     let has_one_dialer = cluster.protocol.dialers == 1;
     let syncs_heads = cluster.protocol.syncs_heads;
-    let checks_order_only = cluster.protocol.checks_order_only;
     let mut check = Check::precompiled(cluster).documented(properties);
     if has_one_dialer {
         check = check.restriction("only the first node opens connections");
     }
     if syncs_heads {
         check = check.restriction("every write is synced");
-    }
-    if checks_order_only {
-        check = check.restriction(
-            "only causal order and exactly-once delivery are checked, and no liveness",
-        );
     }
     check
 }

@@ -39,62 +39,76 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         "A node's delivered messages include all their causal predecessors, and its clock and \
          sets equal the result of applying each message once.",
     );
-    if cluster.protocol.checks_order_only {
-        vec![
-            exactly_once.witness("message_waits"),
-            Claim::sometimes("message_waits", |cluster, state| {
-                stores(cluster, state).any(|store| store.waiting().next().is_some())
-            })
-            .stated("A node has received a message before its cause, and has not delivered it."),
-        ]
-    } else if cluster.bounds.faults.data_losses > 0 {
-        let mut all = vec![
-            always!("convergence", convergence)
+    let converges = always!("convergence", convergence).stated(
+        "Running nodes with equal heads have equal sets, even if disks were lost or restored.",
+    );
+    let (name, witness) = witness(cluster);
+    let mut all = Vec::from([converges, exactly_once, reaches_all].map(|it| it.witness(name)));
+    all.push(witness);
+    if cluster.bounds.faults.data_losses == 0 {
+        all.push(always!("no_false_alarm", no_false_alarm).stated(
+            "A node with an intact data directory never concludes that it was lost or restored.",
+        ).witness(name));
+    } else if cluster.protocol.checks_refusals {
+        all.push(
+            always!("refusal_is_durable", refusal_is_durable)
                 .stated(
-                    "Running nodes with equal heads have equal sets, even if disks were lost or \
-                     restored.",
+                    "A node that stopped with a fatal error does not rejoin the group when it is \
+             restarted on the same disk. Holds trivially for the replica, which has no such \
+             error.",
                 )
-                .witness("fork_merged"),
-            exactly_once.witness("fork_merged"),
-            reaches_all.witness("fork_merged"),
-            Claim::sometimes("fork_merged", |cluster, state| {
-                stores(cluster, state).all(|store| !store.is_linear())
-            })
-            .stated(
-                "Every node has delivered two messages with the same sender and sequence number.",
-            ),
-        ];
-        if cluster.protocol.checks_refusals {
-            all.push(always!("refusal_is_durable", refusal_is_durable).stated(
-                "A node that stopped with a fatal error does not rejoin the group when it is \
-                 restarted on the same disk. Holds trivially for the replica, which has no such \
-                 error.",
-            ).witness("fork_merged"));
-        }
-        all
-    } else if cluster.protocol.handshake.starts > 1 {
-        vec![
-            always!("no_false_alarm", no_false_alarm)
-                .stated(
-                    "A node with an intact data directory never concludes that it was lost or \
-                     restored.",
-                )
-                .witness("wrote_after_restart"),
-            reaches_all.witness("wrote_after_restart"),
-            Claim::sometimes("wrote_after_restart", |_, state| {
+                .witness(name),
+        );
+    }
+    all
+}
+
+/// The situation that a model must reach, so that its properties are not vacuous.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Witness {
+    MessageWaits,
+    AddSurvives,
+    /// A situation that the model's faults cause. It follows changes of their bounds.
+    OfFaults,
+}
+
+/// Returns the model's witness with its name.
+fn witness(cluster: &Cluster) -> (&'static str, Stated<Cluster>) {
+    let named = |name, condition: fn(&Cluster, &State) -> bool, statement| {
+        (name, Claim::sometimes(name, condition).stated(statement))
+    };
+    match cluster.protocol.witness {
+        Witness::MessageWaits => named(
+            "message_waits",
+            |cluster, state| stores(cluster, state).any(|store| store.waiting().next().is_some()),
+            "A node has received a message before its cause, and has not delivered it.",
+        ),
+        Witness::AddSurvives => named(
+            "add_survives",
+            |cluster, state| {
+                stores(cluster, state)
+                    .any(|store| store.clock().entries() == [1, 2] && !store.sets().is_empty())
+            },
+            "A node has delivered both adds and the removal, and still has the element.",
+        ),
+        Witness::OfFaults if cluster.bounds.faults.data_losses > 0 => named(
+            "fork_merged",
+            |cluster, state| stores(cluster, state).all(|store| !store.is_linear()),
+            "Every node has delivered two messages with the same sender and sequence number.",
+        ),
+        Witness::OfFaults if cluster.protocol.handshake.starts > 1 => named(
+            "wrote_after_restart",
+            |_, state| {
                 let mut messages = state.ghost().messages.iter();
                 messages.any(|it| it.id.incarnation > 1 && !it.past.is_empty())
-            })
-            .stated("A restarted node submits a message that causally depends on an earlier one."),
-        ]
-    } else {
-        vec![
-            reaches_all.witness("sender_died"),
-            Claim::sometimes("sender_died", sender_died).stated(
-                "The message of a permanently failed member has reached only one of the two live \
-                 nodes.",
-            ),
-        ]
+            },
+            "A restarted node submits a message that causally depends on an earlier one.",
+        ),
+        Witness::OfFaults => named(
+            "sender_died",
+            sender_died,
+            "The message of a permanently failed member has reached only one of the two live nodes.",
+        ),
     }
 }
 

@@ -7,6 +7,7 @@ use concord_systems::causal::{Clock, FramedRequest, Node, Request, Settings};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::properties::Witness;
 use crate::causal::incarnations::{self, Lives};
 use crate::causal::{Call, Wire, calls, display, text};
 use crate::cluster::{Cause, Effect, Event, Protocol, Seen};
@@ -26,8 +27,7 @@ pub(super) struct Replicas {
     pub(super) syncs_heads: bool,
     /// Whether `refusal_is_durable` is checked.
     pub(super) checks_refusals: bool,
-    /// Whether `causal_exactly_once` is the only invariant, and liveness is not checked.
-    pub(super) checks_order_only: bool,
+    pub(super) witness: Witness,
     pub(super) fair: bool,
 }
 
@@ -159,7 +159,7 @@ pub(super) const fn request(call: &Call) -> Option<&FramedRequest> {
     }
 }
 
-pub(super) fn id_text(id: MessageId) -> String {
+pub(in crate::causal) fn id_text(id: MessageId) -> String {
     format!("{}{}@{}", text::name(id.member), id.seq, id.incarnation)
 }
 
