@@ -39,6 +39,7 @@ pub fn walks(system: &System) -> Option<check::Named> {
         .find(|built_in| built_in.summary == system.summary)?;
     Some(match system.name {
         "broadcast" => sampled(definitions::broadcast::walks::model()),
+        "causal" => sampled(definitions::causal::walks::model()),
         _ => return None,
     })
 }

@@ -1,7 +1,7 @@
 //! Models of causal broadcast: a group of nodes on a simulated cluster.
 //!
-//! The models in `node` check the current core, which nodes run. Those in `reference` check the reference core, and
-//! `incarnations` checks compatibility code.
+//! The models in `node` and `walks` check the current core, which nodes run. Those in `reference` check the reference
+//! core, and `incarnations` checks compatibility code.
 
 mod calls;
 mod display;
@@ -11,6 +11,7 @@ pub mod oracle;
 mod records;
 pub mod reference;
 mod text;
+pub mod walks;
 pub mod workload;
 
 use std::sync::Arc;

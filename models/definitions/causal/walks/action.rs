@@ -1,0 +1,244 @@
+//! The steps of `causal/walks`.
+
+use std::fmt::{self, Display};
+
+use serde::{Deserialize, Serialize};
+
+use super::calls::{Element, Operation};
+use super::journal::{Damage, Tear};
+use crate::checker::{Mark, MarkKind};
+use crate::cluster::letter;
+
+/// The action kinds with their weights. The faults of a disk are enabled only while its host is down.
+pub(super) const KINDS: &[(&str, u32)] = &[
+    ("select", 50),
+    ("create", 50),
+    ("delete", 25),
+    ("append", 40),
+    ("expunge", 25),
+    ("store", 25),
+    ("send", 25),
+    ("send_opaque", 5),
+    ("old_member", 80),
+    ("exchange", 120),
+    ("request", 120),
+    ("deliver", 260),
+    ("deliver_stray", 25),
+    ("malformed", 2),
+    ("disconnect", 12),
+    ("duplicate", 12),
+    ("cut", 8),
+    ("heal", 4),
+    ("checkpoint", 8),
+    ("crash", 16),
+    ("restart", 20),
+    ("fork", 12),
+    ("fail_sync", 14),
+    ("start", 160),
+    ("tear", 100),
+    ("scan_copies", 20),
+    ("damage", 70),
+    ("lose_checkpoint", 15),
+    ("lose_disk", 25),
+    ("backup", 15),
+    ("restore", 70),
+    ("clone", 3),
+    ("accept_loss", 20),
+    ("die", 3),
+];
+
+/// The number of the host that runs a second process under some member's name.
+pub(super) const CLONE: usize = super::ledger::MAX_MEMBERS;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Action {
+    /// Chooses the element of the following calls, so that concurrent calls often conflict.
+    Select(Element),
+    Host(usize, HostStep),
+    /// A step on the connection that the first host dials to the second.
+    Link(usize, usize, LinkStep),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum HostStep {
+    Call(Operation),
+    OldGreeting,
+    OldMessage,
+    Checkpoint,
+    Crash,
+    /// A crash, a start and a call. Such shortcuts make histories with many incarnations common.
+    Restart,
+    /// A restart from the backup, or else from an empty disk.
+    Fork,
+    FailSync,
+    Start,
+    /// Tears the journal entry that has this number of later ones.
+    Tear(usize, Tear),
+    /// Damages the journal entry that has this number of later ones.
+    Damage(usize, Damage),
+    ScanCopies,
+    LoseCheckpoint,
+    LoseDisk,
+    Backup,
+    Restore,
+    Clone,
+    AcceptLoss,
+    Die,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum LinkStep {
+    /// A request with all its answers, which keeps walks short.
+    Exchange,
+    Request,
+    DeliverRequest,
+    DeliverReply,
+    DeliverStray,
+    Malformed,
+    Duplicate,
+    Disconnect,
+    Cut,
+    Heal,
+}
+
+pub(super) fn host_name(host: usize) -> String {
+    if host == CLONE {
+        "clone".to_owned()
+    } else {
+        letter(host as u8).to_string()
+    }
+}
+
+impl Action {
+    pub(super) fn kind(self) -> &'static str {
+        match self {
+            Self::Select(_) => "select",
+            Self::Host(_, step) => match step {
+                HostStep::Call(operation) => operation.name(),
+                HostStep::OldGreeting | HostStep::OldMessage => "old_member",
+                HostStep::Checkpoint => "checkpoint",
+                HostStep::Crash => "crash",
+                HostStep::FailSync => "fail_sync",
+                HostStep::Start => "start",
+                HostStep::Tear(..) => "tear",
+                HostStep::Damage(..) => "damage",
+                HostStep::LoseCheckpoint => "lose_checkpoint",
+                HostStep::ScanCopies => "scan_copies",
+                HostStep::Restart => "restart",
+                HostStep::Fork => "fork",
+                HostStep::LoseDisk => "lose_disk",
+                HostStep::Backup => "backup",
+                HostStep::Restore => "restore",
+                HostStep::Clone => "clone",
+                HostStep::AcceptLoss => "accept_loss",
+                HostStep::Die => "die",
+            },
+            Self::Link(_, _, step) => match step {
+                LinkStep::Exchange => "exchange",
+                LinkStep::Request => "request",
+                LinkStep::DeliverRequest | LinkStep::DeliverReply => "deliver",
+                LinkStep::DeliverStray => "deliver_stray",
+                LinkStep::Malformed => "malformed",
+                LinkStep::Duplicate => "duplicate",
+                LinkStep::Disconnect => "disconnect",
+                LinkStep::Cut => "cut",
+                LinkStep::Heal => "heal",
+            },
+        }
+    }
+
+    pub(super) fn mark(self) -> Option<Mark> {
+        let message = |from, to, text| {
+            Mark::new(MarkKind::Message, host_name(to))
+                .from(host_name(from))
+                .saying(text)
+        };
+        let (kind, host) = match self {
+            Self::Select(_) => return None,
+            Self::Link(dialer, listener, LinkStep::Exchange) => {
+                return Some(message(dialer, listener, "exchange"));
+            }
+            Self::Link(dialer, listener, LinkStep::DeliverRequest) => {
+                return Some(message(dialer, listener, "request"));
+            }
+            Self::Link(dialer, listener, LinkStep::DeliverReply) => {
+                return Some(message(listener, dialer, "reply"));
+            }
+            Self::Host(host, HostStep::Start) => (MarkKind::Start, host),
+            Self::Host(host, HostStep::Crash) => (MarkKind::Crash, host),
+            Self::Host(host, _) | Self::Link(host, ..) => (MarkKind::Local, host),
+        };
+        Some(Mark::new(kind, host_name(host)).saying(self.kind()))
+    }
+}
+
+impl Display for Action {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {
+            Self::Select(element) => write!(f, "the clients turn to {element}"),
+            Self::Host(host, step) => write!(f, "{} {step}", host_name(host)),
+            Self::Link(dialer, listener, step) => {
+                let (dialer, listener) = (host_name(dialer), host_name(listener));
+                match step {
+                    LinkStep::Exchange => write!(f, "{dialer} exchanges updates with {listener}"),
+                    LinkStep::Request => write!(f, "{dialer} sends a request to {listener}"),
+                    LinkStep::DeliverRequest => {
+                        write!(f, "{listener} receives the request of {dialer}")
+                    }
+                    LinkStep::DeliverReply => {
+                        write!(f, "{dialer} receives the reply of {listener}")
+                    }
+                    LinkStep::DeliverStray => {
+                        write!(f, "the stray update on {dialer}->{listener} arrives")
+                    }
+                    LinkStep::Malformed => {
+                        write!(f, "malformed updates arrive on {dialer}->{listener}")
+                    }
+                    LinkStep::Duplicate => {
+                        write!(f, "the update on {dialer}->{listener} is duplicated")
+                    }
+                    LinkStep::Disconnect => write!(f, "the connection {dialer}->{listener} breaks"),
+                    LinkStep::Cut => write!(f, "{dialer} can no longer dial {listener}"),
+                    LinkStep::Heal => write!(f, "{dialer} can dial {listener} again"),
+                }
+            }
+        }
+    }
+}
+
+impl Display for HostStep {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Call(operation) => return write!(f, "gets the call `{}`", operation.name()),
+            Self::Tear(age, tear) => {
+                return write!(f, "loses power: {tear:?} at entry {} from the end", age + 1);
+            }
+            Self::Damage(age, damage) => {
+                return write!(
+                    f,
+                    "is damaged: {damage:?} at entry {} from the end",
+                    age + 1
+                );
+            }
+            Self::OldGreeting => "is greeted by the old member",
+            Self::OldMessage => "receives a new message of the old member",
+            Self::Checkpoint => "writes a checkpoint",
+            Self::Crash => "crashes",
+            Self::FailSync => "will crash after its next append",
+            Self::Start => "starts",
+            Self::LoseCheckpoint => "loses its checkpoint",
+            Self::ScanCopies => "scans torn and damaged copies of its journal",
+            Self::Restart => "restarts and gets the call `send`",
+            Self::Fork => "restarts from its backup or an empty disk, and gets the call `send`",
+            Self::LoseDisk => "loses its disk",
+            Self::Backup => "is backed up",
+            Self::Restore => "is restored from its backup",
+            Self::Clone => "is copied to a second host",
+            Self::AcceptLoss => "ends its repair by accepting the loss",
+            Self::Die => "stays down forever",
+        })
+    }
+}

@@ -1,0 +1,368 @@
+//! A journal file with its faults, and the oracle for reading it (spec 6.11).
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use concord_systems::causal::replica::journal::{Contents, END, Format, seal};
+use serde::{Deserialize, Serialize};
+
+use super::expected::Change;
+use super::properties::{DETECTS_DAMAGE, NO_LOSS};
+use crate::sampled::{Violation, require};
+
+const SECTOR: usize = 512;
+
+/// The effect of a power failure on an unsynced entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Tear {
+    Unwritten,
+    CutInHeader,
+    CutInBody,
+    CutAfterBody,
+    FirstSectorLost,
+    LastSectorLost,
+}
+
+/// The damage of any entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Damage {
+    FlippedHeader,
+    FlippedBody,
+    ZeroedSector,
+    Truncated,
+    WrongOffset,
+    WrongJournal,
+    /// The checksums are right, but the body is no update.
+    Undecodable,
+}
+
+impl Tear {
+    pub(super) const ALL: [Self; 6] = [
+        Self::Unwritten,
+        Self::CutInHeader,
+        Self::CutInBody,
+        Self::CutAfterBody,
+        Self::FirstSectorLost,
+        Self::LastSectorLost,
+    ];
+}
+
+impl Damage {
+    pub(super) const ALL: [Self; 7] = [
+        Self::FlippedHeader,
+        Self::FlippedBody,
+        Self::ZeroedSector,
+        Self::Truncated,
+        Self::WrongOffset,
+        Self::WrongJournal,
+        Self::Undecodable,
+    ];
+
+    /// Returns whether the damaged entry has valid checksums. The oracle handles such damage only by itself.
+    pub(super) fn is_well_formed(self) -> bool {
+        matches!(self, Self::WrongJournal | Self::Undecodable)
+    }
+}
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct Entry {
+    bytes: Range<usize>,
+    body: Range<usize>,
+    /// The length of the journal that the entry proves to have been durable.
+    synced: usize,
+    /// The meaning of the update. The label has none.
+    change: Option<Change>,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(super) struct Journal {
+    pub(super) format: Format,
+    written: Vec<u8>,
+    entries: Vec<Entry>,
+    synced: usize,
+    /// The file after its faults, if it had any.
+    altered: Option<Vec<u8>>,
+    has_torn: bool,
+    pub(super) damages: Vec<Damage>,
+}
+
+impl Journal {
+    pub(super) fn new(format: Format) -> Self {
+        let mut journal = Self {
+            format,
+            written: Vec::new(),
+            entries: Vec::new(),
+            synced: 0,
+            altered: None,
+            has_torn: false,
+            damages: Vec::new(),
+        };
+        if format != Format::Plain {
+            journal.append(b"label", None);
+            journal.sync();
+        }
+        journal
+    }
+
+    fn end(&self) -> usize {
+        self.entries.last().map_or(0, |entry| entry.bytes.end)
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.entries.len()
+    }
+
+    pub(super) fn unsynced(&self) -> usize {
+        self.entries
+            .iter()
+            .rev()
+            .take_while(|entry| entry.bytes.end > self.synced)
+            .count()
+    }
+
+    pub(super) fn is_intact(&self) -> bool {
+        self.altered.is_none()
+    }
+
+    pub(super) fn append(&mut self, body: &[u8], change: Option<Change>) {
+        let start = self.end();
+        self.written.truncate(start);
+        let (end, synced) = if let Format::Sealed(id) = self.format {
+            self.written
+                .extend(seal(id, start as u64, self.synced as u64, body));
+            (self.written.len() - 1, self.synced)
+        } else {
+            // A plain header has only the length and the checksum of a sealed one.
+            let sealed = seal(0, 0, 0, body);
+            self.written
+                .extend([&sealed[..8], &sealed[24..28], body].concat());
+            (self.written.len(), start)
+        };
+        self.entries.push(Entry {
+            bytes: start..end,
+            body: end - body.len()..end,
+            synced,
+            change,
+        });
+    }
+
+    pub(super) fn sync(&mut self) {
+        self.synced = self.end();
+    }
+
+    /// Tears the unsynced entry that has `age` later ones.
+    pub(super) fn tear(&mut self, age: usize, tear: Tear) {
+        let Entry { bytes, body, .. } = &self.entries[self.len() - 1 - age];
+        let file = self.altered.insert(self.written.clone());
+        self.has_torn = true;
+        match tear {
+            Tear::CutInHeader => {
+                file.truncate(bytes.start + body.len() % (body.start - bytes.start))
+            }
+            Tear::CutInBody => file.truncate(body.start.midpoint(body.end)),
+            Tear::CutAfterBody => file.truncate(body.end),
+            Tear::Unwritten if self.format == Format::Plain => file.truncate(bytes.start),
+            Tear::FirstSectorLost if self.format == Format::Plain => file[bytes.start..].fill(0),
+            Tear::LastSectorLost if self.format == Format::Plain => file[body.start + 1..].fill(0),
+            Tear::Unwritten => {
+                file.truncate(bytes.start);
+                file.push(END);
+            }
+            Tear::LastSectorLost if bytes.end / SECTOR > bytes.start / SECTOR => {
+                zero_sector(file, bytes.end / SECTOR * SECTOR)
+            }
+            Tear::FirstSectorLost | Tear::LastSectorLost => {
+                zero_sector(file, bytes.start);
+                file[bytes.start] = END;
+            }
+        }
+    }
+
+    /// Damages the entry that has `age` later ones, unless it is already cut off.
+    pub(super) fn damage(&mut self, age: usize, damage: Damage) {
+        let Entry {
+            bytes,
+            body,
+            synced,
+            change,
+        } = self.entries[self.len() - 1 - age].clone();
+        let file = self.altered.get_or_insert_with(|| self.written.clone());
+        if file.len() < bytes.end {
+            return;
+        }
+        self.damages.push(damage);
+        let mut replace = |id, offset: usize, body: &[u8]| {
+            let entry = seal(id, offset as u64, synced as u64, body);
+            file[bytes.clone()].copy_from_slice(&entry[..bytes.len()]);
+        };
+        match (damage, self.format) {
+            (Damage::WrongOffset, Format::Sealed(id)) => {
+                replace(id, bytes.end, &self.written[body])
+            }
+            (Damage::WrongJournal, Format::Sealed(id)) => {
+                replace(!id, bytes.start, &self.written[body])
+            }
+            (Damage::Undecodable, Format::Sealed(id)) if change.is_some() => {
+                replace(id, bytes.start, &vec![7; body.len()])
+            }
+            // The entry's position selects the byte, so that every field is hit in some walk.
+            (Damage::FlippedHeader, _) => {
+                file[bytes.start + bytes.end % (body.start - bytes.start)] ^= 1
+            }
+            (Damage::ZeroedSector, _) => {
+                zero_sector(file, bytes.start.max(body.end / SECTOR * SECTOR))
+            }
+            (Damage::Truncated, _) => file.truncate(bytes.start),
+            _ => file[body.start + bytes.start % body.len()] ^= 4,
+        }
+    }
+
+    fn file(&self) -> &[u8] {
+        self.altered.as_ref().unwrap_or(&self.written)
+    }
+
+    pub(super) fn read(&self) -> Bytes {
+        Bytes::copy_from_slice(self.file())
+    }
+
+    fn intact_entries(&self) -> impl Iterator<Item = &Entry> {
+        self.entries.iter().filter(|entry| {
+            self.file().get(entry.bytes.clone()) == self.written.get(entry.bytes.clone())
+        })
+    }
+
+    /// Checks that recovery applied exactly the intact updates, and returns them.
+    pub(super) fn check_updates(&self, contents: &Contents) -> Result<Vec<Change>, Violation> {
+        let updates = self
+            .intact_entries()
+            .filter_map(|entry| Some((entry.body.clone(), entry.change?)));
+        let (bodies, changes): (Vec<_>, _) = updates.unzip();
+        require!(
+            NO_LOSS,
+            contents.bodies == bodies,
+            "recovery applied the bytes {:?}, expected {bodies:?}",
+            contents.bodies
+        );
+        Ok(changes)
+    }
+
+    /// Checks the scan of each fault in copies of the last two entries, which begin or end near a sector boundary.
+    /// Single faults would reach these positions too rarely.
+    pub(super) fn check_copies(&self) -> Result<(), Violation> {
+        let tail = &self.entries[self.len() - 2..];
+        let distance = [0, 1, 5, 8, 20, 40][self.end() % 6];
+        for (format, header) in [(Format::Plain, 12), (Format::Sealed(!1), 32)] {
+            let mut copy = Self::new(format);
+            let used =
+                copy.end() + header + distance + self.len() % 2 * (header + tail[0].body.len());
+            copy.append(&vec![1; SECTOR - used % SECTOR], Some(Change::default()));
+            copy.sync();
+            for entry in tail {
+                if entry.synced == entry.bytes.start {
+                    copy.sync();
+                }
+                copy.append(&self.written[entry.body.clone()], entry.change);
+            }
+            for age in 0..copy.unsynced() {
+                for tear in Tear::ALL {
+                    copy.check_scan(&|journal| journal.tear(age, tear))?;
+                }
+            }
+            for age in [0, 1, copy.len() - 1] {
+                // A scan does not decode the bodies.
+                for damage in Damage::ALL
+                    .into_iter()
+                    .filter(|damage| *damage != Damage::Undecodable)
+                {
+                    copy.check_scan(&|journal| journal.damage(age, damage))?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn check_scan(&self, fault: &dyn Fn(&mut Self)) -> Result<(), Violation> {
+        let mut copy = self.clone();
+        fault(&mut copy);
+        if self.format != Format::Plain && copy.damages == [Damage::FlippedHeader] {
+            let found = Format::detect(copy.file());
+            require!(
+                DETECTS_DAMAGE,
+                found == self.format,
+                "a journal of {:?} is taken for {found:?}",
+                self.format
+            );
+        }
+        let contents = self.format.scan(copy.file());
+        copy.check_updates(&contents)?;
+        copy.check_gaps(&contents)
+    }
+
+    /// Checks the positions and the classes of the invalid ranges.
+    pub(super) fn check_gaps(&self, contents: &Contents) -> Result<(), Violation> {
+        let (file, is_sealed) = (self.file(), self.format != Format::Plain);
+        let (mut gaps, mut end, mut updates) = (Vec::new(), 0, 0);
+        // The label is synced before the journal is used.
+        let mut durable = usize::from(is_sealed);
+        for entry in self.intact_entries() {
+            if entry.bytes.start > end {
+                gaps.push((end..entry.bytes.start, updates));
+            }
+            (end, durable) = (entry.bytes.end, durable.max(entry.synced));
+            updates += usize::from(entry.change.is_some());
+        }
+        if file[end..] != self.written[self.end()..] {
+            gaps.push((end..file.len(), updates));
+        }
+        if is_sealed && self.damages == [Damage::Undecodable] && end < self.end() && self.len() > 1
+        {
+            // The scan accepts this last entry, and finds the end mark after it.
+            end = self.end();
+            gaps[0].0.end = end;
+        }
+        let found = Vec::from_iter(
+            contents
+                .gaps
+                .iter()
+                .map(|gap| (gap.bytes.clone(), gap.preceding)),
+        );
+        require!(
+            DETECTS_DAMAGE,
+            found == gaps && contents.end == end,
+            "recovery found the gaps {found:?} and the end {}, expected {gaps:?} and {end}",
+            contents.end
+        );
+        let may_look_torn = self.has_torn
+            || self.damages.iter().any(|damage| matches!(damage, Damage::ZeroedSector | Damage::Truncated))
+            // A plain header has no checksum, and a plain journal may be torn at any zero.
+            || (!is_sealed && (self.damages.len() > 1 || file.last() == Some(&0)));
+        for gap in &contents.gaps {
+            if gap.is_torn {
+                // A flipped bit can zero a length, which may be the entry's whole share of a sector.
+                let may_look_torn = may_look_torn || file[gap.bytes.start..].starts_with(&[0; 8]);
+                require!(
+                    DETECTS_DAMAGE,
+                    may_look_torn && gap.bytes.start >= durable,
+                    "the damaged bytes {:?} count as torn",
+                    gap.bytes
+                );
+            } else {
+                require!(
+                    DETECTS_DAMAGE,
+                    !self.damages.is_empty(),
+                    "the torn bytes {:?} count as damaged",
+                    gap.bytes
+                );
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Writes zeros from `start` to the end of its sector.
+fn zero_sector(file: &mut [u8], start: usize) {
+    let end = file.len().min((start + 1).next_multiple_of(SECTOR));
+    file[start..end].fill(0);
+}

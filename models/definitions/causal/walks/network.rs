@@ -1,0 +1,91 @@
+//! The connections between hosts, and the updates on them.
+
+use bytes::Bytes;
+use concord_systems::causal::framed;
+use concord_systems::causal::replica::Update;
+
+use super::expected::Change;
+use super::ledger::Ledger;
+use super::properties::CODEC_ROUND_TRIP;
+use crate::sampled::{Violation, require};
+use crate::shared::Shared;
+
+const FRAGMENT_BYTES: usize = 500;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Kind {
+    Request,
+    Reply,
+    IncompleteReply,
+}
+
+/// An encoded update with its meaning.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(super) struct Packet {
+    pub(super) wire: Bytes,
+    pub(super) kind: Kind,
+    pub(super) change: Change,
+}
+
+impl Packet {
+    /// Encodes an update, and checks that its fragments survive the transport's envelopes.
+    pub(super) fn new(update: &Update, kind: Kind, change: Change) -> Result<Self, Violation> {
+        let wire = update.to_bytes();
+        for (index, fragment) in wire.chunks(FRAGMENT_BYTES).enumerate() {
+            let is_last = (index + 1) * FRAGMENT_BYTES >= wire.len();
+            let frame = framed::frame(&framed::encode_fragment(fragment, is_last));
+            let read = framed::first_frame(&frame)
+                .and_then(|(body, _)| framed::decode_fragment(&frame.slice(body)));
+            require!(
+                CODEC_ROUND_TRIP,
+                read == Ok(Some((wire.slice_ref(fragment), is_last))),
+                "fragment {index} is read as {read:?}"
+            );
+        }
+        Ok(Self { wire, kind, change })
+    }
+
+    pub(super) fn text(&self, ledger: &Ledger) -> String {
+        match self.change.snapshot {
+            0 => format!("{:?} with {}", self.kind, ledger.text(self.change.messages)),
+            all => format!("{:?} with a snapshot of {}", self.kind, ledger.text(all)),
+        }
+    }
+}
+
+/// The connection that one host dials to another. Requests and replies alternate on it.
+#[derive(Clone, Default, PartialEq, Eq, Hash)]
+pub(super) struct Link {
+    pub(super) dialer: usize,
+    pub(super) listener: usize,
+    pub(super) in_flight: Option<Shared<Packet>>,
+    /// A duplicate, or an update of a broken connection. It may arrive at any time, but its answer is lost.
+    pub(super) stray: Option<Shared<Packet>>,
+    /// Whether the listener has answered on this connection.
+    pub(super) is_open: bool,
+    pub(super) is_cut: bool,
+    /// Whether neither host has changed since the last exchange began, so that a heartbeat would only repeat it.
+    pub(super) is_current: bool,
+}
+
+impl Link {
+    pub(super) fn joins(&self, host: usize) -> bool {
+        self.dialer == host || self.listener == host
+    }
+
+    /// Returns the host to which a packet travels.
+    pub(super) fn receiver(&self, packet: &Packet) -> usize {
+        match packet.kind {
+            Kind::Request => self.listener,
+            Kind::Reply | Kind::IncompleteReply => self.dialer,
+        }
+    }
+
+    pub(super) fn disconnect(&mut self) {
+        if let Some(packet) = self.in_flight.take() {
+            self.stray = Some(packet);
+        }
+        self.is_open = false;
+        self.is_current = false;
+    }
+}

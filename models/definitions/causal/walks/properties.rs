@@ -1,0 +1,115 @@
+//! The properties of `causal/walks`.
+
+use crate::sampled::Requirement;
+
+pub(super) const CAUSAL_DELIVERY: Requirement = Requirement {
+    name: "causal_delivery",
+    ids: "causal_order exactly_once no_gap log_drains",
+    statement: "A received message waits exactly until its causal past is delivered, and is then delivered once.",
+};
+pub(super) const CLOCK_IS_DELIVERED: Requirement = Requirement {
+    name: "clock_is_delivered",
+    ids: "clock_is_delivered",
+    statement: "The clock counts the delivered messages, and the heads name the latest ones.",
+};
+pub(super) const STAMP_UNIQUE: Requirement = Requirement {
+    name: "stamp_unique",
+    ids: "stamp_unique",
+    statement: "A message has the next sequence number of its incarnation, and that number never wraps.",
+};
+pub(super) const MATCHES_OR_SET: Requirement = Requirement {
+    name: "matches_or_set",
+    ids: "convergence exactly_once",
+    statement: "The sets hold the delivered adds that no delivered removal has observed, and calls and queries \
+                answer accordingly.",
+};
+pub(super) const NO_LOSS: Requirement = Requirement {
+    name: "no_loss",
+    ids: "no_loss ack_honest clock_monotone",
+    statement: "Exactly the changes are journaled, new messages are synced before any answer, and recovery applies \
+                every intact entry.",
+};
+pub(super) const TRACKS_PEERS: Requirement = Requirement {
+    name: "tracks_peers",
+    ids: "ack_honest",
+    statement: "A replica credits each peer with the messages of its latest report.",
+};
+pub(super) const KEEPS_MISSING: Requirement = Requirement {
+    name: "keeps_missing",
+    ids: "no_loss log_drains",
+    statement: "The log keeps the messages that a peer lacks and can use, up to its maximum size.",
+};
+pub(super) const SENDS_MISSING: Requirement = Requirement {
+    name: "sends_missing",
+    ids: "",
+    statement: "An exchange carries the messages that the peer lacks, or a snapshot if they are no longer kept.",
+};
+pub(super) const DETECTS_DAMAGE: Requirement = Requirement {
+    name: "detects_damage",
+    ids: "",
+    statement: "Recovery distinguishes damaged bytes from torn ones, and a repair waits for the messages that are \
+                known to be lost.",
+};
+pub(super) const NO_POISON: Requirement = Requirement {
+    name: "no_poison",
+    ids: "no_poison",
+    statement: "A valid update is accepted with any payload. A malformed one is rejected and changes nothing.",
+};
+pub(super) const CODEC_ROUND_TRIP: Requirement = Requirement {
+    name: "codec_round_trip",
+    ids: "codec_round_trip",
+    statement: "Messages, updates, checkpoints and clock files are read as they were written.",
+};
+pub(super) const EVENTUAL_DELIVERY: Requirement = Requirement {
+    name: "eventual_delivery",
+    ids: "eventual_delivery convergence progress",
+    statement: "Every exchange ends, and replicas that are connected, even through others, get equal heads and sets.",
+};
+pub(super) const LOG_DRAINS: Requirement = Requirement {
+    name: "log_drains",
+    ids: "log_drains",
+    statement: "A replica that is connected to every peer eventually keeps no message for them.",
+};
+
+pub(super) const INVARIANTS: &[Requirement] = &[
+    CAUSAL_DELIVERY,
+    CLOCK_IS_DELIVERED,
+    STAMP_UNIQUE,
+    MATCHES_OR_SET,
+    NO_LOSS,
+    TRACKS_PEERS,
+    KEEPS_MISSING,
+    SENDS_MISSING,
+    DETECTS_DAMAGE,
+    NO_POISON,
+    CODEC_ROUND_TRIP,
+];
+
+pub(super) const WITNESSES: &[(&str, &str)] = &[
+    (
+        "waiting_delivered",
+        "A message was delivered after it had waited for its cause.",
+    ),
+    (
+        "waiting_in_snapshot",
+        "A snapshot included a waiting message.",
+    ),
+    (
+        "snapshots_joined",
+        "A replica joined a snapshot that lacked some of its messages.",
+    ),
+    (
+        "fork_merged",
+        "An incarnation continued from several heads of its member.",
+    ),
+    (
+        "backlog_overflowed",
+        "The log dropped a message that a peer lacks.",
+    ),
+    ("torn_write", "Recovery found a torn write."),
+    (
+        "entry_salvaged",
+        "Recovery applied an entry that follows a damaged one.",
+    ),
+    ("repaired", "A repair ended without an accepted loss."),
+];
