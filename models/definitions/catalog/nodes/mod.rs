@@ -58,7 +58,7 @@ pub struct Nodes {
     /// Whether calls and results are recorded for the linearizability check.
     linear: bool,
     fair: bool,
-    /// The names of the properties to check.
+    /// The names of the properties and witnesses for which the workload was chosen.
     claimed: &'static [&'static str],
 }
 

@@ -1,7 +1,7 @@
 //! Properties of nodes on one store.
 
 use concord_systems::catalog::{
-    Engine, EngineRoute, Error, Level, Route, Settings, StateLayout as _, Task, durable,
+    Admission, Engine, EngineRoute, Error, Level, Route, Settings, StateLayout as _, Task, durable,
 };
 
 use crate::catalog::display;
@@ -11,6 +11,7 @@ use crate::predicates::fairness_if;
 use crate::violation::{always, holds, leads_to, of_steps};
 
 use super::history::{LINEARIZABLE, Met, PROBES, Wrong, mirrors};
+use super::workload::{Edit, Write};
 use super::{Action, Cluster, Nodes, oracle};
 
 type Claim = crate::checker::Claim<Nodes>;
@@ -43,7 +44,7 @@ macro_rules! met {
     };
 }
 
-/// Returns the properties that the model names in `claimed`.
+/// Returns the properties that the model names in `claimed`, and then every other one that applies to it.
 pub(super) fn properties(model: &Nodes) -> Vec<Stated<Nodes>> {
     let named = named_properties(model).into_iter();
     let mut all = Vec::from_iter(named.map(Stated::named_in_spec).chain(witnesses()));
@@ -51,7 +52,62 @@ pub(super) fn properties(model: &Nodes) -> Vec<Stated<Nodes>> {
         let at = all.iter().position(|stated| stated.claim.name == *name);
         all.swap_remove(at.unwrap_or_else(|| panic!("nothing is said of {name}")))
     });
-    claimed.collect()
+    let mut checked = Vec::from_iter(claimed);
+    for stated in all {
+        if applies(stated.claim.name, model) {
+            // The workload was not chosen for this property, and need not reach its usual witness.
+            let lacks_witness = stated
+                .witness
+                .is_some_and(|name| !model.claimed.contains(&name));
+            checked.push(if lacks_witness {
+                stated.witness(EDIT_COMMITTED)
+            } else {
+                stated
+            });
+        }
+    }
+    checked
+}
+
+/// The witness that every workload reaches.
+const EDIT_COMMITTED: &str = "edit_committed";
+
+/// Returns whether a model's workload meets the assumptions of a safety property. `--bound` does not change the answer.
+fn applies(property: &str, model: &Nodes) -> bool {
+    let is_strict = model.settings.admission == Admission::Strict;
+    let has_log = model.settings.level == Level::Two;
+    // Only the models of rollbacks bootstrap again.
+    let keeps_commits = !model.rebootstraps;
+    let keeps_routes = keeps_commits
+        && model
+            .writes
+            .iter()
+            .all(|write| matches!(write, Write::User | Write::Version(_)));
+    let is_undisturbed = keeps_commits
+        && model
+            .writes
+            .iter()
+            .all(|write| matches!(write, Write::User));
+    let mut edits = model.clients.iter().flat_map(|client| &client.edits);
+    let has_splits = edits.clone().any(|edit| matches!(edit, Edit::Split(_)));
+    match property {
+        EDIT_COMMITTED | "engine_version_monotone" => true,
+        "version_steps_by_one" | "commit_ts_increases" => keeps_commits,
+        "bootstrap_agrees" | "counter_above_ids" => keeps_routes,
+        "ids_never_reused" => keeps_routes && is_strict,
+        "no_lost_save" | "snapshot_is_atomic" | "engine_mirrors_snapshot" => is_undisturbed,
+        "table_disjoint_ordered" | "single_owner" => is_undisturbed && is_strict,
+        // A revived route can start at a split key, and the history records the refusal of that split as a failed read.
+        "crash_leaves_readable_catalog" => {
+            is_undisturbed && is_strict && !edits.any(|edit| matches!(edit, Edit::Revive))
+        }
+        "durable_split_succeeds" => has_splits,
+        "split_preserves_coverage" => has_splits && keeps_routes && is_strict,
+        "clean_up_is_bounded" => has_log,
+        "deltas_compose" => has_log && keeps_routes,
+        "delta_log_contiguous" | "history_matches" => has_log && is_undisturbed,
+        _ => false,
+    }
 }
 
 /// Returns the properties that the specification names.
@@ -202,6 +258,8 @@ fn named_properties(model: &Nodes) -> Vec<Stated<Nodes>> {
 
 fn witnesses() -> Vec<Stated<Nodes>> {
     vec![
+        Claim::sometimes(EDIT_COMMITTED, |_, state| state.history.tables.len() > 1)
+            .stated("A save or split has replaced a table."),
         met!(lost_against_another, Refused)
             .stated("A save or split was refused because another one committed first."),
         met!(write_within_a_save, WriteWithin)
