@@ -40,6 +40,7 @@ pub fn walks(system: &System) -> Option<check::Named> {
     Some(match system.name {
         "broadcast" => sampled(definitions::broadcast::walks::model()),
         "causal" => sampled(definitions::causal::walks::model()),
+        "catalog" => sampled(definitions::catalog::walks::model()),
         _ => return None,
     })
 }

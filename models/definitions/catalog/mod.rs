@@ -7,3 +7,4 @@ pub mod large_store;
 pub mod nodes;
 pub mod records;
 pub mod store;
+pub mod walks;

@@ -1,7 +1,7 @@
 //! A model of one routing engine (level 1), on which threads count accesses and apply snapshots. Both operations have
 //! two phases, and any step may run between them.
 
-mod oracle;
+pub(super) mod oracle;
 mod properties;
 pub mod registrations;
 

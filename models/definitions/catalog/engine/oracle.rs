@@ -3,12 +3,15 @@
 use concord_systems::catalog::{EngineRoute, Route};
 
 /// Returns whether a half-open range contains the key.
-pub(super) fn contains(start: &[u8], end: Option<&[u8]>, key: &[u8]) -> bool {
+pub(in crate::catalog) fn contains(start: &[u8], end: Option<&[u8]>, key: &[u8]) -> bool {
     start <= key && end.is_none_or(|end| key < end)
 }
 
 /// Returns the last route that starts at or before the key, if it contains the key.
-pub(super) fn owner<'a>(routes: &'a [EngineRoute], key: &[u8]) -> Option<&'a EngineRoute> {
+pub(in crate::catalog) fn owner<'a>(
+    routes: &'a [EngineRoute],
+    key: &[u8],
+) -> Option<&'a EngineRoute> {
     let started = routes.iter().rfind(|route| &route.start[..] <= key)?;
     contains(&started.start, started.end.as_deref(), key).then_some(started)
 }
@@ -20,7 +23,7 @@ pub(super) fn covering<'a>(routes: &'a [EngineRoute], key: &[u8]) -> Vec<&'a Eng
 }
 
 /// Returns the group and state of a key in a table without overlaps.
-pub(super) fn owner_in(table: &[Route], key: &[u8]) -> Option<(u64, u8)> {
+pub(in crate::catalog) fn owner_in(table: &[Route], key: &[u8]) -> Option<(u64, u8)> {
     let owner = table
         .iter()
         .rfind(|route| contains(&route.start, route.end.as_deref(), key))?;

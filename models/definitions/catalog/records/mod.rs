@@ -1,7 +1,7 @@
 //! Models of the record codec: a value is encoded, its bytes may be damaged, and the record is decoded.
 
 mod display;
-mod oracle;
+pub(super) mod oracle;
 mod properties;
 mod writing;
 

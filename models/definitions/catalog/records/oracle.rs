@@ -5,7 +5,7 @@ use concord_systems::catalog::{Change, Delta, Route};
 type Code = &'static str;
 
 /// Encodes a route in the given codec version (spec 3.2, 13.1).
-pub(super) fn route_record(route: &Route, codec: u8) -> Vec<u8> {
+pub(in crate::catalog) fn route_record(route: &Route, codec: u8) -> Vec<u8> {
     let mut fields: Vec<Vec<u8>> = vec![
         vec![codec],
         eight(route.id),
@@ -25,7 +25,7 @@ pub(super) fn route_record(route: &Route, codec: u8) -> Vec<u8> {
 }
 
 /// Encodes a delta of level 2 (spec 13.2).
-pub(super) fn delta_record(delta: &Delta) -> Vec<u8> {
+pub(in crate::catalog) fn delta_record(delta: &Delta) -> Vec<u8> {
     let mut fields: Vec<Vec<u8>> = vec![
         vec![1],
         eight(delta.previous),
@@ -43,12 +43,12 @@ pub(super) fn delta_record(delta: &Delta) -> Vec<u8> {
 }
 
 /// Encodes a number (spec 3.1).
-pub(super) fn number_record(number: u64) -> Vec<u8> {
+pub(in crate::catalog) fn number_record(number: u64) -> Vec<u8> {
     [vec![1], eight(number)].concat()
 }
 
 /// Returns the error code of the first rule that a route breaks (spec 4).
-pub(super) fn route_flaw(route: &Route) -> Option<Code> {
+pub(in crate::catalog) fn route_flaw(route: &Route) -> Option<Code> {
     let is_empty = route.end.as_ref().is_some_and(|end| *end <= route.start);
     match (route.id, route.group, route.state, is_empty) {
         (0, ..) => Some("catalog_route_id_required"),

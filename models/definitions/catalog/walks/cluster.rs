@@ -1,0 +1,399 @@
+//! The core beside its reference, with the actions that they take together.
+
+use concord_systems::catalog::{
+    Admission, Call, Engine, Input, Level, Output, Route, Settings, Snapshot, State,
+};
+use concord_systems::machine::Machine as _;
+use serde_json::Value;
+
+use super::action::{Action, Edit, Event, Fault};
+use super::faulty_store::PendingFault;
+use super::generator::Generator;
+use super::properties::{CALLS_MATCH, Checked};
+use super::queries::search_index;
+use super::reference::catalog::PlainCatalog;
+use super::reference::engine::PlainEngine;
+use super::reference::store::{PlainStore, Record};
+use super::reference::task::Stage;
+use super::summary::KnownTable;
+use crate::catalog::display;
+use crate::cluster::letter;
+use crate::readable;
+use crate::sampled::{Witnessed, require};
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) struct Config {
+    pub(super) settings: Settings,
+    pub(super) nodes: u8,
+    /// The maximum number of concurrent tasks of a node.
+    pub(super) tasks: u8,
+    /// Whether the hazards of spec 14.2 occur: rollbacks, foreign writes to reserved keys, and late registrations.
+    /// They void most guarantees, but the reference still determines each result.
+    pub(super) has_hazards: bool,
+}
+
+/// The reference of a node.
+#[derive(Default)]
+pub(super) struct PlainNode {
+    pub(super) is_running: bool,
+    pub(super) engine: PlainEngine,
+    pub(super) tasks: Vec<Option<Stage>>,
+    /// Whether a sync has had no effect since the store last changed. The watcher then rests, so that walks end.
+    pub(super) is_synced: bool,
+}
+
+pub(super) struct Cluster {
+    pub(super) config: Config,
+    pub(super) core: State,
+    pub(super) catalog: PlainCatalog,
+    pub(super) nodes: Vec<PlainNode>,
+    pub(super) backup: Option<PlainStore>,
+    /// The newest readable table, from which arguments are generated.
+    pub(super) table: Snapshot,
+    pub(super) next_id: u64,
+    /// The table of each version. It is kept only without hazards.
+    pub(super) committed: Vec<Vec<Route>>,
+    /// The highest timestamp so far, including those that were rolled back.
+    pub(super) highest_ts: u64,
+    pub(super) fault: Option<PendingFault>,
+    /// The record that a foreign writer has replaced.
+    pub(super) original: Option<Record>,
+    pub(super) known: Option<KnownTable>,
+    pub(super) last_call: Option<Call>,
+    pub(super) witnessed: Witnessed,
+    /// The edits of the next save, each with its seed.
+    draft: Vec<(Edit, u16)>,
+    seed: u16,
+}
+
+impl Cluster {
+    pub(super) fn new(config: Config) -> Self {
+        Cluster {
+            config,
+            core: State::new(config.settings, config.nodes),
+            catalog: PlainCatalog {
+                store: PlainStore::default(),
+                level: if config.settings.level == Level::One {
+                    1
+                } else {
+                    2
+                },
+                is_strict: config.settings.admission == Admission::Strict,
+            },
+            nodes: Vec::from_iter((0..config.nodes).map(|_| PlainNode::default())),
+            backup: None,
+            table: Snapshot {
+                version: 0,
+                routes: Vec::new(),
+                read_ts: 0,
+            },
+            next_id: 1,
+            committed: vec![Vec::new()],
+            highest_ts: 0,
+            fault: None,
+            original: None,
+            known: None,
+            last_call: None,
+            witnessed: Witnessed::default(),
+            draft: Vec::new(),
+            seed: 0,
+        }
+    }
+
+    pub(super) fn actions(&self, actions: &mut Vec<Action>) {
+        use Edit::{Change, Divide, Invalidate, Merge, Overlap, Remove, Resize};
+        use Event::{Access, Bootstrap, Burst, Crash, Offer, Query, Save, Snapshot, Split, Sync};
+        let has_hazards = self.config.has_hazards;
+        for (at, node) in (0..).zip(&self.nodes) {
+            let mut offer = |is_enabled: bool, events: &[Event]| {
+                if is_enabled {
+                    actions.extend(events.iter().map(|event| Action::Node(at, *event)));
+                }
+            };
+            if !node.is_running {
+                offer(true, &[Event::Start]);
+                continue;
+            }
+            for (task, stage) in (0..).zip(&node.tasks) {
+                offer(stage.is_some(), &[Event::Step(task)]);
+            }
+            offer(
+                node.tasks.iter().any(Option::is_none),
+                &[Save, Split, Sync, Access, Bootstrap, Snapshot],
+            );
+            offer(true, &[Crash, Burst, Query, Offer]);
+            offer(!node.is_synced, &[Event::Tick]);
+            offer(has_hazards || node.engine.version == 0, &[Event::Register]);
+        }
+        actions.extend((0..8).map(Action::Reseed));
+        actions.extend([Action::Read, Action::Index, Action::Write, Action::Compact]);
+        if self.draft.len() < 4 {
+            actions.extend(
+                [Change, Divide, Merge, Resize, Remove, Overlap, Invalidate].map(Action::Edit),
+            );
+        }
+        if self.fault.is_none() {
+            actions
+                .extend([Fault::Failure, Fault::AmbiguousCommit, Fault::Race].map(Action::Fault));
+        }
+        if self.original.is_some() {
+            actions.push(Action::Repair);
+        } else if has_hazards {
+            actions.extend([Action::Damage, Action::Checkpoint, Action::SkipVersions]);
+        }
+        if self.backup.is_some() {
+            actions.push(Action::RollBack);
+        }
+    }
+
+    pub(super) fn step(&mut self, action: Action) -> Checked {
+        self.witnessed = Witnessed::default();
+        let node = if let Action::Node(node, _) = action {
+            node
+        } else {
+            0
+        };
+        let random = &mut Generator::new(self.seed, action.labels().0.bytes().chain([node]));
+        match action {
+            Action::Reseed(digit) => self.seed = (self.seed & 0o777) << 3 | u16::from(digit),
+            Action::Edit(edit) => self.draft.push((edit, self.seed)),
+            Action::Node(node, event) => self.node_step(node, event, random)?,
+            Action::Fault(fault) => {
+                self.fault = Some(PendingFault {
+                    fault,
+                    reads: random.below(8),
+                })
+            }
+            Action::Read => self.read(random)?,
+            Action::Index => search_index(&random.similar_keys(), random)?,
+            Action::Write => self.write_user_keys(random)?,
+            Action::Compact => self.compact(random)?,
+            Action::Checkpoint => self.checkpoint()?,
+            Action::RollBack => self.roll_back()?,
+            Action::SkipVersions => self.skip_versions(random)?,
+            Action::Damage => self.damage(random)?,
+            Action::Repair => self.repair()?,
+        }
+        if matches!(
+            action,
+            Action::Damage | Action::RollBack | Action::SkipVersions
+        ) {
+            self.check_plans(random)?;
+        }
+        Ok(())
+    }
+
+    fn node_step(&mut self, node: u8, event: Event, random: &mut Generator) -> Checked {
+        let Snapshot {
+            version, routes, ..
+        } = &self.table;
+        let expected = if random.one_in(10) {
+            random.near(&[*version])
+        } else {
+            *version
+        };
+        let call = match event {
+            Event::Start => return self.start(node, random),
+            Event::Crash => return self.crash(node),
+            Event::Step(task) => return self.advance(node, task, random),
+            Event::Tick => return self.tick(node),
+            Event::Burst => return self.burst(node, random),
+            Event::Query => return self.query(node, random),
+            Event::Offer => return self.offer(node, random),
+            Event::Register => return self.register(node, random),
+            Event::Save => {
+                let routes = self.drafted(random);
+                self.draft.clear();
+                Call::Save { expected, routes }
+            }
+            Event::Split if random.one_in(4) => {
+                let route = random.route(routes);
+                let route_id = random.pick(&[route.id, route.id, route.parent]);
+                Call::Split {
+                    expected,
+                    route_id,
+                    key: random.key(&[route]),
+                }
+            }
+            Event::Split => random.split(&self.table),
+            Event::Sync => Call::Sync {
+                batch: random.pick(&[-1, 0, 1, 2, 3, i64::MAX]),
+            },
+            Event::Access => Call::Access {
+                key: random.key(routes),
+            },
+            Event::Bootstrap => Call::Bootstrap,
+            Event::Snapshot => Call::Snapshot,
+        };
+        self.begin(node, call, random)
+    }
+
+    /// Returns the newest table with the edits of the draft, out of order.
+    pub(super) fn drafted(&self, random: &mut Generator) -> Vec<Route> {
+        let mut routes = self.table.routes.clone();
+        for &(edit, seed) in &self.draft {
+            Generator::new(seed, [edit as u8]).edit(edit, &mut routes, self.next_id);
+        }
+        if self.draft.is_empty() && !random.one_in(5) {
+            let edit = random.pick(&[Edit::Change, Edit::Divide]);
+            random.edit(edit, &mut routes, self.next_id);
+        }
+        let first = random.below(routes.len() + 1);
+        routes[first..].reverse();
+        routes
+    }
+
+    fn start(&mut self, node: u8, random: &mut Generator) -> Checked {
+        let (default_route, threshold) = (!random.one_in(3), random.pick(&[0, 1, 2, 2, 3]));
+        self.feed(Input::Start {
+            node,
+            default_route,
+            threshold,
+        });
+        self.nodes[usize::from(node)] = PlainNode {
+            is_running: true,
+            engine: PlainEngine::new(self.catalog.level, default_route, threshold),
+            tasks: Vec::from_iter((0..self.config.tasks).map(|_| None)),
+            is_synced: false,
+        };
+        if !default_route {
+            for _ in 0..random.below(4) {
+                self.register(node, random)?;
+            }
+        }
+        // The manual's example starts a watcher without a bootstrap.
+        if random.one_in(4) {
+            return self.check_engine(node);
+        }
+        self.begin(node, Call::Bootstrap, random)
+    }
+
+    fn crash(&mut self, node: u8) -> Checked {
+        self.feed(Input::Crash { node });
+        self.nodes[usize::from(node)] = PlainNode::default();
+        require!(
+            CALLS_MATCH,
+            self.core.node(node).is_none(),
+            "{} survives its crash",
+            letter(node)
+        );
+        Ok(())
+    }
+
+    pub(super) fn register(&mut self, node: u8, random: &mut Generator) -> Checked {
+        let start = random.key(&self.table.routes);
+        let end = if random.one_in(8) {
+            random.route(&self.table.routes).end
+        } else {
+            Some([&start[..], b"m"].concat().into())
+        };
+        let group = random.below(9) as u64;
+        self.nodes[usize::from(node)]
+            .engine
+            .register(start.clone(), end.clone(), group);
+        self.feed(Input::UpdateRoute {
+            node,
+            start,
+            end,
+            group,
+        });
+        self.check_engine(node)
+    }
+
+    pub(super) fn feed(&mut self, input: Input) -> Option<Output> {
+        let mut outputs = Vec::new();
+        self.core.step(input, &mut outputs);
+        outputs.pop()
+    }
+
+    /// Returns the engine of a running node, and its reference.
+    pub(super) fn engines(&self, node: u8) -> (&Engine, &PlainEngine) {
+        (
+            &self.core.node(node).expect("the node runs").engine,
+            &self.nodes[usize::from(node)].engine,
+        )
+    }
+
+    pub(super) fn has_converged(&self) -> Result<(), String> {
+        let durable = self.table.version;
+        let lags = |node: &u8| {
+            self.core
+                .node(*node)
+                .is_none_or(|node| node.engine.version() != durable)
+        };
+        match (0..self.config.nodes).find(lags) {
+            Some(node) if !self.config.has_hazards => {
+                Err(format!("{} never reaches version {durable}", letter(node)))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) fn displayed(&self) -> Value {
+        let PlainCatalog {
+            store,
+            level,
+            is_strict,
+        } = &self.catalog;
+        let mut state = readable::parts([
+            ("level", (*level).into()),
+            ("strict", (*is_strict).into()),
+            ("hazards", self.config.has_hazards.into()),
+            ("seed", self.seed.into()),
+            ("drafted edits", self.draft.len().into()),
+            ("last call", self.last_call.as_ref().map(call_text).into()),
+            ("timestamp", store.last_ts.into()),
+            (
+                "backup at",
+                self.backup.as_ref().map(|backup| backup.last_ts).into(),
+            ),
+            ("fault pending", self.fault.is_some().into()),
+            ("retained from", store.retained_ts.into()),
+            (
+                "changed record",
+                self.original
+                    .as_ref()
+                    .map(|record| display::key(&record.key))
+                    .into(),
+            ),
+            ("version", self.table.version.into()),
+            (
+                "routes",
+                self.table.routes.iter().map(display::route).collect(),
+            ),
+        ]);
+        for (at, node) in (0..).zip(&self.nodes) {
+            let view = self
+                .core
+                .node(at)
+                .map_or("stopped".to_owned(), |node| display::view(&node.engine));
+            state[letter(at).to_string()] = view.into();
+            for (task, stage) in node.tasks.iter().enumerate() {
+                if let Some(stage) = stage {
+                    state[format!("task {task} of {}", letter(at))] = stage.text().into();
+                }
+            }
+        }
+        state
+    }
+}
+
+fn call_text(call: &Call) -> String {
+    match call {
+        Call::Save { expected, routes } => {
+            format!("save {} on version {expected}", display::table(routes))
+        }
+        Call::Split {
+            expected,
+            route_id,
+            key,
+        } => format!(
+            "split #{route_id} at {} on version {expected}",
+            display::key(key)
+        ),
+        Call::Sync { batch } => format!("sync with batch size {batch}"),
+        Call::Access { key } => format!("access {}", display::key(key)),
+        Call::Bootstrap => "bootstrap".to_owned(),
+        Call::Snapshot => "snapshot".to_owned(),
+    }
+}

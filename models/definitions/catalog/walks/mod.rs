@@ -1,0 +1,247 @@
+//! `catalog/walks`: nodes make generated calls on one store, and a sequential reference checks each step.
+
+mod action;
+mod cluster;
+mod environment;
+mod faulty_store;
+mod generator;
+mod plans;
+mod properties;
+mod queries;
+mod reference;
+mod summary;
+mod tasks;
+
+use std::hash::{BuildHasher as _, Hash, Hasher};
+use std::sync::{Arc, Mutex, MutexGuard, Weak};
+
+use concord_systems::catalog::strategy::Neighbours;
+use concord_systems::catalog::{Admission, Level, Settings};
+use foldhash::quality::FixedState;
+use serde_json::Value;
+
+use crate::checker::{Checkable, Mark, MarkKind};
+use crate::cluster::letter;
+use crate::registry::Variant;
+use crate::sampled::{self, Condition, Requirement, Sample, Setup, Size, Witnessed, World};
+use action::{Action, Event};
+use cluster::{Cluster, Config};
+use properties::{
+    CALLS_MATCH, Checked, ENGINE_MATCHES, ENGINE_MIRRORS, HISTORY_MATCHES, STORE_MATCHES,
+    VALID_COMMITS, WATCHER_CONVERGES,
+};
+
+/// Returns the sampled model of the catalog.
+pub fn model() -> Sample<impl Checkable> {
+    sampled::model::<Execution>()
+}
+
+/// A state, given by the actions that lead to it.
+///
+/// A cloned store forgets which engines follow it, so splits would never use its summary. The cluster is therefore not
+/// cloned: it moves on with each step, and an earlier state rebuilds it from its actions.
+#[derive(Clone)]
+struct Execution {
+    config: Config,
+    actions: Vec<Action>,
+    /// A hash of the actions.
+    digest: u64,
+    cached: Arc<Mutex<Cache>>,
+}
+
+#[derive(Default)]
+struct Cache {
+    cluster: Option<Box<Cluster>>,
+    /// The latest step from this state. The checker repeats some steps, and each would rebuild the cluster.
+    taken: Option<Transition>,
+}
+
+struct Transition {
+    action: Action,
+    checked: Checked,
+    witnessed: Witnessed,
+    target: Weak<Mutex<Cache>>,
+}
+
+impl Execution {
+    fn cache(&self) -> MutexGuard<'_, Cache> {
+        self.cached
+            .lock()
+            .expect("the core never runs under the lock")
+    }
+
+    fn take_cluster(&self) -> Box<Cluster> {
+        if let Some(cluster) = self.cache().cluster.take() {
+            return cluster;
+        }
+        let mut cluster = Box::new(Cluster::new(self.config));
+        for action in &self.actions {
+            // Only the last action can be a violation, which its first run has reported.
+            let _ = cluster.step(*action);
+        }
+        cluster
+    }
+
+    fn inspect<T>(&self, read: impl FnOnce(&Cluster) -> T) -> T {
+        let cluster = self.take_cluster();
+        let result = read(&cluster);
+        self.cache().cluster = Some(cluster);
+        result
+    }
+
+    /// Returns the result of an action, and the cache of the next state.
+    fn successor(&self, action: Action, witnessed: &mut Witnessed) -> (Checked, Arc<Mutex<Cache>>) {
+        if let Some(taken) = &self.cache().taken
+            && taken.action == action
+            && let Some(target) = taken.target.upgrade()
+        {
+            witnessed.clone_from(&taken.witnessed);
+            return (taken.checked.clone(), target);
+        }
+        let mut cluster = self.take_cluster();
+        let checked = cluster.step(action);
+        witnessed.clone_from(&cluster.witnessed);
+        let target = Arc::new(Mutex::new(Cache {
+            cluster: Some(cluster),
+            taken: None,
+        }));
+        self.cache().taken = Some(Transition {
+            action,
+            checked: checked.clone(),
+            witnessed: witnessed.clone(),
+            target: Arc::downgrade(&target),
+        });
+        (checked, target)
+    }
+}
+
+impl PartialEq for Execution {
+    fn eq(&self, other: &Self) -> bool {
+        self.config == other.config && self.actions == other.actions
+    }
+}
+
+impl Eq for Execution {}
+
+impl Hash for Execution {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        (self.config, self.digest).hash(hasher);
+    }
+}
+
+impl World for Execution {
+    type Action = Action;
+
+    const NAME: &'static str = "catalog/walks";
+    const WALKS: u64 = 500;
+    const DEPTH: usize = 400;
+    const SIZES: &'static [Size] = &[
+        Size {
+            name: "nodes",
+            default: 5,
+            range: 2..=8,
+        },
+        Size {
+            name: "tasks",
+            default: 3,
+            range: 1..=8,
+        },
+    ];
+    const KINDS: &'static [(&'static str, u32)] = action::KINDS;
+    const INVARIANTS: &'static [Requirement] = &[
+        CALLS_MATCH,
+        STORE_MATCHES,
+        ENGINE_MATCHES,
+        HISTORY_MATCHES,
+        VALID_COMMITS,
+        ENGINE_MIRRORS,
+    ];
+    const GOALS: &'static [(Requirement, Condition<Self>)] = &[(WATCHER_CONVERGES, |execution| {
+        execution.inspect(Cluster::has_converged)
+    })];
+    const WITNESSES: &'static [(&'static str, &'static str)] = properties::WITNESSES;
+    const VARIANTS: &'static [Variant] = &[Variant::mutant(
+        "overlap_saved",
+        &[CALLS_MATCH.name],
+        "A save accepts overlapping routes.",
+    )];
+    const RESTRICTIONS: &'static [&'static str] = &[
+        "the store is in memory, and each of its calls is atomic",
+        "the delta log outgrows its window only by skipped versions",
+    ];
+
+    fn initial(setup: &Setup) -> Vec<Self> {
+        let mut all = Vec::new();
+        for nodes in 2..=setup.size("nodes") {
+            for (admission, has_hazards) in [
+                (Admission::Strict, false),
+                (Admission::Strict, true),
+                (Admission::Permissive, true),
+            ] {
+                for level in [Level::One, Level::Two] {
+                    let mut settings = Settings::correct(level, admission);
+                    if setup.variant.is_some() {
+                        settings.strategies.neighbours = Neighbours::Unchecked;
+                    }
+                    let config = Config {
+                        settings,
+                        nodes,
+                        tasks: setup.size("tasks"),
+                        has_hazards,
+                    };
+                    all.push(Execution {
+                        config,
+                        actions: Vec::new(),
+                        digest: 0,
+                        cached: Arc::default(),
+                    });
+                }
+            }
+        }
+        all
+    }
+
+    fn actions(&self, actions: &mut Vec<Action>) {
+        self.inspect(|cluster| cluster.actions(actions));
+    }
+
+    fn kind(action: &Action) -> &'static str {
+        action.labels().0
+    }
+
+    fn fair_group(action: &Action) -> Option<u32> {
+        match *action {
+            Action::Node(node, Event::Step(task)) => Some(u32::from(node) << 8 | u32::from(task)),
+            Action::Node(node, Event::Start | Event::Tick) => Some(node.into()),
+            _ => None,
+        }
+    }
+
+    fn step(&mut self, action: Action, witnessed: &mut Witnessed) -> Checked {
+        let (checked, cached) = self.successor(action, witnessed);
+        self.actions.push(action);
+        self.digest = FixedState::default().hash_one((self.digest, action));
+        self.cached = cached;
+        checked
+    }
+
+    fn displayed(&self) -> Value {
+        self.inspect(Cluster::displayed)
+    }
+
+    fn mark(action: &Action) -> Option<Mark> {
+        let (kind, participant) = match *action {
+            Action::Node(node, Event::Start) => (MarkKind::Start, letter(node).to_string()),
+            Action::Node(node, Event::Crash) => (MarkKind::Crash, letter(node).to_string()),
+            Action::Node(node, _) => (MarkKind::Local, letter(node).to_string()),
+            Action::Reseed(_) | Action::Edit(_) | Action::Read | Action::Index => {
+                (MarkKind::Local, "client".to_owned())
+            }
+            Action::Fault(_) | Action::Damage | Action::RollBack => {
+                (MarkKind::Fault, "store".to_owned())
+            }
+            _ => (MarkKind::Write, "store".to_owned()),
+        };
+        Some(Mark::new(kind, participant))
+    }
+}

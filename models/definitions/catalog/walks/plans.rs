@@ -1,0 +1,78 @@
+//! Prepares saves, splits and syncs without running them, so that each meets even a short-lived state of the store.
+
+use concord_systems::catalog::{Call, Delta, SavePlan, SplitPlan, StateLayout as _, durable};
+
+use super::action::Fault;
+use super::cluster::Cluster;
+use super::faulty_store::{FaultyStore, PendingFault};
+use super::generator::Generator;
+use super::properties::{CALLS_MATCH, Checked, compare};
+use super::queries::coded;
+use super::reference::store::mutations;
+
+impl Cluster {
+    pub(super) fn check_plans(&mut self, random: &mut Generator) -> Checked {
+        let routes = self.drafted(random);
+        let (store, settings, catalog) = (
+            &*self.core.store_mut(),
+            &self.config.settings,
+            &self.catalog,
+        );
+        let (version, now) = (self.table.version, catalog.store.last_ts);
+
+        let actual = coded(SavePlan::prepare(store, settings, version, routes.clone()));
+        let batch = catalog
+            .plan_save(version, routes)
+            .map(|plan| mutations(&plan.batch));
+        compare!(
+            CALLS_MATCH,
+            actual.map(|plan| plan.mutations().to_vec()),
+            batch,
+            "the batch of a save"
+        );
+
+        if let Call::Split { route_id, key, .. } = random.split(&self.table) {
+            let actual = coded(SplitPlan::prepare(store, settings, version, route_id, &key));
+            let expected = catalog.plan_split(version, route_id, key);
+            compare!(
+                CALLS_MATCH,
+                actual.map(|plan| plan.children().0.id),
+                expected.map(|plan| plan.children[0].id),
+                "the first id for a split of #{route_id}"
+            );
+        }
+        if catalog.level == 1 {
+            return Ok(());
+        }
+
+        let delta = Delta::new(random.near(&[version]).min(u64::MAX - 1), Vec::new());
+        let actual = coded(durable::delta_mutations(store, now, &delta, settings).map(drop));
+        compare!(
+            CALLS_MATCH,
+            actual,
+            catalog.append_delta(&mut Vec::new(), now, delta.version, Vec::new()),
+            "the result of logging delta {}",
+            delta.version
+        );
+
+        // The save commits on a copy of the store, after a sync has chosen its read timestamp.
+        let mut copy = (**store).clone();
+        let race = PendingFault {
+            fault: Fault::Race,
+            reads: 1 + random.below(3),
+        };
+        let racing = FaultyStore::new(
+            &mut copy,
+            batch.is_ok().then_some(race),
+            batch.unwrap_or_default(),
+        );
+        let cursor = random.near(&[version.saturating_sub(2), catalog.floor(now).unwrap_or(0)]);
+        compare!(
+            CALLS_MATCH,
+            coded(durable::changes_since(&racing, cursor, 6, settings)),
+            catalog.changes_since(cursor, 6),
+            "the log after version {cursor}, read during a commit,"
+        );
+        Ok(())
+    }
+}

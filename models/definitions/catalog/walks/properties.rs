@@ -1,0 +1,104 @@
+//! The properties of `catalog/walks`.
+
+use std::fmt::{Arguments, Debug};
+
+use crate::sampled::{Requirement, Violation};
+
+pub(super) const CALLS_MATCH: Requirement = Requirement {
+    name: "calls_match_reference",
+    ids: "no_lost_save snapshot_is_atomic crash_leaves_readable_catalog bootstrap_agrees",
+    statement: "Each call is accepted or refused, and returns its result, as on a plain sequential route table.",
+};
+pub(super) const STORE_MATCHES: Requirement = Requirement {
+    name: "store_matches_reference",
+    ids: "commit_ts_increases codec_round_trip delta_log_contiguous split_preserves_coverage",
+    statement: "The store holds exactly the specified records, and reads at any timestamp return their contents.",
+};
+pub(super) const ENGINE_MATCHES: Requirement = Requirement {
+    name: "engine_matches_reference",
+    ids: "engine_version_monotone load_accounting no_double_split",
+    statement: "An engine has the version, the routes and the loads of a plain list, and answers queries like a linear scan.",
+};
+pub(super) const HISTORY_MATCHES: Requirement = Requirement {
+    name: "history_matches",
+    ids: "history_matches composed_1 composed_1a",
+    statement: "An engine remembers its last 32 tables, and checks commits against the observed and the current one.",
+};
+pub(super) const VALID_COMMITS: Requirement = Requirement {
+    name: "commits_are_valid",
+    ids: "version_steps_by_one ids_never_reused counter_above_ids table_disjoint_ordered single_owner",
+    statement: "A commit raises the version by one, stores disjoint routes, and reuses no id. Assumes strict admission \
+                and no hazard of the specification.",
+};
+pub(super) const ENGINE_MIRRORS: Requirement = Requirement {
+    name: "engine_mirrors_snapshot",
+    ids: "engine_mirrors_snapshot deltas_compose",
+    statement: "An engine gives a key the group and the state that the durable table of its version does. Assumes \
+                strict admission and no hazard of the specification.",
+};
+pub(super) const WATCHER_CONVERGES: Requirement = Requirement {
+    name: "watcher_converges",
+    ids: "watcher_converges",
+    statement: "Once commits stop, every engine reaches the durable version. Assumes strict admission and no hazard of \
+                the specification.",
+};
+
+pub(super) const WITNESSES: &[(&str, &str)] = &[
+    (
+        "overlap_refused",
+        "A save with overlapping routes was refused.",
+    ),
+    (
+        "retired_id_refused",
+        "A save that reuses a retired route id was refused.",
+    ),
+    (
+        "slower_bootstrap_adopts",
+        "A bootstrap lost the race for the first table.",
+    ),
+    (
+        "ambiguous_commit",
+        "A commit was durable although its call failed.",
+    ),
+    (
+        "commit_between_reads",
+        "Another writer committed between two reads of one step.",
+    ),
+    (
+        "reset_to_a_snapshot",
+        "The delta log no longer reached back to an engine.",
+    ),
+    (
+        "splits_summarized",
+        "The store's summary listed several splits.",
+    ),
+    ("history_full", "An engine with a full history was queried."),
+];
+
+pub(super) type Checked = Result<(), Violation>;
+
+/// Returns a violation unless the core's value equals the reference's. The format arguments name the value.
+macro_rules! compare {
+    ($invariant:expr, $actual:expr, $expected:expr, $($name:tt)+) => {
+        match (&$actual, &$expected) {
+            (actual, expected) if actual == expected => {}
+            (actual, expected) => {
+                return Err(super::properties::mismatch(&$invariant, format_args!($($name)+), actual, expected));
+            }
+        }
+    };
+}
+pub(super) use compare;
+
+#[cold]
+pub(super) fn mismatch(
+    invariant: &Requirement,
+    name: Arguments<'_>,
+    actual: &dyn Debug,
+    expected: &dyn Debug,
+) -> Violation {
+    Violation::new(
+        invariant,
+        format_args!("{name} is {actual:?} instead of {expected:?}"),
+    )
+}

@@ -1,0 +1,330 @@
+//! Runs each step of a task in the core and in the reference, and compares its result and its effects.
+
+use std::sync::Arc;
+
+use concord_systems::catalog::durable::Step;
+use concord_systems::catalog::{
+    Call, Error, Input, Node, Output, Returned, StateLayout as _, Store as _, Task,
+};
+
+use super::action::{Edit, Fault};
+use super::cluster::Cluster;
+use super::faulty_store::{Effect, FaultyStore};
+use super::generator::Generator;
+use super::properties::{CALLS_MATCH, Checked, STORE_MATCHES, compare};
+use super::reference::Outcome;
+use super::reference::engine::HISTORY;
+use super::reference::store::{Record, mutations};
+use super::reference::task::{Purpose, Stage};
+use crate::cluster::letter;
+use crate::sampled::require;
+
+/// The result of a task, if it has ended.
+type Ending = Option<Result<Returned, Error>>;
+
+impl Cluster {
+    /// Begins a task, and takes its first step.
+    pub(super) fn begin(&mut self, node: u8, call: Call, random: &mut Generator) -> Checked {
+        let tasks = &mut self.nodes[usize::from(node)].tasks;
+        let (task, slot) = (0..)
+            .zip(tasks)
+            .find(|(_, slot)| slot.is_none())
+            .expect("a task is free");
+        *slot = Some(Stage::Begin(call.clone()));
+        self.last_call = Some(call.clone());
+        self.feed(Input::Begin { node, task, call });
+        // The core must ignore a task number that is in use, and the start of a running node.
+        self.feed(Input::Begin {
+            node,
+            task,
+            call: Call::Snapshot,
+        });
+        self.feed(Input::Start {
+            node,
+            default_route: false,
+            threshold: 0,
+        });
+        self.advance(node, task, random)
+    }
+
+    pub(super) fn advance(&mut self, node: u8, task: u8, random: &mut Generator) -> Checked {
+        let mut rival = Vec::new();
+        if self
+            .fault
+            .is_some_and(|pending| pending.fault == Fault::Race)
+        {
+            match self.rival_batch(random) {
+                Some(batch) => rival = batch,
+                None => self.fault = None,
+            }
+        }
+        let (actual, effect) = self.advance_core(node, task, &rival);
+
+        let last_ts = self.catalog.store.last_ts;
+        if effect == Some(Effect::RivalFirst) {
+            self.commit_rival(&rival);
+        }
+        let plain = &mut self.nodes[usize::from(node)];
+        let stage = plain.tasks[usize::from(task)]
+            .take()
+            .expect("the task runs");
+        let expected = match effect {
+            Some(Effect::Failed) => Err("backend"),
+            Some(Effect::FailedAfterCommit) => stage
+                .advance(&mut self.catalog, &mut plain.engine)
+                .and(Err("backend")),
+            _ => stage.advance(&mut self.catalog, &mut plain.engine),
+        };
+        if effect == Some(Effect::RivalSecond) {
+            self.commit_rival(&rival);
+        }
+
+        self.record_witnesses(&expected, effect);
+        self.check_step(node, actual, &expected, last_ts)?;
+        if matches!(expected, Ok(Stage::Done(Returned::Split(_)))) && self.catalog.level == 2 {
+            // A split rewrites earlier entries of the history.
+            self.query(node, random)?;
+        }
+        if let Ok(Stage::CommitSave(plan)) = &expected
+            && let Some(Task::Saving(actual)) =
+                self.core.node(node).and_then(|node| node.tasks.get(&task))
+        {
+            compare!(
+                STORE_MATCHES,
+                actual.mutations(),
+                mutations(&plan.batch),
+                "the batch of the save"
+            );
+        }
+        self.nodes[usize::from(node)].tasks[usize::from(task)] = expected
+            .ok()
+            .filter(|stage| !matches!(stage, Stage::Done(_)));
+        Ok(())
+    }
+
+    fn advance_core(&mut self, node: u8, task: u8, rival: &[Record]) -> (Ending, Option<Effect>) {
+        if self.fault.is_none() {
+            return match self.feed(Input::Advance { node, task }) {
+                Some(Output::Done {
+                    result,
+                    node: by,
+                    task: of,
+                }) if (by, of) == (node, task) => (Some(result), None),
+                _ => (None, None),
+            };
+        }
+        // The store of a `State` cannot fail, so the task runs directly, as it does on a database.
+        let mut running = self.slot(node).take().expect("the node runs");
+        let Node { engine, tasks } = Arc::make_mut(&mut running);
+        let mut store = FaultyStore::new(
+            Arc::make_mut(self.core.store_mut()),
+            self.fault,
+            mutations(rival),
+        );
+        let current = tasks.remove(&task).expect("the task runs");
+        let ending = match current.advance(&mut store, Arc::make_mut(engine), &self.config.settings)
+        {
+            Step::Next(next) => {
+                tasks.insert(task, next);
+                None
+            }
+            Step::Done(result) => Some(result),
+        };
+        let effect = store.effect.get();
+        self.fault = store.pending.get();
+        *self.slot(node) = Some(running);
+        (ending, effect)
+    }
+
+    fn slot(&mut self, node: u8) -> &mut Option<Arc<Node>> {
+        self.core.node_mut(node).expect("the node exists")
+    }
+
+    /// Returns the batch of a save that another writer could commit now.
+    fn rival_batch(&self, random: &mut Generator) -> Option<Vec<Record>> {
+        // After a rollback, a task may read at a future timestamp, and the order of the two steps would be undefined.
+        if self.catalog.store.last_ts < self.highest_ts {
+            return None;
+        }
+        Some(
+            self.catalog
+                .plan_save(self.table.version, self.drafted(random))
+                .ok()?
+                .batch,
+        )
+    }
+
+    fn commit_rival(&mut self, batch: &[Record]) {
+        let ts = self.catalog.store.last_ts + 1;
+        for record in batch {
+            self.catalog.store.write(record.clone(), ts);
+        }
+    }
+
+    /// Runs all steps of a call without interleaving.
+    fn run(&mut self, node: u8, call: Call) -> Checked {
+        let mut running = self.slot(node).take().expect("the node runs");
+        let engine = Arc::make_mut(&mut Arc::make_mut(&mut running).engine);
+        let actual = Task::run(
+            call.clone(),
+            self.core.store_mut(),
+            engine,
+            &self.config.settings,
+        );
+        *self.slot(node) = Some(running);
+
+        let last_ts = self.catalog.store.last_ts;
+        let mut expected = Ok(Stage::Begin(call.clone()));
+        self.last_call = Some(call);
+        loop {
+            match expected {
+                Ok(Stage::Done(_)) | Err(_) => {
+                    return self.check_step(node, Some(actual), &expected, last_ts);
+                }
+                Ok(stage) => {
+                    expected =
+                        stage.advance(&mut self.catalog, &mut self.nodes[usize::from(node)].engine)
+                }
+            }
+        }
+    }
+
+    pub(super) fn tick(&mut self, node: u8) -> Checked {
+        let before = self.nodes[usize::from(node)].engine.version;
+        self.run(node, Call::Sync { batch: 0 })?;
+        let plain = &mut self.nodes[usize::from(node)];
+        plain.is_synced = plain.engine.version == before;
+        Ok(())
+    }
+
+    /// Runs a series of commits between two splits of `node`, whose engine then catches up by the store's summary.
+    pub(super) fn burst(&mut self, node: u8, random: &mut Generator) -> Checked {
+        let running =
+            Vec::from_iter((0..self.config.nodes).filter(|node| self.core.node(*node).is_some()));
+        let writer = random.pick(&running);
+        // The long series overflow the history, the summary and the default batch. They are slow on large tables.
+        let is_small = self.table.routes.len() < 8;
+        let (length, edits): (_, &[_]) = match random.below(100) {
+            6..=12 if is_small && self.catalog.level == 2 => {
+                (HISTORY + 4, &[None, None, Some(Edit::Merge)])
+            }
+            4 if is_small => (80, &[None]),
+            5 if is_small && self.catalog.level == 2 => (130, &[Some(Edit::Change)]),
+            _ => (random.below(4), &[None, Some(Edit::Divide)]),
+        };
+        self.fill()?;
+        self.run(node, random.split(&self.table))?;
+        for _ in 0..length {
+            let call = match random.pick(edits) {
+                None => random.split(&self.table),
+                Some(edit) => {
+                    let mut routes = self.table.routes.clone();
+                    random.edit(edit, &mut routes, self.next_id);
+                    Call::Save {
+                        expected: self.table.version,
+                        routes,
+                    }
+                }
+            };
+            self.run(writer, call)?;
+            // Without a sync, the writer's history would skip the versions of its saves.
+            if length == HISTORY + 4 {
+                self.tick(writer)?;
+            }
+        }
+        // A split must discard the engine's local changes.
+        for _ in 0..random.below(3) {
+            self.run(
+                node,
+                Call::Access {
+                    key: random.key(&self.table.routes),
+                },
+            )?;
+        }
+        if self.config.has_hazards && random.one_in(5) {
+            self.register(node, random)?;
+        }
+        let tasks = &self.nodes[usize::from(node)].tasks;
+        let second_free = (0..self.config.tasks)
+            .filter(|task| tasks[usize::from(*task)].is_none())
+            .nth(1);
+        if let Some(task) = second_free
+            && random.one_in(2)
+        {
+            // The walk decides which of the two reaches the engine first.
+            self.begin(node, Call::Sync { batch: 0 }, random)?;
+            self.begin(node, random.split(&self.table), random)?;
+            // The split commits and reads its table, so that only the installation remains.
+            for _ in 0..3 {
+                if self.nodes[usize::from(node)].tasks[usize::from(task)].is_some() {
+                    self.advance(node, task, random)?;
+                }
+            }
+        } else {
+            for _ in 0..2 {
+                self.run(node, random.split(&self.table))?;
+            }
+            self.query(node, random)?;
+        }
+        self.query(writer, random)
+    }
+
+    /// Checks the result of a step, the store and the node's engine. `last_ts` is the timestamp before the step.
+    fn check_step(
+        &mut self,
+        node: u8,
+        actual: Ending,
+        expected: &Outcome<Stage>,
+        last_ts: u64,
+    ) -> Checked {
+        let actual = actual
+            .as_ref()
+            .map(|result| result.as_ref().map_err(Error::code));
+        let expected = match expected {
+            Ok(Stage::Done(returned)) => Some(Ok(returned)),
+            Ok(_) => None,
+            Err(code) => Some(Err(*code)),
+        };
+        require!(
+            CALLS_MATCH,
+            actual == expected,
+            "the call of {} {}, but the reference {}",
+            letter(node),
+            ending_text(actual),
+            ending_text(expected)
+        );
+        compare!(
+            STORE_MATCHES,
+            self.core.store().last_commit_ts(),
+            Ok(self.catalog.store.last_ts),
+            "the last commit timestamp"
+        );
+        if self.catalog.store.last_ts != last_ts {
+            self.check_commit()?;
+        }
+        self.check_engine(node)
+    }
+
+    fn record_witnesses(&mut self, next: &Outcome<Stage>, effect: Option<Effect>) {
+        let witness = match (next, effect) {
+            (Err("catalog_route_overlap"), _) => "overlap_refused",
+            (Err("catalog_route_id_retired"), _) => "retired_id_refused",
+            (Ok(Stage::ReadVersion(Purpose::LateBootstrap)), _) => "slower_bootstrap_adopts",
+            (Ok(Stage::Install(Purpose::Sync, _)), _) if self.catalog.level == 2 => {
+                "reset_to_a_snapshot"
+            }
+            (_, Some(Effect::FailedAfterCommit)) => "ambiguous_commit",
+            (_, Some(Effect::RivalSecond)) => "commit_between_reads",
+            _ => return,
+        };
+        self.witnessed.record(witness, true);
+    }
+}
+
+fn ending_text(ending: Option<Outcome<&Returned>>) -> String {
+    match ending {
+        None => "goes on".to_owned(),
+        Some(Ok(returned)) => format!("returns {returned:?}"),
+        Some(Err(code)) => format!("fails with {code}"),
+    }
+}
