@@ -37,8 +37,17 @@ pub(super) struct Counts {
 }
 
 /// A packed counter. The default is a free slot, which has no other methods than [`Slot::is_free`].
-#[derive(Clone, Debug, Default)]
+#[derive(Debug, Default)]
 pub(super) struct Slot(SmallVec<[u8; INLINE_BYTES]>);
+
+/// A clone keeps the capacity, because the cache has added it to its memory and subtracts it at the eviction.
+impl Clone for Slot {
+    fn clone(&self) -> Self {
+        let mut bytes = SmallVec::with_capacity(self.0.capacity());
+        bytes.extend_from_slice(&self.0);
+        Self(bytes)
+    }
+}
 
 impl Slot {
     /// Creates a counter without counts, whose sums are not loaded.
@@ -255,6 +264,12 @@ mod tests {
                 prop_assert_eq!(slot.is_loaded(), is_loaded);
             }
         }
+    }
+
+    #[test]
+    fn cloned_slot_keeps_its_heap_size() {
+        let slot = Slot::new(&"k".repeat(38));
+        assert_eq!(slot.clone().heap_bytes(), slot.heap_bytes());
     }
 
     #[test]
