@@ -4,7 +4,7 @@
 use std::convert::Infallible;
 use std::sync::Arc;
 
-use concord_systems::counter::{Input, Output, Space as _, State};
+use concord_systems::counter::{DataKey, Direction, Input, Output, Space as _, State};
 use concord_systems::machine::Machine as _;
 use concord_systems::merkle::driver::drive;
 use concord_systems::merkle::value::decode;
@@ -13,12 +13,12 @@ use serde::{Deserialize, Serialize};
 
 use super::host::{Host, Ids, address, counter, generation};
 
-pub(super) const NAME: &str = "old";
+pub(crate) const NAME: &str = "old";
 
 /// An end of the connection between node `a` and the block peer.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum End {
+pub(crate) enum End {
     New,
     Old,
 }
@@ -26,7 +26,7 @@ pub(super) enum End {
 /// A step of the block exchange between node `a` and the block peer, at one end of their connection.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Exchange {
+pub(crate) enum Exchange {
     /// This end receives the other end's DAG heads.
     Announce,
     /// This end's pending request for a block completes.
@@ -35,16 +35,16 @@ pub(super) enum Exchange {
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
-pub(super) struct BlockPeer {
-    pub(super) core: State<Ids>,
-    pub(super) is_connected: bool,
+pub(crate) struct BlockPeer {
+    pub(crate) core: State<Ids>,
+    pub(crate) is_connected: bool,
     /// Whether the peer fetched a block of its own generation. A real node that resumes its generation then stops.
     pub(super) has_stopped: bool,
 }
 
 impl BlockPeer {
     /// Returns a peer with an empty disk and the generation `life`.
-    pub(super) fn new(life: u8) -> Self {
+    pub(crate) fn new(life: u8) -> Self {
         Self {
             core: State::new(NAME.into(), generation(life), Disk::default()),
             is_connected: false,
@@ -58,9 +58,12 @@ impl BlockPeer {
         counters.map(|(_, entry)| decode(&entry.value)).sum()
     }
 
-    /// Adds `amount` to the peer's own sub-counter with a raw write, because an increment can only add one.
     pub(super) fn count(&mut self, key: u8, amount: u64) {
-        let (direction, key) = counter(key);
+        self.add(counter(key), amount);
+    }
+
+    /// Adds `amount` to the peer's own sub-counter with a raw write, because an increment can only add one.
+    pub(crate) fn add(&mut self, (direction, key): (Direction, DataKey), amount: u64) {
         let key = Ids::full(direction, &key, self.core.node(), &self.core.generation());
         let entry = self.core.store().disk().entries.get(&key);
         let value = Ids::encode(entry.map_or(0, |entry| decode(&entry.value)) + amount);
@@ -71,7 +74,7 @@ impl BlockPeer {
         });
     }
 
-    fn step(&mut self, input: Input<Ids>) {
+    pub(crate) fn step(&mut self, input: Input<Ids>) {
         let answer = |output: Output<Ids>| Ok::<_, Infallible>(output.answer(true));
         let Ok(()) = drive(&mut self.core, input, |block| Some(address(block)), answer);
     }

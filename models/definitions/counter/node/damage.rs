@@ -76,8 +76,9 @@ pub(super) fn low_read(model: &Transfer, cluster: &Cluster) -> Option<String> {
             let missing = recoverable & model.sum_of_key(key) & !host.cached_sum;
             (missing != 0 && !host.replica.refuses_read(&counter(key).1)).then(|| {
                 format!(
-                    "{} answers a read of k{key} without {}, which it lost to damage and a peer has",
+                    "{} answers a read of {} without {}, which it lost to damage and a peer has",
                     host.name(),
+                    &counter(key).1.as_str()[1..],
                     sum_text(missing)
                 )
             })
@@ -88,7 +89,7 @@ pub(super) fn low_read(model: &Transfer, cluster: &Cluster) -> Option<String> {
 /// Returns whether a node refuses the read of one key and answers that of another.
 pub(super) fn serves_during_repair(cluster: &Cluster) -> bool {
     cluster.hosts.iter().any(|host| {
-        let [first, second] = KEYS.map(|key| host.replica.refuses_read(&counter(key).1));
+        let [first, second] = [0, 1].map(|key| host.replica.refuses_read(&counter(key).1));
         first != second
     })
 }

@@ -5,7 +5,7 @@ use concord_systems::merkle::Store;
 use serde_json::{Map, Value, json};
 
 use super::block_peer::{self, End, Exchange};
-use super::host::{Ids, NAMES};
+use super::host::{DECREMENTS, Ids, NAMES};
 use super::transition::{Action, Cluster, LinkStep, NodeStep};
 use super::{DriverBug, Transfer};
 use crate::checker::{Checkable as _, Mark, MarkKind};
@@ -32,7 +32,11 @@ pub(super) fn describe(model: &Transfer, action: &Action) -> String {
     match *action {
         Action::Increment { call } => {
             let (node, key) = model.calls[usize::from(call)];
-            format!("increment k{key} by {} at {}", 1 << call, name(model, node))
+            let node = name(model, node);
+            match key {
+                DECREMENTS => format!("decrement k0 by {} at {node}", 1 << call),
+                _ => format!("increment k{key} by {} at {node}", 1 << call),
+            }
         }
         Action::Link { from, to, .. } => {
             format!("{kind} {}->{}", name(model, from), name(model, to))
@@ -147,11 +151,13 @@ pub(super) fn readable(cluster: &Cluster) -> Value {
 
 /// Abbreviates the key of a sub-counter. For example, `a1+k0` is node `a`, generation 1, counter `k0`.
 fn short_key(key: &str) -> Option<String> {
-    let [_, _, _, counter, node, generation] = key.split('/').collect::<Vec<_>>()[..] else {
+    let [_, _, direction, counter, node, generation] = key.split('/').collect::<Vec<_>>()[..]
+    else {
         return None;
     };
+    let sign = if direction == "decr" { '-' } else { '+' };
     Some(format!(
-        "{node}{}+{counter}",
+        "{node}{}{sign}{counter}",
         u128::from_str_radix(generation, 16).ok()?
     ))
 }

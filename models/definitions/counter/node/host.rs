@@ -15,15 +15,16 @@ use serde::Serialize;
 use super::damage::FLIPPED_BIT;
 use super::{DriverBug, Transfer, block_peer};
 
-pub(super) type Ids = Text<u64>;
+pub(crate) type Ids = Text<u64>;
 
 pub(super) const NAMES: [&str; 4] = ["a", "b", "c", "d"];
 
-/// The numbers of the counters.
-pub(super) const KEYS: [u8; 2] = [0, 1];
+/// The numbers of the sums: the increments of `k0` and of `k1`, and the decrements of `k0`.
+pub(super) const KEYS: [u8; 3] = [0, 1, DECREMENTS];
+pub(super) const DECREMENTS: u8 = 2;
 
 /// Returns the content address of a block.
-pub(super) fn address(block: &Block<Ids>) -> u64 {
+pub(crate) fn address(block: &Block<Ids>) -> u64 {
     let bytes = block
         .key
         .bytes()
@@ -41,10 +42,13 @@ pub(super) fn generation(number: u8) -> Generation {
 }
 
 pub(super) fn counter(key: u8) -> (Direction, DataKey) {
-    (Direction::Incr, DataKey::new(&format!("k{key}")))
+    match key {
+        DECREMENTS => (Direction::Decr, DataKey::new("k0")),
+        _ => (Direction::Incr, DataKey::new(&format!("k{key}"))),
+    }
 }
 
-pub(super) fn summary<'a>(entries: impl Iterator<Item = (&'a str, Version)>) -> Summary {
+pub(crate) fn summary<'a>(entries: impl Iterator<Item = (&'a str, Version)>) -> Summary {
     let mut summary = Summary::default();
     entries.for_each(|(key, version)| summary.replace(key, Version::default(), version));
     summary

@@ -3,15 +3,15 @@
 //!
 //! Increment number `i` adds `2^i`. The sum on a disk is therefore a set of increments, and one that is lost or counted
 //! twice changes that set. A node restarts within the step that stops it: until it connects again, its peers cannot
-//! tell the difference.
+//! tell the difference. A decrement is an increment of its counter's second sum.
 
-mod block_peer;
+pub(super) mod block_peer;
 pub mod cache;
 mod connections;
 pub mod crdt;
 mod damage;
 mod display;
-mod host;
+pub(super) mod host;
 pub mod network;
 mod properties;
 mod transition;
@@ -27,7 +27,7 @@ use crate::predicates::{possible_kinds, requested};
 use crate::registry::{Budget, Precompiled, VariantOf};
 
 use block_peer::Exchange;
-use host::{NAMES, generation};
+use host::{DECREMENTS, NAMES, generation};
 use properties::{FAIR, properties};
 use transition::{Action, Cluster, LinkStep, NodeStep};
 
@@ -103,10 +103,12 @@ pub fn transfers() -> [Precompiled<impl Checkable>; 6] {
 }
 
 /// Returns the models of state transfer with summaries.
-pub fn reconnections() -> [Precompiled<impl Checkable>; 2] {
+pub fn reconnections() -> [Precompiled<impl Checkable>; 4] {
     [
         model("counter/reconnect", reconnect, variants::reconnect()),
         model("counter/mesh", mesh, variants::mesh()),
+        model("counter/decrements", decrements, variants::decrements()),
+        model("counter/restores", restores, variants::restores()),
     ]
 }
 
@@ -160,6 +162,27 @@ fn mesh(budget: Budget) -> Transfer {
     if budget == Budget::Full {
         model.faults.disconnects = 1;
     }
+    model
+}
+
+/// Returns the model in which one node decrements a key, another increments it, and either finds a damaged entry.
+fn decrements(budget: Budget) -> Transfer {
+    let mut model = Transfer::new(2, &[(0, DECREMENTS), (1, 0)]);
+    model.has_summaries = true;
+    model.has_damage = true;
+    model.page_len = 3;
+    model.faults.damages = 1;
+    model.has_coarse_ranges = budget == Budget::Full;
+    model
+}
+
+/// Returns the model in which a node that decrements, and compares summaries, is restored from a backup.
+fn restores(budget: Budget) -> Transfer {
+    let mut model = backups(Budget::Quick);
+    model.calls = vec![(0, DECREMENTS); 2];
+    model.has_summaries = true;
+    model.stored = 1;
+    model.faults.closes = u8::from(budget == Budget::Full);
     model
 }
 

@@ -80,6 +80,16 @@ fn blocks_kept() -> Variant {
     )
 }
 
+fn reads_during_repair() -> Variant {
+    bug(
+        "reads_during_repair",
+        READS,
+        "A repairing node answers all reads from its intact entries.",
+        Defect::ReadsDuringRepair,
+        |_| {},
+    )
+}
+
 fn state_overwrites() -> Variant {
     state_overwrites_after(0)
 }
@@ -193,6 +203,14 @@ pub(super) fn mesh() -> Vec<Variant> {
         ),
         unfair(),
     ]
+}
+
+pub(super) fn decrements() -> Vec<Variant> {
+    vec![reads_during_repair()]
+}
+
+pub(super) fn restores() -> Vec<Variant> {
+    vec![state_overwrites()]
 }
 
 pub(super) fn relay() -> Vec<Variant> {
@@ -364,13 +382,7 @@ pub(super) fn damage() -> Vec<Variant> {
             Defect::RebuildResumes,
             |_| {},
         ),
-        bug(
-            "reads_during_repair",
-            READS,
-            "A repairing node answers all reads from its intact entries.",
-            Defect::ReadsDuringRepair,
-            |_| {},
-        ),
+        reads_during_repair(),
         Variant::mutant(
             "repair_in_memory",
             READS,
