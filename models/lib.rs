@@ -41,6 +41,7 @@ pub fn walks(system: &System) -> Option<check::Named> {
         "broadcast" => sampled(definitions::broadcast::walks::model()),
         "causal" => sampled(definitions::causal::walks::model()),
         "catalog" => sampled(definitions::catalog::walks::model()),
+        "counter" => sampled(definitions::counter::walks::model()),
         _ => return None,
     })
 }

@@ -1,4 +1,4 @@
-//! Models of the replicated counter. Those in `node` and `log` check the code that nodes run, and those in
+//! Models of the replicated counter. Those in `node`, `log` and `walks` check the code that nodes run, and those in
 //! `reference` check the reference core.
 //!
 //! A *bump* is one increment or decrement. Each node adds its bumps to its own *sub-counters*, one per key, direction
@@ -7,4 +7,5 @@
 pub mod log;
 pub mod node;
 pub mod reference;
+pub mod walks;
 pub mod workload;

@@ -10,9 +10,9 @@ use serde::{Deserialize, Serialize};
 const UNIT: usize = 16;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
-pub(super) struct Disk {
+pub(crate) struct Disk {
     /// The contents that a process reads.
-    pub(super) cached: Vec<u8>,
+    pub(crate) cached: Vec<u8>,
     /// The contents that survive a power failure for certain.
     durable: Vec<u8>,
 }
@@ -30,14 +30,14 @@ pub(super) enum Survivors {
 /// A change that a failing disk makes, at this offset.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Damage {
+pub(crate) enum Damage {
     FlipBit(u16),
     ZeroSector(u16),
     Truncate(u16),
 }
 
 impl Disk {
-    pub(super) fn new(len: usize) -> Self {
+    pub(crate) fn new(len: usize) -> Self {
         Self {
             cached: vec![0; len],
             durable: vec![0; len],
@@ -60,13 +60,17 @@ impl Disk {
     }
 
     pub(super) fn lose_power(&mut self, survivors: Survivors) {
-        let survives = |change: u8| match survivors {
-            Survivors::First(count) => change < count,
-            Survivors::Only(kept) => change == kept,
-            Survivors::AllBut(lost) => change != lost,
-        };
+        self.keep_changes(&|change| match survivors {
+            Survivors::First(count) => change < count.into(),
+            Survivors::Only(kept) => change == usize::from(kept),
+            Survivors::AllBut(lost) => change != usize::from(lost),
+        });
+    }
+
+    /// Undoes the unsynced changes that do not survive. They are numbered as in [`Survivors`].
+    pub(crate) fn keep_changes(&mut self, survives: &dyn Fn(usize) -> bool) {
         let units = Vec::from_iter(self.unsynced_units());
-        if survives(units.len() as u8) {
+        if survives(units.len()) {
             self.durable.resize(self.cached.len(), 0);
         }
         for (change, start) in (0..).zip(units) {
@@ -78,7 +82,7 @@ impl Disk {
         self.cached.clone_from(&self.durable);
     }
 
-    pub(super) fn damage(&mut self, damage: Damage, sector: usize) {
+    pub(crate) fn damage(&mut self, damage: Damage, sector: usize) {
         for bytes in [&mut self.cached, &mut self.durable] {
             match damage {
                 Damage::FlipBit(offset) => {
@@ -96,15 +100,15 @@ impl Disk {
 }
 
 /// A process's access to a disk.
-pub(super) struct Process<'a> {
-    pub(super) disk: &'a mut Disk,
+pub(crate) struct Process<'a> {
+    pub(crate) disk: &'a mut Disk,
     /// The number of changes and syncs after which the process is killed.
-    pub(super) remaining: u8,
+    pub(crate) remaining: u8,
 }
 
 /// The error of every access after the kill.
 #[derive(Debug)]
-pub(super) struct Killed;
+pub(crate) struct Killed;
 
 impl Process<'_> {
     /// Returns the disk for one change or sync, unless the process is killed first.

@@ -3,7 +3,7 @@
 //! The process can be killed before and after every write and sync of every call. A power failure may then lose or
 //! tear what was not synced, and the disk may damage the log.
 
-mod disk;
+pub(super) mod disk;
 mod properties;
 mod store;
 

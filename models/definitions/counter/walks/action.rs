@@ -1,0 +1,236 @@
+//! The steps of `counter/walks`.
+
+use std::fmt::{self, Display};
+
+use concord_systems::counter::Direction;
+use serde::{Deserialize, Serialize};
+
+use super::deployment::{NAMES, path};
+use crate::counter::node::block_peer::{End, Exchange};
+
+/// The action kinds with their weights. The faults of a disk are enabled only until its node starts.
+pub(super) const KINDS: &[(&str, u32)] = &[
+    ("turn", 50),
+    ("count", 160),
+    ("count_all", 8),
+    ("stream", 70),
+    ("commit", 250),
+    ("read", 50),
+    ("list", 5),
+    ("publish", 60),
+    ("sync", 25),
+    ("fold", 90),
+    ("partial_fold", 10),
+    ("resize", 40),
+    ("remove_log", 8),
+    ("backup", 4),
+    ("close", 5),
+    ("crash", 8),
+    ("doom", 8),
+    ("start", 200),
+    ("power_failure", 80),
+    ("damage_log", 70),
+    ("damage_entry", 60),
+    ("damage_ranges", 25),
+    ("lose_data", 12),
+    ("restore", 30),
+    ("copy", 40),
+    ("connect", 150),
+    ("send", 200),
+    ("deliver", 250),
+    ("drain", 70),
+    ("timeout", 60),
+    ("reset", 40),
+    ("break", 12),
+    ("cut", 3),
+    ("heal", 4),
+    ("settle", 10),
+    ("catch_up", 15),
+    ("prune", 50),
+    ("blocks", 200),
+    ("count_old", 30),
+    ("lose_old", 3),
+];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Action {
+    Node(usize, NodeStep),
+    Link(Route, LinkStep),
+    Blocks(BlockStep),
+    /// The open connections run until all are silent.
+    Settle,
+    /// All nodes start, commit, publish and connect, and the connections then settle.
+    CatchUp,
+}
+
+/// Identifies a connection. A link has two lanes, so that a new connection can overlap a half-open one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(super) struct Route {
+    pub(super) from: usize,
+    pub(super) to: usize,
+    pub(super) lane: usize,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum NodeStep {
+    /// Directs the calls and faults to this node, which keeps the list of actions short.
+    Turn,
+    Increment(usize),
+    Decrement(usize),
+    CountAll,
+    Stream(usize),
+    Commit,
+    Read(usize),
+    List,
+    Publish,
+    Sync,
+    Fold,
+    PartialFold,
+    Resize(u64),
+    RemoveLog,
+    Prune,
+    Backup,
+    Close,
+    Crash,
+    Doom(u8),
+    Start,
+    /// Bit `i % 16` says whether unsynced change `i` survives.
+    PowerFailure(u16),
+    DamageLog(u16),
+    DamageEntry(usize),
+    DamageRanges,
+    LoseData,
+    Restore,
+    Copy(usize),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum LinkStep {
+    Connect,
+    Send,
+    Deliver,
+    Drain,
+    Break,
+    SenderTimeout,
+    ReceiverTimeout,
+    ResetSender,
+    ResetReceiver,
+    Cut,
+    Heal,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum BlockStep {
+    Connect,
+    Break,
+    Count(Direction),
+    LoseData,
+    Exchange(End, Exchange),
+}
+
+impl Action {
+    /// Returns the action's kind, and its description without the subject and the argument.
+    pub(super) fn kind_and_text(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Node(_, step) => match step {
+                NodeStep::Turn => ("turn", "gets the next calls and faults"),
+                NodeStep::Increment(_) => ("count", "increments"),
+                NodeStep::Decrement(_) => ("count", "decrements"),
+                NodeStep::CountAll => ("count_all", "counts every key"),
+                NodeStep::Stream(_) => ("stream", "increments, commits and publishes"),
+                NodeStep::Commit => ("commit", "commits"),
+                NodeStep::Read(_) => ("read", "reads"),
+                NodeStep::List => ("list", "lists and reads all counters"),
+                NodeStep::Publish => ("publish", "publishes a slice"),
+                NodeStep::Sync => ("sync", "takes a step of a sync"),
+                NodeStep::Fold => ("fold", "takes a step of a checkpoint or fold"),
+                NodeStep::PartialFold => ("partial_fold", "begins a fold without a checkpoint"),
+                NodeStep::Resize(_) => ("resize", "resizes its database to"),
+                NodeStep::RemoveLog => ("remove_log", "folds and removes its log"),
+                NodeStep::Prune => ("prune", "prunes its blocks"),
+                NodeStep::Backup => ("backup", "is backed up"),
+                NodeStep::Close => ("close", "closes"),
+                NodeStep::Crash => ("crash", "crashes"),
+                NodeStep::Doom(_) => ("doom", "will crash after"),
+                NodeStep::Start => ("start", "starts"),
+                NodeStep::PowerFailure(_) => ("power_failure", "loses power, keeping the changes"),
+                NodeStep::DamageLog(_) => ("damage_log", "has a bit flipped in byte"),
+                NodeStep::DamageEntry(_) => ("damage_entry", "has damage in entry"),
+                NodeStep::DamageRanges => ("damage_ranges", "has damage in its lost ranges"),
+                NodeStep::LoseData => ("lose_data", "loses its disk"),
+                NodeStep::Restore => ("restore", "is restored from its backup"),
+                NodeStep::Copy(_) => ("copy", "gets a copy of the store of"),
+            },
+            Self::Link(_, step) => match step {
+                LinkStep::Connect => ("connect", "connects"),
+                LinkStep::Send => ("send", "sends its next message"),
+                LinkStep::Deliver => ("deliver", "delivers"),
+                LinkStep::Drain => ("drain", "runs until it is silent"),
+                LinkStep::Break => ("break", "breaks"),
+                LinkStep::SenderTimeout => ("timeout", "times out at the sender"),
+                LinkStep::ReceiverTimeout => ("timeout", "times out at the receiver"),
+                LinkStep::ResetSender => ("reset", "ends at the sender"),
+                LinkStep::ResetReceiver => ("reset", "ends at the receiver"),
+                LinkStep::Cut => ("cut", "is cut"),
+                LinkStep::Heal => ("heal", "heals"),
+            },
+            Self::Blocks(step) => match step {
+                BlockStep::Connect => ("connect", "connects"),
+                BlockStep::Break => ("break", "disconnects"),
+                BlockStep::Count(Direction::Incr) => ("count_old", "increments /k"),
+                BlockStep::Count(Direction::Decr) => ("count_old", "decrements /k"),
+                BlockStep::LoseData => ("lose_old", "loses its disk"),
+                BlockStep::Exchange(_, Exchange::Announce) => ("blocks", "receives heads"),
+                BlockStep::Exchange(_, Exchange::Fetch) => ("blocks", "fetches a block"),
+                BlockStep::Exchange(_, Exchange::Repair) => ("blocks", "looks for missing blocks"),
+            },
+            Self::CatchUp => ("catch_up", "all nodes start, connect and catch up"),
+            Self::Settle => ("settle", "all connections run until they are silent"),
+        }
+    }
+}
+
+impl Display for Route {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "{}->{}{}",
+            NAMES[self.from],
+            NAMES[self.to],
+            ["", "'"][self.lane]
+        )
+    }
+}
+
+impl Display for Action {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (_, text) = self.kind_and_text();
+        let (node, step) = match *self {
+            Self::Node(node, step) => (node, step),
+            Self::Link(route, _) => return write!(f, "{route} {text}"),
+            Self::Blocks(BlockStep::Exchange(End::New, _)) => return write!(f, "a {text}"),
+            Self::Blocks(_) => return write!(f, "old {text}"),
+            Self::Settle | Self::CatchUp => return f.write_str(text),
+        };
+        write!(f, "{} {text}", NAMES[node])?;
+        match step {
+            NodeStep::Increment(key)
+            | NodeStep::Decrement(key)
+            | NodeStep::Read(key)
+            | NodeStep::Stream(key) => {
+                write!(f, " /{}", path(key))
+            }
+            NodeStep::Resize(len) => write!(f, " {len} bytes"),
+            NodeStep::Doom(operations) => write!(f, " {operations} file operations"),
+            NodeStep::PowerFailure(kept) => write!(f, " {kept:#018b}"),
+            NodeStep::DamageLog(offset) => write!(f, " {offset}"),
+            NodeStep::DamageEntry(index) => write!(f, " {index}"),
+            NodeStep::Copy(source) => write!(f, " {}", NAMES[source]),
+            _ => Ok(()),
+        }
+    }
+}

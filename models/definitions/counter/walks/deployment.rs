@@ -1,0 +1,167 @@
+//! The clusters that walks start from: their topologies, options and limits.
+
+use std::borrow::Cow;
+
+use concord_systems::counter::transfer::{Capacity, Config, Defect};
+use concord_systems::counter::{Generation, MAX_AMOUNT};
+
+use crate::sampled::Setup;
+
+/// The names of the nodes, and of the block peer.
+pub(super) const NAMES: [&str; 6] = [
+    "a",
+    "b",
+    "c",
+    "d",
+    "e",
+    crate::counter::node::block_peer::NAME,
+];
+pub(super) const BLOCK_PEER: usize = 5;
+
+/// The approximate size of an entry in a page, a queue or a message.
+pub(super) const ENTRY_BYTES: usize = 72;
+
+/// Returns the path of a counter. The entries of `k/b` lie between those of `k`, and the long key leaves its slot.
+pub(super) fn path(key: usize) -> Cow<'static, str> {
+    let paths = [
+        "k",
+        "k/x",
+        "k/b",
+        "kk",
+        "",
+        "long/enough/to/move/to/the/heap/é",
+    ];
+    paths
+        .get(key)
+        .map_or_else(|| format!("n{key}").into(), |path| (*path).into())
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Hash)]
+pub(super) enum Topology {
+    Mesh,
+    /// Each node has only the next as a configured peer, so the last has none.
+    Chain,
+    Ring,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Hash)]
+pub(super) enum Feature {
+    Plain,
+    /// Only the network is busy: counts are published at once, and connections often break.
+    Flapping,
+    /// Commits are acknowledged before their sync.
+    PeriodicSync,
+    /// Sums exceed 64 bits.
+    LargeAmounts,
+    /// The counters fill more than one word of the cache's bitmap, and lookups skip entries.
+    ManyKeys,
+    /// The first node runs with `--keep-blocks`.
+    KeepBlocks,
+    /// The first node has a peer that replicates by blocks.
+    BlockPeer,
+}
+
+#[derive(Clone, Copy, Debug, Hash)]
+pub(super) struct Deployment {
+    pub(super) nodes: usize,
+    pub(super) topology: Topology,
+    pub(super) feature: Feature,
+    pub(super) keys: usize,
+    /// The factor of all limits.
+    pub(super) scale: usize,
+    pub(super) defect: Option<Defect>,
+}
+
+impl Deployment {
+    pub(super) fn all(setup: &Setup) -> Vec<Self> {
+        use Feature::{
+            BlockPeer, Flapping, KeepBlocks, LargeAmounts, ManyKeys, PeriodicSync, Plain,
+        };
+        use Topology::{Chain, Mesh, Ring};
+        let shapes = [
+            (2, Mesh, Plain),
+            (2, Mesh, PeriodicSync),
+            (2, Mesh, LargeAmounts),
+            (2, Chain, KeepBlocks),
+            (2, Mesh, BlockPeer),
+            (2, Chain, BlockPeer),
+            (2, Mesh, ManyKeys),
+            (3, Ring, Plain),
+            (3, Mesh, PeriodicSync),
+            (3, Mesh, Flapping),
+            (3, Ring, Flapping),
+            (3, Chain, PeriodicSync),
+            (4, Mesh, Flapping),
+            (5, Ring, PeriodicSync),
+        ];
+        let keys: usize = setup.size("keys");
+        let defect = setup.variant.map(|_| Defect::EvictedTotalForgotten);
+        let mut all = Vec::new();
+        for (nodes, topology, feature) in shapes {
+            if nodes > setup.size("replicas") {
+                continue;
+            }
+            for scale in 1..=3 {
+                let (keys, scale) = match feature {
+                    ManyKeys => (keys + 64, 7 * scale),
+                    _ => (keys.min(scale * keys.div_ceil(2)), scale),
+                };
+                all.push(Self {
+                    nodes,
+                    topology,
+                    feature,
+                    keys,
+                    scale,
+                    defect,
+                });
+            }
+        }
+        all
+    }
+
+    /// Returns whether `peer` is a configured peer of `node`.
+    pub(super) fn requires(&self, node: usize, peer: usize) -> bool {
+        if peer >= self.nodes {
+            return (node, peer, self.feature) == (0, BLOCK_PEER, Feature::BlockPeer);
+        }
+        match self.topology {
+            Topology::Mesh => peer != node,
+            Topology::Chain => peer == node + 1,
+            Topology::Ring => peer == (node + 1) % self.nodes,
+        }
+    }
+
+    /// Returns the amount of a count. The amounts have encodings of different lengths.
+    pub(super) fn amount(&self, key: usize, earlier_counts: usize) -> u64 {
+        let large = if self.feature == Feature::LargeAmounts {
+            3 << 62
+        } else {
+            3
+        };
+        [1, 2, large, 128, 1, large, MAX_AMOUNT, 0][(key + earlier_counts) % 8]
+    }
+
+    pub(super) fn config(&self, node: usize, generation: Generation) -> Config {
+        let mut config = Config::new(NAMES[node], generation);
+        config.page_bytes = (3 * self.scale - 1) * ENTRY_BYTES;
+        config.range_len = self.scale;
+        config.coarse_len = 1 + self.scale as u64;
+        config.max_pending_bytes = 2 * self.scale * ENTRY_BYTES;
+        config.message_bytes = self.scale * ENTRY_BYTES;
+        config.max_depth = self.nodes as u8;
+        config.defect = self.defect;
+        config
+    }
+
+    pub(super) fn capacity(&self, node: usize) -> Capacity {
+        let counters = match self.feature {
+            Feature::ManyKeys => self.keys - 1 + 2 * node,
+            _ => 2 * self.scale + node % 2,
+        };
+        Capacity {
+            counters,
+            bytes: 70 * counters,
+            filter_bytes: 16 * self.scale,
+        }
+    }
+}

@@ -1,0 +1,283 @@
+//! The calls, the life cycle and the faults of each node.
+
+use concord_systems::counter::Direction;
+use concord_systems::counter::transfer::Ticket;
+
+use super::Cluster;
+use super::action::{Action, LinkStep, NodeStep};
+use super::deployment::{Feature, path};
+use super::node::Node;
+use super::properties::{Outcome, ensure};
+use super::reference::{DIRECTIONS, Versions};
+use super::store::{DATABASE_LENS, POWER_FAILURES, Store};
+use crate::sampled::Witnessed;
+use crate::shared::Shared;
+
+/// The state of a node that is outside both its process and its store.
+#[derive(Clone, Default)]
+pub(super) struct Host {
+    backup: Option<Store>,
+    /// The unused tickets, each with the entries at its close.
+    tickets: Vec<(Ticket, Versions)>,
+    /// Whether the node has counted every key. It does so only once, to keep the tables small.
+    has_counted_all: bool,
+}
+
+impl Cluster {
+    pub(super) fn node_actions(&self, node: &Node, actions: &mut Vec<Action>) {
+        let mut offer = |is_enabled: bool, step| {
+            actions.extend(is_enabled.then_some(Action::Node(node.index, step)))
+        };
+        let storage = &*node.storage;
+        let store = &storage.store;
+        offer(!node.is_running, NodeStep::Start);
+        if node.is_running && self.deployment.feature == Feature::Flapping {
+            for key in 0..self.deployment.keys.min(3) {
+                offer(true, NodeStep::Stream(key));
+            }
+            offer(node.index != self.turn, NodeStep::Turn);
+            return offer(node.index == self.turn, NodeStep::Close);
+        }
+        if node.is_running {
+            offer(!node.staged.is_empty(), NodeStep::Commit);
+            offer(node.has_unpublished(), NodeStep::Publish);
+            offer(
+                storage.syncing.is_some() || store.unsynced().is_some(),
+                NodeStep::Sync,
+            );
+            offer(
+                storage.fold.is_some() || storage.pending.is_some() || storage.has_unfolded(),
+                NodeStep::Fold,
+            );
+            offer(
+                node.replica.may_prune() && !node.has_block_peer(),
+                NodeStep::Prune,
+            );
+        }
+        if node.index != self.turn {
+            return offer(true, NodeStep::Turn);
+        }
+        let host = &self.hosts[node.index];
+        offer(true, NodeStep::Backup);
+        for operations in [0, 1, 2, 3, 5, 8, 13] {
+            offer(store.file.remaining.is_none(), NodeStep::Doom(operations));
+        }
+        if node.is_running {
+            let keys = self.deployment.keys;
+            // Among many keys, the last ones have their bits in the second word of the cache's bitmap.
+            for key in (0..keys).filter(|key| *key < 4 || key + 4 >= keys) {
+                for step in [NodeStep::Increment, NodeStep::Decrement, NodeStep::Read] {
+                    offer(true, step(key));
+                }
+            }
+            for step in [NodeStep::List, NodeStep::Close, NodeStep::Crash] {
+                offer(true, step);
+            }
+            offer(store.wal.is_some(), NodeStep::RemoveLog);
+            offer(!host.has_counted_all, NodeStep::CountAll);
+            offer(
+                storage.fold.is_none() && storage.memtable.bytes() > 0,
+                NodeStep::PartialFold,
+            );
+            for len in DATABASE_LENS {
+                offer(
+                    storage.fold.is_some() && len != store.lens[0],
+                    NodeStep::Resize(len),
+                );
+            }
+            return;
+        }
+        for kept in POWER_FAILURES {
+            offer(true, NodeStep::PowerFailure(kept));
+        }
+        for offset in store.log_offsets() {
+            offer(
+                store.database.checkpoint.is_some(),
+                NodeStep::DamageLog(offset),
+            );
+        }
+        for index in 0..store.database.entries.0.len() {
+            offer(true, NodeStep::DamageEntry(index));
+        }
+        offer(!store.database.lost.is_empty(), NodeStep::DamageRanges);
+        offer(true, NodeStep::LoseData);
+        offer(host.backup.is_some(), NodeStep::Restore);
+        // The blocks of another node withhold nothing from the block peer, which is not its peer.
+        let may_copy = node.index > 0 || self.deployment.feature != Feature::BlockPeer;
+        for source in 0..self.nodes.len() {
+            offer(may_copy && source != node.index, NodeStep::Copy(source));
+        }
+    }
+
+    pub(super) fn step_node(
+        &mut self,
+        index: usize,
+        step: NodeStep,
+        witnessed: &mut Witnessed,
+    ) -> Outcome {
+        let node = &mut self.nodes[index];
+        let host = &mut self.hosts[index];
+        let published = node.published.clone();
+        match step {
+            NodeStep::Turn => self.turn = index,
+            NodeStep::Increment(key) => node.count(key, Direction::Incr)?,
+            NodeStep::Decrement(key) => node.count(key, Direction::Decr)?,
+            NodeStep::CountAll => {
+                host.has_counted_all = true;
+                for key in 0..self.deployment.keys {
+                    node.count(key, DIRECTIONS[index % 2])?;
+                }
+            }
+            NodeStep::Stream(key) => {
+                witnessed.record("steady_mesh", self.is_steady);
+                node.count(key, Direction::Incr)?;
+                node.commit()?;
+                node.publish()?;
+            }
+            NodeStep::Commit => {
+                witnessed.record("commit_during_fold", node.storage.fold.is_some());
+                witnessed.record("resumed", node.replica.config().is_resumed);
+
+                node.commit()?;
+            }
+            NodeStep::Read(key) => {
+                let is_answered = node.read(&path(key))?;
+                witnessed.record("read_refused", !is_answered);
+                witnessed.record(
+                    "serves_during_repair",
+                    is_answered && node.replica.is_repairing(),
+                );
+            }
+            NodeStep::List => node.list()?,
+            NodeStep::Publish => node.publish_slice()?,
+            NodeStep::Sync => node.storage.advance_sync()?,
+            NodeStep::Fold => node.advance_fold()?,
+            NodeStep::PartialFold => node.storage.begin_fold(None),
+            NodeStep::Resize(len) => node.storage.store.resize(len)?,
+            NodeStep::RemoveLog => node.close_log()?,
+            NodeStep::Prune => {
+                node.prune()?;
+                return self.note_change(index);
+            }
+            NodeStep::Backup => host.backup = Some(node.storage.store.clone()),
+            NodeStep::Close => self.close(index)?,
+            NodeStep::Crash => self.stop(index),
+            NodeStep::Doom(operations) => node.storage.store.file.remaining = Some(operations),
+            NodeStep::Start => self.start(index, witnessed)?,
+            NodeStep::PowerFailure(kept) => {
+                node.storage.store.lose_power(kept);
+                host.tickets.clear();
+            }
+            NodeStep::DamageLog(offset) => node.storage.store.damage_log(offset),
+            NodeStep::DamageEntry(entry) => node.storage.store.damage_entry(entry),
+            NodeStep::DamageRanges => node.storage.store.database.has_damaged_ranges = true,
+            NodeStep::LoseData => node.storage.store = Store::new(),
+            NodeStep::Restore => node.storage.store = host.backup.clone().expect("a backup exists"),
+            NodeStep::Copy(source) => {
+                self.nodes[index].storage.store = self.nodes[source].storage.store.clone()
+            }
+        }
+        let node = &self.nodes[index];
+        if node.is_running && node.published == published {
+            return node.check_status();
+        }
+        self.note_change(index)
+    }
+
+    pub(super) fn catch_up(&mut self, witnessed: &mut Witnessed) -> Outcome {
+        for index in 0..self.nodes.len() {
+            if !self.nodes[index].is_running {
+                self.start(index, witnessed)?;
+            }
+            if self.deployment.feature == Feature::ManyKeys && !self.hosts[index].has_counted_all {
+                self.step_node(index, NodeStep::CountAll, witnessed)?;
+            }
+            self.nodes[index].commit()?;
+            self.nodes[index].publish()?;
+            self.note_change(index)?;
+        }
+        let mut enabled = Vec::new();
+        self.link_actions(&mut enabled);
+        for action in enabled {
+            if let Action::Link(route, LinkStep::Connect) = action {
+                self.step_link(self.lane(route), LinkStep::Connect)?;
+            }
+        }
+        self.settle()
+    }
+
+    fn start(&mut self, index: usize, witnessed: &mut Witnessed) -> Outcome {
+        let store = &mut self.nodes[index].storage.store;
+        store
+            .try_faults()
+            .map_err(|halt| halt.after("one more power failure or flipped bit"))?;
+        store.recover()?;
+        let tickets = &mut self.hosts[index].tickets;
+        let mut redeemed = None;
+        let destroy = |secret: &[u8; 16]| {
+            if let Some(position) = tickets
+                .iter()
+                .position(|(ticket, _)| ticket.secret == *secret)
+            {
+                redeemed = Some(tickets.remove(position));
+            }
+            redeemed.is_some()
+        };
+        let resumed = store
+            .database
+            .ticket
+            .and_then(|ticket| ticket.redeem(destroy));
+        let proved = redeemed.filter(|(_, entries)| *entries == store.database.entries);
+        ensure!(
+            SINGLE_WRITER,
+            resumed == proved.map(|(ticket, _)| ticket.generation),
+            "a node resumes {resumed:?}, which its ticket and its entries do not justify"
+        );
+        self.starts += 1;
+        let node = Node::open(index, self.deployment, self.starts, resumed, store.clone());
+        let is_behind = |writer: &Shared<Node>| {
+            let mut entries = node.published.iter_from("");
+            writer.is_running
+                && entries.any(|(key, version)| {
+                    key.ends_with(&*writer.writer) && writer.published.lacks(key, version)
+                })
+        };
+        witnessed.record("commit_returned", self.nodes.iter().any(is_behind));
+        self.nodes[index] = Shared::new(node);
+        self.nodes[index].configure()
+    }
+
+    fn close(&mut self, index: usize) -> Outcome {
+        let node = &mut *self.nodes[index];
+        node.commit()?;
+        node.close_log()?;
+        let ticket = Ticket {
+            generation: node.replica.config().generation,
+            secret: u128::from(node.incarnation).to_be_bytes(),
+        };
+        node.storage.store.transaction()?.ticket = Some(ticket);
+        let store = node.storage.store.clone();
+        let resumed = Node::open(index, self.deployment, 0, Some(ticket.generation), store);
+        resumed
+            .try_counts()
+            .map_err(|halt| halt.after("a restart"))?;
+        self.hosts[index]
+            .tickets
+            .push((ticket, node.committed.clone()));
+        self.stop(index);
+        Ok(())
+    }
+
+    pub(super) fn stop(&mut self, index: usize) {
+        let node = &mut *self.nodes[index];
+        node.is_running = false;
+        node.storage.store.file.remaining = None;
+        node.storage.store.file.is_killed = false;
+        for lane in &mut self.lanes {
+            lane.close_at(index);
+        }
+        self.is_steady = false;
+        // The faults of its disk can strike only now.
+        self.turn = index;
+    }
+}

@@ -1,0 +1,404 @@
+//! `counter/walks`: whole nodes count, replicate and fail, and a plain map checks each of their steps.
+//!
+//! [`node`], [`storage`] and [`store`] compose the cores as `adapters::counter` does. Where a node acts on a timer or
+//! a size, such as for a publication or a fold, the walk chooses the moment.
+
+mod action;
+mod blocks;
+mod deployment;
+mod hosts;
+mod network;
+mod node;
+mod properties;
+mod reads;
+mod recovery;
+mod reference;
+mod sessions;
+mod storage;
+mod store;
+
+use std::hash::{BuildHasher as _, Hash, Hasher};
+
+use concord_systems::counter::transfer::Message;
+use foldhash::quality::FixedState;
+use serde_json::{Map, Value};
+
+use super::node::block_peer::BlockPeer;
+use crate::checker::{Checkable, Mark, MarkKind};
+use crate::registry::Variant;
+use crate::sampled::{
+    self, Condition, Requirement, Sample, Setup, Size, Violation, Witnessed, World,
+};
+use crate::shared::Shared;
+use action::{Action, BlockStep, LinkStep, NodeStep, Route};
+use deployment::{BLOCK_PEER, Deployment, Feature, NAMES};
+use hosts::Host;
+use network::{Lane, Traffic};
+use node::Node;
+use properties::{CONVERGENCE, COUNTED_EXACTLY_ONCE, Halt, Outcome, REPAIR_ENDS};
+use reference::{StoreKey, Versions};
+use store::Store;
+
+/// The timer periods in which a withheld entry ages, is released, and reaches the block peer, even by an export.
+const BLOCK_PERIODS: usize = 5;
+
+/// Returns the sampled model of counter nodes.
+pub fn model() -> Sample<impl Checkable> {
+    sampled::model::<Cluster>()
+}
+
+#[derive(Clone)]
+struct Cluster {
+    /// A hash of the deployment and of all steps, which identifies the state, since caches cannot be compared. No state
+    /// thus repeats, and [`Cluster::drain`] finds endless exchanges instead.
+    fingerprint: u64,
+    deployment: Deployment,
+    nodes: Vec<Shared<Node>>,
+    hosts: Vec<Shared<Host>>,
+    /// The two lanes of each link, side by side.
+    lanes: Vec<Lane>,
+    block_peer: Shared<BlockPeer>,
+    /// The node that gets the calls and the faults.
+    turn: usize,
+    starts: u64,
+    connections: u64,
+    /// Whether the last step was [`Action::Settle`].
+    is_settled: bool,
+    /// Whether a full mesh has caught up, and has had neither a fault nor a pass since.
+    is_steady: bool,
+}
+
+impl PartialEq for Cluster {
+    fn eq(&self, other: &Self) -> bool {
+        self.fingerprint == other.fingerprint
+    }
+}
+
+impl Eq for Cluster {}
+
+impl Hash for Cluster {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        hasher.write_u64(self.fingerprint);
+    }
+}
+
+impl World for Cluster {
+    type Action = Action;
+
+    const NAME: &'static str = "counter/walks";
+    const WALKS: u64 = 600;
+    const DEPTH: usize = 400;
+    const SIZES: &'static [Size] = &[
+        Size {
+            name: "replicas",
+            default: 5,
+            range: 2..=5,
+        },
+        Size {
+            name: "keys",
+            default: 6,
+            range: 1..=8,
+        },
+    ];
+    const KINDS: &'static [(&'static str, u32)] = action::KINDS;
+    const INVARIANTS: &'static [Requirement] = properties::INVARIANTS;
+    const GOALS: &'static [(Requirement, Condition<Self>)] = &[
+        (CONVERGENCE, Self::has_converged),
+        (REPAIR_ENDS, Self::is_repaired),
+    ];
+    const WITNESSES: &'static [(&'static str, &'static str)] = properties::WITNESSES;
+    const VARIANTS: &'static [Variant] = &[Variant::mutant(
+        "evicted_total_forgotten",
+        &[COUNTED_EXACTLY_ONCE.name],
+        "A node counts from zero again after it has evicted a counter.",
+    )];
+    const RESTRICTIONS: &'static [&'static str] = &[
+        "the database is a value with atomic commits",
+        "messages are not encoded",
+        "damage is found at a start",
+        "the completeness depth is the number of nodes",
+        "at most one block peer, whose node keeps its blocks in memory and gets no other node's store",
+    ];
+
+    fn initial(setup: &Setup) -> Vec<Self> {
+        Deployment::all(setup).into_iter().map(Self::new).collect()
+    }
+
+    fn actions(&self, actions: &mut Vec<Action>) {
+        actions.push(Action::CatchUp);
+        // Relays omit nothing until they have caught up, and many keys would take too long to count one by one.
+        if self.starts == 0
+            && matches!(
+                self.deployment.feature,
+                Feature::Flapping | Feature::ManyKeys
+            )
+        {
+            return;
+        }
+        for node in &self.nodes {
+            self.node_actions(node, actions);
+        }
+        self.link_actions(actions);
+        if self.deployment.feature == Feature::BlockPeer {
+            self.block_actions(actions);
+        }
+        if !self.is_settled {
+            actions.push(Action::Settle);
+        }
+    }
+
+    fn kind(action: &Action) -> &'static str {
+        action.kind_and_text().0
+    }
+
+    fn fair_group(action: &Action) -> Option<u32> {
+        match *action {
+            Action::Node(node, NodeStep::Start | NodeStep::Commit | NodeStep::Publish) => {
+                Some(node as u32)
+            }
+            Action::Link(
+                _,
+                LinkStep::Break
+                | LinkStep::Cut
+                | LinkStep::Heal
+                | LinkStep::ResetSender
+                | LinkStep::ResetReceiver,
+            ) => None,
+            Action::Link(Route { from, to, lane }, _) => Some((from << 8 | to << 4 | lane) as u32),
+            Action::Blocks(BlockStep::Connect) | Action::Settle => Some(0),
+            Action::CatchUp | Action::Node(..) | Action::Blocks(_) => None,
+        }
+    }
+
+    fn step(&mut self, action: Action, witnessed: &mut Witnessed) -> Result<(), Violation> {
+        self.fingerprint = FixedState::default().hash_one((self.fingerprint, action));
+        self.is_settled = false;
+        let outcome = match action {
+            Action::Node(node, step) => self.step_node(node, step, witnessed),
+            Action::Link(route, step) => self.step_link(self.lane(route), step),
+            Action::Blocks(step) => self.step_blocks(step),
+            Action::Settle => self.settle(),
+            Action::CatchUp => self.catch_up(witnessed),
+        };
+        match outcome {
+            Ok(()) => {}
+            Err(Halt::Violated(violation)) => return Err(violation),
+            Err(Halt::Killed) => {
+                let killed = self
+                    .nodes
+                    .iter()
+                    .position(|node| node.storage.store.file.is_killed);
+                self.stop(killed.expect("a process was killed"));
+                witnessed.record("killed_in_step", true);
+            }
+        }
+        Ok(())
+    }
+
+    fn displayed(&self) -> Value {
+        let Deployment {
+            topology,
+            feature,
+            scale,
+            ..
+        } = self.deployment;
+        let mut parts = Map::new();
+        let mut show =
+            |name: &str, part: &str, text: String| parts.insert([name, part].concat(), text.into());
+        show(
+            "deployment",
+            "",
+            format!("{topology:?}, {feature:?}, scale {scale}"),
+        );
+        for node in &self.nodes {
+            let store = &node.storage.store;
+            let status = match (node.is_running, node.replica.is_repairing()) {
+                (false, _) => "stopped",
+                (true, true) => "repairing",
+                (true, false) => "running",
+            };
+            let folded = store
+                .database
+                .checkpoint
+                .map_or(0, |checkpoint| checkpoint.folded);
+            let name = node.name();
+            show(name, "", status.to_owned());
+            show(name, " staged", node.staged.to_string().replace("@0", ""));
+            show(
+                name,
+                " unpublished",
+                node.committed.beyond(&node.published).to_string(),
+            );
+            show(name, " table", node.published.to_string());
+            show(name, " database", store.database.entries.to_string());
+            show(
+                name,
+                " log",
+                format!(
+                    "{} written, {} synced, {folded} folded",
+                    store.history.written, store.history.synced
+                ),
+            );
+            show(
+                name,
+                " blocks",
+                store.database.blocks.blocks.len().to_string(),
+            );
+        }
+        if feature == Feature::BlockPeer {
+            show(NAMES[BLOCK_PEER], "", self.block_peer_entries().to_string());
+        }
+        for lane in &self.lanes {
+            let Some(connection) = &lane.connection else {
+                continue;
+            };
+            let traffic = match &connection.traffic {
+                Traffic::Idle | Traffic::Lost => "idle".to_owned(),
+                Traffic::Reply(reply) => format!("reply {reply:?}"),
+                Traffic::Message(message, _) => match &**message {
+                    Message::Merge { entries, depth } => {
+                        format!("merge {}, depth {depth:?}", Versions::of(entries))
+                    }
+                    _ if sessions::report(message).is_some() => "report the sources".to_owned(),
+                    Message::Compare(ranges) => format!("compare {} ranges", ranges.len()),
+                },
+            };
+            show(
+                &lane.route.to_string(),
+                "",
+                traffic + if connection.is_broken { ", broken" } else { "" },
+            );
+        }
+        parts.into()
+    }
+
+    fn mark(action: &Action) -> Option<Mark> {
+        let at = |kind, node: usize| Mark::new(kind, NAMES[node]);
+        Some(match *action {
+            Action::Node(_, NodeStep::Turn) | Action::CatchUp | Action::Settle => return None,
+            Action::Node(node, NodeStep::Commit) => at(MarkKind::Write, node),
+            Action::Node(node, NodeStep::Crash) => at(MarkKind::Crash, node),
+            Action::Node(node, NodeStep::Close) => at(MarkKind::Stop, node),
+            Action::Node(node, NodeStep::Start) => at(MarkKind::Start, node),
+            Action::Node(node, _) => at(MarkKind::Local, node),
+            Action::Link(route, LinkStep::Deliver | LinkStep::Drain) => {
+                at(MarkKind::Message, route.to).from(NAMES[route.from])
+            }
+            Action::Link(route, _) => at(MarkKind::Local, route.from),
+            Action::Blocks(_) => at(MarkKind::Local, BLOCK_PEER),
+        })
+    }
+}
+
+impl Cluster {
+    fn new(deployment: Deployment) -> Self {
+        let mut nodes = Vec::new();
+        let mut lanes = Vec::new();
+        for from in 0..deployment.nodes {
+            nodes.push(Shared::new(Node::open(
+                from,
+                deployment,
+                0,
+                None,
+                Store::new(),
+            )));
+            for to in 0..deployment.nodes {
+                if deployment.requires(from, to) || deployment.requires(to, from) {
+                    lanes.extend([0, 1].map(|lane| Lane::new(Route { from, to, lane })));
+                }
+            }
+        }
+        Self {
+            fingerprint: FixedState::default().hash_one(deployment),
+            deployment,
+            hosts: vec![Shared::default(); nodes.len()],
+            nodes,
+            lanes,
+            block_peer: Shared::new(BlockPeer::new(1)),
+            turn: 0,
+            starts: 0,
+            connections: 0,
+            is_settled: false,
+            is_steady: false,
+        }
+    }
+
+    fn lane(&self, route: Route) -> usize {
+        let lane = self.lanes.iter().position(|lane| lane.route == route);
+        lane.expect("the route exists")
+    }
+
+    fn settle(&mut self) -> Outcome {
+        self.drain(0..self.lanes.len())?;
+        if self.nodes[0].has_block_peer() {
+            for _ in 0..BLOCK_PERIODS {
+                self.run_block_timers()?;
+                self.drain(0..self.lanes.len())?;
+            }
+        }
+        // A timer ends the repair of a node that became complete by the end of a connection.
+        for node in self.nodes.iter_mut().filter(|node| node.is_running) {
+            node.end_repair()?;
+        }
+        self.is_steady = self.is_full_mesh() && self.deployment.feature != Feature::BlockPeer;
+        self.is_settled = true;
+        Ok(())
+    }
+
+    fn has_converged(&self) -> Result<(), String> {
+        let has_all = |node: usize, ours: &Versions, theirs: &Versions| {
+            let missing = theirs.beyond(ours);
+            if missing.is_empty() {
+                Ok(())
+            } else {
+                Err(format!("{} never gets {missing}", NAMES[node]))
+            }
+        };
+        for link in self
+            .lanes
+            .chunks(2)
+            .filter(|link| link.iter().all(|lane| !lane.is_cut))
+        {
+            let Route { from, to, .. } = link[0].route;
+            has_all(to, &self.nodes[to].committed, &self.nodes[from].committed)?;
+        }
+        if self.deployment.feature == Feature::BlockPeer {
+            let entries = self.block_peer_entries();
+            let mut owed = self.nodes[0].committed.clone();
+            // CTR-L1 assumes that no block is lost everywhere. An export makes up for one, except for the peer's own entries.
+            if self.block_peer.core.store().needs_repair() {
+                owed.0
+                    .retain(|key, _| StoreKey::parse(key).node != NAMES[BLOCK_PEER]);
+            }
+            has_all(BLOCK_PEER, &entries, &owed)?;
+            has_all(0, &self.nodes[0].committed, &entries)?;
+        }
+        for node in self.nodes.iter().filter(|node| node.is_running) {
+            if let Err(Halt::Violated(violation)) = node.clone().list() {
+                return Err(violation.text);
+            }
+        }
+        Ok(())
+    }
+
+    fn is_repaired(&self) -> Result<(), String> {
+        let lacks_blocks = self
+            .nodes
+            .iter()
+            .any(|node| node.replica.blocks().needs_repair());
+        if lacks_blocks || self.lanes.iter().any(|lane| lane.is_cut) {
+            return Ok(());
+        }
+        for node in self.nodes.iter().filter(|node| node.is_running) {
+            if !node.replica.is_complete()
+                || (node.replica.is_repairing() && node.required().next().is_some())
+            {
+                return Err(format!(
+                    "{} stays incomplete or keeps repairing",
+                    node.name()
+                ));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,462 @@
+//! The connections between nodes, and the oracles for their messages and replies.
+
+use std::sync::Arc;
+
+use concord_systems::counter::transfer::{Incarnation, Message, RangeDigest, Reply, Sweep};
+
+use super::Cluster;
+use super::action::{Action, LinkStep, Route};
+use super::deployment::Feature;
+use super::node::Node;
+use super::properties::{Outcome, ensure};
+use super::reference::Versions;
+use super::sessions::{Writers, report};
+use crate::shared::Shared;
+
+/// The number of rounds after which senders must be silent. It is far above the length of any pass.
+const MAX_ROUNDS: usize = 2_000;
+
+#[derive(Clone)]
+pub(super) struct Lane {
+    pub(super) route: Route,
+    pub(super) is_cut: bool,
+    /// Whether the sender has changed since it last had nothing to send.
+    is_awake: bool,
+    pub(super) connection: Option<Shared<Connection>>,
+}
+
+#[derive(Clone, Default)]
+pub(super) struct Connection {
+    number: u64,
+    receiver: Incarnation,
+    sender: Sender,
+    has_receiver: bool,
+    /// Whether no reply arrives any more. Each end notices that in a step of its own.
+    pub(super) is_broken: bool,
+    pub(super) traffic: Traffic,
+    /// The sweep that publishes the commits from before the connection.
+    sweep: Sweep,
+    /// The sender's entries when the connection began.
+    initial: Versions,
+    /// The sender's state at a time when it had no further part of a split queue to send.
+    earlier: Arc<Snapshot>,
+    /// The sender's depths since it last sent one, as bits. The last part of a queue has the depth of the first.
+    depths: u32,
+    last_depth: Option<u8>,
+    last_report: Option<Writers>,
+}
+
+#[derive(Clone, Copy, Default, PartialEq)]
+enum Sender {
+    #[default]
+    Closed,
+    /// It waits for its sweep, or for the end of an earlier connection.
+    Standby,
+    Active,
+}
+
+#[derive(Clone, Default)]
+pub(super) enum Traffic {
+    #[default]
+    Idle,
+    /// A message, and the state of its sender against which its delivery is checked.
+    Message(Arc<Message>, Arc<Snapshot>),
+    Reply(Reply),
+    Lost,
+}
+
+/// A sender's table, and the writers whose entries it may omit.
+#[derive(Default)]
+pub(super) struct Snapshot {
+    table: Versions,
+    sources: Writers,
+}
+
+impl Snapshot {
+    fn owed_to(&self, receiver: &Node) -> Versions {
+        let mut owed = self.table.beyond(&receiver.published);
+        owed.0
+            .retain(|key, _| !self.sources.iter().any(|source| key.ends_with(&**source)));
+        owed
+    }
+
+    fn differs(&self, range: &RangeDigest, other: &Versions) -> bool {
+        // The summary has no last key, and covers all entries.
+        let is_inside = |(key, _): &(&str, _)| range.last.is_empty() || **key <= *range.last;
+        let [ours, theirs] =
+            [&self.table, other].map(|table| table.iter_from(&range.first).take_while(is_inside));
+        !ours.eq(theirs)
+    }
+}
+
+impl Lane {
+    pub(super) fn new(route: Route) -> Self {
+        Self {
+            route,
+            is_cut: false,
+            is_awake: false,
+            connection: None,
+        }
+    }
+
+    fn is_healthy(&self) -> bool {
+        self.connection
+            .as_ref()
+            .is_some_and(|connection| !connection.is_broken)
+    }
+
+    fn is_active_for(&self, receiver: Incarnation) -> bool {
+        let connection = self.connection.as_ref();
+        connection.is_some_and(|open| open.sender == Sender::Active && open.receiver == receiver)
+    }
+
+    /// Returns the step that moves the traffic on, if any.
+    fn next_step(&self) -> Option<LinkStep> {
+        let connection = self.connection.as_ref()?;
+        let has_sender = connection.sender != Sender::Closed;
+        match connection.traffic {
+            Traffic::Message(..) if connection.has_receiver => Some(LinkStep::Deliver),
+            Traffic::Reply(_) if has_sender => Some(LinkStep::Send),
+            Traffic::Idle if has_sender && self.is_awake => Some(LinkStep::Send),
+            _ => None,
+        }
+    }
+
+    /// Breaks the connection, and closes its end at `node`, if it has one there.
+    pub(super) fn close_at(&mut self, node: usize) {
+        let Route { from, to, .. } = self.route;
+        let Some(connection) = self
+            .connection
+            .as_mut()
+            .filter(|_| node == from || node == to)
+        else {
+            return;
+        };
+        connection.is_broken = true;
+        if node == from {
+            connection.sender = Sender::Closed;
+        } else {
+            connection.has_receiver = false;
+        }
+        if connection.sender == Sender::Closed && !connection.has_receiver {
+            self.connection = None;
+        }
+    }
+
+    fn open(&mut self) -> &mut Connection {
+        self.connection.as_mut().expect("the lane has a connection")
+    }
+}
+
+impl Cluster {
+    pub(super) fn link_actions(&self, actions: &mut Vec<Action>) {
+        for link in self.lanes.chunks(2) {
+            let Route { from, to, .. } = link[0].route;
+            let mut may_connect = self.nodes[from].is_running
+                && self.nodes[to].is_running
+                && !link.iter().any(|lane| lane.is_cut || lane.is_healthy());
+            for lane in link {
+                let mut offer = |is_enabled: bool, step| {
+                    actions.extend(is_enabled.then_some(Action::Link(lane.route, step)))
+                };
+                offer(lane.is_cut, LinkStep::Heal);
+                let Some(connection) = &lane.connection else {
+                    offer(may_connect, LinkStep::Connect);
+                    may_connect = false;
+                    continue;
+                };
+                if let Some(step) = lane.next_step() {
+                    offer(true, step);
+                    offer(!connection.is_broken, LinkStep::Drain);
+                }
+                if connection.is_broken {
+                    offer(connection.sender != Sender::Closed, LinkStep::SenderTimeout);
+                    offer(connection.has_receiver, LinkStep::ReceiverTimeout);
+                } else {
+                    offer(from == self.turn, LinkStep::Break);
+                    offer(from == self.turn, LinkStep::Cut);
+                    let flaps = self.deployment.feature == Feature::Flapping;
+                    offer(flaps, LinkStep::ResetSender);
+                    offer(flaps, LinkStep::ResetReceiver);
+                }
+            }
+        }
+    }
+
+    /// Checks a node that has changed, and lets its senders look for a message.
+    pub(super) fn note_change(&mut self, node: usize) -> Outcome {
+        if !self.nodes[node].is_running {
+            return Ok(());
+        }
+        for lane in &mut self.lanes {
+            lane.is_awake |= lane.route.from == node;
+        }
+        self.nodes[node].check_status()
+    }
+
+    pub(super) fn step_link(&mut self, index: usize, step: LinkStep) -> Outcome {
+        let lane = &mut self.lanes[index];
+        let Route { from, to, .. } = lane.route;
+        match step {
+            LinkStep::Connect => self.connect(index)?,
+            LinkStep::Send => self.send(index)?,
+            LinkStep::Deliver => self.deliver(index)?,
+            LinkStep::Drain => self.drain(index..index + 1)?,
+            LinkStep::Break | LinkStep::Cut => {
+                lane.open().is_broken = true;
+                lane.is_cut = step == LinkStep::Cut;
+                self.is_steady = false;
+            }
+            LinkStep::Heal => lane.is_cut = false,
+            LinkStep::SenderTimeout | LinkStep::ResetSender => {
+                self.is_steady = false;
+                if lane.open().sender == Sender::Active {
+                    self.nodes[from].replica.stop_sending(lane.open().receiver);
+                }
+                self.nodes[from].close_session(lane.open().number, to);
+                lane.close_at(from);
+                self.note_change(from)?;
+            }
+            LinkStep::ReceiverTimeout | LinkStep::ResetReceiver => {
+                self.is_steady = false;
+                self.nodes[to].close_session(lane.open().number, from);
+                lane.close_at(to);
+                self.note_change(to)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs the connections of these lanes in turns, until all are silent.
+    pub(super) fn drain(&mut self, lanes: std::ops::Range<usize>) -> Outcome {
+        let mut rounds = 0;
+        while let Some(busy) = self.lanes[lanes.clone()]
+            .iter()
+            .find(|lane| lane.next_step().is_some())
+        {
+            rounds += 1;
+            ensure!(
+                SENDS_EVERY_CHANGE,
+                rounds < MAX_ROUNDS,
+                "{} never falls silent",
+                busy.route
+            );
+            for index in lanes.clone() {
+                if let Some(step) = self.lanes[index].next_step() {
+                    self.step_link(index, step)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether every two nodes have a healthy connection in each direction, and no other.
+    pub(super) fn is_full_mesh(&self) -> bool {
+        let mut open = self.lanes.iter().filter(|lane| lane.connection.is_some());
+        open.clone().count() == self.nodes.len() * (self.nodes.len() - 1)
+            && open.all(Lane::is_healthy)
+    }
+
+    fn connect(&mut self, index: usize) -> Outcome {
+        let Route { from, to, .. } = self.lanes[index].route;
+        let [sender, receiver] = [from, to].map(|node| self.nodes[node].incarnation);
+        self.connections += 1;
+        let number = self.connections;
+        self.nodes[from].open_session(number, to, receiver)?;
+        self.lanes[index].connection = Some(Shared::new(Connection {
+            number,
+            receiver,
+            sender: Sender::Standby,
+            has_receiver: true,
+            sweep: self.nodes[from].cache.sweep_end(),
+            initial: self.nodes[from].committed.clone(),
+            ..Connection::default()
+        }));
+        self.note_change(from)?;
+        self.nodes[to].open_session(number, from, sender)?;
+        self.note_change(to)
+    }
+
+    /// Publishes a slice of the earlier commits, or tries to become the active sender.
+    fn activate(&mut self, index: usize) -> Outcome {
+        let route = self.lanes[index].route;
+        let Connection {
+            receiver, sweep, ..
+        } = *self.lanes[index].open();
+        let node = &mut *self.nodes[route.from];
+        if !node.cache.has_swept(sweep) {
+            node.publish_slice()?;
+            return self.note_change(route.from);
+        }
+        let has_rival = self.lanes[index ^ 1].is_active_for(receiver);
+        let lane = &mut self.lanes[index];
+        let missing = lane.open().initial.beyond(&node.published);
+        ensure!(
+            PUBLISHES_IN_TIME,
+            missing.is_empty(),
+            "the sweep for {route} ends without {missing}"
+        );
+        let has_started = node.replica.start_sending(receiver);
+        ensure!(
+            SENDS_EVERY_CHANGE,
+            has_started != has_rival,
+            "{route} must start exactly if no other connection sends"
+        );
+        lane.is_awake = has_started;
+        if has_started {
+            lane.open().sender = Sender::Active;
+        }
+        Ok(())
+    }
+
+    fn send(&mut self, index: usize) -> Outcome {
+        let lane = &mut self.lanes[index];
+        let route = lane.route;
+        let connection = lane.open();
+        if connection.sender == Sender::Standby {
+            return self.activate(index);
+        }
+        let peer = connection.receiver;
+        let node = &mut *self.nodes[route.from];
+        if let Traffic::Reply(reply) = std::mem::take(&mut connection.traffic) {
+            node.replica.replied(peer, &reply);
+        }
+        let was_drained = node.replica.is_drained();
+        let Ok(message) = node.replica.next_message(peer, &*node.storage);
+        let now = Arc::new(Snapshot {
+            table: node.published.clone(),
+            sources: node.sources_of(peer),
+        });
+        let depth = node.depth();
+        connection.depths |= 1 << depth;
+        let new_report = message.as_ref().and_then(report);
+        let is_report = new_report.is_some();
+        connection.last_report = new_report.or(connection.last_report.take());
+        if let Some(report) = &connection.last_report {
+            ensure!(
+                SENDS_EVERY_CHANGE,
+                node.is_current_report(report, peer),
+                "the report {report:?} on {route} is wrong or outdated"
+            );
+        }
+        let session = node.session(connection.number);
+        if is_report {
+            session.omitted.get_or_insert_default();
+        } else if let Some(Message::Compare(ranges)) = &message
+            && ranges.iter().all(|range| range.len == 0)
+        {
+            session.owes_pass = false;
+        }
+        let Some(message) = message else {
+            ensure!(
+                SENDS_EVERY_CHANGE,
+                !session.owes_pass,
+                "{route} makes no pass for a source that its receiver has lost"
+            );
+            ensure!(
+                SENDS_EVERY_CHANGE,
+                connection.last_depth == Some(depth),
+                "{route} is silent without reporting the depth {depth}"
+            );
+            if connection.has_receiver {
+                let owed = now.owed_to(&self.nodes[route.to]);
+                ensure!(
+                    SENDS_EVERY_CHANGE,
+                    owed.is_empty(),
+                    "{route} is silent without sending {owed}"
+                );
+            }
+            connection.earlier = now;
+            lane.is_awake = false;
+            return Ok(());
+        };
+        let claims_drained =
+            node.replica.is_drained() || (was_drained && message.entry_count() > 0);
+        ensure!(
+            SENDS_EVERY_CHANGE,
+            !claims_drained,
+            "{route} counts as drained before its last reply"
+        );
+        let mut snapshot = now;
+        if let Message::Merge { entries, depth } = &message {
+            let is_stored = entries
+                .iter()
+                .all(|(key, version)| !node.published.lacks(key, version));
+            let ascends = entries.iter().is_sorted_by(|left, right| left.0 < right.0);
+            ensure!(
+                COUNTED_EXACTLY_ONCE,
+                is_stored && ascends,
+                "{route} sends unsorted or unstored entries: {}",
+                Versions::of(entries)
+            );
+            if let Some(depth) = *depth {
+                ensure!(
+                    COMPLETE_HAS_ALL,
+                    connection.depths.unbounded_shr(depth.into()) & 1 == 1,
+                    "{route} reports the wrong depth {depth}"
+                );
+                connection.depths = 0;
+                connection.last_depth = Some(depth);
+                std::mem::swap(&mut snapshot, &mut connection.earlier);
+            }
+        } else if !is_report {
+            node.try_losing_sources(peer, &snapshot.sources)?;
+            connection.earlier = Arc::clone(&snapshot);
+            self.is_steady = false;
+        }
+        connection.traffic = Traffic::Message(Arc::new(message), snapshot);
+        Ok(())
+    }
+
+    fn deliver(&mut self, index: usize) -> Outcome {
+        let route = self.lanes[index].route;
+        let connection = self.lanes[index].open();
+        let Traffic::Message(message, sender) =
+            std::mem::replace(&mut connection.traffic, Traffic::Lost)
+        else {
+            unreachable!("a message is in flight")
+        };
+        if let Message::Merge { entries, .. } = &*message {
+            let [from, to] = [route.from, route.to].map(|node| &self.nodes[node]);
+            let is_first_copy = |(key, version): (&str, _)| {
+                key.ends_with(&*from.writer) && to.published.lacks(key, version)
+            };
+            ensure!(
+                SENT_ONCE,
+                !self.is_steady || entries.iter().all(is_first_copy),
+                "{route} repeats some of {}",
+                Versions::of(entries)
+            );
+        }
+        let node = &mut *self.nodes[route.to];
+        let reply = node.receive(connection.number, &message)?;
+        match &*message {
+            Message::Compare(ranges) if report(&message).is_none() => {
+                let expected = Vec::from_iter(
+                    ranges
+                        .iter()
+                        .map(|range| sender.differs(range, &node.published)),
+                );
+                ensure!(
+                    COMPARISONS_ARE_EXACT,
+                    reply == expected,
+                    "the ranges on {route} differ as {reply:?}, expected {expected:?}"
+                );
+            }
+            Message::Merge { depth: Some(_), .. } => {
+                let mut owed = sender.owed_to(node);
+                owed.join(&std::mem::take(&mut connection.initial).beyond(&node.published));
+                ensure!(
+                    COMPLETE_HAS_ALL,
+                    owed.is_empty(),
+                    "{route} reports a depth before it has sent {owed}"
+                );
+            }
+            _ => {}
+        }
+        if !connection.is_broken {
+            connection.traffic = Traffic::Reply(reply);
+        }
+        self.note_change(route.to)
+    }
+}

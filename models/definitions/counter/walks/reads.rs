@@ -1,0 +1,213 @@
+//! Compares the reads, the listings and the status of a node with its reference.
+
+use concord_systems::counter::DataKey;
+use concord_systems::counter::transfer::{Incarnation, Listing, Message, Replica};
+
+use super::deployment::path;
+use super::node::Node;
+use super::properties::{Outcome, ensure};
+use super::reference::{DIRECTIONS, StoreKey, store_key};
+use super::sessions::report;
+use crate::counter::node::host::{address, summary};
+
+impl Node {
+    pub(super) fn expected_sums(&self, path: &str) -> [u128; 2] {
+        let committed = self.committed.sums(path);
+        let staged = self.staged.sums(path);
+        [committed[0] + staged[0], committed[1] + staged[1]]
+    }
+
+    pub(super) fn check_sums(&self, path: &str, sums: [u128; 2]) -> Outcome {
+        let expected = self.expected_sums(path);
+        ensure!(
+            READS_ARE_EXACT,
+            sums == expected,
+            "{} reads the increments and decrements {sums:?} of /{path}, expected {expected:?}",
+            self.name()
+        );
+        Ok(())
+    }
+
+    /// Reads a counter, and returns whether the node answered.
+    pub(super) fn read(&mut self, path: &str) -> Outcome<bool> {
+        let key = DataKey::new(path);
+        if self.replica.refuses_read(&key) {
+            ensure!(
+                READS_ARE_EXACT,
+                self.replica.is_repairing(),
+                "{} refuses a read without a repair",
+                self.name()
+            );
+            return Ok(false);
+        }
+        let mut sums = self
+            .cache
+            .get(key.as_str())
+            .and_then(|cached| cached.sums());
+        if sums.is_none() {
+            self.make_room()?;
+            if !self.cache.is_absent(&key) {
+                let Ok(cached) = self.cache.fetch(&key, true, &*self.storage);
+                sums = Some(cached.sums().expect("the sums were requested"));
+            }
+        }
+        self.check_sums(path, sums.unwrap_or_default())?;
+        Ok(true)
+    }
+
+    /// Lists the counters, and reads each from the cache and from the table.
+    pub(super) fn list(&mut self) -> Outcome {
+        let name = self.name();
+        self.check_pass()?;
+        self.try_counts()?;
+        let page_len = self.deployment.scale;
+        let mut listed = Vec::new();
+        let mut cursor = Some(String::new());
+        while let Some(current) = cursor {
+            let Ok(page) = Listing::read(&*self.storage, &current, page_len);
+            ensure!(
+                READS_ARE_EXACT,
+                page.next.as_ref().is_none_or(|next| *next > current),
+                "the listing of {name} stalls at {current}"
+            );
+            listed.extend(page.paths);
+            cursor = page.next;
+        }
+        let mut stored = 0;
+        let mut counted = 0;
+        for path in (0..self.deployment.keys).map(path) {
+            let expected = self.published.sums(&path);
+            let key = DataKey::new(&path);
+            let sums = DIRECTIONS
+                .map(|direction| Replica::<u64>::exact_sum(&*self.storage, direction, &key));
+            ensure!(
+                READS_ARE_EXACT,
+                sums == expected.map(Ok),
+                "the table of {name} does not sum /{path} to {expected:?}"
+            );
+            let is_stored = expected != [0; 2];
+            let is_counted = self.expected_sums(&path) != [0; 2];
+            let is_new = is_counted && self.committed.sums(&path) == [0; 2];
+            let is_listed = listed.iter().any(|other| *other == path);
+            let is_listed_as_new = self.cache.new_paths().any(|other| other == path);
+            // A cache that lacks counters may not know that a staged one is new.
+            let is_exact = is_listed == is_stored
+                && (is_listed_as_new == is_new || (is_new && !self.cache.has_all()));
+            ensure!(
+                READS_ARE_EXACT,
+                is_exact,
+                "{name} lists /{path} as stored: {is_listed}, and as new: {is_listed_as_new}"
+            );
+            stored += u64::from(is_stored);
+            counted += usize::from(is_counted);
+        }
+        let Ok(count) = Listing::count(&*self.storage, page_len);
+        ensure!(
+            READS_ARE_EXACT,
+            count == stored,
+            "{name} finds {count} of {stored} stored counters"
+        );
+        ensure!(
+            READS_ARE_EXACT,
+            !self.cache.has_all() || self.cache.counters() == counted,
+            "the cache of {name} miscounts its {counted} counters"
+        );
+        // Cached counters go first, since the other reads evict them.
+        for path in (0..self.deployment.keys).map(path) {
+            if let Some(sums) = self.cache.get(&path).and_then(|cached| cached.sums()) {
+                self.check_sums(&path, sums)?;
+            }
+        }
+        (0..self.deployment.keys).try_for_each(|key| self.read(&path(key)).map(drop))
+    }
+
+    /// Counts every key in a copy of the cache, which must continue each sub-counter.
+    pub(super) fn try_counts(&self) -> Outcome {
+        let mut cache = (*self.cache).clone();
+        for path in (0..self.deployment.keys).map(path) {
+            let Ok(mut cached) = cache.fetch(&DataKey::new(&path), false, &*self.storage);
+            for direction in DIRECTIONS {
+                let key = store_key(direction, &path, &self.writer);
+                let total = self.committed.get(&key).total + self.staged.get(&key).total;
+                ensure!(
+                    COUNTED_EXACTLY_ONCE,
+                    cached.add(direction, 1) == total.saturating_add(1),
+                    "{} would not count /{path} on from {total}",
+                    self.name()
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs a pass of a copy of the replica to a peer for which every range differs. A node that has just started on
+    /// equal entries has kept no digest, and must agree with each one.
+    fn check_pass(&self) -> Outcome {
+        const PEER: Incarnation = Incarnation::MAX;
+        let mut sender = (*self.replica).clone();
+        let Ok(mut fresh) =
+            Replica::open(sender.config().clone(), Default::default(), &*self.storage);
+        fresh.set_summary(summary(self.published.iter_from("")));
+        sender.start_sending(PEER);
+        let mut unsent = self.published.iter_from("").peekable();
+        // Each entry takes at most a coarse range, a fine range and a merge.
+        for _ in 0..3 * (self.published.0.len() + 1) {
+            let Ok(Some(message)) = sender.next_message(PEER, &*self.storage) else {
+                break;
+            };
+            if let Message::Merge { entries, .. } = &message {
+                for entry in entries.iter() {
+                    unsent.next_if(|next| *next == entry);
+                }
+            } else if report(&message).is_none() {
+                let Ok((_, reply)) = fresh.receive(("", 0, PEER), message, &*self.storage, address);
+                ensure!(
+                    COMPARISONS_ARE_EXACT,
+                    !reply.contains(&true),
+                    "{} keeps an outdated digest",
+                    self.name()
+                );
+            }
+            // A range that a reply omits counts as different.
+            sender.replied(PEER, &Vec::new());
+        }
+        ensure!(
+            SENDS_EVERY_CHANGE,
+            unsent.peek().is_none(),
+            "a pass of {} skips {:?}",
+            self.name(),
+            unsent.peek()
+        );
+        Ok(())
+    }
+
+    /// Checks the conditions that hold between any two steps of a running node.
+    pub(super) fn check_status(&self) -> Outcome {
+        let name = self.name();
+        ensure!(
+            COUNTED_EXACTLY_ONCE,
+            (self.cache.staged_bytes() == 0) == self.staged.is_empty(),
+            "{name} misjudges the size of its staged counts {}",
+            self.staged
+        );
+        let is_published = self.committed.0.values().eq(self.published.0.values());
+        ensure!(
+            PUBLISHES_IN_TIME,
+            self.has_unpublished() != is_published,
+            "{name} misjudges the size of its unpublished counts {}",
+            self.committed.beyond(&self.published)
+        );
+        for (key, version) in self.storage.store.destroyed.iter_from("") {
+            let path = StoreKey::parse(key).path;
+            let is_safe = !self.committed.lacks(key, version)
+                || self.replica.refuses_read(&DataKey::new(path));
+            ensure!(
+                READS_SURVIVE_DAMAGE,
+                is_safe,
+                "{name} answers reads of /{path} during the repair of {}",
+                self.storage.store.destroyed
+            );
+        }
+        self.check_completeness().map(drop)
+    }
+}

@@ -1,0 +1,232 @@
+//! Opens a store after a stop, and compares the recovered records with those that were appended.
+
+use concord_systems::counter::transfer::{KeyRange, Rebuild, Replay};
+use concord_systems::counter::wal::{Recovered, Wal};
+
+use super::properties::{Outcome, ensure};
+use super::reference::Versions;
+use super::store::{DATABASE_LENS, History, LAYOUT, POWER_FAILURES, Store};
+
+impl History {
+    /// Returns whether damage and a second fault may have removed the end of the log or its anchors unnoticed.
+    fn has_two_faults(&self) -> bool {
+        self.damages + usize::from(self.has_lost_power) > 1
+    }
+
+    fn check(&self, recovered: &Recovered, folded: usize) -> Outcome {
+        let is_refused = recovered.damage().is_some();
+        let has_discarded = recovered.discarded() > 0;
+        let is_alarmed = is_refused || (recovered.torn().is_some() && !self.has_lost_power);
+        ensure!(
+            CRASH_IS_NOT_DAMAGE,
+            !is_alarmed || self.damages > 0,
+            "an undamaged log reports {} lost and {} discarded records",
+            recovered.lost(),
+            recovered.discarded()
+        );
+        let payload = |index: usize| {
+            self.records
+                .get(index)
+                .map(|appended| appended.record.bytes())
+        };
+        let is_intact = |index: usize| recovered.all().any(|found| Some(found) == payload(index));
+        let broken = (folded..self.durable)
+            .filter(|index| !is_intact(*index))
+            .count();
+        ensure!(
+            RECORDS_SURVIVE,
+            broken <= self.damages,
+            "{broken} synced records are missing after {} flipped bits",
+            self.damages
+        );
+        if is_refused && recovered.lost() > 0 {
+            return Ok(());
+        }
+        let mut end = folded;
+        for found in recovered.unfolded() {
+            ensure!(
+                RECORDS_APPLY_ONCE,
+                Some(found) == payload(end),
+                "recovery returns another record than number {}",
+                end + 1
+            );
+            end += 1;
+        }
+        ensure!(
+            RECORDS_APPLY_ONCE,
+            recovered.checkpoint().folded == end as u64,
+            "the checkpoint does not end at record {end}"
+        );
+        let required = match self.damages {
+            0 if self.has_lost_power => self.durable,
+            0 => self.written,
+            _ if self.has_two_faults() => 0,
+            _ if has_discarded => self.synced,
+            _ => self.written,
+        };
+        ensure!(
+            RECORDS_SURVIVE,
+            end >= required,
+            "the store opens with {end} of {required} records"
+        );
+        for index in (end..self.records.len()).filter(|index| is_intact(*index)) {
+            let is_excused = index > end && has_discarded && !self.records[index].follows_synced;
+            ensure!(
+                RECORDS_SURVIVE,
+                is_excused,
+                "the store opens with {end} records, although record {} is intact",
+                index + 1
+            );
+        }
+        Ok(())
+    }
+
+    /// Decodes payloads in small batches, and compares the result with the contents that they were appended with.
+    fn replay(&self, payloads: &[&[u8]]) -> Outcome<Versions> {
+        let mut expected = Versions::default();
+        let mut expected_local = Vec::new();
+        for appended in self
+            .records
+            .iter()
+            .filter(|appended| payloads.contains(&appended.record.bytes()))
+        {
+            expected.join(&appended.entries);
+            expected_local.extend(appended.local.clone());
+        }
+        let mut entries = Versions::default();
+        let mut local = Vec::new();
+        let mut rest = payloads.iter().copied();
+        while rest.len() > 0 {
+            let batch = Replay::decode_batch(&mut rest, 6).unwrap_or_default();
+            for (key, version) in batch.entries.iter() {
+                entries.0.insert(key.into(), version);
+            }
+            local.extend(batch.local);
+        }
+        ensure!(
+            COUNTED_EXACTLY_ONCE,
+            entries == expected,
+            "the log replays {entries}, expected {expected}"
+        );
+        ensure!(
+            RECORDS_APPLY_ONCE,
+            local == expected_local,
+            "the log replays other actions than were appended"
+        );
+        Ok(entries)
+    }
+}
+
+impl Store {
+    /// Opens the log, and returns its checked records.
+    pub(super) fn read_log(&mut self) -> Outcome<Option<Recovered>> {
+        self.wal = self.file.run(|file| Wal::open(file, LAYOUT))?;
+        let len = self.found_len();
+        ensure!(
+            DATABASE_IS_SEPARATE,
+            self.lens.contains(&len) || self.history.has_two_faults(),
+            "the database finds {len} bytes, but has set {}",
+            self.lens[0]
+        );
+        let Some(checkpoint) = self.database.checkpoint else {
+            ensure!(
+                DATABASE_IS_SEPARATE,
+                self.wal.is_none(),
+                "a removed log has an anchor"
+            );
+            return Ok(None);
+        };
+        let recovered = self
+            .file
+            .run(|file| Recovered::read(file, LAYOUT, self.wal.as_ref(), checkpoint))?;
+        self.history.check(&recovered, checkpoint.folded as usize)?;
+        let is_exposed = self.wal.is_none() && recovered.unfolded().next().is_some();
+        ensure!(
+            DATABASE_IS_SEPARATE,
+            !is_exposed || recovered.damage().is_some(),
+            "a log without an anchor is left to the database"
+        );
+        Ok(Some(recovered))
+    }
+
+    /// Checks the recovery of copies of this store, each with one more fault. A walk itself can take only one of them.
+    pub(super) fn try_faults(&self) -> Outcome {
+        if self.database.checkpoint.is_none() {
+            return Ok(());
+        }
+        for kept in POWER_FAILURES {
+            let mut copy = self.clone();
+            copy.lose_power(kept);
+            copy.read_log()?;
+        }
+        for offset in self.log_offsets() {
+            let mut copy = self.clone();
+            copy.damage_log(offset);
+            copy.read_log()?;
+        }
+        Ok(())
+    }
+
+    fn found_len(&self) -> u64 {
+        self.wal
+            .as_ref()
+            .map_or(self.file.disk.cached.len() as u64, Wal::database_len)
+    }
+
+    /// Folds and removes the log that a crash left, or rebuilds a damaged store.
+    pub(super) fn recover(&mut self) -> Outcome {
+        let recovered = self.read_log()?;
+        let has_damaged_log = recovered.as_ref().and_then(Recovered::damage).is_some();
+        if has_damaged_log || self.database.has_damaged_ranges || !self.database.gaps.is_empty() {
+            return self.rebuild(recovered.as_ref());
+        }
+        if let Some(wal) = &mut self.wal {
+            self.file.run(|file| wal.adopt(file))?;
+        }
+        self.lens = [self.found_len(); 2];
+        if let Some(recovered) = recovered {
+            let entries = self.history.replay(&Vec::from_iter(recovered.unfolded()))?;
+            // The loss of any later record was excused, and must not count against the next recovery.
+            let end = recovered.checkpoint().folded as usize;
+            let History {
+                written,
+                durable,
+                synced,
+                ..
+            } = &mut self.history;
+            for count in [written, durable, synced] {
+                *count = end.min(*count);
+            }
+            self.resize(DATABASE_LENS[end % DATABASE_LENS.len()])?;
+            self.fold(&entries, Some(recovered.checkpoint()))?;
+        }
+        self.remove_log()
+    }
+
+    fn rebuild(&mut self, recovered: Option<&Recovered>) -> Outcome {
+        let Self {
+            mut database,
+            mut destroyed,
+            history,
+            ..
+        } = std::mem::replace(self, Self::new());
+        if let Some(recovered) = recovered {
+            database
+                .entries
+                .join(&history.replay(&Vec::from_iter(recovered.all()))?);
+            if recovered.lost() + recovered.discarded() > 0 {
+                database.gaps.push(KeyRange::default());
+                for appended in &history.records {
+                    destroyed.join(&appended.entries);
+                }
+            }
+        }
+        let pending = (!database.has_damaged_ranges).then_some(database.lost);
+        let plan = Rebuild::plan(pending, database.gaps, None);
+        self.destroyed = destroyed.beyond(&database.entries);
+        self.database.entries = database.entries;
+        self.database.lost = plan.lost;
+        self.database.ticket = database.ticket.filter(|_| plan.keeps_ticket);
+        Ok(())
+    }
+}
