@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 pub struct Epoch {
     /// A nonzero random number, drawn when the store is opened.
     pub id: u64,
-    /// The cursor of each bin at the start of the epoch.
+    /// The cursor of each bin at the start of the epoch, or zeros if the previous epoch did not end with a clean close.
     pub cursors: Vec<u64>,
 }
 

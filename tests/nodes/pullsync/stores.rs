@@ -57,6 +57,22 @@ fn lost_or_restored_store_replicates_new_chunks_to_its_peer() {
 }
 
 #[test]
+fn only_a_store_that_was_shut_down_vouches_for_its_ids() {
+    for (is_killed, vouched) in [(false, 6), (true, 0)] {
+        let home = Home::new();
+        let (mut source, _) = home.source();
+        generate(&mut source, 6, 1);
+        if is_killed {
+            source.kill();
+        } else {
+            source.close();
+        }
+        let epochs = home.left("source", SOURCE).epochs().expect("readable");
+        assert_eq!(epochs[1].cursors.iter().sum::<u64>(), vouched);
+    }
+}
+
+#[test]
 fn a_node_pulls_from_a_peer_and_its_clone_and_warns() {
     let home = Home::new();
     pull(&home, 1, 6, 6);

@@ -13,7 +13,8 @@ use concord_adapters::Error;
 use concord_adapters::pullsync::{ChunkStore, Synced};
 use concord_systems::pullsync::limits::{BINS, MAX};
 use concord_systems::pullsync::{
-    Address, Batches, Chunk, Disk, Epoch, IntervalSet, Mode, Real, Storage, StoreError, Strategies,
+    Address, Batches, Chunk, Disk, Epoch, IntervalSet, Mode, Neighbour, Puller, Real, Storage,
+    StoreError, Strategies,
 };
 use proptest::collection::vec;
 use proptest::option;
@@ -268,6 +269,43 @@ fn first_release_store_opens_and_gains_epochs() {
     // The old store does not record which batches it accepted.
     store.accept(&batches(&[1])).expect("it is noted");
     assert_eq!(store.intervals(&peer, 7), Ok(Some(sealed)));
+}
+
+/// Returns the bins whose sets a peer deletes when it fetches the store's cursors.
+fn reset_bins(peer: &mut Disk<Real>, store: &ChunkStore) -> Vec<u8> {
+    let mut puller = Puller::with_bins(BINS);
+    let neighbour = Neighbour {
+        peer: OVERLAY,
+        order: 0,
+    };
+    puller.change(peer, 0, &[neighbour]).unwrap();
+    let (cursors, epochs) = (store.cursors().unwrap(), store.epochs().unwrap());
+    puller
+        .cursors_since(peer, OVERLAY, Some(&cursors), &epochs)
+        .unwrap()
+        .reset
+}
+
+#[test]
+#[cfg(unix)]
+fn peer_unseals_a_deleted_chunk_that_a_snapshot_restores_but_not_after_a_restart() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let [file, snapshot] = ["chunks.redb", "snapshot.redb"].map(|name| folder.path().join(name));
+    // The record of this clean close must not vouch for the next epoch.
+    open(&file).close().expect("it did not fail");
+    let mut store = open(&file);
+    store
+        .put(Mode::Upload, &[small(1), small(2)])
+        .expect("it is stored");
+    std::fs::copy(&file, &snapshot).expect("the lock is advisory");
+    store.delete(&small(1).address).expect("it is there");
+    let mut peer = Disk::of(Address([1; 32]));
+    reset_bins(&mut peer, &store);
+    peer.set_intervals(&OVERLAY, 7, &set(&[(1, 2)])).unwrap();
+    store.close().expect("it did not fail");
+
+    assert!(reset_bins(&mut peer.clone(), &open(&file)).is_empty());
+    assert_eq!(reset_bins(&mut peer, &open(&snapshot)), [7]);
 }
 
 fn batches(firsts: &[u8]) -> Batches {

@@ -371,9 +371,9 @@ impl Node {
             shared.connections.close();
             let _ = timeout(shared.limits.shutdown, shared.connections.wait()).await;
         });
-        let synced = shared.shell.inspect(|_, store| store.sync());
         self.runtime.shutdown_timeout(self.shared.limits.shutdown);
-        Ok(synced?)
+        // The epoch ends only when no task is left to serve a peer.
+        Ok(shared.shell.inspect(|_, store| store.end_epoch())?)
     }
 }
 

@@ -31,7 +31,7 @@ use smol_str::format_smolstr;
 use crate::cluster::ClusterName;
 use crate::database::file::{self, Kind, begin};
 use crate::database::monitor::Monitor;
-use crate::database::schema::{Flaw, read_cluster, write_cluster};
+use crate::database::schema::{Flaw, META, read_cluster, write_cluster};
 use crate::error::Error;
 use crate::integrity::Damage;
 
@@ -72,6 +72,10 @@ const AGAIN: &str = "again";
 
 /// The ID and initial cursors of the latest epochs, by an increasing sequence number.
 const EPOCHS: TableDefinition<'_, u64, (u64, Bins)> = TableDefinition::new("epochs");
+
+/// The key of the record in [`META`] that holds the ID of the last epoch that ended with a clean close. An earlier
+/// release ignores the record, and outdates it by beginning an epoch.
+const CLOSED_EPOCH: &str = "closed epoch";
 
 /// The latest epoch of each peer that reported one.
 const MET: TableDefinition<'_, &Hash, u64> = TableDefinition::new("epochs of peers");
@@ -282,14 +286,14 @@ impl ChunkStore {
         })
     }
 
-    /// Closes the file cleanly, so that reopening it needs no repair.
+    /// Closes the file cleanly, so that reopening it needs no repair, and peers keep their interval sets.
     ///
     /// # Errors
     /// If syncing or closing fails. All puts are still durable.
     pub fn close(self) -> Result<(), Error> {
         let synced = match self.refuse_if_failed() {
             Err(_) => Ok(()),
-            Ok(()) => self.sync().map_err(|error| error.to_string()),
+            Ok(()) => self.end_epoch().map_err(|error| error.to_string()),
         };
         let closed = synced.and_then(|()| self.redb.close().map_err(|error| error.to_string()));
         closed.map_err(|cause| Error::InDoubt {
@@ -304,6 +308,19 @@ impl ChunkStore {
     /// If the sync fails. All puts are still durable.
     pub fn sync(&self) -> Result<(), StoreError> {
         self.commit(|| Ok(begin(&self.redb, Durability::Immediate)?.commit()?))
+    }
+
+    /// Syncs, and records that the file holds its whole epoch (spec 3.2). No peer may be served afterwards.
+    pub(super) fn end_epoch(&self) -> Result<(), StoreError> {
+        self.commit(|| {
+            let to = begin(&self.redb, Durability::Immediate)?;
+            if let Some((_, epoch)) = to.open_table(EPOCHS)?.last()? {
+                let (id, _) = epoch.value();
+                to.open_table(META)?
+                    .insert(CLOSED_EPOCH, &id.to_be_bytes()[..])?;
+            }
+            Ok(to.commit()?)
+        })
     }
 
     /// Runs a transaction that changes no chunk, and stops the store if it fails.
@@ -538,7 +555,7 @@ impl Storage<Real> for ChunkStore {
     }
 }
 
-/// Begins an epoch at the current cursors, and returns the number of indexed chunks in each bin.
+/// Begins an epoch, and returns the number of indexed chunks in each bin.
 fn begin_epoch(
     redb: &redb::Database,
     id: u64,
@@ -559,6 +576,13 @@ fn begin_epoch(
             entries[usize::from(entry?.0.value().0)] += 1;
         }
         let mut epochs = to.open_table(EPOCHS)?;
+        if let Some((_, previous)) = epochs.last()?
+            && !was_closed(&to, previous.value().0)?
+        {
+            // The file may be a copy of a running store, which went on to remove chunks. Peers may have sealed their
+            // IDs as holes, so the epoch vouches for no ID.
+            cursors = Bins::default();
+        }
         let last = epochs.last()?.map_or(0, |(number, _)| number.value());
         epochs.insert(last + 1, (id, cursors))?;
         while epochs.len()? > limits::EPOCHS as u64 {
@@ -568,6 +592,13 @@ fn begin_epoch(
     }
     to.commit()?;
     Ok(entries)
+}
+
+/// Returns whether the epoch with this ID ended with a clean close.
+fn was_closed(to: &WriteTransaction, epoch: u64) -> Result<bool, redb::Error> {
+    let meta = to.open_table(META)?;
+    let closed = meta.get(CLOSED_EPOCH)?;
+    Ok(closed.is_some_and(|id| id.value() == epoch.to_be_bytes()))
 }
 
 impl fmt::Debug for ChunkStore {
