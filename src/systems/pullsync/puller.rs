@@ -279,6 +279,15 @@ impl<S: Space> Puller<S> {
         Ok(starts)
     }
 
+    /// Marks every worker as failed, so that the next topology change starts it.
+    pub(super) fn fail_all(&mut self) {
+        self.tracked.change_each(|tracked| {
+            tracked
+                .bins
+                .change_each(|workers| *workers = Workers::FAILED)
+        });
+    }
+
     /// Records a worker's outcome, whatever its state. Has no effect if its bin is not active.
     pub fn worker_done(&mut self, peer: S::Peer, bin: u8, worker: Worker, outcome: Outcome) {
         let tracked = self.tracked.get_mut(&peer);

@@ -8,9 +8,9 @@ use concord_systems::pullsync::strategy::{
 };
 use concord_systems::pullsync::wire::Kind;
 use concord_systems::pullsync::{
-    CursorsError, Delivery, Disk, ExchangeError, Exchanged, Failure, Input, IntervalSet, Message,
-    Mode, Neighbour, Output, Protocol, Purpose, Range, Reason, SealError, State, Storage as _,
-    StoreError, Strategies, Worker, WorkerState, Write,
+    Chunk, CursorsError, Delivery, Disk, ExchangeError, Exchanged, Failure, Input, IntervalSet,
+    Message, Mode, Neighbour, Output, Placed, Protocol, Purpose, Range, Reason, Scan, SealError,
+    State, Storage, StoreError, Strategies, Worker, WorkerState, Write,
 };
 
 use super::network::{Net, Stream, chunk, settings};
@@ -980,5 +980,64 @@ fn eviction_keeps_received_chunks_except_evicted_ones() {
     assert_eq!(
         [0x21, 0x22, 0x23].map(|address| rig.has(address)),
         [false, true, false]
+    );
+}
+
+/// A store that deletes its interval sets, and fails every read of them.
+struct UnreadableSets;
+
+impl Storage<Net> for UnreadableSets {
+    fn has(&self, _: &u8) -> Result<bool, StoreError> {
+        Ok(false)
+    }
+    fn chunk(&self, _: &u8) -> Result<Option<Chunk<Net>>, StoreError> {
+        Ok(None)
+    }
+    fn scan(&self, bin: u8, from: u64, to: u64, limit: usize) -> Result<Scan<Net>, StoreError> {
+        Unreadable.scan(bin, from, to, limit)
+    }
+    fn cursors(&self) -> Result<Vec<u64>, StoreError> {
+        Ok(Vec::new())
+    }
+    fn put(&mut self, mode: Mode, chunks: &[Chunk<Net>]) -> Result<Vec<Placed>, StoreError> {
+        Unreadable.put(mode, chunks)
+    }
+    fn delete(&mut self, _: &u8) -> Result<bool, StoreError> {
+        Ok(true)
+    }
+    fn intervals(&self, _: &u8, _: u8) -> Result<Option<IntervalSet>, StoreError> {
+        Err(StoreError("unreadable".into()))
+    }
+    fn set_intervals(&mut self, _: &u8, _: u8, _: &IntervalSet) -> Result<(), StoreError> {
+        Ok(())
+    }
+    fn reset_intervals(&mut self, _: Option<&u8>, _: Option<u8>) -> Result<u64, StoreError> {
+        Ok(1)
+    }
+    fn remove_intervals(&mut self, _: &u8, _: u8) -> Result<bool, StoreError> {
+        Ok(true)
+    }
+}
+
+#[test]
+fn finished_worker_is_retried_after_a_read_fails_during_an_eviction() {
+    let mut rig = Rig::new(CORRECT);
+    rig.seals(1, 3);
+    rig.change(2, &[1]);
+    rig.cursor(1, 3);
+    let mut node = rig.state.node().clone();
+    assert_eq!(
+        node.puller().worker(&1, 2, Worker::Hist),
+        Some(WorkerState::Finished)
+    );
+    let addresses = vec![0x21];
+    node.step(
+        &mut UnreadableSets,
+        Input::Evict { addresses },
+        &mut Vec::new(),
+    );
+    assert_eq!(
+        node.puller().worker(&1, 2, Worker::Hist),
+        Some(WorkerState::Failed)
     );
 }

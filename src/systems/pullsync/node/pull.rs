@@ -62,8 +62,11 @@ impl<S: Space> Node<S> {
     pub(super) fn start_over(&mut self, host: &mut impl Host<S>) {
         match self.puller.restart(host.storage()) {
             Ok(starts) => self.open(host, starts),
-            // The workers were stopped, and the next change starts them.
-            Err(error) => host.emit(failed(error)),
+            Err(error) => {
+                // Finished workers have lost their sets too, and the next change starts only failed ones.
+                self.puller.fail_all();
+                host.emit(failed(error));
+            }
         }
     }
 
