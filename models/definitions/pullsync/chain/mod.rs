@@ -72,7 +72,7 @@ pub fn models() -> Vec<Precompiled<impl Checkable>> {
     ]
 }
 
-/// Returns a correct chain whose properties are those that `variants` violate.
+/// Returns the correct chain of a model with these variants.
 fn chain(
     nodes: u8,
     max_page: usize,

@@ -30,18 +30,37 @@ const FAIR: Fairness = Fairness {
 /// The witness of every property that declares no other.
 const DEFAULT_WITNESS: &str = "replicated_everywhere";
 
-/// Returns the properties that the chain's variants violate, and the witnesses that its bounds can reach.
+/// Returns the properties that apply, and the witnesses that the chain's bounds can reach.
 pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     let named = named_properties(cluster).into_iter();
     let mut properties = Vec::from_iter(named.map(Stated::named_in_spec));
     properties.extend(unnamed_invariants());
-    let claimed = &cluster.protocol.claimed;
-    properties.retain(|property| claimed.contains(&property.claim.name));
+    properties.retain(|property| applies(cluster, property.claim.name));
     for property in &mut properties {
+        property
+            .witness
+            .take_if(|witness| *witness == "sealed_out_of_order" && !seals_out_of_order(cluster));
         property.witness.get_or_insert(DEFAULT_WITNESS);
     }
     properties.extend(witnesses(cluster));
     properties
+}
+
+/// Returns whether the chain's workload meets the premise of a property.
+fn applies(cluster: &Cluster, property: &str) -> bool {
+    match property {
+        _ if cluster.protocol.claimed.contains(&property) => true,
+        // A stream that fails to open may be that of a cancel, which is then lost.
+        "cancel_ends_server" => !workload(cluster).any(|call| matches!(call, Call::Unreachable)),
+        "chain_replication" => cluster.protocol.held.iter().any(|(node, ..)| *node == 0),
+        _ => true,
+    }
+}
+
+/// Returns whether a live worker can overtake a historical one. Only the chains about replication upload the chunk
+/// that this takes.
+fn seals_out_of_order(cluster: &Cluster) -> bool {
+    cluster.protocol.claimed.contains(&"eventual_replication")
 }
 
 /// Returns the properties that the specification names.
@@ -228,7 +247,7 @@ fn witnesses(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             sets(state).any(|set| set.next(Some(set.last().max(1))).start < Some(set.last()))
         })
         .stated("An interval set has a gap below the range that the live worker sealed.")
-        .when(chain.claimed.contains(&"eventual_replication")),
+        .when(seals_out_of_order(cluster)),
         Claim::sometimes("converged_after_cut", |cluster, state| {
             state.left().damages < cluster.bounds.faults.damages && converged(cluster, state)
         })

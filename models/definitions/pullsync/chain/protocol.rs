@@ -47,7 +47,7 @@ pub struct Chain {
     pub forgeries: &'static [Forgery],
     /// Whether stores keep epochs. Without them, nodes behave as in an earlier release.
     pub epochs: bool,
-    /// The names of the properties to check: those that some variant violates.
+    /// The names of the properties that some variant violates. The others are checked too.
     pub claimed: Vec<&'static str>,
     /// Whether liveness properties assume fairness.
     pub fair: bool,
