@@ -42,6 +42,7 @@ pub fn walks(system: &System) -> Option<check::Named> {
         "causal" => sampled(definitions::causal::walks::model()),
         "catalog" => sampled(definitions::catalog::walks::model()),
         "counter" => sampled(definitions::counter::walks::model()),
+        "pullsync" => sampled(definitions::pullsync::walks::model()),
         _ => return None,
     })
 }

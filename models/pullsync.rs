@@ -1,6 +1,8 @@
 //! The registry entry of pullsync.
 
-use concord_model_definitions::pullsync::{damage, intervals, large_intervals, stream, wire};
+use concord_model_definitions::pullsync::{
+    damage, intervals, large_intervals, stream, walks, wire,
+};
 use concord_model_definitions::replay;
 
 use crate::checking;
@@ -24,6 +26,7 @@ const CORE: &str = "Checks the current core, `pullsync::Node` or a part of it, w
 fn models() -> Vec<Box<dyn Subject>> {
     let groups = [
         checking(CORE, chain::models()),
+        checking(CORE, [walks::bins::model()]),
         checking(CORE, [damage::model()]),
         checking(CORE, [stream::model()]),
         checking(CORE, [intervals::model()]),
@@ -81,7 +84,7 @@ const NOT_EXPRESSIBLE: &[NotExpressible] = &[
     },
     NotExpressible {
         id: "D45",
-        reason: "Requires one-digit and two-digit bin numbers, but the models have two bins. A \
+        reason: "Requires one-digit and two-digit bin numbers, but the models have at most four bins. A \
             test of the storage contract covers all bins.",
     },
 ];

@@ -1,5 +1,5 @@
-//! Models of pullsync: chains of nodes, a server with damaged records, one exchange at the byte level, and the interval
-//! set data structure.
+//! Models of pullsync: chains of nodes, a server with damaged records, one exchange at the byte level, the interval
+//! set data structure, and walks of a whole cluster.
 
 pub mod chain;
 pub mod damage;
@@ -7,4 +7,5 @@ mod display;
 pub mod intervals;
 pub mod large_intervals;
 pub mod stream;
+pub mod walks;
 pub mod wire;

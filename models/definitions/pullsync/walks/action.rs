@@ -1,0 +1,385 @@
+//! The steps of `pullsync/walks`.
+
+use std::fmt::{self, Display};
+
+use concord_systems::pullsync::limits::EPOCHS;
+use concord_systems::pullsync::{Mode, Purpose, Worker};
+use serde::{Deserialize, Serialize};
+
+use crate::cluster::letter;
+
+/// The action kinds with their weights. A restart discards all exchanges, so it must be rarer than their steps.
+pub(super) const KINDS: &[(&str, u32)] = &[
+    ("focus", 300),
+    ("deliver", 500),
+    ("flush", 900),
+    ("settle", 250),
+    ("connect", 500),
+    ("notice", 150),
+    ("idle", 200),
+    ("retry", 100),
+    ("early_retry", 100),
+    ("upload", 150),
+    ("bulk_upload", 15),
+    ("put", 60),
+    ("delete", 60),
+    ("evict", 50),
+    ("depth", 40),
+    ("close", 10),
+    ("reopen", 150),
+    ("bad_record", 40),
+    ("backup", 50),
+    ("restart", 35),
+    ("many_restarts", 4),
+    ("upgrade", 60),
+    ("restore", 50),
+    ("lose_store", 20),
+    ("store_fault", 300),
+    ("refuse", 60),
+    ("timeout", 50),
+    ("disconnect", 50),
+    ("partition", 15),
+    ("forge", 80),
+    ("request", 150),
+];
+
+/// A step. Its first number is the acting or sending node, and the second is that node's peer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Action {
+    Focus(Focus),
+    Call(u8, Call),
+    Restart(u8, Restart),
+    Reopen(u8),
+    Idle(u8),
+    Retry(u8),
+    /// A retry before the network is silent, which fairness does not require.
+    EarlyRetry(u8),
+    Expire(u8),
+    Inject(Fault),
+    Deliver(u8, u8, Lane),
+    Timeout(u8, u8, Lane),
+    Refuse(u8, u8),
+    Flush(u8, u8),
+    Settle(u8, u8),
+    Connect(u8, u8),
+    Disconnect(u8, u8),
+    Notice(u8, u8),
+    Partition(u8, u8),
+    Join(u8, u8),
+    Forge(u8, u8, Forgery),
+    Request(u8, u8, Request),
+}
+
+/// The part of the cluster whose calls and faults are enabled. Listing all of them would take most of a step's time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Focus {
+    Node(u8),
+    Environment,
+}
+
+/// An event at a running node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Call {
+    Upload(u8),
+    UploadForeign,
+    UploadInvalid,
+    UploadZero,
+    PutLatest(Mode),
+    Restamp(Pick),
+    Delete(Pick),
+    Evict,
+    Depth(u8),
+    Close,
+    Damage(Pick, Damage),
+    Mend,
+    Snapshot,
+    /// A chunk that only a backup keeps, because no peer has pulled it before its deletion.
+    Mistake,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Pick {
+    Oldest,
+    Middle,
+    Newest,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Damage {
+    Corrupt,
+    Missing,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Restart {
+    Clean,
+    Kill,
+    PowerLoss,
+    Often,
+    AcceptBatch,
+    Upgrade,
+    Backup,
+    Restore,
+    LoseStore,
+    Rebuild,
+}
+
+impl Restart {
+    /// The number of restarts after which one more makes a store forget the epoch that its peers know.
+    pub(super) const OFTEN: usize = EPOCHS - 1;
+}
+
+/// The failure of a future operation of any node's store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) struct Fault {
+    pub(super) operation: Operation,
+    /// The number of such operations that succeed first.
+    pub(super) after: u8,
+    /// Whether the node crashes before the operation, instead of getting an error.
+    pub(super) crashes: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Operation {
+    Has,
+    Get,
+    Scan,
+    ReadCursors,
+    ReadEpochs,
+    ReadPeerEpoch,
+    ReadSet,
+    Put,
+    Delete,
+    Seal,
+    ResetSets,
+    RemoveSet,
+    SavePeerEpoch,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Forgery {
+    TopmostBelow,
+    TopmostAbove,
+    RepeatedHash,
+    ZeroHash,
+    InvalidChunk,
+    Unsolicited,
+    Omitted,
+    Repeated,
+    Overtaken,
+    FewerCursors,
+    MoreCursors,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Request {
+    BinZero,
+    EarlyWant,
+    ResetAfterWant,
+    CancelledFirst,
+    ShortWant,
+    InvalidBin,
+    InvertedRange,
+    EmptyRange,
+    OutOfTurn,
+    RepeatedCancel,
+}
+
+/// The streams of a link that have one purpose. Unlike a stream's ID, a lane keeps its meaning in a shrunk walk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Lane(pub(super) u8);
+
+impl Lane {
+    const FETCH: Self = Lane(0);
+    const CANCEL: Self = Lane(1);
+    pub(super) const FOREIGN: Self = Lane(15);
+
+    pub(super) fn of(purpose: Purpose) -> Self {
+        match purpose {
+            Purpose::Fetch => Lane::FETCH,
+            Purpose::Cancel { .. } => Lane::CANCEL,
+            Purpose::Pull { bin, worker, .. } => Lane(2 * bin + u8::from(worker == Worker::Live)),
+        }
+    }
+}
+
+impl Action {
+    pub(super) fn kind(self) -> &'static str {
+        match self {
+            Action::Call(_, call) => match call {
+                Call::Upload(..10) => "upload",
+                Call::Upload(_) => "bulk_upload",
+                Call::UploadForeign | Call::PutLatest(_) | Call::Restamp(_) => "put",
+                Call::UploadInvalid | Call::UploadZero | Call::Damage(..) | Call::Mend => {
+                    "bad_record"
+                }
+                Call::Delete(_) => "delete",
+                Call::Evict => "evict",
+                Call::Depth(_) => "depth",
+                Call::Close => "close",
+                Call::Snapshot | Call::Mistake => "backup",
+            },
+            Action::Restart(_, Restart::Often) => "many_restarts",
+            Action::Restart(_, Restart::Restore) => "restore",
+            Action::Restart(_, Restart::LoseStore | Restart::Rebuild) => "lose_store",
+            Action::Restart(_, Restart::Upgrade) => "upgrade",
+            Action::Restart(..) => "restart",
+            Action::Focus(_) => "focus",
+            Action::Reopen(_) => "reopen",
+            Action::Idle(_) => "idle",
+            Action::Retry(_) => "retry",
+            Action::EarlyRetry(_) => "early_retry",
+            Action::Inject(_) => "store_fault",
+            Action::Deliver(..) => "deliver",
+            Action::Expire(_) | Action::Timeout(..) => "timeout",
+            Action::Refuse(..) => "refuse",
+            Action::Flush(..) => "flush",
+            Action::Settle(..) => "settle",
+            Action::Connect(..) => "connect",
+            Action::Disconnect(..) => "disconnect",
+            Action::Notice(..) => "notice",
+            Action::Partition(..) | Action::Join(..) => "partition",
+            Action::Forge(..) => "forge",
+            Action::Request(..) => "request",
+        }
+    }
+
+    /// Returns the acting node and its peer. A local step has its node twice.
+    pub(super) fn nodes(self) -> Option<(u8, u8)> {
+        use Action::*;
+        match self {
+            Focus(_) | Inject(_) => None,
+            Call(node, _)
+            | Restart(node, _)
+            | Reopen(node)
+            | Idle(node)
+            | Retry(node)
+            | EarlyRetry(node)
+            | Expire(node) => Some((node, node)),
+            Deliver(node, peer, _)
+            | Timeout(node, peer, _)
+            | Refuse(node, peer)
+            | Flush(node, peer)
+            | Settle(node, peer)
+            | Connect(node, peer)
+            | Disconnect(node, peer)
+            | Notice(node, peer)
+            | Partition(node, peer)
+            | Join(node, peer)
+            | Forge(node, peer, _)
+            | Request(node, peer, _) => Some((node, peer)),
+        }
+    }
+}
+
+impl Display for Action {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (node, peer) = self.nodes().unwrap_or_default();
+        let (node, peer) = (letter(node), letter(peer));
+        match self {
+            Action::Focus(Focus::Node(node)) => write!(f, "the walk turns to {}", letter(*node)),
+            Action::Focus(Focus::Environment) => {
+                write!(f, "the walk turns to the disks and the network")
+            }
+            Action::Call(_, call) => write!(f, "{node} {call}"),
+            Action::Restart(_, restart) => write!(f, "{node} {restart}"),
+            Action::Reopen(_) => write!(f, "{node} ends its shutdown, and restarts"),
+            Action::Idle(_) => write!(f, "an idle timer of {node} fires"),
+            Action::Retry(_) | Action::EarlyRetry(_) => write!(f, "{node} retries"),
+            Action::Expire(_) => write!(f, "an exchange of {node} times out"),
+            Action::Inject(fault) => {
+                let effect = if fault.crashes {
+                    "crash its node"
+                } else {
+                    "fail"
+                };
+                write!(
+                    f,
+                    "{:?} will {effect} after {} more calls",
+                    fault.operation, fault.after
+                )
+            }
+            Action::Deliver(.., lane) => write!(f, "{peer} gets {node}'s next packet of {lane}"),
+            Action::Timeout(.., lane) => write!(f, "{node}'s packet of {lane} to {peer} times out"),
+            Action::Refuse(..) => write!(f, "{node} fails to open its streams to {peer}"),
+            Action::Flush(..) => write!(f, "{peer} gets all packets from {node}"),
+            Action::Settle(..) => {
+                write!(f, "{node} and {peer} exchange packets until none is left")
+            }
+            Action::Connect(..) => write!(f, "{node} and {peer} connect"),
+            Action::Disconnect(..) => write!(f, "the connection of {node} and {peer} breaks"),
+            Action::Notice(..) => write!(f, "{node} notices that {peer} is gone"),
+            Action::Partition(..) => write!(f, "{node} and {peer} are partitioned"),
+            Action::Join(..) => write!(f, "{node} and {peer} become neighbours"),
+            Action::Forge(.., forgery) => write!(f, "{node} forges a reply to {peer}: {forgery:?}"),
+            Action::Request(.., request) => write!(f, "{node} sends {peer} a request: {request:?}"),
+        }
+    }
+}
+
+impl Display for Call {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let word = |value: &dyn fmt::Debug| format!("{value:?}").to_lowercase();
+        match self {
+            Call::Upload(1) => write!(f, "uploads a chunk"),
+            Call::Upload(count) => write!(f, "uploads {count} chunks"),
+            Call::UploadForeign => write!(f, "uploads 2 chunks of a foreign batch"),
+            Call::UploadInvalid => write!(f, "uploads a chunk with invalid data"),
+            Call::UploadZero => write!(f, "uploads a chunk with the zero address"),
+            Call::PutLatest(mode) => write!(f, "puts the latest chunk in {} mode", word(mode)),
+            Call::Restamp(pick) => write!(f, "uploads its {} chunk with another stamp", word(pick)),
+            Call::Delete(pick) => write!(f, "deletes its {} chunk", word(pick)),
+            Call::Evict => write!(f, "evicts its middle and newest chunks"),
+            Call::Depth(depth) => write!(f, "sets its depth to {depth}"),
+            Call::Close => write!(f, "begins to shut down"),
+            Call::Damage(pick, damage) => {
+                write!(f, "reads its {} chunk as {}", word(pick), word(damage))
+            }
+            Call::Mistake => write!(
+                f,
+                "uploads 4 chunks, is backed up while it runs, and deletes one"
+            ),
+            Call::Mend => write!(f, "reads its damaged chunk intact again"),
+            Call::Snapshot => write!(f, "is backed up while it runs"),
+        }
+    }
+}
+
+impl Display for Restart {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Restart::Clean => "shuts down and restarts",
+            Restart::Kill => "crashes and restarts",
+            Restart::PowerLoss => "crashes, and restarts without its unsynced writes",
+            Restart::Often => return write!(f, "restarts {} times", Restart::OFTEN),
+            Restart::AcceptBatch => "restarts, and accepts the foreign batch",
+            Restart::Upgrade => "restarts with a release that keeps epochs",
+            Restart::Backup => "shuts down, is backed up, and restarts",
+            Restart::Restore => "restarts from its backup",
+            Restart::LoseStore => "restarts with an empty store",
+            Restart::Rebuild => "rebuilds its store without its oldest chunk",
+        })
+    }
+}
+
+impl Display for Lane {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {
+            Lane::FETCH => write!(f, "a cursor fetch"),
+            Lane::CANCEL => write!(f, "a cancel"),
+            Lane::FOREIGN => write!(f, "a foreign request"),
+            Lane(lane) if lane % 2 == 0 => write!(f, "a historical exchange in bin {}", lane / 2),
+            Lane(lane) => write!(f, "a live exchange in bin {}", lane / 2),
+        }
+    }
+}

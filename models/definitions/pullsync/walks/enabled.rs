@@ -1,0 +1,222 @@
+//! The actions that a cluster enables.
+
+use concord_systems::pullsync::Mode;
+
+use super::Cluster;
+use super::action::{Action, Call, Damage, Fault, Focus, Operation, Pick, Request, Restart};
+use super::network::Packet;
+use super::space::{BINS, FOREIGN_BATCH};
+
+/// A node retries a bad record forever. After this many retries without any write, further ones are omitted, so that
+/// the cluster becomes quiet.
+const MAX_FUTILE_RETRIES: u8 = 2;
+
+const CALLS: &[Call] = &[
+    Call::Upload(1),
+    Call::Upload(4),
+    Call::Upload(20),
+    Call::UploadForeign,
+    Call::UploadInvalid,
+    Call::UploadZero,
+    Call::PutLatest(Mode::Cache),
+    Call::PutLatest(Mode::Sync),
+    Call::PutLatest(Mode::Upload),
+    Call::Close,
+    Call::Snapshot,
+    Call::Mistake,
+];
+const CALLS_ON_CHUNKS: &[Call] = &[
+    Call::Restamp(Pick::Oldest),
+    Call::Restamp(Pick::Newest),
+    Call::Delete(Pick::Oldest),
+    Call::Delete(Pick::Middle),
+    Call::Delete(Pick::Newest),
+    Call::Evict,
+    Call::Damage(Pick::Middle, Damage::Corrupt),
+    Call::Damage(Pick::Middle, Damage::Missing),
+    Call::Damage(Pick::Newest, Damage::Missing),
+];
+
+impl Cluster {
+    pub(super) fn list_actions(&self, actions: &mut Vec<Action>) {
+        let is_silent = self
+            .links
+            .iter()
+            .all(|links| links.iter().all(|link| link.packets.is_empty()));
+        for node in self.nodes() {
+            self.list_timers(node, is_silent, actions);
+            for peer in self.nodes().filter(|peer| *peer != node) {
+                self.list_link(node, peer, actions);
+            }
+        }
+        let foci = self.nodes().map(Focus::Node).chain([Focus::Environment]);
+        actions.extend(foci.filter(|focus| *focus != self.focus).map(Action::Focus));
+        match self.focus {
+            Focus::Node(node) => self.list_events(node, actions),
+            Focus::Environment => {
+                self.list_faults(actions);
+                self.list_requests(actions);
+            }
+        }
+    }
+
+    fn list_requests(&self, actions: &mut Vec<Action>) {
+        // Every node has the same server, so one link is enough for these.
+        if self.link(1, 0).is_connected {
+            use Request::*;
+            let requests = [
+                BinZero,
+                EarlyWant,
+                ResetAfterWant,
+                CancelledFirst,
+                ShortWant,
+                InvalidBin,
+                InvertedRange,
+                EmptyRange,
+                OutOfTurn,
+                RepeatedCancel,
+            ];
+            actions.extend(requests.map(|request| Action::Request(1, 0, request)));
+        }
+    }
+
+    fn list_events(&self, node: u8, actions: &mut Vec<Action>) {
+        use Restart::*;
+        let host = self.host(node);
+        let contents = &host.store.contents;
+        let call = |call: &Call| Action::Call(node, *call);
+        actions.extend(CALLS.iter().map(call));
+        if !contents.records.is_empty() {
+            actions.extend(CALLS_ON_CHUNKS.iter().map(call));
+        }
+        actions.extend(
+            (0..BINS)
+                .filter(|depth| *depth != host.depth)
+                .map(|depth| call(&Call::Depth(depth))),
+        );
+        actions.extend(
+            [Clean, Kill, PowerLoss, Often, Backup, LoseStore, Rebuild]
+                .map(|restart| Action::Restart(node, restart)),
+        );
+        let mut list = |action, is_enabled: bool| actions.extend(is_enabled.then_some(action));
+        list(Action::Restart(node, Upgrade), !host.store.keeps_epochs);
+        list(call(&Call::Mend), host.store.damage.is_some());
+        list(Action::Restart(node, Restore), host.backup.is_some());
+        list(
+            Action::Restart(node, AcceptBatch),
+            contents.accepted_batches == FOREIGN_BATCH,
+        );
+    }
+
+    fn list_timers(&self, node: u8, is_silent: bool, actions: &mut Vec<Action>) {
+        let host = self.host(node);
+        let has_retries = host.core.has_retries();
+        let is_futile = self.futile_retries[usize::from(node)] == MAX_FUTILE_RETRIES;
+        let mut list = |action, is_enabled: bool| actions.extend(is_enabled.then_some(action));
+        list(Action::Reopen(node), host.pulling.is_closed);
+        list(Action::Idle(node), self.timer(node).is_some());
+        list(Action::Expire(node), !host.pulling.exchanges.is_empty());
+        list(Action::Retry(node), has_retries && is_silent && !is_futile);
+        list(Action::EarlyRetry(node), has_retries && !is_silent);
+    }
+
+    /// Returns the first stream whose idle timer runs.
+    pub(super) fn timer(&self, node: u8) -> Option<u32> {
+        let (stream, _) = self
+            .host(node)
+            .serving
+            .streams
+            .iter()
+            .find(|(_, incoming)| incoming.has_timer)?;
+        Some(*stream)
+    }
+
+    fn list_link(&self, from: u8, to: u8, actions: &mut Vec<Action>) {
+        let link = self.link(from, to);
+        let mut list = |action, is_enabled: bool| actions.extend(is_enabled.then_some(action));
+        if from < to {
+            list(Action::Settle(from, to), !self.is_silent(from, to));
+            list(
+                Action::Connect(from, to),
+                link.is_reachable && !link.is_connected,
+            );
+        }
+        if from < to && self.focus == Focus::Environment {
+            list(Action::Disconnect(from, to), link.is_connected);
+            list(
+                Action::Partition(from, to),
+                link.is_reachable && self.hosts.len() > 2,
+            );
+            list(Action::Join(from, to), !link.is_reachable);
+        }
+        list(
+            Action::Notice(from, to),
+            link.is_listed && !link.is_connected,
+        );
+        list(
+            Action::Refuse(from, to),
+            link.packets.iter().any(Packet::is_open),
+        );
+        list(Action::Flush(from, to), !link.packets.is_empty());
+        let mut is_listed = [false; 16];
+        let mut forgeries: &[_] = &[];
+        for packet in &link.packets {
+            let lane = packet.lane();
+            if !is_listed[usize::from(lane.0)] {
+                is_listed[usize::from(lane.0)] = true;
+                actions.extend([
+                    Action::Deliver(from, to, lane),
+                    Action::Timeout(from, to, lane),
+                ]);
+            }
+            if forgeries.is_empty() {
+                forgeries = packet.forgeries();
+            }
+        }
+        actions.extend(
+            forgeries
+                .iter()
+                .map(|forgery| Action::Forge(from, to, *forgery)),
+        );
+    }
+
+    fn list_faults(&self, actions: &mut Vec<Action>) {
+        use Operation::*;
+        let mut list = |operations: &[Operation], after, crashes| {
+            for &operation in operations {
+                if self.faults.iter().all(|fault| fault.operation != operation) {
+                    actions.push(Action::Inject(Fault {
+                        operation,
+                        after,
+                        crashes,
+                    }));
+                }
+            }
+        };
+        list(
+            &[
+                Has,
+                Get,
+                Scan,
+                ReadCursors,
+                ReadEpochs,
+                ReadPeerEpoch,
+                ReadSet,
+            ],
+            0,
+            false,
+        );
+        list(
+            &[Put, Delete, Seal, ResetSets, RemoveSet, SavePeerEpoch],
+            0,
+            false,
+        );
+        list(&[Get, ReadSet, Put, Delete, RemoveSet], 1, false);
+        // One input reads the sets of many bins.
+        for after in [2, 4, 7] {
+            list(&[ReadSet], after, false);
+        }
+        list(&[Put, Delete, Seal, SavePeerEpoch], 0, true);
+        list(&[Delete, RemoveSet], 1, true);
+    }
+}

@@ -1,0 +1,321 @@
+//! `pullsync/walks`: nodes pull several bins from several peers, under every call and every fault at once.
+//!
+//! Oracles check each input of each core against the specification: `store` for the disk, `serving` for incoming
+//! streams, and `pulling` for workers and writes. `properties` compares the nodes with each other.
+
+mod action;
+pub mod bins;
+mod enabled;
+mod exchange;
+mod host;
+mod network;
+mod properties;
+mod pulling;
+mod serving;
+mod space;
+mod store;
+
+use concord_systems::pullsync::{Input, Reason};
+use serde_json::{Map, Value};
+
+use crate::checker::{Checkable, Mark, MarkKind};
+use crate::cluster::letter;
+use crate::registry::Variant;
+use crate::sampled::{
+    self, Condition, Requirement, Sample, Setup, Size, Violation, Witnessed, World,
+};
+use crate::shared::Shared;
+use action::{Action, Fault, Focus, Restart};
+use host::{Host, Release};
+use network::Link;
+use properties::{EVENTUAL_REPLICATION, SEALED_IMPLIES_PRESENT, STREAMS_END};
+
+const SNAPSHOT_TRUSTED: &str = "A copy of a running store vouches for its IDs, although peers may have sealed \
+    them after their chunks were removed.";
+
+/// Returns the sampled model of a pullsync cluster.
+pub fn model() -> Sample<impl Checkable> {
+    sampled::model::<Cluster>()
+}
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct Cluster {
+    hosts: Vec<Shared<Host>>,
+    /// The links by sender and receiver.
+    links: Vec<Shared<Vec<Link>>>,
+    focus: Focus,
+    /// The injected faults that have yet to strike.
+    faults: Vec<Fault>,
+    /// The number of each node's retries since the last write, call or fault.
+    futile_retries: [u8; 5],
+    /// The number of different chunks.
+    chunks: u8,
+    latest_chunk: u8,
+    latest_epoch: u64,
+    /// The seeded bug `snapshot_trusted`.
+    trusts_snapshots: bool,
+}
+
+impl Cluster {
+    /// Returns a ring of unconnected nodes, of which the second runs `release`.
+    fn new(replicas: u8, chunks: u8, max_page: usize, release: Release) -> Self {
+        let host = |node| {
+            Shared::new(Host::new(
+                node,
+                max_page,
+                if node == 1 { release } else { Release::Current },
+            ))
+        };
+        let mut cluster = Cluster {
+            hosts: (0..replicas).map(host).collect(),
+            links: vec![Shared::new(vec![Link::default(); replicas.into()]); replicas.into()],
+            focus: Focus::Node(0),
+            faults: Vec::new(),
+            futile_retries: Default::default(),
+            chunks,
+            latest_chunk: 0,
+            latest_epoch: 0,
+            trusts_snapshots: false,
+        };
+        for node in 0..replicas {
+            cluster.restart(node, Restart::Clean);
+            cluster.set_reachable(node, (node + 1) % replicas, true);
+        }
+        cluster
+    }
+
+    fn nodes(&self) -> std::ops::Range<u8> {
+        0..self.hosts.len() as u8
+    }
+
+    fn host(&self, node: u8) -> &Host {
+        &self.hosts[usize::from(node)]
+    }
+
+    fn host_mut(&mut self, node: u8) -> &mut Host {
+        &mut self.hosts[usize::from(node)]
+    }
+}
+
+impl World for Cluster {
+    type Action = Action;
+
+    const NAME: &'static str = "pullsync/walks";
+    const WALKS: u64 = 700;
+    const DEPTH: usize = 300;
+    const SIZES: &'static [Size] = &[
+        Size {
+            name: "chunks",
+            default: 40,
+            range: 4..=250,
+        },
+        Size {
+            name: "max_page",
+            default: 10,
+            range: 4..=50,
+        },
+        Size {
+            name: "replicas",
+            default: 5,
+            range: 2..=5,
+        },
+    ];
+    const KINDS: &'static [(&'static str, u32)] = action::KINDS;
+    const INVARIANTS: &'static [Requirement] = properties::INVARIANTS;
+    const GOALS: &'static [(Requirement, Condition<Self>)] = &[
+        (EVENTUAL_REPLICATION, Self::is_replicated),
+        (STREAMS_END, Self::streams_end),
+    ];
+    const WITNESSES: &'static [(&'static str, &'static str)] = &[
+        (
+            "several_bins_reset",
+            "A peer's cursors made a node delete the sets of several bins.",
+        ),
+        (
+            "crashed_between_writes",
+            "A node crashed between two writes of one input.",
+        ),
+        (
+            "partial_page_stored",
+            "An exchange broke after it had accepted some chunks.",
+        ),
+        (
+            "bad_page_bisected",
+            "A page of several IDs had a bad record.",
+        ),
+        ("cancel_overtook", "A cancel arrived before its request."),
+    ];
+    const VARIANTS: &'static [Variant] = &[Variant::mutant(
+        "snapshot_trusted",
+        &[SEALED_IMPLIES_PRESENT.name],
+        SNAPSHOT_TRUSTED,
+    )];
+    const RESTRICTIONS: &'static [&'static str] = &[
+        "a store has four bins, and a flag stands for the validity of a chunk's data",
+        "no two running nodes share an overlay, and a rebuilt store gets its chunks back only by pulling",
+        "no forged offer omits a chunk",
+    ];
+
+    fn initial(setup: &Setup) -> Vec<Self> {
+        let mut all = Vec::new();
+        for replicas in 2..=setup.size("replicas") {
+            let mut add = |max_page, release| {
+                all.push(Cluster {
+                    trusts_snapshots: setup.variant.is_some(),
+                    ..Cluster::new(replicas, setup.size("chunks"), max_page, release)
+                })
+            };
+            add(3, Release::Current);
+            // A walk of a small cluster gets further on each link, so most configurations are small.
+            if replicas <= 3 {
+                for max_page in [1, 2, setup.size("max_page")] {
+                    add(max_page, Release::Current);
+                }
+                add(4, Release::TrustsCrashedStores);
+            }
+            if replicas == 2 {
+                add(4, Release::Current);
+                add(2, Release::TrustsCrashedStores);
+                add(3, Release::WithoutEpochs);
+            }
+        }
+        all
+    }
+
+    fn actions(&self, actions: &mut Vec<Action>) {
+        self.list_actions(actions);
+        if self.trusts_snapshots {
+            // Most other events reset the peers' sets, which delays the variant's counterexample.
+            actions.retain(|action| {
+                Self::fair_group(action).is_some() || matches!(action.kind(), "backup" | "restore")
+            });
+        }
+    }
+
+    fn kind(action: &Action) -> &'static str {
+        action.kind()
+    }
+
+    fn fair_group(action: &Action) -> Option<u32> {
+        match *action {
+            Action::Reopen(node) | Action::Idle(node) | Action::Retry(node) => Some(node.into()),
+            Action::Settle(node, peer)
+            | Action::Connect(node, peer)
+            | Action::Notice(node, peer) => Some((node << 4 | peer).into()),
+            _ => None,
+        }
+    }
+
+    fn step(&mut self, action: Action, witnessed: &mut Witnessed) -> Result<(), Violation> {
+        if !matches!(
+            action,
+            Action::Retry(_) | Action::Settle(..) | Action::Idle(_)
+        ) {
+            self.futile_retries = Default::default();
+        }
+        match action {
+            Action::Call(node, call) => self.call(node, call, witnessed)?,
+            Action::Restart(node, restart) => self.restart(node, restart),
+            Action::Reopen(node) => self.restart(node, Restart::Clean),
+            Action::Idle(node) => {
+                let stream = self.timer(node).expect("a timer runs");
+                self.input(node, Input::Idle { stream }, witnessed)?;
+            }
+            Action::Retry(node) => {
+                self.futile_retries[usize::from(node)] += 1;
+                self.report_topology(node, witnessed)?;
+            }
+            Action::EarlyRetry(node) => self.report_topology(node, witnessed)?,
+            Action::Expire(node) => {
+                let stream = *self
+                    .host(node)
+                    .pulling
+                    .exchanges
+                    .keys()
+                    .last()
+                    .expect("an exchange runs");
+                self.input(
+                    node,
+                    Input::Ended {
+                        stream,
+                        reason: Reason::Timeout,
+                    },
+                    witnessed,
+                )?;
+            }
+            Action::Focus(focus) => self.focus = focus,
+            Action::Inject(fault) => self.faults.push(fault),
+            Action::Deliver(from, to, lane) => {
+                let packet = self.take_packet(from, to, lane);
+                self.deliver(from, to, packet, witnessed)?;
+            }
+            Action::Timeout(from, to, lane) => {
+                let packet = self.take_packet(from, to, lane);
+                self.time_out(from, to, &packet, witnessed)?;
+            }
+            Action::Refuse(from, to) => self.refuse(from, to, witnessed)?,
+            Action::Flush(from, to) => self.flush(from, to, witnessed)?,
+            Action::Settle(one, other) => self.settle(one, other, witnessed)?,
+            Action::Connect(one, other) => self.connect(one, other, witnessed)?,
+            Action::Disconnect(one, other) => self.disconnect(one, other),
+            Action::Notice(node, peer) => self.notice_loss(node, peer, witnessed)?,
+            Action::Partition(one, other) => self.set_reachable(one, other, false),
+            Action::Join(one, other) => self.set_reachable(one, other, true),
+            Action::Forge(from, to, forgery) => self.forge(from, to, forgery),
+            Action::Request(from, to, request) => {
+                self.send_request(from, to, request, witnessed)?
+            }
+        }
+        Ok(())
+    }
+
+    fn displayed(&self) -> Value {
+        let mut state = Map::new();
+        for (node, host) in (0..).zip(&self.hosts) {
+            let mut show = |key: &str, value: String| {
+                state.insert(format!("{} {key}", letter(node)), value.into())
+            };
+            let contents = &host.store.contents;
+            show(
+                "settings",
+                format!(
+                    "{:?}, pages of {}, depth {}",
+                    host.release,
+                    host.core.settings().max_page,
+                    host.depth
+                ),
+            );
+            for bin in (0..space::BINS).filter(|bin| contents.cursors[usize::from(*bin)] > 0) {
+                let entries = Vec::from_iter(
+                    contents
+                        .entries(bin)
+                        .map(|(id, address)| format!("{id}: chunk {address}")),
+                );
+                show(&format!("bin {bin}"), format!("{{{}}}", entries.join(", ")));
+            }
+            for ((peer, bin), ids) in contents.sets.iter() {
+                show(
+                    &format!("sealed in bin {bin} of {}", letter(*peer)),
+                    format!("{ids:?}"),
+                );
+            }
+        }
+        state.into()
+    }
+
+    fn mark(action: &Action) -> Option<Mark> {
+        let (node, peer) = action.nodes()?;
+        let kind = match action {
+            Action::Deliver(..) | Action::Flush(..) | Action::Settle(..) => {
+                return Some(Mark::new(MarkKind::Message, letter(peer)).from(letter(node)));
+            }
+            Action::Restart(..) | Action::Reopen(_) => MarkKind::Start,
+            Action::Timeout(..)
+            | Action::Disconnect(..)
+            | Action::Partition(..)
+            | Action::Forge(..) => MarkKind::Fault,
+            _ => MarkKind::Local,
+        };
+        Some(Mark::new(kind, letter(node)))
+    }
+}

@@ -1,0 +1,490 @@
+//! The oracle for a node's peers, workers and writes (spec 9). It follows the core's inputs, and checks its outputs.
+
+use concord_systems::map::SortedMap;
+use concord_systems::pullsync::{
+    Epoch, Input, Message, Output, Purpose, Range, Worker, WorkerState,
+};
+
+use super::exchange::{Ending, Outgoing, WorkerKey};
+use super::host::Observed;
+use super::properties::{
+    CANCELS_FAILURES, EXCHANGE_OUTCOME, REQUESTS_MISSING_ONLY, WORKERS_EXACT, WRITES_IN_ORDER,
+};
+use super::space::{BINS, Names};
+use super::store::{Store, Write};
+use crate::sampled::{Violation, Witnessed, require};
+
+#[derive(Clone, Default, PartialEq, Eq, Hash)]
+pub(super) struct Pulling {
+    depth: u8,
+    pub(super) peers: SortedMap<u8, Cursors>,
+    opening: SortedMap<WorkerKey, Range>,
+    pub(super) exchanges: SortedMap<u32, Outgoing>,
+    pub(super) is_closed: bool,
+}
+
+/// A node's knowledge of a tracked peer's cursors.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) enum Cursors {
+    #[default]
+    Unknown,
+    Opening,
+    Fetching(u32),
+    Known([u64; BINS as usize]),
+}
+
+/// The effects that an input requires unless the store fails.
+#[derive(Default)]
+pub(super) struct Required {
+    writes: Vec<Write>,
+    messages: Vec<Message<Names>>,
+    /// The peer whose cursors have arrived.
+    pub(super) fetched: Option<u8>,
+}
+
+impl Pulling {
+    /// Follows an input, given the store before it.
+    pub(super) fn follow(&mut self, input: &Input<Names>, store: &Store) -> Required {
+        let mut required = Required::default();
+        let unseal_below = |below: u8| {
+            let keys = store.contents.sets.keys().filter(|(_, bin)| *bin < below);
+            Vec::from_iter(keys.map(|&(peer, bin)| Write::Unseal { peer, bin }))
+        };
+        match input {
+            Input::Put { mode, chunks } => required.writes.push(Write::Put(*mode, chunks.clone())),
+            Input::Delete { address } => required.writes.push(Write::Delete(*address)),
+            Input::Evict { .. } => {
+                required.writes = unseal_below(BINS);
+                self.stop(Ending::Broken, &|_| true);
+            }
+            Input::Change { depth, peers } if !self.is_closed => {
+                if *depth < self.depth {
+                    required.writes = unseal_below(self.depth);
+                }
+                self.depth = *depth;
+                let near = Vec::from_iter(
+                    peers
+                        .iter()
+                        .filter(|peer| peer.order >= *depth)
+                        .map(|near| near.peer),
+                );
+                self.peers.retain(|peer, _| near.contains(peer));
+                self.stop(Ending::Broken, &|key| {
+                    key.bin < *depth || !near.contains(&key.peer)
+                });
+                for peer in near {
+                    self.peers.or_default(peer);
+                }
+            }
+            &Input::Opened {
+                peer,
+                purpose,
+                stream,
+                ruid,
+            } => required.messages = self.opened(peer, purpose, stream, ruid),
+            Input::Unopened { peer, purpose } => {
+                self.end_opening(*peer, *purpose);
+            }
+            Input::Message { stream, message } => {
+                if let Some(exchange) = self.exchanges.get_mut(stream) {
+                    required
+                        .messages
+                        .extend(exchange.receive(message, &store.contents));
+                }
+                match (self.end_fetch(*stream), message) {
+                    (Some(peer), Message::Ack { cursors }) => {
+                        required = self.fetched(peer, cursors, &[], store)
+                    }
+                    (Some(peer), Message::AckWithEpochs { cursors, epochs }) => {
+                        required = self.fetched(peer, cursors, epochs, store)
+                    }
+                    _ => {}
+                }
+            }
+            Input::Ended { stream, reason } => {
+                self.end_fetch(*stream);
+                if let Some(exchange) = self.exchanges.get_mut(stream) {
+                    exchange.end_input(*reason);
+                }
+            }
+            Input::Disconnected { peer } => {
+                self.stop(Ending::Disconnected, &|key| key.peer == *peer);
+                if let Some(cursors) = self.peers.get_mut(peer) {
+                    cursors.abandon_fetch();
+                }
+            }
+            Input::Close => {
+                self.is_closed = true;
+                self.stop(Ending::Broken, &|_| true);
+                self.peers.change_each(Cursors::abandon_fetch);
+            }
+            _ => {}
+        }
+        for exchange in self.exchanges.values() {
+            exchange.required_writes(&store.contents, &mut required.writes);
+        }
+        if let Input::Evict { addresses } = input {
+            required
+                .writes
+                .extend(addresses.iter().copied().map(Write::Delete));
+        }
+        required
+    }
+
+    fn stop(&mut self, ending: Ending, selects: &dyn Fn(&WorkerKey) -> bool) {
+        self.opening.retain(|key, _| !selects(key));
+        self.exchanges
+            .change_each(|exchange| exchange.due = selects(&exchange.key).then_some(ending));
+    }
+
+    /// Ends the wait for a stream, and returns whether the stream was still needed.
+    fn end_opening(&mut self, peer: u8, purpose: Purpose) -> bool {
+        match purpose {
+            Purpose::Fetch if self.peers.get(&peer) == Some(&Cursors::Opening) => {
+                self.peers.insert(peer, Cursors::Unknown);
+            }
+            Purpose::Pull { bin, worker, range }
+                if self.opening.get(&WorkerKey { peer, bin, worker }) == Some(&range) =>
+            {
+                self.opening.remove(&WorkerKey { peer, bin, worker });
+            }
+            Purpose::Cancel { .. } => {}
+            _ => return false,
+        }
+        true
+    }
+
+    /// Returns the first messages of a new stream.
+    fn opened(
+        &mut self,
+        peer: u8,
+        purpose: Purpose,
+        stream: u32,
+        ruid: u32,
+    ) -> Vec<Message<Names>> {
+        let is_needed = self.end_opening(peer, purpose);
+        match purpose {
+            _ if !is_needed => Vec::new(),
+            Purpose::Fetch => {
+                self.peers.insert(peer, Cursors::Fetching(stream));
+                vec![Message::Syn]
+            }
+            Purpose::Pull { bin, worker, range } => {
+                self.exchanges.insert(
+                    stream,
+                    Outgoing::new(WorkerKey { peer, bin, worker }, range, ruid),
+                );
+                vec![
+                    Message::Ruid { ruid },
+                    Message::GetRange {
+                        bin: bin.into(),
+                        from: range.from,
+                        to: range.to,
+                    },
+                ]
+            }
+            Purpose::Cancel { ruid } => vec![Message::Cancel { ruid }],
+        }
+    }
+
+    /// Ends the fetch on a stream, if there is one, and returns its peer.
+    fn end_fetch(&mut self, stream: u32) -> Option<u8> {
+        let (&peer, _) = self
+            .peers
+            .iter()
+            .find(|(_, cursors)| **cursors == Cursors::Fetching(stream))?;
+        self.peers.insert(peer, Cursors::Unknown);
+        Some(peer)
+    }
+
+    /// Requires the deletion of exactly the stale sets, before the peer's epoch is saved (spec 9.2).
+    fn fetched(&mut self, peer: u8, cursors: &[u64], epochs: &[Epoch], store: &Store) -> Required {
+        let mut required = Required::default();
+        let Ok(known) = cursors.try_into() else {
+            return required;
+        };
+        self.peers.insert(peer, Cursors::Known(known));
+        required.fetched = Some(peer);
+        let epochs = if store.keeps_epochs { epochs } else { &[] };
+        let met = store.contents.met[usize::from(peer)];
+        let epoch = epochs.last().map(|epoch| epoch.id);
+        let unchanged = match epochs.windows(2).find(|pair| Some(pair[0].id) == met) {
+            Some(pair) => &pair[1].cursors,
+            None if epoch.is_none() || epoch == met => cursors,
+            None => &[0; BINS as usize],
+        };
+        for (bin, highest) in (0..).zip(unchanged) {
+            if store.contents.sealed(peer, bin).last() > Some(highest) {
+                required.writes.push(Write::Unseal { peer, bin });
+            }
+        }
+        if epoch != met {
+            required.writes.push(Write::Meet { peer, epoch });
+        }
+        required
+    }
+
+    pub(super) fn check(
+        &mut self,
+        seen: &Observed<'_>,
+        witnessed: &mut Witnessed,
+    ) -> Result<(), Violation> {
+        let mut cancels = 0;
+        for output in seen.outputs {
+            match *output {
+                Output::Exchanged(ref report) => {
+                    let exchange = self.end_exchange(WorkerKey {
+                        peer: report.peer,
+                        bin: report.bin,
+                        worker: report.worker,
+                    })?;
+                    let is_cancelled = exchange.check_report(report, seen)?;
+                    cancels += u32::from(is_cancelled);
+                    witnessed.record(
+                        "partial_page_stored",
+                        exchange.due == Some(Ending::Broken) && !exchange.kept.is_empty(),
+                    );
+                    witnessed.record(
+                        "bad_page_bisected",
+                        exchange.due == Some(Ending::BadPage)
+                            && exchange.topmost > Some(exchange.range.from),
+                    );
+                }
+                Output::Open {
+                    purpose: Purpose::Cancel { ruid },
+                    ..
+                } => {
+                    require!(
+                        CANCELS_FAILURES,
+                        cancels > 0,
+                        "request {ruid} is cancelled, but has not failed"
+                    );
+                    cancels -= 1;
+                }
+                Output::Open {
+                    peer,
+                    purpose: Purpose::Fetch,
+                } => {
+                    let cursors = self.peers.insert(peer, Cursors::Opening);
+                    require!(
+                        WORKERS_EXACT,
+                        cursors == Some(Cursors::Unknown) && !self.is_closed,
+                        "a needless fetch begins, with the cursors {cursors:?}"
+                    );
+                }
+                Output::Open {
+                    peer,
+                    purpose: Purpose::Pull { bin, worker, range },
+                } => self.check_start(WorkerKey { peer, bin, worker }, range, seen)?,
+                Output::Received { ref addresses } => {
+                    let are_stored = addresses.iter().all(|address| {
+                        seen.evicts(*address) || seen.store.contents.is_indexed(*address)
+                    });
+                    require!(
+                        EXCHANGE_OUTCOME,
+                        are_stored,
+                        "{addresses:?} are reported as received, but not stored"
+                    );
+                }
+                _ => {}
+            }
+        }
+        for exchange in self.exchanges.values() {
+            require!(
+                EXCHANGE_OUTCOME,
+                exchange.due.is_none(),
+                "{exchange:?} does not end"
+            );
+        }
+        self.check_workers(seen)
+    }
+
+    fn end_exchange(&mut self, key: WorkerKey) -> Result<Outgoing, Violation> {
+        let Some((&stream, _)) = self
+            .exchanges
+            .iter()
+            .find(|(_, exchange)| exchange.key == key)
+        else {
+            return Err(Violation::new(
+                &EXCHANGE_OUTCOME,
+                format_args!("{key:?} has no exchange to end"),
+            ));
+        };
+        let exchange = self.exchanges.remove(&stream).expect("it was found");
+        // The live worker leaves a bad page to the historical one.
+        if let (Worker::Live, Some(Ending::BadPage), Some(topmost)) =
+            (key.worker, exchange.due, exchange.topmost)
+            && let Some(Cursors::Known(cursors)) = self.peers.get_mut(&key.peer)
+        {
+            cursors[usize::from(key.bin)] = topmost;
+        }
+        Ok(exchange)
+    }
+
+    fn is_running(&self, key: WorkerKey) -> bool {
+        self.opening.contains(&key) || self.exchanges.values().any(|exchange| exchange.key == key)
+    }
+
+    /// Returns the cursor of a worker's bin, which must be one that the node pulls.
+    fn cursor(&self, key: WorkerKey) -> Result<u64, Violation> {
+        match self.peers.get(&key.peer) {
+            Some(Cursors::Known(cursors)) if (self.depth.max(1)..BINS).contains(&key.bin) => {
+                Ok(cursors[usize::from(key.bin)])
+            }
+            cursors => Err(Violation::new(
+                &WORKERS_EXACT,
+                format_args!(
+                    "{key:?} exists at depth {} with the cursors {cursors:?}",
+                    self.depth
+                ),
+            )),
+        }
+    }
+
+    fn check_start(
+        &mut self,
+        key: WorkerKey,
+        range: Range,
+        seen: &Observed<'_>,
+    ) -> Result<(), Violation> {
+        require!(
+            WORKERS_EXACT,
+            !self.is_running(key) && !self.is_closed,
+            "{key:?} starts twice, or on a closed node"
+        );
+        let (cursor, Range { from, to }) = (self.cursor(key)?, range);
+        let sealed = seen.store.contents.sealed(key.peer, key.bin);
+        let is_missing = match key.worker {
+            Worker::Hist => {
+                (1..=to).contains(&from)
+                    && to <= cursor
+                    && !sealed.iter().any(|id| (from..=to).contains(id))
+            }
+            Worker::Live => {
+                from == seen.store.contents.missing_above(key.peer, key.bin, cursor)
+                    && to == u64::MAX
+            }
+        };
+        require!(
+            REQUESTS_MISSING_ONLY,
+            is_missing,
+            "{key:?} requests {from}..={to}, with the cursor {cursor} and the sealed IDs {sealed:?}"
+        );
+        self.opening.insert(key, range);
+        Ok(())
+    }
+
+    fn check_workers(&self, seen: &Observed<'_>) -> Result<(), Violation> {
+        if self.is_closed {
+            return Ok(());
+        }
+        let depth = seen.core.puller().depth();
+        require!(
+            WORKERS_EXACT,
+            depth == self.depth,
+            "the depth is {depth} instead of {}",
+            self.depth
+        );
+        let mut needs_retry = self
+            .peers
+            .values()
+            .any(|cursors| *cursors == Cursors::Unknown);
+        let mut count = 0;
+        for (peer, bin, worker, state) in seen.core.puller().workers() {
+            let key = WorkerKey { peer, bin, worker };
+            let cursor = self.cursor(key)?;
+            let is_right = match state {
+                WorkerState::Running => self.is_running(key),
+                WorkerState::Failed => !self.is_running(key),
+                WorkerState::Finished => {
+                    worker == Worker::Hist
+                        && seen.store.contents.missing_above(peer, bin, 0) > cursor
+                }
+            };
+            require!(
+                WORKERS_EXACT,
+                is_right,
+                "{key:?} wrongly counts as {state:?}, with the cursor {cursor}"
+            );
+            needs_retry |= state == WorkerState::Failed;
+            count += 1;
+        }
+        let known = self
+            .peers
+            .values()
+            .filter(|cursors| matches!(cursors, Cursors::Known(_)))
+            .count();
+        let expected = 2 * known * (self.depth.max(1)..BINS).len();
+        require!(
+            WORKERS_EXACT,
+            count == expected,
+            "there are {count} workers instead of {expected}"
+        );
+        require!(
+            WORKERS_EXACT,
+            seen.core.has_retries() == needs_retry,
+            "`has_retries` does not return {needs_retry}"
+        );
+        let is_retry = matches!(seen.input, Input::Change { .. }) && !seen.has_failed;
+        require!(
+            WORKERS_EXACT,
+            !(is_retry && needs_retry),
+            "a topology change leaves a worker or a fetch unstarted"
+        );
+        Ok(())
+    }
+}
+
+impl Cursors {
+    fn abandon_fetch(&mut self) {
+        if !matches!(self, Cursors::Known(_)) {
+            *self = Cursors::Unknown;
+        }
+    }
+}
+
+impl Required {
+    /// Compares the core's writes and requests with the required ones. A failure may only cut them short.
+    pub(super) fn check(
+        mut self,
+        mut writes: Vec<Write>,
+        seen: &Observed<'_>,
+    ) -> Result<(), Violation> {
+        if seen.has_failed {
+            if seen.stream().is_none() {
+                // The puts of several stopped exchanges fail independently.
+                for list in [&mut writes, &mut self.writes] {
+                    list.retain(|write| !matches!(write, Write::Put(..)));
+                }
+            }
+            self.writes.truncate(writes.len());
+        }
+        require!(
+            WRITES_IN_ORDER,
+            writes == self.writes,
+            "the writes are {writes:?} instead of {:?}",
+            self.writes
+        );
+        let requests = Vec::from_iter(seen.outputs.iter().filter_map(|output| match output {
+            Output::Send { message, .. } if !is_reply(message) => Some(message.clone()),
+            _ => None,
+        }));
+        require!(
+            REQUESTS_MISSING_ONLY,
+            requests == self.messages || seen.has_failed && requests.is_empty(),
+            "the puller sends {requests:?} instead of {:?}",
+            self.messages
+        );
+        Ok(())
+    }
+}
+
+fn is_reply(message: &Message<Names>) -> bool {
+    matches!(
+        message,
+        Message::Ack { .. }
+            | Message::AckWithEpochs { .. }
+            | Message::Offer { .. }
+            | Message::Delivery(_)
+    )
+}

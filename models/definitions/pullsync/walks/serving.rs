@@ -1,0 +1,376 @@
+//! The oracle for a node's incoming streams (spec 3.1 and 8). It follows the core's inputs, and checks its outputs.
+
+use concord_systems::map::SortedMap;
+use concord_systems::pullsync::{Delivery, Input, Message, Output, Protocol, Reason};
+
+use super::host::Observed;
+use super::properties::{
+    ANSWERS_REQUESTS, DELIVERS_WANTED, MATCHES_STORE, REGISTRY_EXACT, TOPMOST_BACKED,
+};
+use super::space::Names;
+use crate::sampled::{Violation, Witnessed, require};
+
+/// The maximum number of pending cancels per peer.
+pub(super) const PENDING_CANCELS: usize = 2;
+
+#[derive(Clone, Default, PartialEq, Eq, Hash)]
+pub(super) struct Serving {
+    pub(super) streams: SortedMap<u32, Incoming>,
+    pending: [Vec<u32>; 5],
+    is_closed: bool,
+    /// The streams that the current input has ended, so that the core must forget them.
+    gone: Vec<u32>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Incoming {
+    pub(super) peer: u8,
+    protocol: Protocol,
+    ruid: Option<u32>,
+    request: Option<Request>,
+    offer: Option<Vec<u8>>,
+    pub(super) want: Option<Vec<u8>>,
+    pub(super) has_timer: bool,
+    /// The ending that the current input requires.
+    due: Option<Ending>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+struct Request {
+    bin: u8,
+    from: u64,
+    to: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Ending {
+    Finish,
+    Reset,
+}
+
+impl Serving {
+    pub(super) fn follow(&mut self, input: &Input<Names>, witnessed: &mut Witnessed) {
+        match *input {
+            Input::Accepted {
+                peer,
+                stream,
+                protocol,
+            } => {
+                self.streams.insert(
+                    stream,
+                    Incoming {
+                        peer,
+                        protocol,
+                        ruid: None,
+                        request: None,
+                        offer: None,
+                        want: None,
+                        has_timer: false,
+                        due: None,
+                    },
+                );
+            }
+            Input::Message {
+                stream,
+                ref message,
+            } => self.receive(stream, message, witnessed),
+            Input::Ended {
+                stream,
+                reason: Reason::Reset,
+            } => self.gone.push(stream),
+            Input::Ended { stream, reason } => {
+                if let Some(incoming) = self.streams.get_mut(&stream)
+                    && (reason != Reason::Eof || incoming.want.is_none())
+                {
+                    incoming.due = Some(Ending::Reset);
+                }
+            }
+            Input::Idle { stream } => {
+                if let Some(incoming) = self.streams.get_mut(&stream) {
+                    incoming.has_timer = false;
+                }
+            }
+            Input::Disconnected { peer } => {
+                let streams = self
+                    .streams
+                    .iter()
+                    .filter(|(_, incoming)| incoming.peer == peer);
+                self.gone.extend(streams.map(|(stream, _)| stream));
+                self.pending[usize::from(peer)].clear();
+            }
+            Input::Close if !self.is_closed => {
+                self.is_closed = true;
+                self.pending = Default::default();
+                self.streams
+                    .change_each(|incoming| incoming.due = incoming.ruid.and(Some(Ending::Reset)));
+            }
+            _ => {}
+        }
+    }
+
+    fn receive(&mut self, stream: u32, message: &Message<Names>, witnessed: &mut Witnessed) {
+        let Some(mut incoming) = self.streams.remove(&stream) else {
+            return;
+        };
+        let peer = incoming.peer;
+        match (incoming.protocol, message) {
+            (Protocol::Cursors, Message::Syn) => incoming.due = Some(Ending::Finish),
+            (Protocol::Cancel, &Message::Cancel { ruid }) => {
+                incoming.due = Some(Ending::Finish);
+                let was_running = self.cancel(peer, ruid);
+                let pending = &mut self.pending[usize::from(peer)];
+                if !was_running && !pending.contains(&ruid) {
+                    pending.push(ruid);
+                    pending.drain(..pending.len().saturating_sub(PENDING_CANCELS));
+                }
+            }
+            (Protocol::Pullsync, &Message::Ruid { ruid })
+                if incoming.ruid.is_none() && !self.is_closed =>
+            {
+                let pending = &mut self.pending[usize::from(peer)];
+                witnessed.record("cancel_overtook", pending.contains(&ruid));
+                if pending.contains(&ruid) {
+                    pending.retain(|other| *other != ruid);
+                    incoming.due = Some(Ending::Reset);
+                } else {
+                    self.cancel(peer, ruid);
+                    incoming.ruid = Some(ruid);
+                }
+            }
+            (
+                _,
+                &Message::GetRange {
+                    bin: bin @ 0..32,
+                    from,
+                    to,
+                },
+            ) if incoming.ruid.is_some() && incoming.request.is_none() && from.max(1) <= to => {
+                incoming.request = Some(Request {
+                    bin: bin as u8,
+                    from,
+                    to,
+                });
+            }
+            (_, Message::Want { bit_vector })
+                if incoming.request.is_some() && incoming.want.is_none() =>
+            {
+                incoming.want = Some(bit_vector.to_vec())
+            }
+            _ => incoming.due = Some(Ending::Reset),
+        }
+        self.streams.insert(stream, incoming);
+    }
+
+    /// Requires the reset of a peer's handler, and returns whether there is one.
+    fn cancel(&mut self, peer: u8, ruid: u32) -> bool {
+        let mut is_found = false;
+        self.streams.change_each(|incoming| {
+            if (incoming.peer, incoming.ruid) == (peer, Some(ruid)) {
+                incoming.due = Some(Ending::Reset);
+                is_found = true;
+            }
+        });
+        is_found
+    }
+
+    pub(super) fn check(&mut self, seen: &Observed<'_>) -> Result<(), Violation> {
+        for stream in self.gone.drain(..) {
+            let incoming = self.streams.remove(&stream);
+            require!(
+                REGISTRY_EXACT,
+                seen.core.expects(&stream).is_none(),
+                "{incoming:?} outlives its stream"
+            );
+        }
+        let mut result = Ok(());
+        self.streams
+            .retain(|stream, incoming| match incoming.check(*stream, seen) {
+                Ok(ending) => ending.is_none(),
+                Err(violation) => {
+                    result = Err(violation);
+                    true
+                }
+            });
+        result?;
+        let server = seen.core.server();
+        let running = self
+            .streams
+            .values()
+            .filter(|incoming| incoming.ruid.is_some())
+            .count();
+        let are_owned = server.registered().all(|(&(peer, ruid), stream)| {
+            self.streams
+                .get(stream)
+                .is_some_and(|incoming| (incoming.peer, incoming.ruid) == (peer, Some(ruid)))
+        });
+        require!(
+            REGISTRY_EXACT,
+            are_owned
+                && server.registered().count() == running
+                && server.handlers().count() == running,
+            "{running} handlers should run, but there are {} with the registry {:?}",
+            server.handlers().count(),
+            Vec::from_iter(server.registered())
+        );
+        for (peer, expected) in (0..).zip(&self.pending) {
+            let pending = server.pending(&peer);
+            require!(
+                REGISTRY_EXACT,
+                pending.iter().eq(expected),
+                "the pending cancels are {pending:?} instead of {expected:?}"
+            );
+        }
+        Ok(())
+    }
+}
+
+impl Incoming {
+    /// Checks the outputs on this stream, and returns how they have ended it.
+    fn check(&mut self, own: u32, seen: &Observed<'_>) -> Result<Option<Ending>, Violation> {
+        let mut ending = None;
+        let mut replies = Vec::new();
+        for output in seen.outputs {
+            match output {
+                Output::Send { stream, message } if *stream == own && ending.is_none() => {
+                    match message {
+                        Message::Offer { topmost, hashes } => {
+                            self.check_offer(*topmost, hashes, seen)?
+                        }
+                        Message::Delivery(Delivery {
+                            address: Some(address),
+                            ..
+                        }) if seen.evicts(*address) => {}
+                        _ => replies.push(message.clone()),
+                    }
+                }
+                Output::Arm { stream } if *stream == own => self.has_timer = true,
+                Output::Finish { stream } if *stream == own => ending = Some(Ending::Finish),
+                Output::Reset { stream } if *stream == own => ending = Some(Ending::Reset),
+                _ => {}
+            }
+        }
+        if let (Some(offer), Some(want)) = (&self.offer, &self.want) {
+            self.due = Some(if want.len() * 8 < offer.len() {
+                Ending::Reset
+            } else {
+                Ending::Finish
+            });
+        }
+        require!(
+            ANSWERS_REQUESTS,
+            ending == self.due || seen.has_failed && ending == Some(Ending::Reset),
+            "{self:?} has the ending {ending:?}"
+        );
+        match ending {
+            Some(Ending::Finish) => self.check_replies(&replies, seen)?,
+            None if seen.has_written || seen.stream() == Some(own) => self.check_waiting(seen)?,
+            Some(Ending::Reset) => require!(
+                REGISTRY_EXACT,
+                seen.core.expects(&own).is_none(),
+                "{self:?} outlives its reset"
+            ),
+            None => {}
+        }
+        Ok(ending)
+    }
+
+    fn check_offer(
+        &mut self,
+        topmost: u64,
+        hashes: &[u8],
+        seen: &Observed<'_>,
+    ) -> Result<(), Violation> {
+        let (Some(Request { bin, from, to }), None) = (self.request, &self.offer) else {
+            return Err(Violation::new(
+                &ANSWERS_REQUESTS,
+                format_args!("{self:?} gets an offer"),
+            ));
+        };
+        let contents = &seen.store.contents;
+        let covered = contents
+            .entries(bin)
+            .filter(|(id, _)| (from..=topmost).contains(id));
+        // An eviction can complete a page before it deletes its chunks.
+        let stays = |address: &u8| !seen.evicts(*address);
+        let is_exact = covered
+            .map(|(_, address)| address)
+            .filter(stays)
+            .eq(hashes.iter().copied().filter(stays));
+        let highest = to.min(contents.cursors[usize::from(bin)]);
+        require!(
+            TOPMOST_BACKED,
+            is_exact
+                && (from..=highest).contains(&topmost)
+                && hashes.len() <= seen.core.settings().max_page,
+            "the offer for {from}..={to} is {hashes:?} up to {topmost}, but bin {bin} holds {:?}",
+            Vec::from_iter(contents.entries(bin))
+        );
+        self.offer = Some(hashes.to_vec());
+        if hashes.is_empty() {
+            self.due = Some(Ending::Finish);
+        }
+        Ok(())
+    }
+
+    fn check_replies(
+        &self,
+        replies: &[Message<Names>],
+        seen: &Observed<'_>,
+    ) -> Result<(), Violation> {
+        let contents = &seen.store.contents;
+        if self.protocol == Protocol::Cursors {
+            let is_current = match replies {
+                [Message::Ack { cursors }] => {
+                    *cursors == contents.cursors && contents.epochs.is_empty()
+                }
+                [Message::AckWithEpochs { cursors, epochs }] => {
+                    *cursors == contents.cursors && *epochs == *contents.epochs
+                }
+                _ => false,
+            };
+            require!(
+                MATCHES_STORE,
+                is_current,
+                "the reply is {replies:?}, but the store has {:?} and {:?}",
+                contents.cursors,
+                *contents.epochs
+            );
+        } else if let (Some(offer), Some(want)) = (&self.offer, &self.want) {
+            let mut expected = Vec::new();
+            for (index, address) in offer.iter().enumerate() {
+                if want[index / 8] >> (index % 8) & 1 == 1
+                    && !seen.evicts(*address)
+                    && let Some(record) = contents.record(*address)
+                {
+                    expected.extend(
+                        seen.store
+                            .as_read(record.chunk.clone())
+                            .map(|chunk| Message::Delivery(chunk.into())),
+                    );
+                }
+            }
+            require!(
+                DELIVERS_WANTED,
+                replies == expected,
+                "the server sends {replies:?} instead of {expected:?}"
+            );
+        }
+        Ok(())
+    }
+
+    /// Checks that a handler waits only for an incomplete page, and that a timer will offer its entries.
+    fn check_waiting(&self, seen: &Observed<'_>) -> Result<(), Violation> {
+        if let (Some(Request { bin, from, to }), None) = (self.request, &self.offer) {
+            let contents = &seen.store.contents;
+            let found = contents.entries(bin).filter(|(id, _)| *id >= from).count();
+            let is_incomplete =
+                found < seen.core.settings().max_page && contents.cursors[usize::from(bin)] < to;
+            require!(
+                ANSWERS_REQUESTS,
+                is_incomplete && (found == 0 || self.has_timer),
+                "{self:?} waits with {found} entries"
+            );
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,126 @@
+//! One-byte names for nodes and chunks, which stand for real addresses and stamps.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use concord_systems::pullsync::limits::{HASH_SIZE, STAMP_SIZE};
+use concord_systems::pullsync::{Address, Batches, Delivery, Message, Real, Space, wire};
+use serde::Serialize;
+
+use super::properties::CODEC_ROUND_TRIP;
+use crate::sampled::{Violation, require};
+
+pub(super) const BINS: u8 = 4;
+
+/// The first byte of each node's overlay.
+const OVERLAYS: [u8; 5] = [0x00, 0x20, 0x10, 0x40, 0x30];
+/// The first bytes of consecutive chunks. They are uneven, so that one bin fills several pages.
+const PREFIXES: [u8; 8] = [0x00, 0x40, 0x60, 0x20, 0x40, 0x00, 0x60, 0x80];
+/// A stamp of each batch. Every node accepts the first two batches.
+static STAMPS: [[u8; STAMP_SIZE]; 3] = [[0; STAMP_SIZE], [1; STAMP_SIZE], [2; STAMP_SIZE]];
+pub(super) const FOREIGN_BATCH: u8 = 2;
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize)]
+pub(super) struct Names;
+
+impl Space for Names {
+    const BINS: u8 = BINS;
+
+    type Peer = u8;
+    type Address = u8;
+    /// Whether the data matches the address.
+    type Data = bool;
+    /// The batch.
+    type Stamp = u8;
+    type Verifier = Batches;
+    type Stream = u32;
+
+    fn bin(node: &u8, chunk: &u8) -> u8 {
+        let overlay = Address([OVERLAYS[usize::from(*node)]; HASH_SIZE]);
+        Real::bin(&overlay, &address(*chunk)).min(BINS - 1)
+    }
+
+    fn is_zero(chunk: &u8) -> bool {
+        Real::is_zero(&address(*chunk))
+    }
+
+    fn is_valid(_: &u8, is_valid: &bool) -> bool {
+        *is_valid
+    }
+
+    fn is_stamped(batches: &Batches, chunk: &u8, batch: &u8) -> bool {
+        Real::is_stamped(batches, &address(*chunk), &stamp(*batch))
+    }
+}
+
+fn address(chunk: u8) -> Address {
+    let mut bytes = [chunk; HASH_SIZE];
+    bytes[0] = PREFIXES[usize::from(chunk) % PREFIXES.len()];
+    Address(bytes)
+}
+
+fn stamp(batch: u8) -> Bytes {
+    Bytes::from_static(&STAMPS[usize::from(batch)])
+}
+
+/// Returns the verifier that accepts the first `count` batches.
+pub(super) fn batches(count: u8) -> Batches {
+    Batches(Arc::new(
+        (0..count).map(|batch| [batch; HASH_SIZE]).collect(),
+    ))
+}
+
+/// Returns a chunk's bin at a node, without calling the core.
+pub(super) fn bin_at(node: u8, chunk: u8) -> u8 {
+    let difference = OVERLAYS[usize::from(node)] ^ address(chunk).0[0];
+    (difference.leading_zeros() as u8).min(BINS - 1)
+}
+
+/// Returns the proximity order of two nodes.
+pub(super) fn order(node: u8, peer: u8) -> u8 {
+    (OVERLAYS[usize::from(node)] ^ OVERLAYS[usize::from(peer)]).leading_zeros() as u8
+}
+
+/// Checks that a message survives the wire format, when its frame arrives in two parts that `cut` selects.
+pub(super) fn check_codec(message: &Message<Names>, cut: usize) -> Result<(), Violation> {
+    let sent = expanded(message.clone());
+    let untyped = wire::Message::untyped(sent.clone());
+    let frame = wire::frame(&untyped).unwrap_or_default();
+    let (head, tail) = frame.split_at(cut % frame.len().max(1));
+    let mut reader = wire::Reader::default();
+    reader.push(head);
+    let waits = reader.next(untyped.kind()) == Ok(None);
+    reader.push(tail);
+    let read = reader
+        .next(untyped.kind())
+        .ok()
+        .flatten()
+        .and_then(|read| read.typed().ok());
+    require!(
+        CODEC_ROUND_TRIP,
+        waits && read == Some(sent) && reader.rest().is_empty(),
+        "{message:?} is not read as it was written"
+    );
+    Ok(())
+}
+
+fn expanded(message: Message<Names>) -> Message<Real> {
+    match message {
+        Message::Syn => Message::Syn,
+        Message::Ack { cursors } => Message::Ack { cursors },
+        Message::AckWithEpochs { cursors, epochs } => Message::AckWithEpochs { cursors, epochs },
+        Message::Ruid { ruid } => Message::Ruid { ruid },
+        Message::GetRange { bin, from, to } => Message::GetRange { bin, from, to },
+        Message::Offer { topmost, hashes } => Message::Offer {
+            topmost,
+            hashes: hashes.into_iter().map(address).collect(),
+        },
+        Message::Want { bit_vector } => Message::Want { bit_vector },
+        Message::Delivery(delivery) => Message::Delivery(Delivery {
+            address: delivery.address.map(address),
+            data: Bytes::from_static(if delivery.data { b"valid" } else { b"" }),
+            stamp: stamp(delivery.stamp),
+        }),
+        Message::Cancel { ruid } => Message::Cancel { ruid },
+    }
+}
