@@ -39,8 +39,8 @@ pub fn walks(system: &System) -> Option<check::Named> {
         .find(|built_in| built_in.summary == system.summary)?;
     Some(match system.name {
         "broadcast" => sampled(definitions::broadcast::walks::model()),
-        "causal" => sampled(definitions::causal::walks::model()),
         "catalog" => sampled(definitions::catalog::walks::model()),
+        "causal" => sampled(definitions::causal::walks::model()),
         "counter" => sampled(definitions::counter::walks::model()),
         "pullsync" => sampled(definitions::pullsync::walks::model()),
         _ => return None,

@@ -104,6 +104,8 @@ pub(crate) struct Process<'a> {
     pub(crate) disk: &'a mut Disk,
     /// The number of changes and syncs after which the process is killed.
     pub(crate) remaining: u8,
+    /// The offset of the durable write that the kill has interrupted, if any.
+    pub(crate) interrupted: Option<u64>,
 }
 
 /// The error of every access after the kill.
@@ -146,6 +148,7 @@ impl File for Process<'_> {
 
     fn write_durably(&mut self, offset: u64, data: &[u8]) -> Result<(), Killed> {
         self.write(offset, data)?;
+        self.interrupted = (self.remaining == 0).then_some(offset);
         put(&mut self.change()?.durable, offset, data);
         Ok(())
     }

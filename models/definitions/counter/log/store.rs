@@ -135,6 +135,7 @@ impl Store {
         let file = &mut Process {
             disk: &mut self.disk,
             remaining: changes,
+            interrupted: None,
         };
         // Each log gets its own id, as it does by chance.
         let id = u64::from_le_bytes([0xa0 + self.appends; 8]);
@@ -212,6 +213,7 @@ impl Store {
         let file = Process {
             disk: &mut self.disk,
             remaining: 0,
+            interrupted: None,
         };
         let wal = Wal::open(&file, config)?;
         let read = |checkpoint| Recovered::read(&file, config, wal.as_ref(), checkpoint);

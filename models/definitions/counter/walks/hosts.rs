@@ -210,7 +210,7 @@ impl Cluster {
         let store = &mut self.nodes[index].storage.store;
         store
             .try_faults()
-            .map_err(|halt| halt.after("one more power failure or flipped bit"))?;
+            .map_err(|halt| halt.after("further power failures or a flipped bit"))?;
         store.recover()?;
         let tickets = &mut self.hosts[index].tickets;
         let mut redeemed = None;

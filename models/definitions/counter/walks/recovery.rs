@@ -6,6 +6,7 @@ use concord_systems::counter::wal::{Recovered, Wal};
 use super::properties::{Outcome, ensure};
 use super::reference::Versions;
 use super::store::{DATABASE_LENS, History, LAYOUT, POWER_FAILURES, Store};
+use crate::counter::log::disk::{Damage, Process};
 
 impl History {
     /// Returns whether damage and a second fault may have removed the end of the log or its anchors unnoticed.
@@ -149,7 +150,7 @@ impl Store {
         Ok(Some(recovered))
     }
 
-    /// Checks the recovery of copies of this store, each with one more fault. A walk itself can take only one of them.
+    /// Checks the recovery of copies of this store, each with further faults. A walk itself can take only one choice.
     pub(super) fn try_faults(&self) -> Outcome {
         if self.database.checkpoint.is_none() {
             return Ok(());
@@ -163,6 +164,34 @@ impl Store {
             let mut copy = self.clone();
             copy.damage_log(offset);
             copy.read_log()?;
+        }
+        self.clone().try_garbled_recoveries(2)
+    }
+
+    /// Interrupts each durable write of this many successive recoveries. A power failure can garble the range that is
+    /// being written, even if the write would not have changed it.
+    fn try_garbled_recoveries(mut self, failures: u8) -> Outcome {
+        self.read_log()?;
+        let Some(wal) = self.wal.as_ref().filter(|_| failures > 0) else {
+            return Ok(());
+        };
+        for remaining in 0.. {
+            let mut copy = self.clone();
+            let mut process = Process {
+                disk: &mut copy.file.disk,
+                remaining,
+                interrupted: None,
+            };
+            if wal.clone().adopt(&mut process).is_ok() {
+                break;
+            }
+            if let Some(offset) = process.interrupted {
+                process
+                    .disk
+                    .damage(Damage::FlipBit(offset as u16), LAYOUT.sector as usize);
+                copy.lose_power(u16::MAX);
+                copy.try_garbled_recoveries(failures - 1)?;
+            }
         }
         Ok(())
     }
@@ -222,7 +251,19 @@ impl Store {
             }
         }
         let pending = (!database.has_damaged_ranges).then_some(database.lost);
-        let plan = Rebuild::plan(pending, database.gaps, None);
+        let plan = Rebuild::plan(pending.clone(), database.gaps.clone(), None);
+        for range in pending.iter().flatten().chain(&database.gaps) {
+            let covers = |lost: &KeyRange| {
+                let ends_later =
+                    lost.before.is_none() || range.before.is_some() && lost.before >= range.before;
+                lost.after <= range.after && ends_later
+            };
+            ensure!(
+                READS_SURVIVE_DAMAGE,
+                plan.lost.iter().any(covers),
+                "a rebuild forgets a part of a lost range"
+            );
+        }
         self.destroyed = destroyed.beyond(&database.entries);
         self.database.entries = database.entries;
         self.database.lost = plan.lost;

@@ -39,6 +39,7 @@ impl File {
         let mut process = Process {
             disk: &mut self.disk,
             remaining: self.remaining.unwrap_or(u8::MAX),
+            interrupted: None,
         };
         let result = operations(&mut process);
         self.remaining = self.remaining.and(Some(process.remaining));
