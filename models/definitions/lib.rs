@@ -5,6 +5,9 @@
 //! This crate is optimized, so it compiles only the code that searches and replays run: it returns each model as a
 //! [`Precompiled`] value, and `concord-models` compiles the rest. Use the models through that crate.
 //!
+//! The constructor of a model with a very small search is `#[inline]`, so that `concord-models` compiles its generic code
+//! as well. Optimizing that code would take longer than it saves.
+//!
 //! # A property that needs fairness
 //!
 //! If a liveness property holds only under fairness, its model has a variant named `unfair`, in which the property has

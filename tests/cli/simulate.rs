@@ -9,12 +9,19 @@ use crate::support::{Ran, concord, run, toys};
 
 #[test]
 fn walks_without_a_violation_are_inconclusive() {
-    let ran = toys("simulate silent --walks 50 --depth 20");
+    let ran = toys("simulate big --walks 50 --depth 20");
     assert_eq!(ran.code, 3);
+    assert!(ran.output.contains("50 walks, "), "{ran:?}");
+}
+
+#[test]
+fn walks_report_untaken_actions_and_violated_liveness() {
+    let ran = toys("simulate silent --walks 50 --depth 20 --keep-going");
+    assert_eq!(ran.code, 1);
     for told in [
         "50 walks, 1,000 steps",
         "never taken: drain, fill, steam",
-        "liveness is not checked: gets_water",
+        "gets_water is violated",
     ] {
         assert!(ran.output.contains(told), "{ran:?}");
     }

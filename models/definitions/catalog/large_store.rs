@@ -19,6 +19,7 @@ use crate::lockstep::{Comparison, Pair, SeededBug, compare};
 use crate::registry::Precompiled;
 
 /// Returns the model `catalog/large_store`.
+#[inline]
 pub fn model() -> Precompiled<impl Checkable> {
     crate::lockstep::model::<LargeStore>()
 }

@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use concord_systems::map::{FlatMap, SortedMap};
+use concord_systems::map::FlatMap;
 use concord_systems::pullsync::{
     Chunk, Defect, Disk, Input, Message, Mode, Neighbour, Node, Output, Purpose, Reason, Settings,
     SmallData, Storage as _, Strategies, Worker, Write, limits,
@@ -39,6 +39,7 @@ const FAIR: Fairness = Fairness {
 };
 
 /// Returns the model `pullsync/damage`.
+#[inline]
 pub fn model() -> Precompiled<impl Checkable> {
     documented_model("pullsync/damage", correct, properties, variants())
 }
@@ -60,7 +61,7 @@ struct State {
     /// The server's disk as it was written.
     server_disk: Disk<Ids>,
     /// The damage that the server reads instead, by bin ID.
-    damaged: SortedMap<u8, Damage>,
+    damaged: FlatMap<u8, Damage>,
     /// The request that each of the puller's workers is about to send.
     requests: FlatMap<Worker, Purpose>,
     uploads: u8,
@@ -237,7 +238,7 @@ impl Model for DamagedServer {
             puller: self.node(PULLER),
             puller_disk: Disk::new(PULLER, self.strategies),
             server_disk: Disk::new(SERVER, self.strategies),
-            damaged: SortedMap::new(),
+            damaged: FlatMap::new(),
             requests: FlatMap::new(),
             uploads: self.uploads,
             damages: self.damages,

@@ -13,6 +13,7 @@ use crate::pullsync::display::{range, ranges};
 use crate::registry::Precompiled;
 
 /// Returns the model `pullsync/large_intervals`.
+#[inline]
 pub fn model() -> Precompiled<impl Checkable> {
     crate::lockstep::model::<LargeSet>()
 }

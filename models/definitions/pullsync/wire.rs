@@ -15,6 +15,7 @@ use crate::readable;
 use crate::registry::Precompiled;
 
 /// Returns the model `pullsync/wire`.
+#[inline]
 pub fn model() -> Precompiled<impl Checkable> {
     crate::lockstep::model::<Wire>()
 }

@@ -4,7 +4,8 @@ use std::collections::VecDeque;
 use std::mem;
 
 use concord_systems::machine::Machine as _;
-use concord_systems::merkle::{self, Image as _, SortedMap, SortedSet};
+use concord_systems::map::{FlatMap, FlatSet};
+use concord_systems::merkle::{self, Image as _};
 use concord_systems::stats::{
     CallId, Disk, Failure, Input, Layout, Op, Output, Query, Repeats, Returns, Small, Stat, State,
     Strategies, TweetStats, Write,
@@ -24,6 +25,7 @@ use super::protocol::op_text;
 use super::{NESTED, TWEET};
 
 /// Returns the model `stats/calls`.
+#[inline]
 pub fn model() -> Precompiled<impl Checkable> {
     crate::lockstep::model::<Calls>()
 }
@@ -68,8 +70,8 @@ struct Reference {
     layout: Option<Layout>,
     done: Vec<Done<u8>>,
     /// The counters that any call has changed so far.
-    touched: SortedSet<Counter>,
-    entries: SortedMap<Counter, u64>,
+    touched: FlatSet<Counter>,
+    entries: FlatMap<Counter, u64>,
     /// The queued puts. The first one holds the write lock.
     puts: VecDeque<Put>,
     calls: VecDeque<(CallId, Op<u8>)>,

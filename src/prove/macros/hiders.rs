@@ -51,6 +51,7 @@ pub(crate) fn tags(items: &[Item]) -> TokenStream {
         let name = &declared.ident;
         let tag = tag_of(&declared);
         quote! {
+            /// The tag of a provable type.
             #[non_exhaustive]
             pub struct #tag;
 

@@ -1,4 +1,4 @@
-//! Checks the handwritten bugs, which are kept as patches so that the cores need no switches for them.
+//! Checks the realistic bugs, which are kept as patches so that the cores need no switches for them.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

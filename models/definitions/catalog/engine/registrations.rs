@@ -328,6 +328,7 @@ fn variants() -> Vec<Variant> {
 }
 
 /// Returns the model `catalog/registrations`.
+#[inline]
 pub fn model() -> Precompiled<impl Checkable> {
     documented_model("catalog/registrations", correct, properties, variants())
 }

@@ -23,6 +23,7 @@ use properties::{correct, properties, variants, variants_of_level_one};
 use writing::Fields;
 
 /// Returns one model for each of levels 1 and 2.
+#[inline]
 pub fn models() -> Vec<Precompiled<impl Checkable>> {
     let one = |budget| correct(Level::One, budget);
     let two = |budget| correct(Level::Two, budget);

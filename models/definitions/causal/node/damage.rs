@@ -22,6 +22,7 @@ use crate::registry::Precompiled;
 use crate::violation::braced;
 
 /// Returns the model `causal/damage`.
+#[inline]
 pub fn model() -> Precompiled<impl Checkable> {
     crate::lockstep::model::<Damage>()
 }

@@ -18,6 +18,7 @@ use crate::registry::Precompiled;
 use crate::violation::braced;
 
 /// Returns the model `causal/wire`.
+#[inline]
 pub fn model() -> Precompiled<impl Checkable> {
     crate::lockstep::model::<Wire>()
 }

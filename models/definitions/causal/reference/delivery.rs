@@ -19,6 +19,7 @@ use crate::registry::Precompiled;
 use crate::violation::braced;
 
 /// Returns the model `causal/delivery`.
+#[inline]
 pub fn model() -> Precompiled<impl Checkable> {
     crate::lockstep::model::<Delivery>()
 }

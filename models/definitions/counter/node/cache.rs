@@ -19,6 +19,7 @@ use crate::lockstep::{Comparison, Pair, SeededBug, compare};
 use crate::registry::Precompiled;
 
 /// Returns the model `counter/cache`.
+#[inline]
 pub fn model() -> Precompiled<impl Checkable> {
     crate::lockstep::model::<Cached>()
 }

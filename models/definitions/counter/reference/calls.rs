@@ -21,6 +21,7 @@ use crate::{merkle::totals, readable};
 use super::reads::without_generation;
 
 /// Returns the model `counter/calls`.
+#[inline]
 pub fn model() -> Precompiled<impl Checkable> {
     crate::lockstep::model::<Calls>()
 }

@@ -21,6 +21,7 @@ use crate::readable;
 use crate::registry::Precompiled;
 
 /// Returns the model `counter/store`.
+#[inline]
 pub fn model() -> Precompiled<impl Checkable> {
     crate::lockstep::model::<Replica>()
 }

@@ -158,7 +158,7 @@ impl Action {
                 NodeStep::Doom(_) => ("doom", "will crash after"),
                 NodeStep::Start => ("start", "starts"),
                 NodeStep::PowerFailure(_) => ("power_failure", "loses power, keeping the changes"),
-                NodeStep::DamageLog(_) => ("damage_log", "has a bit flipped in byte"),
+                NodeStep::DamageLog(_) => ("damage_log", "has a bit flipped near byte"),
                 NodeStep::DamageEntry(_) => ("damage_entry", "has damage in entry"),
                 NodeStep::DamageRanges => ("damage_ranges", "has damage in its lost ranges"),
                 NodeStep::LoseData => ("lose_data", "loses its disk"),

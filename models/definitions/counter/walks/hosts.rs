@@ -227,7 +227,9 @@ impl Cluster {
             .database
             .ticket
             .and_then(|ticket| ticket.redeem(destroy));
-        let proved = redeemed.filter(|(_, entries)| *entries == store.database.entries);
+        // A copy of the store may have run on another host since, and gained the entries of other generations.
+        let proved =
+            redeemed.filter(|(_, entries)| entries.beyond(&store.database.entries).is_empty());
         ensure!(
             SINGLE_WRITER,
             resumed == proved.map(|(ticket, _)| ticket.generation),

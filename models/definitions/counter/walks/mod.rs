@@ -1,6 +1,6 @@
 //! `counter/walks`: whole nodes count, replicate and fail, and a plain map checks each of their steps.
 //!
-//! [`node`], [`storage`] and [`store`] compose the cores as `adapters::counter` does. Where a node acts on a timer or
+//! `node`, `storage` and `store` compose the cores as `adapters::counter` does. Where a node acts on a timer or
 //! a size, such as for a publication or a fold, the walk chooses the moment.
 
 mod action;

@@ -70,7 +70,7 @@ pub(super) const PUBLISHES_IN_TIME: Requirement = Requirement {
 pub(super) const SINGLE_WRITER: Requirement = Requirement {
     name: "single_writer",
     ids: "CTR-S4",
-    statement: "A generation is resumed at most once per close, and only on the entries of that close.",
+    statement: "A generation is resumed at most once per close, and only with all entries of that close.",
 };
 pub(super) const COMPARISONS_ARE_EXACT: Requirement = Requirement {
     name: "comparisons_are_exact",

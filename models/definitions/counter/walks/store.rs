@@ -91,6 +91,8 @@ pub(super) struct Store {
     pub(super) wal: Option<Wal>,
     /// The number of logs so far, from which each gets its id.
     logs: u64,
+    /// The distance of the next flipped bit from its offset, which keeps one flip from undoing another.
+    flip_shift: u16,
     pub(super) history: History,
     /// The entries that damage has destroyed since the last repair ended. Only the oracle knows them.
     pub(super) destroyed: Versions,
@@ -109,6 +111,7 @@ impl Store {
             lens: [DATABASE_LENS[0]; 2],
             wal: None,
             logs: 0,
+            flip_shift: 0,
             history: History::default(),
             destroyed: Versions::default(),
         }
@@ -269,9 +272,11 @@ impl Store {
     }
 
     pub(super) fn damage_log(&mut self, offset: u16) {
-        self.file
-            .disk
-            .damage(Damage::FlipBit(offset), LAYOUT.sector as usize);
+        self.file.disk.damage(
+            Damage::FlipBit(offset + self.flip_shift),
+            LAYOUT.sector as usize,
+        );
+        self.flip_shift = (self.flip_shift + 1) % 16;
         self.history.damages += 1;
     }
 

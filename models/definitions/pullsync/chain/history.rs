@@ -1,6 +1,6 @@
 //! History variables of the chain models, and the properties that are checked on single steps.
 
-use concord_systems::map::{FlatMap, SortedMap};
+use concord_systems::map::FlatMap;
 use concord_systems::pullsync::{
     Chunk, Disk, Handler, HandlerState, IntervalSet, Message, Mode, Protocol as Streams, Server,
     SmallData, Storage as _, Worker, WorkerState, Write,
@@ -31,13 +31,13 @@ pub struct History {
     /// each had a verifiable stamp.
     pages: FlatMap<Stream, Vec<(u64, u8, bool)>>,
     /// The chunks that were uploaded again with a verifiable stamp.
-    pub(super) restamped: SortedMap<u8, ()>,
+    pub(super) restamped: FlatMap<u8, ()>,
     /// For each node: the sealed bin IDs whose chunks it must have, with their addresses.
-    pub(super) owed: Vec<SortedMap<u64, u8>>,
+    pub(super) owed: Vec<FlatMap<u64, u8>>,
     /// For each node: the bin IDs that it sealed since it started or its interval set was last deleted.
-    pub(super) sealed: Vec<SortedMap<u64, ()>>,
+    pub(super) sealed: Vec<FlatMap<u64, ()>>,
     /// For each node: the chunks that a client deleted there.
-    pub(super) deleted: Vec<SortedMap<u8, ()>>,
+    pub(super) deleted: Vec<FlatMap<u8, ()>>,
     /// For each node: the highest bin ID that it durably assigned, and its highest cursor.
     assigned: Vec<(u64, u64)>,
     pub(super) happened: Happened,
@@ -101,9 +101,9 @@ impl History {
 
     pub(super) fn note(&mut self, chain: &Chain, seen: &Seen<'_, Chain>) {
         let nodes = chain.settings.len();
-        self.owed.resize_with(nodes, SortedMap::new);
-        self.sealed.resize_with(nodes, SortedMap::new);
-        self.deleted.resize_with(nodes, SortedMap::new);
+        self.owed.resize_with(nodes, FlatMap::new);
+        self.sealed.resize_with(nodes, FlatMap::new);
+        self.deleted.resize_with(nodes, FlatMap::new);
         self.assigned.resize(nodes, (0, 0));
         match seen.cause {
             Cause::DataLoss => self.forget(seen.node, seen.disk),
@@ -130,9 +130,9 @@ impl History {
 
     /// Resets a node's history after its disk was lost or restored.
     fn forget(&mut self, node: usize, disk: &Disk<Ids>) {
-        self.owed[node] = SortedMap::new();
-        self.sealed[node] = SortedMap::new();
-        self.deleted[node] = SortedMap::new();
+        self.owed[node] = FlatMap::new();
+        self.sealed[node] = FlatMap::new();
+        self.deleted[node] = FlatMap::new();
         self.assigned[node] = (cursor_of(disk), cursor_of(disk));
         if node == 0 {
             self.restamped
@@ -292,8 +292,8 @@ impl<'a, 'b> Step<'a, 'b> {
                 }
             }
             if let Write::RemoveIntervals { .. } = write {
-                self.history.owed[node] = SortedMap::new();
-                self.history.sealed[node] = SortedMap::new();
+                self.history.owed[node] = FlatMap::new();
+                self.history.sealed[node] = FlatMap::new();
             }
         }
     }
@@ -305,7 +305,7 @@ impl<'a, 'b> Step<'a, 'b> {
         let mut set = set_of(self.before.core.disk(), node);
         for write in self.writes() {
             match write {
-                Write::RemoveIntervals { .. } => set = SortedMap::new(),
+                Write::RemoveIntervals { .. } => set = FlatMap::new(),
                 Write::SetIntervals { set: next, .. } => {
                     let next = numbers(next);
                     let lost = set.keys().any(|number| !next.contains(number));
@@ -385,10 +385,15 @@ impl<'a, 'b> Step<'a, 'b> {
                 && self.deliveries().any(|(address, data, stamp)| {
                     address.is_none() || stamp && data == SmallData::Invalid
                 });
+            // A worker that has passed over a bad record ends as failed even after a successful exchange (spec 9.4).
+            let has_passed_over = failed && running.worker == Worker::Hist && {
+                let set = set_of(self.before.core.disk(), self.seen.node);
+                (1..running.exchange.range().0).any(|id| !set.contains(&id))
+            };
             flag!(
                 self.history.broken,
                 failed_exchange_seals_nothing,
-                (short || failed || fatal) && sealed,
+                (short || fatal || failed && !has_passed_over) && sealed,
                 "exchange {} failed after {deliveries} of {} wanted chunks, but the sealed \
                  numbers of {} go from {} to {}",
                 text::stream(*stream),
@@ -777,8 +782,8 @@ pub(super) fn is_indexed(disk: &Disk<Ids>, address: u8) -> bool {
     disk.entries(BIN).any(|(_, indexed)| indexed == address)
 }
 
-fn numbers(set: &IntervalSet) -> SortedMap<u64, ()> {
-    let mut found = SortedMap::new();
+fn numbers(set: &IntervalSet) -> FlatMap<u64, ()> {
+    let mut found = FlatMap::new();
     let last = set.last().clamp(MIN_NUMBERS, MAX_NUMBERS);
     for number in (1..=last).filter(|number| set.contains(*number)) {
         found.insert(number, ());
@@ -787,10 +792,10 @@ fn numbers(set: &IntervalSet) -> SortedMap<u64, ()> {
 }
 
 /// Returns the bin IDs, up to [`MAX_NUMBERS`], that a node has sealed for the node it pulls from.
-pub(super) fn set_of(disk: &Disk<Ids>, node: usize) -> SortedMap<u64, ()> {
+pub(super) fn set_of(disk: &Disk<Ids>, node: usize) -> FlatMap<u64, ()> {
     let peer = node.checked_sub(1);
     let set = peer.and_then(|peer| disk.intervals(&(peer as u8), BIN).ok().flatten());
-    set.map_or_else(SortedMap::new, |set| numbers(&set))
+    set.map_or_else(FlatMap::new, |set| numbers(&set))
 }
 
 /// Returns the state of a member's worker, or `None` if its bin is inactive.

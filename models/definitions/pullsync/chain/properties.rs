@@ -1,6 +1,6 @@
 //! Properties of pullsync on a chain (spec 10).
 
-use concord_systems::map::SortedSet;
+use concord_systems::map::FlatSet;
 use concord_systems::pullsync::store::Failing;
 use concord_systems::pullsync::{Disk, IntervalSet, Worker, WorkerState};
 
@@ -327,7 +327,7 @@ fn witnesses(cluster: &Cluster) -> Vec<Stated<Cluster>> {
 }
 
 /// Returns whether any of these nodes has deleted a chunk.
-fn has_deleted(deleted: &[SortedSet<u8>]) -> bool {
+fn has_deleted(deleted: &[FlatSet<u8>]) -> bool {
     deleted.iter().any(|chunks| !chunks.is_empty())
 }
 

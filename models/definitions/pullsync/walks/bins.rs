@@ -14,6 +14,7 @@ use crate::registry::Precompiled;
 use crate::sampled::{Witnessed, World};
 
 /// Returns the model `pullsync/bins`.
+#[inline]
 pub fn model() -> Precompiled<impl Checkable> {
     lockstep::model::<Bins>()
 }

@@ -1,6 +1,6 @@
 //! The oracle for a node's peers, workers and writes (spec 9). It follows the core's inputs, and checks its outputs.
 
-use concord_systems::map::SortedMap;
+use concord_systems::map::FlatMap;
 use concord_systems::pullsync::{
     Epoch, Input, Message, Output, Purpose, Range, Worker, WorkerState,
 };
@@ -17,9 +17,9 @@ use crate::sampled::{Violation, Witnessed, require};
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Pulling {
     depth: u8,
-    pub(super) peers: SortedMap<u8, Cursors>,
-    opening: SortedMap<WorkerKey, Range>,
-    pub(super) exchanges: SortedMap<u32, Outgoing>,
+    pub(super) peers: FlatMap<u8, Cursors>,
+    opening: FlatMap<WorkerKey, Range>,
+    pub(super) exchanges: FlatMap<u32, Outgoing>,
     pub(super) is_closed: bool,
 }
 

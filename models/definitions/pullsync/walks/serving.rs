@@ -1,6 +1,6 @@
 //! The oracle for a node's incoming streams (spec 3.1 and 8). It follows the core's inputs, and checks its outputs.
 
-use concord_systems::map::SortedMap;
+use concord_systems::map::FlatMap;
 use concord_systems::pullsync::{Delivery, Input, Message, Output, Protocol, Reason};
 
 use super::host::Observed;
@@ -15,7 +15,7 @@ pub(super) const PENDING_CANCELS: usize = 2;
 
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Serving {
-    pub(super) streams: SortedMap<u32, Incoming>,
+    pub(super) streams: FlatMap<u32, Incoming>,
     pending: [Vec<u32>; 5],
     is_closed: bool,
     /// The streams that the current input has ended, so that the core must forget them.

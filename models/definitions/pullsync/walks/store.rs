@@ -2,7 +2,7 @@
 
 use std::cell::{Cell, RefCell};
 
-use concord_systems::map::SortedMap;
+use concord_systems::map::FlatMap;
 use concord_systems::pullsync::limits::EPOCHS;
 use concord_systems::pullsync::{
     Chunk, Disk, Epoch, IntervalSet, Mode, Placed, Scan, Storage, StoreError,
@@ -25,7 +25,7 @@ pub(super) struct Contents {
     pub(super) records: Vec<Record>,
     pub(super) cursors: [u64; BINS as usize],
     /// The sealed IDs in ascending order, by peer and bin.
-    pub(super) sets: SortedMap<(u8, u8), Vec<u64>>,
+    pub(super) sets: FlatMap<(u8, u8), Vec<u64>>,
     pub(super) epochs: Shared<Vec<Epoch>>,
     pub(super) met: [Option<u64>; 5],
     /// The chunks that a client has deleted, which need not be pulled again.
@@ -48,7 +48,7 @@ impl Contents {
             disk: Disk::of(node),
             records: Vec::new(),
             cursors: Default::default(),
-            sets: SortedMap::new(),
+            sets: FlatMap::new(),
             epochs: Shared::default(),
             met: Default::default(),
             deleted: Vec::new(),
@@ -102,7 +102,7 @@ impl Contents {
     /// Accepts a further batch, whose chunks the interval sets may cover (spec 9.5).
     pub(super) fn accept_batch(&mut self) {
         self.accepted_batches += 1;
-        self.sets = SortedMap::new();
+        self.sets = FlatMap::new();
         self.disk
             .reset_intervals(None, None)
             .expect("a disk never fails");

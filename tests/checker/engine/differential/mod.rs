@@ -155,7 +155,7 @@ impl<M: Searchable<Action: Send>> Case<'_, M> {
                 );
             }
         }
-        self.compare_walks(&safety);
+        self.compare_walks(&safety, live);
         let safety = safety
             .iter()
             .map(|(name, steps)| format!("{name} {}", steps.is_none()));
@@ -163,18 +163,19 @@ impl<M: Searchable<Action: Send>> Case<'_, M> {
     }
 
     /// Checks that random walks report only real violations. They may miss some.
-    fn compare_walks(&self, safety: &[(&str, Option<usize>)]) {
+    fn compare_walks(&self, safety: &[(&str, Option<usize>)], live: Verdict) {
         let (named, walks) = (
             concord_checker::model("m", self.check(true)),
             Walks::new(self.seed, 8, 20),
         );
         let walked = named.simulate(None, Budget::Quick, walks, &Limits::default(), &());
         for found in walked.unwrap().outcome.counterexamples {
-            let (_, shortest) = safety
-                .iter()
-                .find(|(name, _)| *name == found.property)
-                .unwrap();
-            assert!(shortest.is_some_and(|steps| steps <= found.steps.len()));
+            match safety.iter().find(|(name, _)| *name == found.property) {
+                Some((_, shortest)) => {
+                    assert!(shortest.is_some_and(|steps| steps <= found.steps.len()))
+                }
+                None => assert_eq!((&*found.property, live), ("live", Verdict::Violated)),
+            }
             assert_eq!(named.rerun(&found).verdict, RerunVerdict::Confirmed);
         }
     }
