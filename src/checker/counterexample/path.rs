@@ -231,7 +231,7 @@ impl Path {
     fn starved(&self, model: &Description<'_>, property: usize, start: usize) -> Option<Action> {
         let by_kind = model.liveness(property).by_kind;
         let constraints = |state: &State, action: &Action| {
-            let instance = model.listed_instance(state, action);
+            let instance = model.instance(state, action);
             instance.map_or_else(Vec::new, |it| it.constraints(&by_kind).collect())
         };
         let cycle = self.states[start..].iter().zip(&self.actions[start..]);
@@ -246,13 +246,9 @@ impl Path {
             .filter(|state| states.insert(*state))
         {
             let mut here = HashSet::new();
-            for action in model.listed(state) {
+            for action in offered(model, state) {
                 for constraint in constraints(state, &action) {
-                    // An action that leaves the boundary counts as enabled.
-                    if !taken.contains(&constraint)
-                        && model.target(state, &action).is_some()
-                        && here.insert(constraint)
-                    {
+                    if !taken.contains(&constraint) && here.insert(constraint) {
                         untaken.entry(constraint).or_insert((action.clone(), 0)).1 += 1;
                     }
                 }
