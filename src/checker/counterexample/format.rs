@@ -122,7 +122,8 @@ impl Counterexample {
     }
 
     /// Returns the index of the violated property among the model's properties.
-    pub(super) fn property_in(&self, model: &Description<'_>) -> Option<usize> {
+    #[doc(hidden)]
+    pub fn property_in(&self, model: &Description<'_>) -> Option<usize> {
         let mut properties = model.properties.iter();
         properties.position(|known| known.doc.name == self.property)
     }

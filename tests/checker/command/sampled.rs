@@ -88,3 +88,29 @@ fn saved_finding_of_a_sample_passes_only_once_it_is_fixed() {
     command(&below(8), &format!("rerun {out} --expect holds"), 1);
     command(&below(99), &format!("rerun {out} --expect holds"), 0);
 }
+
+#[test]
+fn sample_that_misses_a_witness_does_not_confirm_a_fix() {
+    let folder = tempfile::tempdir().unwrap();
+    let out = folder.path().display();
+    let below = |limit: u32| queue(50, 2).always("small", move |_, offered| *offered < limit);
+    command(&sampled(below(3)), &format!("check --out {out}"), 1);
+    let unexercised = below(99).sometimes("far", |_, offered| *offered == 50);
+    command(
+        &sampled(unexercised),
+        &format!("rerun {out} --expect holds"),
+        3,
+    );
+}
+
+#[test]
+fn sample_keeps_the_fair_steps_of_a_skipped_goal() {
+    let below = |limit: u32| {
+        let check = queue(50, 2).always("small", move |_, offered| *offered < limit);
+        sampled(check.eventually("done", |_, offered| *offered == 60))
+    };
+    for flags in ["--property small", "--safety-only"] {
+        command(&below(40), &format!("check {flags}"), 1);
+        command(&below(99), &format!("check {flags}"), 0);
+    }
+}

@@ -163,3 +163,37 @@ fn weights_select_among_declared_kinds() {
             .contains("`d` has a weight")
     );
 }
+
+/// Counts to 2. It lists the steps to 0, 1 and 2 in every state, although only the next one is enabled.
+struct Stairs;
+
+impl Model for Stairs {
+    type State = u32;
+    type Action = u32;
+
+    fn init_states(&self) -> Vec<u32> {
+        vec![0]
+    }
+
+    fn actions(&self, _: &u32, actions: &mut Vec<u32>) {
+        actions.extend(0..=2);
+    }
+
+    fn next_state(&self, count: &u32, next: u32) -> Option<u32> {
+        (next == count + 1).then_some(next)
+    }
+}
+
+#[test]
+fn fairness_closure_may_panic_only_on_a_disabled_action() {
+    let walk = |unexpected: u32| {
+        let check = Check::new(Stairs).eventually("live", |_, count| *count == 2);
+        let is_fair = move |next: &u32| {
+            assert_ne!(*next, unexpected);
+            true
+        };
+        check.weakly_fair(is_fair).simulate(Walks::new(1, 1, 0))
+    };
+    assert_settles(&walk(0));
+    assert!(walk(2).error().unwrap().contains("a fairness closure"));
+}

@@ -26,7 +26,11 @@ const BATCH: usize = 1 << 14;
 /// Runs the walks. Unwinds if the model is invalid.
 pub(super) fn run(simulation: &Simulation<'_>, model: &Description<'_>) -> Findings {
     let plan = simulation.plan;
-    let model = &model.with(|options| options.symmetry = false);
+    let model = &model.with(|options| {
+        options.symmetry = false;
+        // A sample must reach the same states whichever properties are selected.
+        options.keeps_fairness = plan.walks.is_sample;
+    });
     let clock = &simulation.clock();
     // Live replicas check liveness themselves, and know which timers can fire.
     let settles = model.has_liveness && model.schema().simulator.is_none();
@@ -136,14 +140,8 @@ impl ModelWalks<'_> {
     fn weights(&self) -> Option<Vec<u32>> {
         let mut weights = vec![1; self.model.compiled.kinds];
         for (name, weight) in self.walks.weights? {
-            match self
-                .model
-                .kinds
-                .declared
-                .iter()
-                .position(|kind| kind == name)
-            {
-                Some(kind) => weights[kind] = *weight,
+            match self.model.kinds.position(name) {
+                Some(kind) => weights[usize::from(kind)] = *weight,
                 // The current bounds may rule out a kind.
                 None if self
                     .model

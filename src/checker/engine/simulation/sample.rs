@@ -14,7 +14,7 @@ use super::Walks;
 use super::settle::{self, Ending};
 use crate::engine::findings::{Finding, Findings, Outcome};
 use crate::engine::plan::Plan;
-use crate::engine::report::Strategy;
+use crate::engine::report::{Judgement, Strategy};
 use crate::engine::run::Search;
 use crate::engine::vacuity;
 
@@ -140,16 +140,11 @@ pub(crate) fn recheck(
         .any(|found| found.property == recorded.property)
     {
         Verdict::Violated
-    } else if !outcome.run.complete
-        || outcome
-            .run
-            .properties
-            .iter()
-            .any(|property| property.name == WALKS_SETTLE)
-    {
-        Verdict::Unknown
-    } else {
+    } else if outcome.run.judgement() == Judgement::Pass {
         Verdict::Holds
+    } else {
+        // A sample that misses a witness or an action may have missed the bug too.
+        Verdict::Unknown
     }
 }
 
@@ -160,10 +155,7 @@ fn recurs(
     settle_steps: usize,
     clock: &Clock<'_>,
 ) -> bool {
-    let property = model
-        .properties
-        .iter()
-        .position(|known| known.doc.name == recorded.property);
+    let property = recorded.property_in(model);
     let decoded = decode(model, &recorded.actions(), recorded.is_failure());
     let (Some(property), Ok((model, actions))) = (property, decoded) else {
         return false;

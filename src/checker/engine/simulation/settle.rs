@@ -65,8 +65,11 @@ pub(super) fn settle(
             } else {
                 Ending::Undecided
             };
-            // Unless the path may stop here, the unfair actions that follow can undo a goal that must stay met.
-            if ending == Ending::Settled && (!must_stay || model.options.may_stop) {
+            // Unless the path may stop here, the actions that follow can undo a goal that must stay met. They can also
+            // be on the way to a skipped goal.
+            let may_end = !must_stay && model.skipped_goals.is_empty()
+                || turn.is_quiet && model.options.may_stop;
+            if ending == Ending::Settled && may_end {
                 break;
             }
         }

@@ -54,6 +54,8 @@ pub struct Options {
     /// Whether every state has a stuttering step.
     pub may_stop: bool,
     pub safety_only: bool,
+    /// Whether the fairness of the liveness properties that are not checked still applies.
+    pub keeps_fairness: bool,
     pub symmetry: bool,
     pub beyond: BoundaryPolicy,
     pub hashing: Hashing,
@@ -98,6 +100,8 @@ pub struct Description<'a> {
     pub premises: Range<usize>,
     /// The index of the invariant [`COMPUTABLE`] among the properties, in the modes that catch the model's panics.
     pub guard: Option<usize>,
+    /// The liveness properties that are not checked, but [keep their fairness](Options::keeps_fairness).
+    pub skipped_goals: Vec<PropertyInfo>,
     pub has_liveness: bool,
     pub kinds: Kinds,
     pub notes: SharedNotes,
@@ -155,10 +159,16 @@ impl<'a> Description<'a> {
             expectations.push(Expectation::Always(bit));
             properties.len() - 1
         });
-        let kinds = Kinds::new(&*model, &properties);
+        let mut skipped_goals = schema.skipped.clone();
+        if options.safety_only {
+            skipped_goals.extend(&schema.properties);
+        }
+        skipped_goals.retain(|property| options.keeps_fairness && property.kind.is_liveness());
+        let kinds = Kinds::new(&*model, &[&properties[..], &skipped_goals].concat());
         let compiled = CompiledProperties::new(expectations, usize::from(kinds.pseudo()) + 1);
         Description {
-            has_liveness: compiled.has_liveness(),
+            has_liveness: compiled.has_liveness() || !skipped_goals.is_empty(),
+            skipped_goals,
             search: Some(Arc::clone(&model).into_search()),
             model,
             options,
@@ -243,16 +253,21 @@ impl<'a> Description<'a> {
 
     /// Returns the liveness question of the property at this index, with its fairness.
     pub fn liveness(&self, property: usize) -> Liveness {
-        let fairness = self.properties[property].fairness.unwrap_or_default();
+        Liveness {
+            compiled: self.compiled.claims[property],
+            by_kind: self.fairness_by_kind(&self.properties[property]),
+        }
+    }
+
+    /// Returns the fairness that a property assumes for each declared action kind.
+    pub(crate) fn fairness_by_kind(&self, property: &PropertyInfo) -> Vec<Option<Strength>> {
+        let fairness = property.fairness.unwrap_or_default();
         let strength = |kind| match (fairness.strong.contains(kind), fairness.weak.contains(kind)) {
             (true, _) => Some(Strength::Strong),
             (_, true) => Some(Strength::Weak),
             _ => None,
         };
-        Liveness {
-            compiled: self.compiled.claims[property],
-            by_kind: self.kinds.declared.iter().map(strength).collect(),
-        }
+        self.kinds.declared.iter().map(strength).collect()
     }
 
     /// Returns the search frontier that uses memoized transitions, if the model and the options allow memoization.

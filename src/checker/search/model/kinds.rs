@@ -50,8 +50,9 @@ impl Kinds {
         (self.declared.len() + self.named.len()) as u16
     }
 
+    /// Returns the index of a declared kind.
     #[inline]
-    fn position(&self, name: &str) -> Option<u16> {
+    pub fn position(&self, name: &str) -> Option<u16> {
         let kinds = || self.declared.iter();
         // Most models name a kind by one literal, so comparing addresses suffices.
         let kind = kinds().position(|kind| std::ptr::eq(*kind, name));

@@ -10,6 +10,7 @@ use crate::fairness::Instance;
 use crate::fingerprint::Fingerprint;
 use crate::frontier::{Listed, StateSpace};
 use crate::invalid::{in_model, panic_message};
+use crate::panics::catch_panic;
 use crate::properties::Expectation;
 
 impl Description<'_> {
@@ -76,13 +77,17 @@ impl Description<'_> {
         })
     }
 
-    /// Returns the [instance](Description::instance) of an action that may be disabled, and need then not have a
-    /// declared kind.
+    /// Returns the [instance](Description::instance) of an action that may be disabled. Such an action need not have a
+    /// declared kind, and a fairness closure may panic on it.
     pub fn listed_instance(&self, state: &State, action: &Action) -> Option<Instance> {
         if self.schema().is_strict && self.listed_kind(action) == self.kinds.pseudo() {
             return None;
         }
-        self.instance(state, action)
+        // Finding out first whether the action is enabled would cost a transition for each listed action.
+        catch_panic(|| self.instance(state, action)).unwrap_or_else(|_| {
+            self.successor(state, action)?;
+            self.instance(state, action)
+        })
     }
 
     /// Returns the state's representative, if symmetry reduction is on.

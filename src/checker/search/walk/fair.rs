@@ -42,8 +42,8 @@ impl<'a> FairSchedule<'a> {
     /// Creates a schedule that is fair for all liveness properties of the model at once.
     pub fn new(model: &'a Description<'a>) -> Self {
         let mut by_kind = vec![None; model.kinds.declared.len()];
-        for property in 0..model.properties.len() {
-            for (strongest, own) in by_kind.iter_mut().zip(model.liveness(property).by_kind) {
+        for property in model.properties.iter().chain(&model.skipped_goals) {
+            for (strongest, own) in by_kind.iter_mut().zip(model.fairness_by_kind(property)) {
                 *strongest = own.max(*strongest);
             }
         }
