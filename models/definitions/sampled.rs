@@ -5,10 +5,11 @@
 //! actions, and must then meet the model's goals.
 
 use std::fmt::{self, Debug, Display};
-use std::hash::Hash;
+use std::hash::{BuildHasher as _, Hash};
 use std::marker::PhantomData;
 use std::ops::RangeInclusive;
 
+use foldhash::quality::FixedState;
 use serde::de::DeserializeOwned;
 use serde::{Serialize, Serializer};
 use serde_json::Value;
@@ -67,6 +68,22 @@ pub(crate) trait World: Clone + Eq + Hash + Send + Sync + 'static {
 
 /// A condition on a world, whose error describes the values that violate it.
 pub(crate) type Condition<W> = fn(&W) -> Result<(), String>;
+
+/// A hash of a configuration and of all steps since, which identifies a world whose cores cannot be compared.
+///
+/// Such a world never repeats. A livelock thus fails the check as undecided walks, and not as a cycle.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) struct PathHash(u64);
+
+impl PathHash {
+    pub(crate) fn new(configuration: impl Hash) -> Self {
+        Self(FixedState::default().hash_one(configuration))
+    }
+
+    pub(crate) fn push(&mut self, action: impl Hash) {
+        *self = Self::new((self.0, action));
+    }
+}
 
 /// A size that `--bound` can change.
 pub(crate) struct Size {

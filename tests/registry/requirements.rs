@@ -59,16 +59,10 @@ const PROOFS: &[(&str, &str)] = &[
 ];
 
 /// The requirements that no model of a current core checks, with the reason.
-const EXEMPT: &[(&str, &str)] = &[
-    (
-        "CTR-S1 CTR-S12 CTR-S13 CTR-S16 CTR-L3",
-        "These concern the log of blocks. Nodes keep one only for old peers, in the same `merkle::Store` as the reference core.",
-    ),
-    (
-        "CTR-S9 CTR-L4",
-        "These concern calls that overlap or wait. A call of the current core is one step, so they are up to the shell and the adapter.",
-    ),
-];
+const EXEMPT: &[(&str, &str)] = &[(
+    "CTR-L4",
+    "It concerns calls that wait. A call of the current core is one step, so waiting is up to the shell and the adapter.",
+)];
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))

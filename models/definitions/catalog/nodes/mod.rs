@@ -372,6 +372,10 @@ impl Nodes {
                     history.note_met(Met::FencedSplit, split.left.state != 0);
                 }
             }
+            // A revived route can start at the split key.
+            Err(Error::SplitKeyAtBoundary { .. }) if splits_at_boundary(edit, seen.as_deref()) => {
+                history.returned(client, Ret::Refused);
+            }
             Err(error) => {
                 history.returned(client, Ret::Refused);
                 self.failed(history, before, error, seen.as_deref());
@@ -430,6 +434,16 @@ fn operation(call: &Call) -> Op {
         },
         _ => Op::Snapshot,
     }
+}
+
+/// Returns whether an edit splits the table that its client has read at the start of a route.
+fn splits_at_boundary(edit: Option<Edit>, seen: Option<&Snapshot>) -> bool {
+    let (Some(Edit::Split(key)), Some(seen)) = (edit, seen) else {
+        return false;
+    };
+    seen.routes
+        .iter()
+        .any(|route| *route.start == *key.as_bytes())
 }
 
 /// Applies an input to the core and returns its only output, if any.

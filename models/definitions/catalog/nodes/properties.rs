@@ -89,17 +89,15 @@ fn applies(property: &str, model: &Nodes) -> bool {
             .iter()
             .all(|write| matches!(write, Write::User));
     let mut edits = model.clients.iter().flat_map(|client| &client.edits);
-    let has_splits = edits.clone().any(|edit| matches!(edit, Edit::Split(_)));
+    let has_splits = edits.any(|edit| matches!(edit, Edit::Split(_)));
     match property {
         EDIT_COMMITTED | "engine_version_monotone" => true,
         "version_steps_by_one" | "commit_ts_increases" => keeps_commits,
         "bootstrap_agrees" | "counter_above_ids" => keeps_routes,
         "ids_never_reused" => keeps_routes && is_strict,
         "no_lost_save" | "snapshot_is_atomic" | "engine_mirrors_snapshot" => is_undisturbed,
-        "table_disjoint_ordered" | "single_owner" => is_undisturbed && is_strict,
-        // A revived route can start at a split key, and the history records the refusal of that split as a failed read.
-        "crash_leaves_readable_catalog" => {
-            is_undisturbed && is_strict && !edits.any(|edit| matches!(edit, Edit::Revive))
+        "table_disjoint_ordered" | "single_owner" | "crash_leaves_readable_catalog" => {
+            is_undisturbed && is_strict
         }
         "durable_split_succeeds" => has_splits,
         "split_preserves_coverage" => has_splits && keeps_routes && is_strict,

@@ -244,7 +244,8 @@ impl Cluster {
     }
 
     fn start(&mut self, node: u8, random: &mut Generator) -> Checked {
-        let (default_route, threshold) = (!random.one_in(3), random.pick(&[0, 1, 2, 2, 3]));
+        let default_route = !random.one_in(3);
+        let threshold = random.pick(&[0, 1, 2, 2, 3]);
         self.feed(Input::Start {
             node,
             default_route,

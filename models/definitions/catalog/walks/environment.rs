@@ -147,7 +147,8 @@ impl Cluster {
     pub(super) fn damage(&mut self, random: &mut Generator) -> Checked {
         let mut record = self.foreign_record(random);
         let next = self.next_ts();
-        let (key, mut bytes) = (record.key.clone(), record.bytes.to_vec());
+        let key = record.key.clone();
+        let mut bytes = record.bytes.to_vec();
         match random.below(8) {
             0 | 1 => record = Record::tombstone(key.clone()),
             2 => record.expire_at = random.near(&[next.saturating_add(3)]),
@@ -184,7 +185,8 @@ impl Cluster {
 
     /// Returns a well-formed record for a reserved key, which need not fit its key or the other records.
     fn foreign_record(&self, random: &mut Generator) -> Record {
-        let (version, level) = (self.table.version, self.catalog.level);
+        let version = self.table.version;
+        let level = self.catalog.level;
         let mut routes = vec![random.route(&self.table.routes)];
         let edit = random.pick(&[Edit::Change, Edit::Change, Edit::Divide, Edit::Invalidate]);
         random.edit(edit, &mut routes, self.next_id);

@@ -48,7 +48,8 @@ impl Generator {
     /// Returns the key itself, a prefix, an extension, or a key that differs in one byte.
     pub(super) fn key_near(&mut self, key: &[u8]) -> Bytes {
         let mut key = key.to_vec();
-        let (at, byte) = (self.below(key.len().max(1)), self.pick(ALPHABET));
+        let at = self.below(key.len().max(1));
+        let byte = self.pick(ALPHABET);
         match self.below(12) {
             0..=2 => {}
             3 => key.truncate(at),
@@ -112,11 +113,9 @@ impl Generator {
             return;
         }
         let at = self.below(routes.len());
-        let (inside, anywhere, other) = (
-            self.key_within(&routes[at]),
-            self.key(routes),
-            self.route(routes),
-        );
+        let inside = self.key_within(&routes[at]);
+        let anywhere = self.key(routes);
+        let other = self.route(routes);
         let next_start = routes.get(at + 1).map(|next| next.start.clone());
         let route = &mut routes[at];
         match (edit, self.below(8)) {

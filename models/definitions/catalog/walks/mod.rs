@@ -12,18 +12,19 @@ mod reference;
 mod summary;
 mod tasks;
 
-use std::hash::{BuildHasher as _, Hash, Hasher};
+use std::hash::{Hash, Hasher};
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 
 use concord_systems::catalog::strategy::Neighbours;
 use concord_systems::catalog::{Admission, Level, Settings};
-use foldhash::quality::FixedState;
 use serde_json::Value;
 
 use crate::checker::{Checkable, Mark, MarkKind};
 use crate::cluster::letter;
 use crate::registry::Variant;
-use crate::sampled::{self, Condition, Requirement, Sample, Setup, Size, Witnessed, World};
+use crate::sampled::{
+    self, Condition, PathHash, Requirement, Sample, Setup, Size, Witnessed, World,
+};
 use action::{Action, Event};
 use cluster::{Cluster, Config};
 use properties::{
@@ -44,8 +45,7 @@ pub fn model() -> Sample<impl Checkable> {
 struct Execution {
     config: Config,
     actions: Vec<Action>,
-    /// A hash of the actions.
-    digest: u64,
+    path: PathHash,
     cached: Arc<Mutex<Cache>>,
 }
 
@@ -117,7 +117,7 @@ impl Execution {
 
 impl PartialEq for Execution {
     fn eq(&self, other: &Self) -> bool {
-        self.config == other.config && self.actions == other.actions
+        self.path == other.path
     }
 }
 
@@ -125,7 +125,7 @@ impl Eq for Execution {}
 
 impl Hash for Execution {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        (self.config, self.digest).hash(hasher);
+        self.path.hash(hasher);
     }
 }
 
@@ -192,7 +192,7 @@ impl World for Execution {
                     all.push(Execution {
                         config,
                         actions: Vec::new(),
-                        digest: 0,
+                        path: PathHash::new(config),
                         cached: Arc::default(),
                     });
                 }
@@ -220,7 +220,7 @@ impl World for Execution {
     fn step(&mut self, action: Action, witnessed: &mut Witnessed) -> Checked {
         let (checked, cached) = self.successor(action, witnessed);
         self.actions.push(action);
-        self.digest = FixedState::default().hash_one((self.digest, action));
+        self.path.push(action);
         self.cached = cached;
         checked
     }

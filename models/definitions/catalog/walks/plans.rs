@@ -13,12 +13,11 @@ use super::reference::store::mutations;
 impl Cluster {
     pub(super) fn check_plans(&mut self, random: &mut Generator) -> Checked {
         let routes = self.drafted(random);
-        let (store, settings, catalog) = (
-            &*self.core.store_mut(),
-            &self.config.settings,
-            &self.catalog,
-        );
-        let (version, now) = (self.table.version, catalog.store.last_ts);
+        let store = &*self.core.store_mut();
+        let settings = &self.config.settings;
+        let catalog = &self.catalog;
+        let version = self.table.version;
+        let now = catalog.store.last_ts;
 
         let actual = coded(SavePlan::prepare(store, settings, version, routes.clone()));
         let batch = catalog

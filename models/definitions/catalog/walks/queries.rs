@@ -35,7 +35,8 @@ impl Cluster {
             expected.as_ref().err(),
             "the error of a scan at {ts}"
         );
-        let (actual, expected) = (actual.unwrap_or_default(), expected.unwrap_or_default());
+        let actual = actual.unwrap_or_default();
+        let expected = expected.unwrap_or_default();
         for at in 0..actual.len().max(expected.len()) {
             let actual = actual.get(at).map(|pair| (&pair.key, &pair.value));
             let expected = expected.get(at).map(|record| (&record.key, &record.bytes));
@@ -51,7 +52,8 @@ impl Cluster {
 
     /// Checks the store after a change, reads the new table, and wakes the watchers.
     pub(super) fn check_store(&mut self) -> Checked {
-        let (store, ts) = (self.core.store(), self.catalog.store.last_ts);
+        let store = self.core.store();
+        let ts = self.catalog.store.last_ts;
         compare!(
             STORE_MATCHES,
             store.last_commit_ts(),
@@ -125,11 +127,9 @@ impl Cluster {
 
     /// Reads the catalog, the delta log and ranges of the store, at current and past timestamps.
     pub(super) fn read(&mut self, random: &mut Generator) -> Checked {
-        let (store, settings, catalog) = (
-            &*self.core.store_mut(),
-            &self.config.settings,
-            &self.catalog,
-        );
+        let store = &*self.core.store_mut();
+        let settings = &self.config.settings;
+        let catalog = &self.catalog;
         let now = catalog.store.last_ts;
         let ts = random.near(&[now, now, now / 2, catalog.store.retained_ts, u64::MAX]);
         compare!(
@@ -168,7 +168,8 @@ impl Cluster {
             );
         }
 
-        let (start, end) = (random.pick(USER_KEYS), random.pick(USER_KEYS));
+        let start = random.pick(USER_KEYS);
+        let end = random.pick(USER_KEYS);
         let exists = catalog.store.get(start, ts).map(|record| record.is_some());
         compare!(
             STORE_MATCHES,
@@ -271,17 +272,21 @@ impl Cluster {
         };
         let routes = self.drafted(random);
         let version = random.near(&[plain.version.saturating_add(2)]);
+        let compare_snapshots = |result, plain: &mut PlainEngine| -> Checked {
+            compare!(
+                ENGINE_MATCHES,
+                coded(result),
+                plain.apply_snapshot(version, &routes),
+                "the result of snapshot {version} {}",
+                display::table(&routes)
+            );
+            Ok(())
+        };
         // A shared engine validates a snapshot outside its lock, so a delta can come before the installation.
         let prepared = match engine.prepare_snapshot(version, &routes) {
             Ok(Some(prepared)) => Some(prepared),
             ended => {
-                compare!(
-                    ENGINE_MATCHES,
-                    coded(ended.map(drop)),
-                    plain.apply_snapshot(version, &routes),
-                    "the result of snapshot {version} {}",
-                    display::table(&routes)
-                );
+                compare_snapshots(ended.map(drop), &mut plain)?;
                 None
             }
         };
@@ -315,13 +320,7 @@ impl Cluster {
             compare_engines(node, &engine, &plain)?;
         }
         if let Some(prepared) = prepared {
-            compare!(
-                ENGINE_MATCHES,
-                coded(engine.install(prepared)),
-                plain.apply_snapshot(version, &routes),
-                "the result of snapshot {version} {}",
-                display::table(&routes)
-            );
+            compare_snapshots(engine.install(prepared), &mut plain)?;
         }
         compare_engines(node, &engine, &plain)
     }

@@ -17,11 +17,9 @@ pub(super) struct KnownTable {
 impl Cluster {
     /// Checks that the splits that the summary lists lead from the known table to the newest one.
     pub(super) fn check_summary(&mut self, is_readable: bool) -> Checked {
-        let (store, level, now) = (
-            self.core.store(),
-            self.config.settings.level,
-            self.catalog.store.last_ts,
-        );
+        let store = self.core.store();
+        let level = self.config.settings.level;
+        let now = self.catalog.store.last_ts;
         let Ok(Some(info)) =
             store.table_info(level, now, self.known.as_ref().map(|known| &known.id))
         else {

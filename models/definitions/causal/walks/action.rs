@@ -181,7 +181,8 @@ impl Display for Action {
             Self::Select(element) => write!(f, "the clients turn to {element}"),
             Self::Host(host, step) => write!(f, "{} {step}", host_name(host)),
             Self::Link(dialer, listener, step) => {
-                let (dialer, listener) = (host_name(dialer), host_name(listener));
+                let dialer = host_name(dialer);
+                let listener = host_name(listener);
                 match step {
                     LinkStep::Exchange => write!(f, "{dialer} exchanges updates with {listener}"),
                     LinkStep::Request => write!(f, "{dialer} sends a request to {listener}"),

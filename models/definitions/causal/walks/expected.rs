@@ -239,7 +239,8 @@ impl Expected {
         );
         let own = self.delivered & ledger.by_member[settings.me.index()];
         let Missing { least, most } = self.missing(ledger, peer, own);
-        let (acked, is_late) = (store.acked(settings, peer), store.is_late(settings, peer));
+        let acked = store.acked(settings, peer);
+        let is_late = store.is_late(settings, peer);
         require!(
             TRACKS_PEERS,
             least != most
@@ -260,7 +261,8 @@ impl Expected {
         settings: &Settings,
         trim: &Trim<'_>,
     ) -> Result<(), Violation> {
-        let (mut required, mut allowed) = (0, 0);
+        let mut required = 0;
+        let mut allowed = 0;
         for peer in settings.group.peers(settings.me) {
             let scope = if self.reports[peer.index()].is_old {
                 ledger.by_member[settings.me.index()]

@@ -302,8 +302,11 @@ impl Journal {
 
     /// Checks the positions and the classes of the invalid ranges.
     pub(super) fn check_gaps(&self, contents: &Contents) -> Result<(), Violation> {
-        let (file, is_sealed) = (self.file(), self.format != Format::Plain);
-        let (mut gaps, mut end, mut updates) = (Vec::new(), 0, 0);
+        let file = self.file();
+        let is_sealed = self.format != Format::Plain;
+        let mut gaps = Vec::new();
+        let mut end = 0;
+        let mut updates = 0;
         // The label is synced before the journal is used.
         let mut durable = usize::from(is_sealed);
         for entry in self.intact_entries() {

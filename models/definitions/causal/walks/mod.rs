@@ -115,7 +115,8 @@ impl World for Cluster {
     ];
 
     fn initial(setup: &Setup) -> Vec<Self> {
-        let (replicas, small) = (setup.size("replicas"), setup.size("backlog_bytes"));
+        let replicas = setup.size("replicas");
+        let small = setup.size("backlog_bytes");
         let mut all = Vec::new();
         for members in 2..=replicas {
             all.push(Self::new(setup, members, BACKLOG, Releases::Current));

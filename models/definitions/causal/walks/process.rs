@@ -59,7 +59,8 @@ impl Process {
         operation: Operation,
         element: Element,
     ) -> Result<Outcome, Violation> {
-        let (me, incarnation) = (self.replica.settings().me, self.replica.incarnation());
+        let me = self.replica.settings().me;
+        let incarnation = self.replica.incarnation();
         let past = self.expected.delivered;
         let mut call = call_after(ledger, past, operation, element);
         let result = self.replica.submit(&call.request);
@@ -205,11 +206,9 @@ impl Process {
     ) -> Result<(), Violation> {
         let before = self.expected;
         self.expected.apply(ledger, change);
-        let (settings, store, after) = (
-            self.replica.settings(),
-            self.replica.store(),
-            &self.expected,
-        );
+        let settings = self.replica.settings();
+        let store = self.replica.store();
+        let after = &self.expected;
         let has_new_messages =
             (after.delivered, after.waiting) != (before.delivered, before.waiting);
         if has_new_messages || commit.as_ref().is_some_and(|commit| commit.needs_sync) {
@@ -338,7 +337,8 @@ impl Process {
         scope: Messages,
         is_answer: bool,
     ) -> Result<Packet, Violation> {
-        let (settings, incarnation) = (self.replica.settings(), self.replica.incarnation());
+        let settings = self.replica.settings();
+        let incarnation = self.replica.incarnation();
         require!(
             SENDS_MISSING,
             update.is_request() == (kind == Kind::Request)

@@ -285,6 +285,7 @@ impl Cluster {
             BlockStep::Count(direction) => self.block_peer.add((direction, DataKey::new("k")), 1),
             BlockStep::Exchange(end, exchange) => self.exchange(end, exchange)?,
         }
+        self.nodes[0].check_dag()?;
         self.note_change(0)
     }
 
@@ -317,6 +318,9 @@ impl Cluster {
                         self.nodes[0].export()?;
                     }
                 }
+                if end == End::New && block.is_none() {
+                    self.nodes[0].has_failed_fetch = true;
+                }
                 let outcome = block.map_or(Fetched::Unavailable, Fetched::Block);
                 vec![Input::Fetched { address, outcome }]
             }
@@ -348,6 +352,7 @@ impl Cluster {
             .set_depth(NAMES[BLOCK_PEER], CONNECTION, Some(u8::MAX));
         let update = node.replica.age_withheld(1, address);
         node.write(&update, &Versions::default())?;
+        self.nodes[0].check_dag()?;
         self.note_change(0)
     }
 }

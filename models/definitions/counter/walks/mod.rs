@@ -5,6 +5,7 @@
 
 mod action;
 mod blocks;
+mod dag;
 mod deployment;
 mod hosts;
 mod network;
@@ -17,17 +18,16 @@ mod sessions;
 mod storage;
 mod store;
 
-use std::hash::{BuildHasher as _, Hash, Hasher};
+use std::hash::{Hash, Hasher};
 
 use concord_systems::counter::transfer::Message;
-use foldhash::quality::FixedState;
 use serde_json::{Map, Value};
 
 use super::node::block_peer::BlockPeer;
 use crate::checker::{Checkable, Mark, MarkKind};
 use crate::registry::Variant;
 use crate::sampled::{
-    self, Condition, Requirement, Sample, Setup, Size, Violation, Witnessed, World,
+    self, Condition, PathHash, Requirement, Sample, Setup, Size, Violation, Witnessed, World,
 };
 use crate::shared::Shared;
 use action::{Action, BlockStep, LinkStep, NodeStep, Route};
@@ -49,9 +49,8 @@ pub fn model() -> Sample<impl Checkable> {
 
 #[derive(Clone)]
 struct Cluster {
-    /// A hash of the deployment and of all steps, which identifies the state, since caches cannot be compared. No state
-    /// thus repeats, and [`Cluster::drain`] finds endless exchanges instead.
-    fingerprint: u64,
+    /// Caches cannot be compared, so no state repeats. [`Cluster::drain`] finds endless exchanges instead.
+    path: PathHash,
     deployment: Deployment,
     nodes: Vec<Shared<Node>>,
     hosts: Vec<Shared<Host>>,
@@ -70,7 +69,7 @@ struct Cluster {
 
 impl PartialEq for Cluster {
     fn eq(&self, other: &Self) -> bool {
-        self.fingerprint == other.fingerprint
+        self.path == other.path
     }
 }
 
@@ -78,7 +77,7 @@ impl Eq for Cluster {}
 
 impl Hash for Cluster {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        hasher.write_u64(self.fingerprint);
+        self.path.hash(hasher);
     }
 }
 
@@ -171,7 +170,7 @@ impl World for Cluster {
     }
 
     fn step(&mut self, action: Action, witnessed: &mut Witnessed) -> Result<(), Violation> {
-        self.fingerprint = FixedState::default().hash_one((self.fingerprint, action));
+        self.path.push(action);
         self.is_settled = false;
         let outcome = match action {
             Action::Node(node, step) => self.step_node(node, step, witnessed),
@@ -309,7 +308,7 @@ impl Cluster {
             }
         }
         Self {
-            fingerprint: FixedState::default().hash_one(deployment),
+            path: PathHash::new(deployment),
             deployment,
             hosts: vec![Shared::default(); nodes.len()],
             nodes,

@@ -36,6 +36,7 @@ pub(super) struct Node {
     pub(super) exports: u64,
     /// Whether the block peer has connected since the last export.
     pub(super) owes_export: bool,
+    pub(super) has_failed_fetch: bool,
     counts: usize,
     /// The end of the current sweep for the peers, and the commits before its beginning.
     sweep: Option<(Sweep, Versions)>,
@@ -80,6 +81,7 @@ impl Node {
             sessions: Shared::default(),
             exports: 0,
             owes_export: false,
+            has_failed_fetch: false,
             counts: 0,
             sweep: None,
             published: entries.clone(),
@@ -103,6 +105,7 @@ impl Node {
         self.replica
             .begin_repair(self.storage.store.database.lost.clone());
         self.is_running = true;
+        self.check_dag()?;
         self.check_blocks(&self.published)
     }
 

@@ -47,6 +47,7 @@ pub(super) const INVARIANTS: &[Requirement] = &[
     CRASH_IS_NOT_DAMAGE,
     DATABASE_IS_SEPARATE,
     BLOCKS_FOLLOW_RETENTION,
+    DAG_IS_SOUND,
     BLOCK_PEER_RUNS,
 ];
 
@@ -58,7 +59,7 @@ pub(super) const COUNTED_EXACTLY_ONCE: Requirement = Requirement {
 };
 pub(super) const READS_ARE_EXACT: Requirement = Requirement {
     name: "reads_are_exact",
-    ids: "CTR-S7 CTR-S8 CTR-S10 CTR-S11",
+    ids: "CTR-S7 CTR-S8 CTR-S9 CTR-S10 CTR-S11",
     statement: "Reads and listings return exactly the staged, committed and merged counts of their own keys.",
 };
 pub(super) const PUBLISHES_IN_TIME: Requirement = Requirement {
@@ -129,6 +130,13 @@ pub(super) const BLOCKS_FOLLOW_RETENTION: Requirement = Requirement {
     statement: "Blocks are written only for a block peer or on request, and are kept meanwhile. They cover the \
                 entries, and new heads are never lower.",
 };
+pub(super) const DAG_IS_SOUND: Requirement = Requirement {
+    name: "dag_is_sound",
+    ids: "CTR-S1 CTR-S12 CTR-S13 CTR-S16",
+    statement: "The heads of a block log lead to every processed block, except flags and interrupted exports. The \
+                entries include those blocks, and a missing parent is noticed. Until a restart or a failed fetch, no \
+                head has a child outside a walk.",
+};
 pub(super) const BLOCK_PEER_RUNS: Requirement = Requirement {
     name: "block_peer_runs",
     ids: "CTR-S20",
@@ -136,7 +144,7 @@ pub(super) const BLOCK_PEER_RUNS: Requirement = Requirement {
 };
 pub(super) const CONVERGENCE: Requirement = Requirement {
     name: "convergence",
-    ids: "CTR-L1 CTR-L2",
+    ids: "CTR-L1 CTR-L2 CTR-L3",
     statement: "Eventually each node has and reads the entries of every peer that can send to it. If a block is \
                 lost everywhere, the block peer may lack the entries of its own earlier generations.",
 };

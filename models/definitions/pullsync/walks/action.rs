@@ -285,7 +285,8 @@ impl Action {
 impl Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (node, peer) = self.nodes().unwrap_or_default();
-        let (node, peer) = (letter(node), letter(peer));
+        let node = letter(node);
+        let peer = letter(peer);
         match self {
             Action::Focus(Focus::Node(node)) => write!(f, "the walk turns to {}", letter(*node)),
             Action::Focus(Focus::Environment) => {

@@ -118,7 +118,8 @@ pub(super) const INVARIANTS: &[Requirement] = &[
 impl Cluster {
     /// Checks a puller's sets against the present store of its peer.
     pub(super) fn check_seals(&self, node: u8, peer: u8) -> Result<(), Violation> {
-        let (puller, server) = (self.host(node), self.host(peer));
+        let puller = self.host(node);
+        let server = self.host(peer);
         // Earlier releases do not detect every replaced store (spec 3.2).
         if server.was_replaced && (server.release != Release::Current || !puller.store.keeps_epochs)
         {
@@ -126,7 +127,8 @@ impl Cluster {
         }
         let own = &puller.store.contents;
         for record in &server.store.contents.records {
-            let (address, bin) = (record.chunk.address, record.bin);
+            let address = record.chunk.address;
+            let bin = record.bin;
             if let Some(id) = record.id
                 && own.sealed(peer, bin).contains(&id)
             {

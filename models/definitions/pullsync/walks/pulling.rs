@@ -352,7 +352,8 @@ impl Pulling {
             !self.is_running(key) && !self.is_closed,
             "{key:?} starts twice, or on a closed node"
         );
-        let (cursor, Range { from, to }) = (self.cursor(key)?, range);
+        let cursor = self.cursor(key)?;
+        let Range { from, to } = range;
         let sealed = seen.store.contents.sealed(key.peer, key.bin);
         let is_missing = match key.worker {
             Worker::Hist => {

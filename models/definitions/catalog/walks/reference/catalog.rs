@@ -118,7 +118,8 @@ impl PlainCatalog {
         let counter = counter.max(id_floor(&routes)?);
 
         let version = expected + 1;
-        let (mut batch, mut by_id) = (Vec::new(), BTreeMap::new());
+        let mut batch = Vec::new();
+        let mut by_id = BTreeMap::new();
         for change in difference(&existing, &routes) {
             batch.push(self.record(&change));
             by_id.insert(change.route_id, change);
@@ -172,7 +173,8 @@ impl PlainCatalog {
 
     /// Returns the result and the batch of a split that commits next.
     pub(crate) fn build_split(&self, plan: &PlannedSplit) -> Outcome<(Split, Vec<Record>)> {
-        let (commit_ts, version) = (self.store.next_ts()?, plan.version);
+        let commit_ts = self.store.next_ts()?;
+        let version = plan.version;
         let split_at = if self.level == 2 { commit_ts } else { 0 };
         let [left, right] = plan
             .children

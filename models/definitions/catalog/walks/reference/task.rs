@@ -165,10 +165,13 @@ fn begin(call: Call, catalog: &PlainCatalog, engine: &mut PlainEngine) -> Outcom
                 Changes::Deltas(deltas) => remaining(deltas),
             }
         }
-        Call::Access { key } => match engine.count_access(&key) {
-            true => Stage::SplitHotRoute(key),
-            false => Stage::Done(Returned::Accessed),
-        },
+        Call::Access { key } => {
+            if engine.count_access(&key) {
+                Stage::SplitHotRoute(key)
+            } else {
+                Stage::Done(Returned::Accessed)
+            }
+        }
     })
 }
 
