@@ -1,10 +1,13 @@
-"""Renders results.md."""
+"""Renders reports/async-libraries.md."""
 
 import statistics
 from collections.abc import Iterable
 
 from benchmark import BUG_SECONDS, Bug, OtherBug, Search, Survey
 from releases import Library
+
+# The path from the report to this folder.
+_FOLDER = "../tools/libraries/async"
 
 _METHOD = """\
 # Historical bugs of asynchronous libraries
@@ -13,9 +16,10 @@ This file is the output of:
 
     python3 tools/libraries/async/run.py target/release/concord --seconds {seconds:g}
 
-Each library runs unmodified, through one file in [glue](glue) and one in [scenarios](scenarios).
-The glue offers ordinary operations, but its author had read the reports. [The bugs](bugs.toml) were
-chosen before any run, among libraries that need no threads.
+Each library runs unmodified, through one file in [glue]({folder}/glue) and one in
+[scenarios]({folder}/scenarios). The glue offers ordinary operations, but its author had read the
+reports. [The bugs]({folder}/bugs.toml) were chosen before any run, among libraries that need no
+threads.
 
 `concord simulate` runs on one thread with its default flags, except that only the CPU time limits
 it. That time includes all child processes. At the limit, concord is interrupted, and its report may
@@ -28,8 +32,8 @@ itself within {bug_seconds} CPU seconds.
 
 On a fixed or current release, the first finding is shrunk, and `--keep-going` gets the remaining
 time. A finding is a *false alarm* unless it is a listed bug that the release still has, or matches
-[another bug](findings.toml) that [a plain program](plain) confirms on that release. Only the first
-walk of each cause is examined, so a real bug can hide a false alarm.
+[another bug]({folder}/findings.toml) that [a plain program]({folder}/plain) confirms on that
+release. Only the first walk of each cause is examined, so a real bug can hide a false alarm.
 """
 
 
@@ -46,27 +50,24 @@ def render(
     alarms = sum(len(survey.unexplained) for survey in fixed)
     code = statistics.median(library.code_lines for library in libraries)
     lines = statistics.median(len(library.lines) for library in libraries)
-    goals: list[list[object]] = [
+    summary: list[list[object]] = [
         [
             f"bugs found and shrunk within {BUG_SECONDS} CPU seconds",
-            "three in four (all)",
             f"{shrunk} of {len(searches)}; {found - shrunk} more found, but not fully shrunk",
         ],
         [
             "false alarms on the fixed releases",
-            "none in 300 CPU seconds each",
             f"{alarms} on {len(fixed)} releases, in {seconds:g} CPU seconds each",
         ],
         [
             "median lines of glue",
-            "at most 40",
             f"{code:g}; {lines:g} with blank lines and comments",
         ],
-        ["new findings in current releases, confirmed by a plain program", "(3)", len(new)],
+        ["new findings in current releases, confirmed by a plain program", len(new)],
     ]
     surveyed = ["release", "CPU seconds", "walks", "findings"]
     sections = {
-        "Goals": _table(["", "goal (moonshot)", "result"], goals),
+        "Summary": _table(["measure", "result"], summary),
         "Bugs": _table(
             ["bug", "buggy", "fixed", "result", "CPU seconds", "steps to find", "length", "note"],
             map(search_row, searches),
@@ -82,7 +83,7 @@ def render(
             ([it.name, it.code_lines, it.note] for it in libraries),
         ),
     }
-    method = _METHOD.format(seconds=seconds, bug_seconds=BUG_SECONDS)
+    method = _METHOD.format(seconds=seconds, bug_seconds=BUG_SECONDS, folder=_FOLDER)
     return method + "".join(f"\n## {title}\n\n{text}" for title, text in sections.items())
 
 
@@ -125,4 +126,4 @@ def _table(header: list[str], rows: Iterable[Iterable[object]]) -> str:
 def _link(bug: Bug | OtherBug) -> str:
     if isinstance(bug, Bug):
         return f"[{bug.name}]({bug.report})"
-    return f"[{bug.program}](plain/{bug.program})"
+    return f"[{bug.program}]({_FOLDER}/plain/{bug.program})"

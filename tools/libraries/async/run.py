@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Searches for historical bugs of asynchronous libraries, and writes results.md."""
+"""Searches for historical bugs of asynchronous libraries, and writes reports/async-libraries.md."""
 
 import argparse
 import shutil
@@ -8,7 +8,7 @@ from pathlib import Path
 
 import markdown
 from benchmark import BUG_SECONDS, Benchmark, Survey, read_bugs, read_other_bugs
-from releases import CACHE, HERE, Release, read_libraries
+from releases import CACHE, ROOT, Release, read_libraries
 from simulation import Concord
 
 QUICK_BUGS = ["pycrdt-websocket#142", "sharedb#327"]
@@ -34,7 +34,7 @@ def main() -> int:
         parser.error(f"unknown library or bug {arguments.only!r}")
     report = run(benchmark, arguments.only, arguments.seconds)
     if arguments.only is None:
-        (HERE / "results.md").write_text(report)
+        (ROOT / "reports/async-libraries.md").write_text(report)
     return 0
 
 
