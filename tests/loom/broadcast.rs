@@ -15,5 +15,6 @@ mod cases;
 mod checks;
 mod dropped;
 mod faults;
+mod plain;
 mod run;
 mod setting;

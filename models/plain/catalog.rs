@@ -1,0 +1,241 @@
+//! A route catalog that loses no concurrent change.
+//!
+//! A *route* assigns a range of keys to a replication group. The catalog keeps the table of routes, with a version
+//! number, in a store that gives each write a timestamp. A *save* replaces the table, and a *split* cuts one route in
+//! two. Neither takes a lock: each reads at one timestamp and prepares a batch, which the store rejects if one of its
+//! keys was written after that timestamp. Every batch writes the version, so only one of two concurrent changes wins.
+//!
+//! A batch must get its timestamp in the same step that writes it. Upstream chooses the timestamp earlier. An unrelated
+//! write can then advance the store's time, so that the batch lands in the past of a reader, who sees no conflict.
+//!
+//! Here, three clients each make one change, and retry after a conflict. One unrelated write can happen at any time.
+
+use std::collections::BTreeMap;
+
+use concord::systems::catalog::durable::{self, Step};
+use concord::systems::catalog::{CommitAt, Memory, Mutation, Store};
+use concord::systems::catalog::{
+    Level, Route, SavePlan, Settings, Snapshot, SplitPlan, Strategies,
+};
+use concord::{Check, Verdict};
+use stateright::{Checker, Model, Property};
+
+/// The change that each client makes.
+const CHANGES: [Change; 3] = [
+    Change::Split { key: "g" },
+    Change::Split { key: "p" },
+    Change::Move { key: "k", group: 2 },
+];
+
+#[derive(Clone, Copy)]
+enum Change {
+    /// Splits the route that contains `key` at that key.
+    Split { key: &'static str },
+    /// Saves a table in which the route that contains `key` belongs to `group`.
+    Move { key: &'static str, group: u64 },
+}
+
+#[derive(Clone)]
+struct Catalog {
+    strategies: Strategies,
+}
+
+#[derive(Clone, Debug, PartialEq, Hash)]
+struct State {
+    store: Memory,
+    clients: [Client; CHANGES.len()],
+    /// The oracle: the first key and the group of each route, after the acknowledged changes in their order.
+    expected: BTreeMap<&'static str, u64>,
+    has_unrelated_write: bool,
+}
+
+/// The progress of a client. The two plans are the code under check.
+#[derive(Clone, Debug, PartialEq, Hash)]
+enum Client {
+    Ready,
+    Saving(SavePlan),
+    Splitting(SplitPlan),
+    Rejected,
+    Done,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+enum Action {
+    Prepare { client: usize },
+    Commit { client: usize },
+    WriteUnrelatedKey,
+}
+
+impl Model for Catalog {
+    type State = State;
+    type Action = Action;
+
+    fn init_states(&self) -> Vec<State> {
+        let (mut store, settings) = (Memory::default(), self.settings());
+        let (id, group) = (1, 1);
+        let routes = vec![Route::new(id, "".into(), None, group)];
+        let plan = SavePlan::prepare(&store, &settings, 0, routes).expect("a valid table");
+        plan.apply(&mut store, &settings).expect("no conflict");
+        vec![State {
+            store,
+            clients: CHANGES.map(|_| Client::Ready),
+            expected: BTreeMap::from([("", group)]),
+            has_unrelated_write: false,
+        }]
+    }
+
+    fn actions(&self, state: &State, actions: &mut Vec<Action>) {
+        for (client, progress) in state.clients.iter().enumerate() {
+            match progress {
+                Client::Ready | Client::Rejected => actions.push(Action::Prepare { client }),
+                Client::Saving(_) | Client::Splitting(_) => actions.push(Action::Commit { client }),
+                Client::Done => {}
+            }
+        }
+        if !state.has_unrelated_write {
+            actions.push(Action::WriteUnrelatedKey);
+        }
+    }
+
+    fn next_state(&self, state: &State, action: Action) -> Option<State> {
+        let mut state = state.clone();
+        match action {
+            Action::Prepare { client } => {
+                state.clients[client] = self.prepare(&state.store, CHANGES[client])?;
+            }
+            Action::Commit { client } => {
+                let (store, settings) = (&mut state.store, &self.settings());
+                state.clients[client] = match state.clients[client].clone() {
+                    Client::Saving(plan) => after(plan.advance(store, settings), Client::Saving),
+                    Client::Splitting(plan) => {
+                        after(plan.advance(store, settings), Client::Splitting)
+                    }
+                    _ => return None,
+                };
+                if state.clients[client] == Client::Done {
+                    state.acknowledge(CHANGES[client]);
+                }
+            }
+            Action::WriteUnrelatedKey => {
+                let batch = [Mutation::put("unrelated".into(), "value".into())];
+                let written = state.store.apply(&batch, 0, CommitAt::After(0));
+                written.expect("no conflict");
+                state.has_unrelated_write = true;
+            }
+        }
+        Some(state)
+    }
+
+    fn properties(&self) -> Vec<Property<Self>> {
+        vec![
+            // The stored table is the result of all acknowledged changes, one after the other.
+            Property::<Self>::always("no_lost_change", |model, state| {
+                let routes = model.read(&state.store).routes;
+                let stored = routes.iter().map(|route| (&route.start[..], route.group));
+                let expected = state.expected.iter();
+                stored.eq(expected.map(|(start, group)| (start.as_bytes(), *group)))
+            }),
+            Property::<Self>::always("one_version_per_change", |model, state| {
+                let clients = state.clients.iter();
+                let changes = clients.filter(|client| **client == Client::Done).count();
+                model.read(&state.store).version == 1 + changes as u64
+            }),
+            // Each route ends where the next one starts, and the last one has no end.
+            Property::<Self>::always("no_gap_or_overlap", |model, state| {
+                let routes = model.read(&state.store).routes;
+                let ends = routes.iter().map(|route| route.end.as_ref());
+                let starts = routes.iter().map(|route| Some(&route.start));
+                ends.eq(starts.skip(1).chain([None]))
+            }),
+            Property::<Self>::sometimes("changes_conflict", |_, state| {
+                state.clients.contains(&Client::Rejected)
+            }),
+            Property::<Self>::sometimes("all_changes_commit", |_, state| {
+                state.clients.iter().all(|client| *client == Client::Done)
+            }),
+        ]
+    }
+}
+
+impl Catalog {
+    /// Selects the base catalog. Level two would also write a log of deltas.
+    fn settings(&self) -> Settings {
+        Settings {
+            strategies: self.strategies,
+            ..Settings::strict(Level::One)
+        }
+    }
+
+    fn read(&self, store: &Memory) -> Snapshot {
+        durable::snapshot(store, &self.settings()).expect("a readable table")
+    }
+
+    /// Reads the table, and plans a change of that version. Returns `None` if the table does not allow the change.
+    fn prepare(&self, store: &Memory, change: Change) -> Option<Client> {
+        let (mut table, settings) = (self.read(store), &self.settings());
+        let (Change::Split { key } | Change::Move { key, .. }) = change;
+        let key = key.as_bytes();
+        let route = table.routes.iter_mut().rfind(|route| route.start <= key)?;
+        match change {
+            Change::Split { .. } => {
+                let plan = SplitPlan::prepare(store, settings, table.version, route.id, key);
+                plan.ok().map(Client::Splitting)
+            }
+            Change::Move { group, .. } => {
+                route.group = group;
+                let plan = SavePlan::prepare(store, settings, table.version, table.routes);
+                plan.ok().map(Client::Saving)
+            }
+        }
+    }
+}
+
+impl State {
+    /// Applies a change to the oracle.
+    fn acknowledge(&mut self, change: Change) {
+        let (Change::Split { key } | Change::Move { key, .. }) = change;
+        let route = self.expected.range(..=key).next_back();
+        let (&start, &owner) = route.expect("every key has a route");
+        match change {
+            Change::Split { .. } => self.expected.insert(key, owner),
+            Change::Move { group, .. } => self.expected.insert(start, group),
+        };
+    }
+}
+
+/// Returns a client's progress after a step of its commit. Only a defective commit needs a second step.
+fn after<Plan, T>(step: Step<Plan, T>, unfinished: fn(Plan) -> Client) -> Client {
+    match step {
+        Step::Next(plan) => unfinished(plan),
+        Step::Done(Ok(_)) => Client::Done,
+        Step::Done(Err(_)) => Client::Rejected,
+    }
+}
+
+#[test]
+fn catalog_keeps_every_acknowledged_change() {
+    let model = Catalog {
+        strategies: Strategies::CORRECT,
+    };
+    let concord = Check::new(model.clone()).run();
+    concord.assert_holds();
+    println!("{concord}");
+
+    let stateright = model.checker().spawn_bfs().join();
+    stateright.assert_properties();
+    assert_eq!(stateright.unique_state_count(), concord.states());
+}
+
+#[test]
+fn upstream_loses_a_concurrent_change() {
+    let model = Catalog {
+        strategies: Strategies::UPSTREAM,
+    };
+    let concord = Check::new(model.clone()).run();
+    println!("{concord}");
+    let property = "no_lost_change";
+    assert_eq!(concord.verdict(property), Verdict::Violated);
+
+    let stateright = model.checker().spawn_bfs().join();
+    stateright.assert_any_discovery(property);
+}
