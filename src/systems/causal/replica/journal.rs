@@ -23,7 +23,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
-use super::{Defect, Store, Update};
+use super::{Defect, Store, Update, faulty};
 use crate::causal::{Clock, Settings};
 
 const HEADER: usize = 32;
@@ -249,14 +249,20 @@ impl Format {
         settings: &Settings,
         defect: Option<Defect>,
     ) -> Contents {
-        let mut contents = self.scan(journal);
-        if defect == Some(Defect::DamageAsTornTail)
-            && let Some(gap) = contents.gaps.first_mut()
-        {
-            (gap.bytes.end, gap.is_torn) = (journal.len(), true);
-            contents.bodies.truncate(gap.preceding);
-            contents.gaps.truncate(1);
+        if defect == Some(Defect::DamageAsTornTail) {
+            return faulty::replay(self, journal, store, settings);
         }
+        self.apply_entries(self.scan(journal), journal, store, settings)
+    }
+
+    /// Applies the entries that a scan found, and turns those that `store` rejects into gaps.
+    pub(super) fn apply_entries(
+        self,
+        mut contents: Contents,
+        journal: &Bytes,
+        store: &mut Store,
+        settings: &Settings,
+    ) -> Contents {
         let mut preceding = 0;
         contents.bodies.retain(|body| {
             let update = Update::from_bytes(&journal.slice(body.clone()));

@@ -15,7 +15,7 @@ pub(super) struct Message {
     pub(super) id: MessageId,
     /// The message's direct dependencies, or `None` if it comes from an earlier release, which sends only a vector
     /// clock.
-    past: Option<Vec<MessageId>>,
+    pub(super) past: Option<Vec<MessageId>>,
     /// The message without incarnations, as earlier releases read it.
     pub(super) plain: causal::Message,
     pub(super) record: Bytes,
@@ -74,13 +74,6 @@ impl Message {
             plain,
             record,
         })
-    }
-
-    /// Drops the undelivered dependencies on other members, for [`Defect::FifoDelivery`](super::Defect::FifoDelivery).
-    pub(super) fn ignore_missing_causes(&mut self, history: &History) {
-        if let Some(past) = &mut self.past {
-            past.retain(|cause| cause.member == self.id.member || history.contains(*cause));
-        }
     }
 
     /// Returns the message's dependencies if it can be delivered after `history`, and otherwise `None`.

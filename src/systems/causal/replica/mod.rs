@@ -11,6 +11,7 @@
 //! `causal/writers`, `causal/conflicts`, `causal/walks`.
 
 mod defect;
+mod faulty;
 mod history;
 #[doc(hidden)]
 pub mod journal;
@@ -186,35 +187,52 @@ impl Replica {
             Kind::IncompleteReply => Kind::Request,
             Kind::Reply | Kind::Local => return Ok((commit, None)),
         };
+        Ok((commit, Some(self.answer(peer, kind))))
+    }
+
+    /// Returns an update with this replica's heads, and the messages of any member that `peer` lacks.
+    fn answer(&self, peer: Node, kind: Kind) -> Update {
+        if self.defect == Some(Defect::NoRelay) {
+            return faulty::answer(self, peer, kind);
+        }
         let mut answer = self
             .store
             .update_for(&self.settings, self.incarnation, peer, kind);
-        if self.defect == Some(Defect::NoRelay) {
-            answer.0.messages = self.offer(peer).0.messages;
-        } else if kind == Kind::Request || self.store.knows_incarnations_of(peer) {
+        if kind == Kind::Request || self.store.knows_incarnations_of(peer) {
             // An unknown incarnation hides which older messages the peer has. Its next request makes that known.
             self.store.add_missing(&self.settings, peer, &mut answer);
         }
-        Ok((commit, Some(answer)))
+        answer
     }
 
     /// Applies an update, and returns the change to persist if the store changed.
     ///
     /// # Errors
     /// If the update is malformed or from another group. Nothing changes.
-    pub fn apply(&mut self, mut update: Update) -> Result<Option<Commit>, UpdateError> {
-        let (progress, UpdateResult { delivered, late }) =
-            self.store.update(&self.settings, &update, self.defect)?;
+    pub fn apply(&mut self, update: Update) -> Result<Option<Commit>, UpdateError> {
+        if self.defect == Some(Defect::FifoDelivery) {
+            return faulty::apply(self, update);
+        }
+        let (progress, messages) = self.store.begin_update(&self.settings, &update)?;
+        let (progress, result) = self.store.finish_update(&self.settings, progress, messages);
+        Ok(Commit::of(update, progress, result))
+    }
+}
+
+impl Commit {
+    /// Returns the change to persist for an applied update, if the store changed.
+    fn of(mut update: Update, progress: Progress, result: UpdateResult) -> Option<Self> {
+        let UpdateResult { delivered, late } = result;
         // The store already had these messages, so the journal needs only the peer's report.
         if progress == Progress::Heads {
             (update.0.messages, update.0.snapshot) = Default::default();
         }
-        Ok((progress != Progress::None).then_some(Commit {
+        (progress != Progress::None).then_some(Self {
             update,
             // Safety does not depend on a peer's report, so a crash may lose it.
             needs_sync: progress == Progress::Data,
             delivered,
             late,
-        }))
+        })
     }
 }

@@ -7,7 +7,6 @@ use bytes::Bytes;
 use prost::Message as _;
 use serde::Serialize;
 
-use super::Defect;
 use super::history::{History, MessageId, Origin};
 use super::message::Message;
 use super::snapshot::Snapshot;
@@ -171,17 +170,17 @@ impl Store {
         settings: &Settings,
         update: &Update,
     ) -> Result<(Progress, Vec<Delivery>), UpdateError> {
-        let (progress, settled) = self.update(settings, update, None)?;
+        let (progress, messages) = self.begin_update(settings, update)?;
+        let (progress, settled) = self.finish_update(settings, progress, messages);
         Ok((progress, settled.delivered))
     }
 
-    /// Like [`Self::apply`], but also returns the peers whose backlog overflowed.
-    pub(super) fn update(
+    /// Applies an update's report and snapshot. Returns its decoded messages, for [`Self::finish_update`].
+    pub(super) fn begin_update(
         &mut self,
         settings: &Settings,
         Update(update): &Update,
-        defect: Option<Defect>,
-    ) -> Result<(Progress, UpdateResult), UpdateError> {
+    ) -> Result<(Progress, Vec<Message>), UpdateError> {
         // Everything that can fail comes before the first change, so that a rejected update changes nothing.
         let sender = update.sender.as_ref();
         let sender = sender.map(|it| Peer::decode(settings, it)).transpose()?;
@@ -205,19 +204,26 @@ impl Store {
             self.log_bytes = self.log.values().flatten().map(Bytes::len).sum();
             progress = Progress::Data;
         }
-        for mut message in messages {
-            if defect == Some(Defect::FifoDelivery) {
-                message.ignore_missing_causes(&self.snapshot.history);
-            }
+        Ok((progress, messages))
+    }
+
+    /// Queues an update's messages, and delivers every message whose dependencies are delivered.
+    pub(super) fn finish_update(
+        &mut self,
+        settings: &Settings,
+        mut progress: Progress,
+        messages: Vec<Message>,
+    ) -> (Progress, UpdateResult) {
+        for message in messages {
             if self.enqueue(message) {
                 progress = Progress::Data;
             }
         }
-        Ok(match progress {
+        match progress {
             Progress::None => (progress, UpdateResult::default()),
             // A report alone delivers nothing, but it may allow the log to be trimmed.
             _ => (progress, self.settle(settings)),
-        })
+        }
     }
 
     /// Delivers a message that this replica submitted. Equivalent to [`Self::apply`] with only that message.
