@@ -1,7 +1,10 @@
 //! The six built-in replicated systems, each a deterministic state machine.
 //!
-//! Each system is a plain value with a `step` function. This crate uses no clock, thread, file, socket, global or
-//! source of randomness, and does not depend on stateright, an asynchronous runtime or a command-line parser.
+//! Each core is a plain value. Most implement [`Machine`](machine::Machine), but the current cores of [`counter`] and
+//! [`causal`] have one method per operation, which returns the writes to make durable.
+//!
+//! This crate uses no clock, thread, file, socket, global or source of randomness, and does not depend on stateright,
+//! an asynchronous runtime or a command-line parser.
 
 pub mod broadcast;
 pub mod catalog;

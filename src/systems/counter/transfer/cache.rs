@@ -14,6 +14,7 @@ use std::ops::ControlFlow;
 
 use super::defect::Defect;
 use super::entries::{ENTRY_OVERHEAD, Entries, Version};
+use super::faulty;
 use super::filter::Filter;
 use super::record::Record;
 use super::replica::Config;
@@ -75,8 +76,8 @@ pub struct Cache {
     /// The directions in which uncached counters may have entries. It is `None` as long as the cache has all counters.
     uncached: Option<Filter>,
     /// Whether the table may have an entry of this generation for a counter that is not cached.
-    has_uncached_own: bool,
-    defect: Option<Defect>,
+    pub(super) has_uncached_own: bool,
+    pub(super) defect: Option<Defect>,
 }
 
 /// A counter with amounts that await a commit. It is unpacked, since it may be counted again.
@@ -276,16 +277,24 @@ impl Cache {
                 // A count alone needs only the sub-counter of this generation.
                 let loads = needs_sums || self.has_uncached_own || directions == [false; 2];
                 let stored = self.read(path, directions.map(|has| has && loads), table)?;
-                let position = self.slots.insert(path);
-                self.change(position, |counts| *counts = stored);
-                self.slots[position].set_loaded(loads);
-                position
+                self.insert(path, stored, loads)
             }
         };
         Ok(Cached {
             cache: self,
             position,
         })
+    }
+
+    /// Adds an uncached counter with its stored state, and returns its position.
+    pub(super) fn insert(&mut self, path: &str, stored: Counts, is_loaded: bool) -> u32 {
+        if self.defect == Some(Defect::EvictedTotalForgotten) {
+            return faulty::insert(self, path, stored, is_loaded);
+        }
+        let position = self.slots.insert(path);
+        self.change(position, |counts| *counts = stored);
+        self.slots[position].set_loaded(is_loaded);
+        position
     }
 
     /// Returns the stored state of a counter in the selected directions.
@@ -308,9 +317,6 @@ impl Cache {
                 }
                 ControlFlow::Continue(())
             })?;
-        }
-        if self.defect == Some(Defect::EvictedTotalForgotten) && !self.has_uncached_own {
-            counts.own = Default::default();
         }
         counts.published = counts.own;
         Ok(counts)
@@ -381,9 +387,12 @@ impl Cache {
 
     /// Returns the progress at which every commit so far will have been published.
     pub fn sweep_end(&self) -> Sweep {
+        if self.defect == Some(Defect::SweepEndsEarly) {
+            return self.sweep;
+        }
         Sweep {
             // A counter behind the current position is reached only in the next round.
-            round: self.sweep.round + u64::from(self.defect != Some(Defect::SweepEndsEarly)),
+            round: self.sweep.round + 1,
             ..self.sweep
         }
     }
@@ -440,6 +449,9 @@ impl Cache {
     /// Evicts some counters that were not used lately, until the cache is not full, unless nearly all are staged. Returns
     /// their unpublished versions.
     pub fn evict(&mut self) -> Published {
+        if self.defect == Some(Defect::EvictedTotalForgotten) {
+            return faulty::evict(self);
+        }
         let mut published = Published::default();
         // During a large transaction, the hand would go round the whole cache for each of the few other counters.
         if self.slots.len() - self.staged.len() <= self.slots.len() / 32 {
@@ -472,7 +484,7 @@ impl Cache {
             if has_own || counts.others[index] > 0 || !is_loaded {
                 self.note_uncached(direction, hash);
             }
-            self.has_uncached_own |= has_own && self.defect != Some(Defect::EvictedTotalForgotten);
+            self.has_uncached_own |= has_own;
         }
     }
 }

@@ -9,7 +9,8 @@ use serde::Serialize;
 
 use super::defect::Defect;
 use super::entries::{Entries, Version};
-use super::replica::{Config, Replica, Update};
+use super::faulty;
+use super::replica::{Replica, Update};
 use super::retention::Retention;
 use super::table::{self, Table};
 use super::withheld::Withheld;
@@ -44,7 +45,7 @@ pub(super) struct Log<A: BlockAddress> {
     /// Whether a peer has connected for blocks since all entries were last exported as blocks.
     has_new_peer: bool,
     /// The export of all entries as blocks, if in progress: its chain, and the key at which it continues.
-    export: Option<(Chain<A>, String)>,
+    pub(super) export: Option<(Chain<A>, String)>,
     withheld: Withheld,
     /// The address of the [`FLAG`] block, while entries are withheld from the log.
     flag: Option<A>,
@@ -53,13 +54,13 @@ pub(super) struct Log<A: BlockAddress> {
 /// A chain of new blocks under construction, each the parent of the next.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
-struct Chain<A: BlockAddress> {
+pub(super) struct Chain<A: BlockAddress> {
     /// The parents of the next block.
     tips: Vec<A>,
     /// The height of the chain's last block; 0 while the chain is empty.
     height: u64,
     /// The greatest height among the chain's blocks and the heads that it extends.
-    max_height: u64,
+    pub(super) max_height: u64,
 }
 
 impl<A: BlockAddress> Chain<A> {
@@ -119,12 +120,6 @@ impl<A: BlockAddress> Log<A> {
         }
     }
 
-    pub(super) fn add_peer(&mut self, peer: &str, config: &Config) {
-        if !config.has(Defect::NothingWithheld) {
-            self.withheld.peers.insert(peer.into(), ());
-        }
-    }
-
     /// Returns the greatest height of a head.
     pub(super) fn height(&self) -> u64 {
         self.store.disk().heads.values().copied().max().unwrap_or(0)
@@ -136,41 +131,6 @@ impl<A: BlockAddress> Log<A> {
             height: 0,
             max_height: self.height(),
         }
-    }
-
-    /// Adds the blocks for an update's changes, if the log is on.
-    pub(super) fn append(&mut self, update: &mut Update<A>, config: &Config, hash: BlockHash<A>) {
-        assert!(self.export.is_none(), "an export must run to its end first");
-        if !self.is_on {
-            return;
-        }
-        let (mut chain, mut logged) = (self.chain(), Update::default());
-        for (key, version) in update.changes.entries.iter() {
-            match self.withheld.applies_to(key) {
-                true => self.withheld.insert(key, version),
-                false => chain.push_entry((key, version), &mut logged.writes, hash),
-            }
-        }
-        let logged = self.finish(chain, logged, config, hash);
-        update.writes.extend(logged.writes);
-        update.head = logged.head;
-    }
-
-    /// Completes an update: makes the chain's last block, if any, the only head, and applies the update's writes to the
-    /// in-memory log.
-    fn finish(
-        &mut self,
-        mut chain: Chain<A>,
-        mut update: Update<A>,
-        config: &Config,
-        hash: BlockHash<A>,
-    ) -> Update<A> {
-        if chain.height > 0 {
-            update.head = Some(self.replace_heads(&mut chain, &mut update.writes, config, hash));
-        }
-        self.update_flag(&mut update.writes, hash);
-        self.store.record(&update.writes);
-        update
     }
 
     /// Writes or retires the flag block, so that the disk shows whether entries are withheld. The list of withheld
@@ -198,15 +158,14 @@ impl<A: BlockAddress> Log<A> {
     }
 
     /// Makes the end of a chain the only head, and returns its address.
-    fn replace_heads(
+    pub(super) fn replace_heads(
         &self,
         chain: &mut Chain<A>,
         writes: &mut Vec<Write<Text<A>>>,
-        config: &Config,
         hash: BlockHash<A>,
     ) -> A {
         // A peer writes one above its highest head. Below a lower head, its next write would lose against its last.
-        if chain.height < chain.max_height && !config.has(Defect::HeadBelowParents) {
+        if chain.height < chain.max_height {
             chain.push(MARKER, chain.max_height, Bytes::new(), writes, hash);
         }
         writes.push(Write::Heads {
@@ -234,6 +193,46 @@ impl<A: BlockAddress> Replica<A> {
         self.log.is_on
     }
 
+    /// Adds the blocks for an update's changes, if the log is on.
+    pub(super) fn append_blocks(&mut self, update: &mut Update<A>, hash: BlockHash<A>) {
+        assert!(
+            self.log.export.is_none(),
+            "an export must run to its end first"
+        );
+        if !self.log.is_on {
+            return;
+        }
+        let (mut chain, mut logged) = (self.log.chain(), Update::default());
+        for (key, version) in update.changes.entries.iter() {
+            match self.log.withheld.applies_to(key) {
+                true => self.log.withheld.insert(key, version),
+                false => chain.push_entry((key, version), &mut logged.writes, hash),
+            }
+        }
+        let logged = self.finish_chain(chain, logged, hash);
+        update.writes.extend(logged.writes);
+        update.head = logged.head;
+    }
+
+    /// Completes an update: makes the chain's last block, if any, the only head, and applies the update's writes to the
+    /// in-memory log.
+    pub(super) fn finish_chain(
+        &mut self,
+        mut chain: Chain<A>,
+        mut update: Update<A>,
+        hash: BlockHash<A>,
+    ) -> Update<A> {
+        if self.config.has(Defect::HeadBelowParents) {
+            return faulty::finish_chain(self, chain, update, hash);
+        }
+        if chain.height > 0 {
+            update.head = Some(self.log.replace_heads(&mut chain, &mut update.writes, hash));
+        }
+        self.log.update_flag(&mut update.writes, hash);
+        self.log.store.record(&update.writes);
+        update
+    }
+
     /// Joins the entries that an announcement or a repair wrote into the table, and returns the update to persist
     /// (CTR-28).
     ///
@@ -256,8 +255,9 @@ impl<A: BlockAddress> Replica<A> {
             }
             false
         });
-        let overwrites = self.config.has(Defect::LateBlockOverwrites);
-        let mut update = self.merge(entries.into_iter().collect(), None, overwrites, table)?;
+        let entries = entries.into_iter().collect();
+        let stored = table::lookup(table, &entries)?;
+        let mut update = self.merge(stored, entries, None);
         update.writes.append(&mut writes);
         self.log.update_flag(&mut writes, hash);
         self.log.store.record(&writes);
@@ -273,10 +273,17 @@ impl<A: BlockAddress> Replica<A> {
         hash: BlockHash<A>,
     ) -> Update<A> {
         match uses_blocks {
-            true => self.log.add_peer(peer, &self.config),
+            true => self.add_block_peer(peer),
             false => drop(self.log.withheld.peers.remove(&peer.into())),
         }
         self.release_withheld(u32::MAX, hash)
+    }
+
+    pub(super) fn add_block_peer(&mut self, peer: &str) {
+        if self.config.has(Defect::NothingWithheld) {
+            return;
+        }
+        self.log.withheld.peers.insert(peer.into(), ());
     }
 
     /// Advances the age of the entries that are withheld from the log by one timer period, and creates blocks for those
@@ -291,26 +298,31 @@ impl<A: BlockAddress> Replica<A> {
         for entry in self.log.withheld.take_due(max_age).iter() {
             chain.push_entry(entry, &mut update.writes, hash);
         }
-        self.log.finish(chain, update, &self.config, hash)
+        self.finish_chain(chain, update, hash)
     }
 
     /// Returns whether an earlier process ended before it wrote the blocks for some entries. The log then lacks them,
     /// and the caller must prune it before anything else.
     pub fn has_stale_log(&self) -> bool {
+        if self.config.has(Defect::WithheldForgotten) {
+            return false;
+        }
         let Disk {
             blocks, processed, ..
         } = self.blocks().disk();
         let mut unmarked = blocks
             .iter()
             .filter(|(address, _)| !processed.contains(address));
-        let has_flag = unmarked
-            .any(|(address, block)| block.key.starts_with(FLAG) && Some(*address) != self.log.flag);
-        has_flag && !self.config.has(Defect::WithheldForgotten)
+        unmarked
+            .any(|(address, block)| block.key.starts_with(FLAG) && Some(*address) != self.log.flag)
     }
 
     /// Returns the inputs that fetch missing blocks. A plain repair ends at the first unavailable block, and after
     /// pruning that may be forever, so each missing block is first requested separately.
     pub fn repair_inputs(&self) -> [Input<Text<A>>; 2] {
+        if self.config.has(Defect::RepairStopsAtHole) {
+            return faulty::repair_inputs();
+        }
         let Disk {
             blocks, processed, ..
         } = self.blocks().disk();
@@ -320,9 +332,7 @@ impl<A: BlockAddress> Replica<A> {
         let mut missing: Vec<A> = merged
             .flat_map(|(_, block)| block.parents.iter().copied())
             .collect();
-        missing.retain(|parent| {
-            !processed.contains(parent) && !self.config.has(Defect::RepairStopsAtHole)
-        });
+        missing.retain(|parent| !processed.contains(parent));
         [Input::Announced(missing), Input::Repair]
     }
 
@@ -343,7 +353,10 @@ impl<A: BlockAddress> Replica<A> {
     /// Returns whether a peer's request for an unknown block should trigger an export of all entries as blocks. The
     /// block may have been pruned, which would stop all of the peer's repairs. One export per connection suffices.
     pub fn exports_for_unknown_block(&self) -> bool {
-        self.log.has_new_peer && !self.config.has(Defect::NoExportForHoles)
+        if self.config.has(Defect::NoExportForHoles) {
+            return false;
+        }
+        self.log.has_new_peer
     }
 
     /// Exports the next page of entries as blocks (CTR-27). The update for the last page has a head, and turns the log
@@ -357,17 +370,16 @@ impl<A: BlockAddress> Replica<A> {
         table: &T,
         hash: BlockHash<A>,
     ) -> Result<Update<A>, T::Error> {
+        if self.config.has_any(faulty::EXPORT) {
+            return faulty::export(self, nonce, table, hash);
+        }
         let Self { log, config, .. } = self;
         let mut update = Update::default();
         let writes = &mut update.writes;
         let (mut chain, first) = log.export.take().unwrap_or_else(|| {
-            // A peer's walk ends at a block that it has processed, even if blocks below that one are missing.
-            let nonce = if config.has(Defect::ExportRepeatsBlocks) {
-                &[]
-            } else {
-                nonce
-            };
             let mut chain = log.chain();
+            // The nonce makes every block new. A peer's walk ends at a block that it has processed, even if blocks
+            // below that one are missing.
             chain.push(MARKER, 1, Bytes::from_slice(nonce), writes, hash);
             (chain, String::new())
         });
@@ -382,11 +394,8 @@ impl<A: BlockAddress> Replica<A> {
         }
         let Some(next) = next else {
             (log.is_on, log.has_new_peer) = (true, false);
-            return Ok(log.finish(chain, update, config, hash));
+            return Ok(self.finish_chain(chain, update, hash));
         };
-        if config.has(Defect::HeadsBeforeExportEnds) {
-            log.replace_heads(&mut chain, writes, config, hash);
-        }
         log.export = Some((chain, next));
         log.store.record(&update.writes);
         Ok(update)

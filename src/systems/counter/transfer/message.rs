@@ -5,7 +5,6 @@ use std::ops::ControlFlow;
 use serde::Serialize;
 use xxhash_rust::xxh3::Xxh3Default;
 
-use super::defect::Defect;
 use super::entries::{Entries, Version};
 use super::table::Table;
 
@@ -51,12 +50,8 @@ pub struct RangeDigest {
 
 impl RangeDigest {
     /// Returns the digest of the entries of `page` at `indices`, which must not be empty.
-    pub(super) fn of(
-        page: &Entries,
-        indices: std::ops::Range<usize>,
-        defect: Option<Defect>,
-    ) -> Self {
-        let mut digester = Digester::new(defect);
+    pub(super) fn of(page: &Entries, indices: std::ops::Range<usize>) -> Self {
+        let mut digester = Digester::new();
         for (key, version) in indices.clone().map(|index| page.get(index)) {
             digester.add(key, version);
         }
@@ -64,12 +59,8 @@ impl RangeDigest {
     }
 
     /// Returns whether the entries of `table` in this key range differ from the sender's.
-    pub(super) fn differs<T: Table>(
-        &self,
-        table: &T,
-        defect: Option<Defect>,
-    ) -> Result<bool, T::Error> {
-        let mut digester = Digester::new(defect);
+    pub(super) fn differs<E>(&self, table: &dyn Table<Error = E>) -> Result<bool, E> {
+        let mut digester = Digester::new();
         table.scan(&self.first, &mut |key, version| {
             if key > self.last.as_str() || digester.len > self.len {
                 return ControlFlow::Break(());
@@ -85,23 +76,17 @@ impl RangeDigest {
 pub(super) struct Digester {
     hasher: Xxh3Default,
     len: u64,
-    defect: Option<Defect>,
 }
 
 impl Digester {
-    pub(super) fn new(defect: Option<Defect>) -> Self {
+    pub(super) fn new() -> Self {
         Self {
             hasher: Xxh3Default::new(),
             len: 0,
-            defect,
         }
     }
 
     pub(super) fn add(&mut self, key: &str, version: Version) {
-        let version = match self.defect {
-            Some(Defect::DigestOfKeys) => Version::default(),
-            _ => version,
-        };
         let numbers = [key.len() as u64, version.priority, version.total];
         self.hasher
             .update(numbers.map(u64::to_be_bytes).as_flattened());

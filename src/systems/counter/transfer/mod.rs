@@ -8,10 +8,13 @@
 //! Entries stay in a [`Table`] that the driver provides, so memory does not grow with the store. Models:
 //! `counter/transfer`, `counter/relay`, `counter/backups`, `counter/mixed`, `counter/damage`,
 //! `counter/repair`, `counter/reconnect`, `counter/mesh` and `counter/cache`.
+//!
+//! Nodes set no [`Defect`], so a reader can skip the early return with which some functions enter a seeded bug.
 
 mod cache;
 mod defect;
 mod entries;
+mod faulty;
 mod filter;
 mod listing;
 mod log;

@@ -3,7 +3,6 @@
 
 use serde::Serialize;
 
-use super::defect::Defect;
 use crate::counter::Generation;
 
 /// The record that a graceful close leaves in a store, so that the next process may resume its generation.
@@ -21,20 +20,6 @@ impl Ticket {
     /// Returns the ticket's generation if the caller may resume it. `destroy` must atomically destroy the copy of the
     /// secret that is kept outside the store, and return whether it existed.
     pub fn redeem(self, destroy: impl FnOnce(&[u8; 16]) -> bool) -> Option<Generation> {
-        self.redeem_with(destroy, None)
-    }
-
-    /// Like [`Ticket::redeem`], with a seeded bug.
-    #[doc(hidden)]
-    pub fn redeem_with(
-        self,
-        destroy: impl FnOnce(&[u8; 16]) -> bool,
-        defect: Option<Defect>,
-    ) -> Option<Generation> {
-        let is_trusted = matches!(
-            defect,
-            Some(Defect::ResumeUnproved | Defect::ResumeAfterClose)
-        );
-        (destroy(&self.secret) || is_trusted).then_some(self.generation)
+        destroy(&self.secret).then_some(self.generation)
     }
 }

@@ -8,7 +8,9 @@ use std::ops::{Bound, ControlFlow};
 use serde::Serialize;
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::defect::Defect;
 use super::entries::{ENTRY_OVERHEAD, Entries};
+use super::faulty;
 use super::message::{Digester, RangeDigest};
 use super::replica::Config;
 use super::table::Table;
@@ -51,16 +53,19 @@ impl CoarseRanges {
     }
 
     /// Returns the range that begins at `first`, unless the table has no further entry.
-    pub(super) fn starting_at<T: Table>(
+    pub(super) fn starting_at<E>(
         &mut self,
         first: &str,
-        table: &T,
+        table: &dyn Table<Error = E>,
         config: &Config,
-    ) -> Result<Option<RangeDigest>, T::Error> {
+    ) -> Result<Option<RangeDigest>, E> {
+        if config.has(Defect::DigestOfKeys) {
+            return faulty::starting_at(self, first, table, config);
+        }
         if let Some(known) = self.known_from(first).filter(|known| known.first == first) {
             return Ok(Some(known.clone()));
         }
-        let mut digester = Digester::new(config.defect);
+        let mut digester = Digester::new();
         let mut last = String::new();
         let mut bytes = 0;
         let mut has_ended = false;
@@ -86,12 +91,12 @@ impl CoarseRanges {
     }
 
     /// Like [`RangeDigest::differs`], but uses and keeps the digest if the sender's range is a coarse one.
-    pub(super) fn differs<T: Table>(
+    pub(super) fn differs<E>(
         &mut self,
         theirs: &RangeDigest,
-        table: &T,
+        table: &dyn Table<Error = E>,
         config: &Config,
-    ) -> Result<bool, T::Error> {
+    ) -> Result<bool, E> {
         let is_coarse = theirs.len > 0 && (theirs.first.is_empty() || theirs.first.ends_with('\0'));
         if is_coarse
             && let Some(ours) = self.starting_at(&theirs.first, table, config)?
@@ -99,6 +104,6 @@ impl CoarseRanges {
         {
             return Ok(ours.digest != theirs.digest);
         }
-        theirs.differs(table, config.defect)
+        theirs.differs(table)
     }
 }

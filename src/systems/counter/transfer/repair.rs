@@ -6,6 +6,7 @@
 use serde::Serialize;
 
 use super::defect::Defect;
+use super::faulty;
 use super::log::BlockAddress;
 use super::replica::Replica;
 use crate::counter::{DataKey, Direction, Space as _, Text};
@@ -49,16 +50,16 @@ impl Rebuild {
         gaps: Vec<KeyRange>,
         defect: Option<Defect>,
     ) -> Self {
-        let mut lost = pending.unwrap_or_else(|| vec![KeyRange::default()]);
-        if defect == Some(Defect::EarlierLossForgotten) {
-            lost.clear();
+        if let Some(defect) = defect {
+            return faulty::plan(pending, gaps, defect);
         }
+        let mut lost = pending.unwrap_or_else(|| vec![KeyRange::default()]);
         lost.extend(gaps);
         lost.sort();
         lost.dedup();
         Self {
             lost,
-            keeps_ticket: defect == Some(Defect::RebuildResumes),
+            keeps_ticket: false,
         }
     }
 }
@@ -77,14 +78,15 @@ impl<A: BlockAddress> Replica<A> {
 
     /// Returns whether a read of this counter must be refused, because it could include a lost entry. O(lost ranges).
     pub fn refuses_read(&self, key: &DataKey) -> bool {
+        if self.config.has(Defect::ReadsDuringRepair) {
+            return false;
+        }
         let is_lost = |direction| {
             let prefix = Text::<A>::view(direction, key);
             let mut ranges = self.lost.iter();
             ranges.any(|range| range.overlaps(prefix.as_bytes()))
         };
-        self.is_repairing()
-            && !self.config.has(Defect::ReadsDuringRepair)
-            && (is_lost(Direction::Incr) || is_lost(Direction::Decr))
+        self.is_repairing() && (is_lost(Direction::Incr) || is_lost(Direction::Decr))
     }
 
     /// Ends the repair if the replica has required peers and is complete, and returns whether it did. The caller must
@@ -93,10 +95,10 @@ impl<A: BlockAddress> Replica<A> {
     /// The entries of direct peers do not suffice, since they may be repairing too. A repair does not lower the depth
     /// that a replica reports, so such replicas do not wait for each other.
     pub fn end_repair(&mut self) -> bool {
-        let is_caught_up = || {
-            self.is_complete() || (self.config.has(Defect::RepairByNeighbors) && self.depth() > 0)
-        };
-        let ends = self.is_repairing() && !self.required.is_empty() && is_caught_up();
+        if self.config.has(Defect::RepairByNeighbors) {
+            return faulty::end_repair(self);
+        }
+        let ends = self.is_repairing() && !self.required.is_empty() && self.is_complete();
         if ends {
             self.lost.clear();
         }

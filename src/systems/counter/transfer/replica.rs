@@ -8,8 +8,9 @@ use serde::Serialize;
 use super::cache::Published;
 use super::defect::Defect;
 use super::entries::{Changes, Entries, Version, sorted};
+use super::faulty;
 use super::log::{BlockAddress, BlockHash, Log};
-use super::message::{Message, Reply};
+use super::message::{Message, RangeDigest, Reply};
 use super::ranges::CoarseRanges;
 use super::relay::{Report, Writer};
 use super::repair::KeyRange;
@@ -79,6 +80,11 @@ impl Config {
     pub(super) fn has(&self, defect: Defect) -> bool {
         self.defect == Some(defect)
     }
+
+    #[inline]
+    pub(super) fn has_any(&self, defects: &[Defect]) -> bool {
+        self.defect.is_some_and(|defect| defects.contains(&defect))
+    }
 }
 
 /// The writes and changes that result from a replica's step. The caller must make `writes` durable, atomically, before
@@ -123,7 +129,7 @@ pub struct Replica<A: BlockAddress> {
     /// The sub-counters that this process wrote, so that a commit reads nothing.
     own: SortedMap<Arc<str>, Version>,
     pub(super) log: Log<A>,
-    senders: SortedMap<Incarnation, Sender>,
+    pub(super) senders: SortedMap<Incarnation, Sender>,
     /// The depth (hops caught up, CTR-25) that each incoming connection last reported, by peer name and connection
     /// number.
     depths: SortedMap<(Arc<str>, u64), Option<u8>>,
@@ -136,7 +142,7 @@ pub struct Replica<A: BlockAddress> {
     #[serde(skip_serializing_if = "Option::is_none")]
     summary: Option<Summary>,
     #[serde(skip_serializing_if = "CoarseRanges::is_empty")]
-    coarse: CoarseRanges,
+    pub(super) coarse: CoarseRanges,
     /// The last report of each incoming connection that has sent one, and the process that sent it (CTR-40).
     #[serde(skip_serializing_if = "SortedMap::is_empty")]
     reports: SortedMap<(Arc<str>, u64), (Incarnation, Report)>,
@@ -227,13 +233,16 @@ impl<A: BlockAddress> Replica<A> {
         table: &T,
         hash: BlockHash<A>,
     ) -> Result<Update<A>, T::Error> {
+        if self.config.has(Defect::ResumeFromZero) {
+            return faulty::commit(self, increases, table, hash);
+        }
         let Config {
             node, generation, ..
         } = &self.config;
         let full = |(direction, key): &_| Text::<A>::full(*direction, key, node, generation);
         let keys: Vec<Arc<str>> = increases.iter().map(|(counter, _)| full(counter)).collect();
         // A resumed generation must continue its stored totals, so each is read before its first commit.
-        if self.config.is_resumed && !self.config.has(Defect::ResumeFromZero) {
+        if self.config.is_resumed {
             let new = keys.iter().filter(|key| !self.own.contains(key));
             let new = new.map(|key| (key, Version::default())).collect();
             for (key, version) in table::lookup(table, &new)?.iter() {
@@ -253,7 +262,7 @@ impl<A: BlockAddress> Replica<A> {
         let entries = sorted(written);
         let mut update = self.enqueue(Changes { entries, increases }, None);
         update.add_entry_writes();
-        self.log.append(&mut update, &self.config, hash);
+        self.append_blocks(&mut update, hash);
         Ok(update)
     }
 
@@ -267,9 +276,10 @@ impl<A: BlockAddress> Replica<A> {
         needs_writes: bool,
         hash: BlockHash<A>,
     ) -> Update<A> {
-        if let Some(summary) = &mut self.summary
-            && !self.config.has(Defect::SummaryOmitsCommits)
-        {
+        if self.config.has(Defect::SummaryOmitsCommits) {
+            return faulty::publish(self, published, needs_writes, hash);
+        }
+        if let Some(summary) = &mut self.summary {
             summary.apply(published.summary_change);
         }
         let changes = Changes {
@@ -279,7 +289,7 @@ impl<A: BlockAddress> Replica<A> {
         let mut update = self.enqueue(changes, None);
         if needs_writes {
             update.add_entry_writes();
-            self.log.append(&mut update, &self.config, hash);
+            self.append_blocks(&mut update, hash);
         }
         update
     }
@@ -296,12 +306,12 @@ impl<A: BlockAddress> Replica<A> {
         message: &Message,
         table: &T,
     ) -> Result<bool, T::Error> {
-        let Message::Merge { entries, .. } = message else {
-            return Ok(false);
-        };
         if self.config.has(Defect::MergeBeforePublication) {
             return Ok(false);
         }
+        let Message::Merge { entries, .. } = message else {
+            return Ok(false);
+        };
         let suffix = self.own_suffix();
         let mut own = Entries::default();
         for (key, version) in entries.iter().filter(|(key, _)| key.ends_with(&suffix)) {
@@ -328,16 +338,15 @@ impl<A: BlockAddress> Replica<A> {
     }
 
     /// Joins entries into the table, and queues those that were newer for every peer but `origin`.
-    pub(super) fn merge<T: Table>(
+    /// `stored` has the table's version of each entry.
+    pub(super) fn merge(
         &mut self,
+        mut stored: Entries,
         entries: Entries,
         origin: Option<Incarnation>,
-        overwrites: bool,
-        table: &T,
-    ) -> Result<Update<A>, T::Error> {
-        let mut stored = table::lookup(table, &entries)?;
-        if overwrites {
-            stored = outranked(&stored, &entries);
+    ) -> Update<A> {
+        if self.config.has_any(faulty::MERGE) {
+            return faulty::merge(self, stored, entries, origin);
         }
         let merged = entries.commits_since(&stored);
         if let Some(summary) = &mut self.summary {
@@ -349,17 +358,17 @@ impl<A: BlockAddress> Replica<A> {
         }
         let mut update = self.enqueue(stored.merge(entries), origin);
         update.add_entry_writes();
-        Ok(Update { merged, ..update })
+        Update { merged, ..update }
     }
 
     /// Queues changes for every peer but `origin`, and returns them as an update without writes.
     fn enqueue(&mut self, changes: Changes, origin: Option<Incarnation>) -> Update<A> {
-        // A kept digest would hide these changes from the next pass (CTR-39).
-        if !self.config.has(Defect::StaleDigests) {
-            self.coarse.invalidate(&changes.entries);
+        if self.config.has_any(faulty::ENQUEUE) {
+            return faulty::enqueue(self, changes, origin);
         }
-        let is_relayed = origin.is_none() || !self.config.has(Defect::NoRelay);
-        if is_relayed && !changes.entries.is_empty() {
+        // A kept digest would hide these changes from the next pass (CTR-39).
+        self.coarse.invalidate(&changes.entries);
+        if !changes.entries.is_empty() {
             self.senders.retain(|peer, sender| {
                 // Only that very process has the entries. Another one of the same name may have lost its disk.
                 if Some(*peer) != origin {
@@ -407,12 +416,22 @@ impl<A: BlockAddress> Replica<A> {
         peer: Incarnation,
         table: &T,
     ) -> Result<Option<Message>, T::Error> {
-        // A correct replica sends during its repair. Otherwise two repairing replicas would wait for each other.
-        if self.config.has(Defect::SilentDuringRepair) && self.is_repairing() {
-            return Ok(None);
+        if self.config.has_any(faulty::NEXT_MESSAGE) {
+            return faulty::next_message(self, peer, table);
         }
+        // A replica sends even during its repair. Otherwise two repairing replicas would wait for each other.
+        self.next_message_at(self.depth(), peer, table)
+    }
+
+    /// Returns the next message for a peer, from a replica that has caught up within `depth` hops.
+    pub(super) fn next_message_at<T: Table>(
+        &mut self,
+        depth: u8,
+        peer: Incarnation,
+        table: &T,
+    ) -> Result<Option<Message>, T::Error> {
         let context = Context {
-            depth: self.depth(),
+            depth,
             new_report: self.new_report_for(peer),
             config: &self.config,
             summary: self.summary,
@@ -448,15 +467,16 @@ impl<A: BlockAddress> Replica<A> {
 
     /// Passes the sources that a peer reports to its sender. A connection that is about to time out may still have an
     /// older report, so only the sources in all of them count.
-    fn update_sources(&mut self, peer: Incarnation) {
+    pub(super) fn update_sources(&mut self, peer: Incarnation) {
+        if self.config.has_any(faulty::UPDATE_SOURCES) {
+            return faulty::update_sources(self, peer);
+        }
         let reports = self.reports.values().filter(|(origin, _)| *origin == peer);
         let reported: Vec<&Vec<Writer>> = reports.map(|(_, report)| &report.sources).collect();
         let mut writers = reported.first().map_or(Vec::new(), |first| first.to_vec());
         writers.retain(|writer| reported.iter().all(|sources| sources.contains(writer)));
-        if let Some(sender) = self.senders.get_mut(&peer)
-            && !self.config.has(Defect::SourcesIgnored)
-        {
-            sender.set_sources(&writers, &self.config);
+        if let Some(sender) = self.senders.get_mut(&peer) {
+            sender.set_sources(&writers);
         }
     }
 
@@ -483,7 +503,7 @@ impl<A: BlockAddress> Replica<A> {
     /// Adds a required peer: `is_complete` is false whenever this peer is not connected.
     pub fn require(&mut self, peer: &str) {
         self.required.push(peer.into());
-        self.log.add_peer(peer, &self.config);
+        self.add_block_peer(peer);
     }
 
     /// Records the depth that an incoming connection has reported: the number of hops within which its peer has caught
@@ -521,18 +541,12 @@ impl<A: BlockAddress> Replica<A> {
                     self.update_sources(origin);
                     return Ok((Update::default(), vec![true; ranges.len()]));
                 }
-                let summary = self.summary.map(Summary::range);
-                let differs = ranges.iter().map(|range| match &summary {
-                    Some(summary) if range == summary => Ok(false),
-                    Some(_) => self.coarse.differs(range, table, &self.config),
-                    None => range.differs(table, self.config.defect),
-                });
-                Ok((Update::default(), differs.collect::<Result<_, _>>()?))
+                Ok((Update::default(), self.compare(&ranges, table)?))
             }
             Message::Merge { entries, depth } => {
-                let overwrites = self.config.has(Defect::StateOverwrites);
-                let mut update = self.merge(entries, Some(origin), overwrites, table)?;
-                self.log.append(&mut update, &self.config, hash);
+                let stored = table::lookup(table, &entries)?;
+                let mut update = self.merge(stored, entries, Some(origin));
+                self.append_blocks(&mut update, hash);
                 // A message without a depth, such as an early part of a large queue, does not withdraw the last one.
                 if depth.is_some() {
                     self.set_depth(peer, connection, depth);
@@ -542,6 +556,24 @@ impl<A: BlockAddress> Replica<A> {
         }
     }
 
+    /// Returns, for each of a peer's ranges, whether this replica's entries differ.
+    pub(super) fn compare<E>(
+        &mut self,
+        ranges: &[RangeDigest],
+        table: &dyn Table<Error = E>,
+    ) -> Result<Reply, E> {
+        if self.config.has(Defect::DigestOfKeys) {
+            return faulty::compare(self, ranges, table);
+        }
+        let summary = self.summary.map(Summary::range);
+        let differs = ranges.iter().map(|range| match &summary {
+            Some(summary) if range == summary => Ok(false),
+            Some(_) => self.coarse.differs(range, table, &self.config),
+            None => range.differs(table),
+        });
+        differs.collect()
+    }
+
     /// Returns the names of the peers that have an incoming connection. A name can occur more than once.
     pub fn connected(&self) -> impl Iterator<Item = &str> {
         self.depths.keys().map(|(peer, _)| &**peer)
@@ -549,6 +581,9 @@ impl<A: BlockAddress> Replica<A> {
 
     /// Returns whether the replica has caught up with every node within [`Config::max_depth`] hops (CTR-25).
     pub fn is_complete(&self) -> bool {
+        if self.config.has(Defect::CompleteByNeighbors) {
+            return faulty::is_complete(self);
+        }
         self.depth() == self.config.max_depth
     }
 
@@ -560,7 +595,6 @@ impl<A: BlockAddress> Replica<A> {
             let connections = self.depths.iter().filter(|((name, _), _)| **name == *peer);
             match connections.filter_map(|(_, depth)| *depth).max() {
                 None => 0,
-                Some(_) if self.config.has(Defect::CompleteByNeighbors) => max_depth,
                 Some(depth) => depth.saturating_add(1),
             }
         };
@@ -576,14 +610,4 @@ impl<A: BlockAddress> Replica<A> {
         };
         peers.map(via).fold(limit, u8::min)
     }
-}
-
-/// Returns `stored` with priorities that lose against `incoming` wherever the two differ. For seeded bugs only.
-fn outranked(stored: &Entries, incoming: &Entries) -> Entries {
-    let pairs = stored.iter().zip(incoming.iter());
-    let lowered = pairs.map(|((key, old), (_, new))| {
-        let priority = if old == new { old.priority } else { 0 };
-        (key, Version { priority, ..old })
-    });
-    lowered.collect()
 }

@@ -5,7 +5,6 @@ use std::ops::Range;
 
 use serde::Serialize;
 
-use super::defect::Defect;
 use super::entries::Entries;
 use super::message::{Message, RangeDigest};
 use super::ranges::{CoarseRanges, successor};
@@ -26,24 +25,24 @@ const MAX_COARSE_RANGES: usize = 256;
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct Sender {
     /// Whether a new pass is needed: at the start, and after changes were dropped or omitted in vain.
-    needs_pass: bool,
+    pub(super) needs_pass: bool,
     /// The key at which the comparison of coarse ranges continues.
     #[serde(skip_serializing_if = "Option::is_none")]
     cursor: Option<String>,
     /// The parts of the table that remain to be compared page by page, in ascending order.
     spans: VecDeque<Span>,
     /// The page of entries whose digests are in flight. After the reply, only the entries in ranges that differ.
-    page: Entries,
+    pub(super) page: Entries,
     /// The changed entries that are queued for the peer.
     pending: Entries,
     /// The remaining parts of a queue that was too large for one message, last first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    parts: Vec<Message>,
-    in_flight: Option<InFlight>,
+    pub(super) parts: Vec<Message>,
+    pub(super) in_flight: Option<InFlight>,
     /// Whether the pass goes before the queue. They take turns, so that neither starves the other.
     is_turn_of_pass: bool,
     /// The depth (hops caught up, CTR-25) that was last reported to the peer.
-    reported_depth: Option<u8>,
+    pub(super) reported_depth: Option<u8>,
     #[serde(skip_serializing_if = "Option::is_none")]
     last_report: Option<Report>,
     #[serde(skip_serializing_if = "Sources::is_empty")]
@@ -52,14 +51,14 @@ pub(super) struct Sender {
 
 /// The keys from `first` to `last`, inclusive, or to the end of the table.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
-struct Span {
+pub(super) struct Span {
     first: String,
     last: Option<String>,
 }
 
 /// The kind of message that awaits its reply.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
-enum InFlight {
+pub(super) enum InFlight {
     Summary,
     CoarseRanges(Vec<Span>),
     /// The digests of the entries of the page at these indices.
@@ -85,7 +84,7 @@ impl Sender {
         }
     }
 
-    fn has_begun_pass(&self) -> bool {
+    pub(super) fn has_begun_pass(&self) -> bool {
         let is_comparing = matches!(
             self.in_flight,
             Some(InFlight::Summary | InFlight::CoarseRanges(_))
@@ -117,8 +116,7 @@ impl Sender {
         // The first pass will read these changes from the table.
         let has_sent =
             self.has_begun_pass() || self.reported_depth.is_some() || self.last_report.is_some();
-        let is_new = self.needs_pass && !has_sent;
-        if is_new || (config.has(Defect::ChangesDuringPassDropped) && self.has_begun_pass()) {
+        if self.needs_pass && !has_sent {
             return;
         }
         let changes = self.sources.omit(changes);
@@ -127,14 +125,14 @@ impl Sender {
         }
         if self.pending.bytes() > config.max_pending_bytes {
             self.pending = Entries::default();
-            self.needs_pass |= !config.has(Defect::OverflowDropped);
+            self.needs_pass = true;
         }
     }
 
     /// Sets the writers from which the peer receives directly (CTR-40).
-    pub(super) fn set_sources(&mut self, writers: &[Writer], config: &Config) {
+    pub(super) fn set_sources(&mut self, writers: &[Writer]) {
         let has_lost_source = self.sources.replace(writers);
-        self.needs_pass |= has_lost_source && !config.has(Defect::LostSourceIgnored);
+        self.needs_pass |= has_lost_source;
     }
 
     pub(super) fn next<T: Table>(
@@ -173,8 +171,7 @@ impl Sender {
         let config = context.config;
         let (digests, kind) = if !self.spans.is_empty() {
             let ranges = self.fill_page(table, config)?;
-            let digest =
-                |range: &Range<usize>| RangeDigest::of(&self.page, range.clone(), config.defect);
+            let digest = |range: &Range<usize>| RangeDigest::of(&self.page, range.clone());
             (ranges.iter().map(digest).collect(), InFlight::Page(ranges))
         } else if self.cursor.is_some() {
             let mut digests = self.next_coarse_ranges(table, context)?;
@@ -258,7 +255,7 @@ impl Sender {
         if !self.page.is_empty() {
             self.pending.join(&std::mem::take(&mut self.page));
         }
-        let is_current = !self.is_in_pass() || config.has(Defect::CompleteDuringPass);
+        let is_current = !self.is_in_pass();
         let depth = is_current.then_some(context.depth);
         if self.pending.is_empty() && depth == self.reported_depth {
             return;
@@ -267,7 +264,7 @@ impl Sender {
         self.is_turn_of_pass = self.is_in_pass();
         let parts = std::mem::take(&mut self.pending).split(config.message_bytes);
         let parts = parts.into_iter().rev().enumerate().map(|(later, entries)| {
-            let depth = depth.filter(|_| later == 0 || config.has(Defect::CompleteBeforeLastPart));
+            let depth = depth.filter(|_| later == 0);
             Message::Merge { entries, depth }
         });
         self.parts = parts.collect();

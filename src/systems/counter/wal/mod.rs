@@ -12,6 +12,7 @@
 
 mod anchor;
 mod defect;
+mod faulty;
 mod recovery;
 
 use std::ops::Range;
@@ -72,6 +73,11 @@ impl Config {
 
     fn has(&self, defect: Defect) -> bool {
         self.defect == Some(defect)
+    }
+
+    #[inline]
+    fn has_any(&self, defects: &[Defect]) -> bool {
+        self.defect.is_some_and(|defect| defects.contains(&defect))
     }
 }
 
@@ -179,8 +185,7 @@ impl Wal {
     /// Appends a record, and returns once it and all earlier ones are durable.
     pub fn append<F: File>(&mut self, file: &mut F, payload: &[u8]) -> Result<(), F::Error> {
         if self.config.has(Defect::NoSync) {
-            let (offset, record) = self.place(file, payload)?;
-            return file.write(offset, &record);
+            return faulty::append(self, file, payload);
         }
         // A durable write covers only its own bytes, so earlier unsynced records need a sync of the whole file.
         if self.unsynced().is_some() {
@@ -207,10 +212,11 @@ impl Wal {
 
     /// Encodes the next record and reserves its space. Returns its offset in the file, and the bytes to write there.
     fn place<F: File>(&mut self, file: &mut F, payload: &[u8]) -> Result<(u64, Vec<u8>), F::Error> {
-        let is_unflagged =
-            self.config.has(Defect::NoSync) || self.config.has(Defect::UnsyncedNotFlagged);
+        if self.config.has_any(faulty::PLACE) {
+            return faulty::place(self, file, payload);
+        }
         // Without the flag, a power failure that keeps this record and loses the previous one would pass for damage.
-        let follows_unsynced = self.unsynced().is_some() && !is_unflagged;
+        let follows_unsynced = self.unsynced().is_some();
         self.last += 1;
         let mut record = recovery::encode_record(self.id(), self.last, follows_unsynced, payload);
         let start = self.allocate(record.len() as u64);
@@ -296,11 +302,11 @@ impl Wal {
 
     /// Begins a fold of all records so far. Returns the checkpoint that the database must store together with them.
     pub fn begin_fold(&mut self) -> Checkpoint {
+        if self.config.has(Defect::ReusedDuringFold) {
+            return faulty::begin_fold(self);
+        }
         for extent in &mut self.used {
             extent.is_folding = true;
-        }
-        if self.config.has(Defect::ReusedDuringFold) {
-            self.end_fold();
         }
         self.end()
     }
@@ -328,38 +334,46 @@ impl Wal {
         self.write_anchor(file, &self.anchor.encode())
     }
 
-    /// Copies the area to `start`, which must not be before its end.
+    /// Moves the area to `start`, which must not be before its end.
     fn move_area<F: File>(&mut self, file: &mut F, start: u64) -> Result<(), F::Error> {
+        if self.config.has(Defect::MovedWithoutSync) {
+            return faulty::move_area(self, file, start);
+        }
+        self.copy_area(file, start)?;
+        // The copy must be durable before an anchor points to it.
+        file.sync()?;
+        self.anchor.area_start = start;
+        self.write_anchor(file, &self.anchor.encode())
+    }
+
+    fn copy_area<F: File>(&self, file: &mut F, start: u64) -> Result<(), F::Error> {
         file.set_size(start + self.area_len)?;
         let mut page = vec![0; self.config.page as usize];
         for offset in (0..self.area_len).step_by(page.len()) {
             file.read(self.anchor.area_start + offset, &mut page)?;
             file.write(start + offset, &page)?;
         }
-        // The copy must be durable before an anchor points to it.
-        if !self.config.has(Defect::MovedWithoutSync) {
-            file.sync()?;
-        }
-        self.anchor.area_start = start;
-        self.write_anchor(file, &self.anchor.encode())
+        Ok(())
     }
 
     /// Removes the log from the file, once all its records are folded. The database may then delete its checkpoint.
     pub fn remove<F: File>(mut self, file: &mut F) -> Result<(), F::Error> {
+        if self.config.has(Defect::TruncatedWithoutSync) {
+            return faulty::remove(&mut self, file);
+        }
         file.set_size(self.anchor.database_len)?;
         // Without an anchor, the whole file counts as the database, so the truncation must be durable first.
-        if !self.config.has(Defect::TruncatedWithoutSync) {
-            file.sync()?;
-        }
+        file.sync()?;
         self.write_anchor(file, &[0; anchor::SIZE])
     }
 
     /// Replaces both copies of the anchor. The current one goes last, so that a torn write never exposes an older one.
     fn write_anchor<F: File>(&mut self, file: &mut F, bytes: &[u8]) -> Result<(), F::Error> {
+        if self.config.has(Defect::OneAnchor) {
+            return faulty::write_anchor(self, file, bytes);
+        }
         for copy in [1 - self.current_copy, self.current_copy] {
-            if copy == 0 || !self.config.has(Defect::OneAnchor) {
-                file.write_durably(anchor::offset(&self.config, copy), bytes)?;
-            }
+            file.write_durably(anchor::offset(&self.config, copy), bytes)?;
         }
         // Both copies are equal now, and recovery reads the first.
         self.current_copy = 0;

@@ -9,7 +9,7 @@ use std::ops::Range;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::anchor::Mark;
-use super::{Checkpoint, Config, Defect, File, Wal};
+use super::{Checkpoint, Config, File, Wal, faulty};
 
 const NUMBER_SIZE: usize = size_of::<u64>();
 const HEADER_SIZE: usize = 3 * NUMBER_SIZE;
@@ -44,12 +44,18 @@ fn number(bytes: &[u8], offset: usize) -> Option<u64> {
     Some(u64::from_le_bytes(*bytes.get(offset..)?.first_chunk()?))
 }
 
-/// Returns the payload of the record at the start of `bytes`, if it is intact.
-fn decode_payload<'a>(bytes: &'a [u8], config: &Config) -> Option<&'a [u8]> {
-    let len = usize::try_from(number(bytes, 2 * NUMBER_SIZE)?).ok()?;
-    let end = len.checked_add(HEADER_SIZE)?;
-    let is_intact = number(bytes, end)? == xxh3_64(&bytes[..end]);
-    (is_intact || config.has(Defect::NoChecksum)).then(|| &bytes[HEADER_SIZE..end])
+/// Returns the position of the payload of the record at `start`, unless the record reaches beyond `bytes`.
+pub(super) fn payload_at(bytes: &[u8], start: usize) -> Option<Range<usize>> {
+    let len = usize::try_from(number(bytes, start + 2 * NUMBER_SIZE)?).ok()?;
+    let end = len.checked_add(start + HEADER_SIZE)?;
+    number(bytes, end).map(|_| start + HEADER_SIZE..end)
+}
+
+/// Returns the position of the payload of the record at `start`, if the record is intact.
+fn intact_payload_at(bytes: &[u8], start: usize) -> Option<Range<usize>> {
+    let payload = payload_at(bytes, start)?;
+    let checksum = xxh3_64(&bytes[start..payload.end]);
+    (number(bytes, payload.end)? == checksum).then_some(payload)
 }
 
 /// The contents of a log after a crash.
@@ -57,11 +63,11 @@ fn decode_payload<'a>(bytes: &'a [u8], config: &Config) -> Option<&'a [u8]> {
 pub struct Recovered {
     checkpoint: Checkpoint,
     /// The contents of `area`.
-    bytes: Vec<u8>,
+    pub(super) bytes: Vec<u8>,
     /// The payloads of the intact records by sequence number, including folded ones that were not yet overwritten.
-    records: BTreeMap<u64, Range<usize>>,
+    pub(super) records: BTreeMap<u64, Range<usize>>,
     /// The sequence number of the last record that counts: it was durable, or follows such a one without a gap.
-    last: u64,
+    pub(super) last: u64,
     /// The sequence number of the last record that is known to have been written.
     written: u64,
     /// The position in the file of the header of the record after `last`, if that record is broken.
@@ -80,57 +86,12 @@ impl Recovered {
         wal: Option<&Wal>,
         checkpoint: Checkpoint,
     ) -> Result<Self, F::Error> {
-        let size = file.size()?;
-        let area = wal.map_or(size.saturating_sub(UNANCHORED_BYTES)..size, Wal::area);
-        let mut bytes = vec![0; (area.end - area.start) as usize];
-        file.read(area.start, &mut bytes)?;
-        let id = checkpoint.id.to_le_bytes();
-        let mut records = BTreeMap::new();
-        let mut broken = BTreeMap::new();
-        let mark = Mark::read(file, &config, checkpoint.id)?;
-        // Without the mark, damage to the last records would pass for a torn write.
-        let mut last = checkpoint.folded.max(mark.durable);
-        let mut offset = 0;
-        while let Some(skipped) = bytes[offset..]
-            .windows(id.len())
-            .position(|found| found == id)
-        {
-            offset += skipped;
-            let flagged = number(&bytes, offset + NUMBER_SIZE).unwrap_or_default();
-            let sequence = flagged & !FOLLOWS_UNSYNCED;
-            if let Some(payload) = decode_payload(&bytes[offset..], &config) {
-                let start = offset + HEADER_SIZE;
-                offset = start + payload.len();
-                records.insert(sequence, start..offset);
-                // A record without the flag was written after all earlier ones were durable, so a gap before it is
-                // damage.
-                if flagged == sequence {
-                    last = last.max(sequence);
-                }
-            } else {
-                let start = area.start + offset as u64;
-                broken.insert(sequence, start..start + HEADER_SIZE as u64);
-                // The length in a broken record cannot be trusted, so the search goes on at the next byte.
-                offset += 1;
-            }
+        if config.has_any(faulty::READ) {
+            return faulty::read(file, &config, wal, checkpoint);
         }
-        // Later records may include the counts of a missing one, and would restore only a part of its commit.
-        let end = records.keys().next_back().copied().unwrap_or_default();
-        while last < end && (records.contains_key(&(last + 1)) || config.has(Defect::GapIgnored)) {
-            last += 1;
-            // Only the seeded bug gets here without a record.
-            records.entry(last).or_default();
-        }
-        Ok(Self {
-            checkpoint,
-            bytes,
-            records,
-            last,
-            written: mark.written.max(end),
-            torn: broken.remove(&last.saturating_add(1)),
-            area,
-            has_anchor: wal.is_some(),
-        })
+        let mut scan = Scan::begin(file, &config, wal, checkpoint)?;
+        scan.find_records();
+        Ok(scan.finish())
     }
 
     /// Returns the payloads of all intact records, in order. The first ones may be folded, and have gaps.
@@ -178,5 +139,97 @@ impl Recovered {
             folded: self.last,
             ..self.checkpoint
         }
+    }
+}
+
+/// A search of the log's area for records.
+pub(super) struct Scan {
+    pub(super) log: Recovered,
+    /// The positions in the file of the headers of broken records, by sequence number.
+    broken: BTreeMap<u64, Range<u64>>,
+}
+
+impl Scan {
+    /// Reads the area and the mark.
+    pub(super) fn begin<F: File>(
+        file: &F,
+        config: &Config,
+        wal: Option<&Wal>,
+        checkpoint: Checkpoint,
+    ) -> Result<Self, F::Error> {
+        let size = file.size()?;
+        let area = wal.map_or(size.saturating_sub(UNANCHORED_BYTES)..size, Wal::area);
+        let mut bytes = vec![0; (area.end - area.start) as usize];
+        file.read(area.start, &mut bytes)?;
+        let mark = Mark::read(file, config, checkpoint.id)?;
+        let log = Recovered {
+            checkpoint,
+            bytes,
+            records: BTreeMap::new(),
+            // Without the mark, damage to the last records would pass for a torn write.
+            last: checkpoint.folded.max(mark.durable),
+            written: mark.written,
+            torn: None,
+            area,
+            has_anchor: wal.is_some(),
+        };
+        Ok(Self {
+            log,
+            broken: BTreeMap::new(),
+        })
+    }
+
+    pub(super) fn find_records(&mut self) {
+        let mut offset = 0;
+        while let Some(start) = self.next_header(offset) {
+            offset = self.add(start, intact_payload_at(&self.log.bytes, start));
+        }
+    }
+
+    /// Returns the first position of the log's id from `offset` on.
+    pub(super) fn next_header(&self, offset: usize) -> Option<usize> {
+        let id = self.log.checkpoint.id.to_le_bytes();
+        let mut windows = self.log.bytes[offset..].windows(id.len());
+        Some(offset + windows.position(|found| found == id)?)
+    }
+
+    /// Adds the record at `start`, which is broken if it has no payload. Returns the offset at which the search goes on.
+    pub(super) fn add(&mut self, start: usize, payload: Option<Range<usize>>) -> usize {
+        let Self { log, broken } = self;
+        let flagged = number(&log.bytes, start + NUMBER_SIZE).unwrap_or_default();
+        let sequence = flagged & !FOLLOWS_UNSYNCED;
+        let Some(payload) = payload else {
+            let header = log.area.start + start as u64;
+            broken.insert(sequence, header..header + HEADER_SIZE as u64);
+            // The length in a broken record cannot be trusted, so the search goes on at the next byte.
+            return start + 1;
+        };
+        log.records.insert(sequence, payload.clone());
+        // A record without the flag was written after all earlier ones were durable, so a gap before it is damage.
+        if flagged == sequence {
+            log.last = log.last.max(sequence);
+        }
+        payload.end
+    }
+
+    /// Returns the greatest sequence number of an intact record, or 0.
+    pub(super) fn end(&self) -> u64 {
+        self.log.records.keys().next_back().copied().unwrap_or(0)
+    }
+
+    /// Returns the log, which ends at the first gap among its unsynced records.
+    pub(super) fn finish(self) -> Recovered {
+        let end = self.end();
+        let Self {
+            mut log,
+            mut broken,
+        } = self;
+        // Later records may include the counts of a missing one, and would restore only a part of its commit.
+        while log.last < end && log.records.contains_key(&(log.last + 1)) {
+            log.last += 1;
+        }
+        log.written = log.written.max(end);
+        log.torn = broken.remove(&log.last.saturating_add(1));
+        log
     }
 }

@@ -1,0 +1,373 @@
+//! Seeded bugs: the faulty twins of the functions of state transfer.
+//!
+//! A twin has the name of the function that branches to it. Most call that function again with the defect switched off,
+//! and alter its inputs or its results, so that a bug differs from the shipped code in one respect only. A twin with
+//! several defects has a constant that lists them.
+
+use std::mem;
+
+use super::cache::{Cache, Published};
+use super::defect::Defect;
+use super::entries::{Changes, Entries, Version};
+use super::log::{BlockAddress, BlockHash, Chain};
+use super::message::{Message, RangeDigest, Reply};
+use super::ownership::Ticket;
+use super::ranges::CoarseRanges;
+use super::repair::{KeyRange, Rebuild};
+use super::replica::{Config, Incarnation, Replica, Update};
+use super::sender::{InFlight, Sender};
+use super::slot::Counts;
+use super::summary::Summary;
+use super::table::{Table, Visitor};
+use crate::counter::{DataKey, Direction, Generation, Text};
+use crate::merkle::Input;
+
+/// Runs `step` with the defect switched off, so that it takes the correct path.
+fn correctly<A: BlockAddress, R>(
+    replica: &mut Replica<A>,
+    step: impl FnOnce(&mut Replica<A>) -> R,
+) -> R {
+    let defect = replica.config.defect.take();
+    let result = step(replica);
+    replica.config.defect = defect;
+    result
+}
+
+/// Counts from zero in a resumed generation.
+#[cold]
+pub(super) fn commit<A: BlockAddress, T: Table>(
+    replica: &mut Replica<A>,
+    increases: Vec<((Direction, DataKey), u64)>,
+    table: &T,
+    hash: BlockHash<A>,
+) -> Result<Update<A>, T::Error> {
+    let is_resumed = mem::take(&mut replica.config.is_resumed);
+    let update = correctly(replica, |replica| replica.commit(increases, table, hash));
+    replica.config.is_resumed = is_resumed;
+    update
+}
+
+/// Leaves the published versions out of the summary.
+#[cold]
+pub(super) fn publish<A: BlockAddress>(
+    replica: &mut Replica<A>,
+    mut published: Published,
+    needs_writes: bool,
+    hash: BlockHash<A>,
+) -> Update<A> {
+    published.summary_change = Summary::default();
+    correctly(replica, |replica| {
+        replica.publish(published, needs_writes, hash)
+    })
+}
+
+pub(super) const MERGE: &[Defect] = &[Defect::StateOverwrites, Defect::LateBlockOverwrites];
+
+/// Lets the entries of a message, or those of a block, replace newer ones.
+#[cold]
+pub(super) fn merge<A: BlockAddress>(
+    replica: &mut Replica<A>,
+    mut stored: Entries,
+    entries: Entries,
+    origin: Option<Incarnation>,
+) -> Update<A> {
+    // Only the entries of blocks have no origin.
+    let defect = match origin {
+        Some(_) => Defect::StateOverwrites,
+        None => Defect::LateBlockOverwrites,
+    };
+    if replica.config.has(defect) {
+        stored = outranked(&stored, &entries);
+    }
+    correctly(replica, |replica| replica.merge(stored, entries, origin))
+}
+
+/// Returns `stored` with priorities that lose against `incoming` wherever the two differ.
+#[cold]
+fn outranked(stored: &Entries, incoming: &Entries) -> Entries {
+    let pairs = stored.iter().zip(incoming.iter());
+    let lowered = pairs.map(|((key, old), (_, new))| {
+        let priority = if old == new { old.priority } else { 0 };
+        (key, Version { priority, ..old })
+    });
+    lowered.collect()
+}
+
+pub(super) const ENQUEUE: &[Defect] = &[
+    Defect::StaleDigests,
+    Defect::NoRelay,
+    Defect::ChangesDuringPassDropped,
+    Defect::OverflowDropped,
+];
+
+/// Hides changes from the cached digests or from some peers.
+#[cold]
+pub(super) fn enqueue<A: BlockAddress>(
+    replica: &mut Replica<A>,
+    changes: Changes,
+    origin: Option<Incarnation>,
+) -> Update<A> {
+    let config = &replica.config;
+    if !config.has(Defect::StaleDigests) {
+        replica.coarse.invalidate(&changes.entries);
+    }
+    replica.senders.retain(|peer, sender| {
+        let is_dropped = match config.defect {
+            Some(Defect::NoRelay) => origin.is_some(),
+            Some(Defect::ChangesDuringPassDropped) => sender.has_begun_pass(),
+            _ => false,
+        };
+        let needed_pass = sender.needs_pass;
+        if !is_dropped && Some(*peer) != origin && !changes.entries.is_empty() {
+            sender.enqueue(&changes.entries, config);
+        }
+        if config.has(Defect::OverflowDropped) {
+            sender.needs_pass = needed_pass;
+        }
+        true
+    });
+    Update {
+        changes,
+        ..Update::default()
+    }
+}
+
+pub(super) const NEXT_MESSAGE: &[Defect] = &[
+    Defect::SilentDuringRepair,
+    Defect::CompleteByNeighbors,
+    Defect::CompleteDuringPass,
+    Defect::CompleteBeforeLastPart,
+    Defect::DigestOfKeys,
+];
+
+/// Sends nothing during a repair, reports a depth too high or too early, or digests only keys.
+#[cold]
+pub(super) fn next_message<A: BlockAddress, T: Table>(
+    replica: &mut Replica<A>,
+    peer: Incarnation,
+    table: &T,
+) -> Result<Option<Message>, T::Error> {
+    let defect = replica.config.defect;
+    let depth = match defect {
+        Some(Defect::SilentDuringRepair) if replica.is_repairing() => return Ok(None),
+        Some(Defect::CompleteByNeighbors) if is_complete(replica) => replica.config.max_depth,
+        _ => replica.depth(),
+    };
+    let had_parts = replica
+        .senders
+        .get(&peer)
+        .is_some_and(|sender| !sender.parts.is_empty());
+    let mut message = replica.next_message_at(depth, peer, table)?;
+    // The remaining parts of a queue were altered together with its first part.
+    if !had_parts
+        && let (Some(message), Some(sender)) = (&mut message, replica.senders.get_mut(&peer))
+    {
+        alter_message(message, sender, depth, defect);
+    }
+    Ok(message)
+}
+
+/// Alters the message that `sender` has just built, and the parts that will follow it.
+#[cold]
+fn alter_message(message: &mut Message, sender: &mut Sender, depth: u8, defect: Option<Defect>) {
+    match (defect, &mut *message, &sender.in_flight) {
+        (Some(Defect::CompleteDuringPass), Message::Merge { .. }, _) => {
+            sender.reported_depth = Some(depth);
+            set_depth(sender.parts.first_mut().unwrap_or(message), Some(depth));
+        }
+        (Some(Defect::CompleteBeforeLastPart), Message::Merge { .. }, _) => {
+            if let Some(&Message::Merge { depth, .. }) = sender.parts.first() {
+                for part in sender.parts.iter_mut().chain([message]) {
+                    set_depth(part, depth);
+                }
+            }
+        }
+        (Some(Defect::DigestOfKeys), Message::Compare(digests), Some(InFlight::Page(ranges))) => {
+            let mut keys = Entries::default();
+            for (key, _) in sender.page.iter() {
+                keys.push(key, Version::default());
+            }
+            for (digest, range) in digests.iter_mut().zip(ranges) {
+                *digest = RangeDigest::of(&keys, range.clone());
+            }
+        }
+        _ => {}
+    }
+}
+
+fn set_depth(message: &mut Message, reported: Option<u8>) {
+    if let Message::Merge { depth, .. } = message {
+        *depth = reported;
+    }
+}
+
+/// A view of a table that hides its versions. Digests read a `dyn Table`, so this view adds no copy of their code.
+struct KeysOnly<'a, E>(&'a dyn Table<Error = E>);
+
+impl<E> Table for KeysOnly<'_, E> {
+    type Error = E;
+
+    fn scan(&self, first: &str, visit: &mut Visitor<'_>) -> Result<(), E> {
+        self.0
+            .scan(first, &mut |key, _| visit(key, Version::default()))
+    }
+}
+
+/// Compares only the keys of ranges.
+#[cold]
+pub(super) fn compare<A: BlockAddress, E>(
+    replica: &mut Replica<A>,
+    ranges: &[RangeDigest],
+    table: &dyn Table<Error = E>,
+) -> Result<Reply, E> {
+    correctly(replica, |replica| replica.compare(ranges, &KeysOnly(table)))
+}
+
+/// Digests only the keys of a coarse range.
+#[cold]
+pub(super) fn starting_at<E>(
+    coarse: &mut CoarseRanges,
+    first: &str,
+    table: &dyn Table<Error = E>,
+    config: &Config,
+) -> Result<Option<RangeDigest>, E> {
+    let config = Config {
+        defect: None,
+        ..config.clone()
+    };
+    coarse.starting_at(first, &KeysOnly(table), &config)
+}
+
+pub(super) const UPDATE_SOURCES: &[Defect] = &[Defect::SourcesIgnored, Defect::LostSourceIgnored];
+
+/// Ignores a peer's sources, or makes no pass after the peer has lost one.
+#[cold]
+pub(super) fn update_sources<A: BlockAddress>(replica: &mut Replica<A>, peer: Incarnation) {
+    if replica.config.has(Defect::SourcesIgnored) {
+        return;
+    }
+    let needed_pass = replica
+        .senders
+        .get(&peer)
+        .is_some_and(|sender| sender.needs_pass);
+    correctly(replica, |replica| replica.update_sources(peer));
+    if let Some(sender) = replica.senders.get_mut(&peer) {
+        sender.needs_pass = needed_pass;
+    }
+}
+
+/// Takes a replica for complete once it has caught up with its direct peers.
+#[cold]
+pub(super) fn is_complete<A: BlockAddress>(replica: &Replica<A>) -> bool {
+    replica.depth() >= replica.config.max_depth.min(1)
+}
+
+/// Ends a repair once the replica has caught up with its direct peers.
+#[cold]
+pub(super) fn end_repair<A: BlockAddress>(replica: &mut Replica<A>) -> bool {
+    let max_depth = replica.config.max_depth;
+    replica.config.max_depth = max_depth.min(1);
+    let has_ended = correctly(replica, Replica::end_repair);
+    replica.config.max_depth = max_depth;
+    has_ended
+}
+
+/// Forgets the lost ranges of an unfinished repair, or keeps the resume ticket.
+#[cold]
+pub(super) fn plan(
+    mut pending: Option<Vec<KeyRange>>,
+    gaps: Vec<KeyRange>,
+    defect: Defect,
+) -> Rebuild {
+    if defect == Defect::EarlierLossForgotten {
+        pending = Some(Vec::new());
+    }
+    Rebuild {
+        keeps_ticket: defect == Defect::RebuildResumes,
+        ..Rebuild::plan(pending, gaps, None)
+    }
+}
+
+/// Makes a chain's last block the head, even if an earlier block is higher.
+#[cold]
+pub(super) fn finish_chain<A: BlockAddress>(
+    replica: &mut Replica<A>,
+    mut chain: Chain<A>,
+    update: Update<A>,
+    hash: BlockHash<A>,
+) -> Update<A> {
+    chain.max_height = 0;
+    correctly(replica, |replica| replica.finish_chain(chain, update, hash))
+}
+
+/// Requests no missing block separately, so the repair ends at the first unavailable one.
+#[cold]
+pub(super) fn repair_inputs<A: BlockAddress>() -> [Input<Text<A>>; 2] {
+    [Input::Announced(Vec::new()), Input::Repair]
+}
+
+pub(super) const EXPORT: &[Defect] = &[Defect::ExportRepeatsBlocks, Defect::HeadsBeforeExportEnds];
+
+/// Exports without a nonce, or replaces the heads after every page.
+#[cold]
+pub(super) fn export<A: BlockAddress, T: Table>(
+    replica: &mut Replica<A>,
+    mut nonce: &[u8],
+    table: &T,
+    hash: BlockHash<A>,
+) -> Result<Update<A>, T::Error> {
+    if replica.config.has(Defect::ExportRepeatsBlocks) {
+        nonce = &[];
+    }
+    let mut update = correctly(replica, |replica| replica.export(nonce, table, hash))?;
+    if replica.config.has(Defect::HeadsBeforeExportEnds)
+        && let Some((mut chain, next)) = replica.log.export.take()
+    {
+        let recorded = update.writes.len();
+        replica
+            .log
+            .replace_heads(&mut chain, &mut update.writes, hash);
+        replica.log.export = Some((chain, next));
+        replica.blocks_mut().record(&update.writes[recorded..]);
+    }
+    Ok(update)
+}
+
+/// Forgets that the evicted counters have entries of this generation.
+#[cold]
+pub(super) fn evict(cache: &mut Cache) -> Published {
+    let had_uncached_own = cache.has_uncached_own;
+    let defect = cache.defect.take();
+    let published = cache.evict();
+    cache.defect = defect;
+    cache.has_uncached_own = had_uncached_own;
+    published
+}
+
+/// Drops the stored totals of this generation that [`evict`] forgot, even if a read has found them.
+#[cold]
+pub(super) fn insert(cache: &mut Cache, path: &str, mut stored: Counts, is_loaded: bool) -> u32 {
+    if !cache.has_uncached_own {
+        (stored.own, stored.published) = Default::default();
+    }
+    let defect = cache.defect.take();
+    let position = cache.insert(path, stored, is_loaded);
+    cache.defect = defect;
+    position
+}
+
+impl Ticket {
+    /// Like [`Ticket::redeem`], with a seeded bug.
+    #[doc(hidden)]
+    pub fn redeem_with(
+        self,
+        destroy: impl FnOnce(&[u8; 16]) -> bool,
+        defect: Option<Defect>,
+    ) -> Option<Generation> {
+        let is_trusted = matches!(
+            defect,
+            Some(Defect::ResumeUnproved | Defect::ResumeAfterClose)
+        );
+        self.redeem(|secret| destroy(secret) || is_trusted)
+    }
+}
