@@ -13,7 +13,7 @@ pub use concord_model_definitions::counter::workload;
 /// The registry entry of the counter system.
 pub const SYSTEM: System = System {
     name: "counter",
-    summary: "PN-counter with per-process generations on a Merkle-CRDT key-value store",
+    summary: "PN-counter with per-process generations, replicated by state transfer",
     models,
     replay: replay::counter,
     not_expressible: &[
