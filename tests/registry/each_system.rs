@@ -7,6 +7,7 @@ use concord::models::conformance::{Cases, Log};
 use concord::models::registry::{Budget, CheckOptions, System};
 
 use crate::runs::{Checked, checked, correct, counterexamples, limits, samples, targets};
+pub(crate) use crate::second_opinion::stateright_finds_the_same_states_and_verdicts;
 
 /// Declares a module for each system, with a test for each function of this file. The compiler reports a function
 /// that is not listed as dead code.
@@ -171,33 +172,6 @@ pub(crate) fn counterexamples_match_snapshots(system: &System) {
         insta::with_settings!({ snapshot_path => "../snapshots/counterexamples", prepend_module_to_snapshot => false, omit_expression => true }, {
             insta::assert_snapshot!(name, steps.join("\n"));
         });
-    }
-}
-
-pub(crate) fn stateright_finds_the_same_states_and_verdicts(system: &System) {
-    let smallest = correct(system)
-        .map(|checked| checked.outcome.run.states)
-        .min();
-    let max_states = common::sized(smallest.expect("a model"), 20_000, usize::MAX);
-    let is_small = |checked: &&Checked| checked.outcome.run.states <= max_states;
-    let correct: Vec<_> = correct(system).filter(is_small).collect();
-    assert!(!correct.is_empty());
-    for Checked {
-        subject, outcome, ..
-    } in correct
-    {
-        let peer = subject.peer(None, Budget::Quick);
-        let run = &outcome.run;
-        assert_eq!(peer.states, run.states, "{}", run.name());
-        let safety = run
-            .properties
-            .iter()
-            .filter(|p| matches!(p.kind, Kind::Always | Kind::Sometimes));
-        for property in safety {
-            let theirs = peer.verdicts.get(property.name.as_str());
-            let name = format!("{} {}", run.name(), property.name);
-            assert_eq!(theirs, Some(&property.verdict), "{name}");
-        }
     }
 }
 

@@ -14,6 +14,7 @@ mod reports;
 mod requirements;
 mod runs;
 mod scale;
+mod second_opinion;
 mod walks;
 mod workloads;
 

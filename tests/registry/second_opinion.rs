@@ -1,0 +1,92 @@
+//! Compares each search with stateright's own checker: one model of each system by default, and all in the full suite.
+
+use concord::models::checker::{Kind, Run};
+use concord::models::registry::{Budget, Subject, System};
+
+use crate::runs::{Checked, check, correct, limits};
+
+/// The bounds that keep stateright's searches of large models short. The soak uses the default bounds instead.
+const SMALLER_BOUNDS: &[(&str, &str, u64)] = &[
+    ("catalog/commits", "moves", 2),
+    ("catalog/engine", "accesses", 5),
+    ("catalog/saves", "crashes", 0),
+    ("catalog/store", "changes", 2),
+    ("causal/backups", "calls", 2),
+    ("causal/framed", "calls", 1),
+    ("causal/incarnations", "crashes", 1),
+    ("causal/text", "calls", 1),
+    ("causal/text_operations", "calls", 7),
+    ("causal/writers", "calls", 2),
+    ("counter/backups", "closes", 0),
+    ("counter/deferred", "calls", 3),
+    ("counter/fetches", "calls", 2),
+    ("counter/grouped", "calls", 2),
+    ("counter/log", "crashes", 1),
+    ("counter/log", "appends", 1),
+    ("counter/mixed", "crashes", 0),
+    ("counter/network", "data_losses", 0),
+    ("counter/periodic", "appends", 1),
+    ("counter/publication", "calls", 2),
+    ("counter/recovery", "calls", 2),
+    ("counter/repair", "damages", 1),
+    ("counter/replicated", "calls", 2),
+    ("counter/restarts", "calls", 2),
+    ("counter/three_writers", "calls", 2),
+    ("pullsync/cancels", "calls", 1),
+    ("pullsync/neighbours", "calls", 3),
+    ("pullsync/removals", "calls", 2),
+    ("pullsync/requests", "calls", 4),
+    ("pullsync/restarts", "calls", 1),
+    ("pullsync/stores", "calls", 1),
+    ("stats/documented", "calls", 2),
+    ("stats/repositories", "calls", 2),
+    ("stats/shipped", "calls", 2),
+];
+
+pub(crate) fn stateright_finds_the_same_states_and_verdicts(system: &System) {
+    let mut searches = Vec::from_iter(correct(system));
+    searches.sort_by_key(|checked| checked.outcome.run.states);
+    let count = common::full(1, (system.models)().len());
+    for Checked {
+        subject, outcome, ..
+    } in &searches[..count]
+    {
+        match smaller(system, subject.name()) {
+            Some(subject) => compare(&*subject, &check(&*subject, None, &limits(1)).0.run),
+            None => compare(&**subject, &outcome.run),
+        }
+    }
+}
+
+/// Returns a model at its smaller bounds, if it has any.
+fn smaller(system: &System, name: &str) -> Option<Box<dyn Subject>> {
+    let listed = common::sized(SMALLER_BOUNDS, SMALLER_BOUNDS, &[]);
+    let bounds = Vec::from_iter(listed.iter().filter(|(model, ..)| *model == name));
+    if bounds.is_empty() {
+        return None;
+    }
+    let mut subject = (system.models)()
+        .into_iter()
+        .find(|model| model.name() == name)?;
+    for (_, bound, value) in bounds {
+        subject
+            .set_bound(bound, *value)
+            .expect("the bound can change");
+    }
+    Some(subject)
+}
+
+fn compare(subject: &dyn Subject, run: &Run) {
+    let name = run.name();
+    let theirs = subject.peer(None, Budget::Quick);
+    println!("{name}: stateright finds {} states", theirs.states);
+    assert!(run.complete, "{name}");
+    assert_eq!(theirs.states, run.states, "{name}");
+    // Stateright's `eventually` misses violations on cycles, so it has no opinion on liveness.
+    for property in &run.properties {
+        if matches!(property.kind, Kind::Always | Kind::Sometimes) {
+            let verdict = theirs.verdicts.get(property.name.as_str());
+            assert_eq!(verdict, Some(&property.verdict), "{name} {}", property.name);
+        }
+    }
+}
