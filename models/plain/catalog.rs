@@ -71,8 +71,10 @@ impl Model for Catalog {
     type Action = Action;
 
     fn init_states(&self) -> Vec<State> {
-        let (mut store, settings) = (Memory::default(), self.settings());
-        let (id, group) = (1, 1);
+        let mut store = Memory::default();
+        let settings = self.settings();
+        let id = 1;
+        let group = 1;
         let routes = vec![Route::new(id, "".into(), None, group)];
         let plan = SavePlan::prepare(&store, &settings, 0, routes).expect("a valid table");
         plan.apply(&mut store, &settings).expect("no conflict");
@@ -104,7 +106,8 @@ impl Model for Catalog {
                 state.clients[client] = self.prepare(&state.store, CHANGES[client])?;
             }
             Action::Commit { client } => {
-                let (store, settings) = (&mut state.store, &self.settings());
+                let store = &mut state.store;
+                let settings = &self.settings();
                 state.clients[client] = match state.clients[client].clone() {
                     Client::Saving(plan) => after(plan.advance(store, settings), Client::Saving),
                     Client::Splitting(plan) => {
@@ -172,7 +175,8 @@ impl Catalog {
 
     /// Reads the table, and plans a change of that version. Returns `None` if the table does not allow the change.
     fn prepare(&self, store: &Memory, change: Change) -> Option<Client> {
-        let (mut table, settings) = (self.read(store), &self.settings());
+        let mut table = self.read(store);
+        let settings = &self.settings();
         let (Change::Split { key } | Change::Move { key, .. }) = change;
         let key = key.as_bytes();
         let route = table.routes.iter_mut().rfind(|route| route.start <= key)?;

@@ -154,7 +154,9 @@ impl Node {
     /// Connects to `peer`, compares digests, sends the totals that differ, and disconnects.
     fn transfer_to(&mut self, peer: &mut Node) {
         // Only one connection exists at a time, so any numbers can identify it and its two ends.
-        let (connection, sender, receiver) = (0, 1, 2);
+        let connection = 0;
+        let sender = 1;
+        let receiver = 2;
         let name = Arc::clone(&self.replica.config().node);
         self.replica.start_sending(receiver);
         while let Ok(Some(message)) = self.replica.next_message(receiver, &self.disk) {

@@ -153,7 +153,8 @@ impl State {
             stamp: true,
         };
         self.uploads += 1;
-        let (mode, chunks) = (Mode::Upload, vec![chunk]);
+        let mode = Mode::Upload;
+        let chunks = vec![chunk];
         self.step(SERVER, Input::Put { mode, chunks });
     }
 
@@ -162,7 +163,8 @@ impl State {
         self.network.clear();
         self.step(SERVER, Input::Disconnected { peer: PULLER });
         self.step(PULLER, Input::Disconnected { peer: SERVER });
-        let (peer, depth) = (SERVER, 1);
+        let peer = SERVER;
+        let depth = 1;
         let peers = vec![Neighbour { peer, order: depth }];
         self.step(PULLER, Input::Change { depth, peers });
     }
