@@ -45,7 +45,7 @@ pub trait Replica: Clone + Eq + Hash + Debug + Serialize + Send + Sync + 'static
         true
     }
 
-    /// Handles the timer's expiry.
+    /// Handles the timer's expiry. It never runs unless [`Replica::TIMER`] is set.
     fn timer(&mut self, _outbox: &mut Outbox<Self::Message>) {}
 
     /// Clears the node's volatile state. Called whenever the node starts.

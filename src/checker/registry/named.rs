@@ -236,6 +236,17 @@ impl Named {
         self.description(self.source(variant, budget).configured(&settings))
     }
 
+    /// Returns the plan of walks that respect the selected properties and the fixed bounds.
+    pub(super) fn simulation<'a>(&'a self, search: Search<'a>, walks: Walks) -> Plan<'a> {
+        let bounds = self.settings.bounds.iter();
+        Plan {
+            walks,
+            selected: &self.settings.only,
+            fixed: bounds.map(|(name, _)| name.clone()).collect(),
+            ..Plan::new(search)
+        }
+    }
+
     pub(super) fn search(
         &self,
         variant: Option<&str>,
@@ -253,9 +264,8 @@ impl Named {
                 walks.count = walks.count.saturating_mul(FULL_SAMPLE_FACTOR);
             }
             return Ok(sample::check(
-                search,
+                self.simulation(search, walks),
                 &self.describe(variant, budget),
-                walks,
             ));
         }
         search.stops_early = matches!(self.source(variant, budget), Source::OnDemand(_));
@@ -368,9 +378,8 @@ impl Named {
             };
             let search = Search::new(self.job(None), &limits, &());
             return Some(sample::recheck(
-                search,
+                self.simulation(search, walks),
                 self.candidates(recorded).ok()?.first()?,
-                walks,
                 recorded,
             ));
         }

@@ -21,7 +21,7 @@ use super::{Budget, CheckOptions, Claimed, FIXED, Reduction, Subject, Variant};
 use crate::conformance::Specification;
 use crate::engine::backend::Backend;
 use crate::engine::findings::Outcome;
-use crate::engine::plan::{OpenCheck, Plan, stages};
+use crate::engine::plan::{OpenCheck, stages};
 use crate::engine::run::Search;
 use crate::engine::shape;
 use crate::engine::simulation::{Simulated, Walks, sample};
@@ -146,20 +146,15 @@ impl<T: Registered> Subject for T {
             drop(model);
             model = named.describe_with(variant, budget, &bounds);
         }
-        let plan = Plan {
-            walks: named
-                .sample
-                .map_or(walks, |own| sample::with_defaults(walks, own)),
-            selected: &named.settings.only,
-            fixed: named
-                .settings
-                .bounds
-                .iter()
-                .map(|(name, _)| name.clone())
-                .collect(),
-            ..Plan::new(Search::new(named.job(variant), limits, observer))
+        let (walks, model) = match named.sample {
+            Some(own) => (
+                sample::with_defaults(walks, own),
+                sample::with_all_fair_steps(&model),
+            ),
+            None => (walks, model.guarded()),
         };
-        Some(Simulated::run(&plan, &model.guarded()))
+        let search = Search::new(named.job(variant), limits, observer);
+        Some(Simulated::run(&named.simulation(search, walks), &model))
     }
 
     fn specification(&self, variant: Option<&str>, budget: Budget) -> Option<Specification> {

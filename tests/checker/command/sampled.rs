@@ -113,4 +113,5 @@ fn sample_keeps_the_fair_steps_of_a_skipped_goal() {
         command(&below(40), &format!("check {flags}"), 1);
         command(&below(99), &format!("check {flags}"), 0);
     }
+    command(&below(40), "simulate q --walks 1 --property small", 1);
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use concord_checker::checker::RerunVerdict;
 use concord_checker::history::Model as DataType;
-use concord_checker::{Checked, Verdict};
+use concord_checker::{Check, Checked, Verdict, model};
 use concord_node::{Context, Key, Model, Node, Nodes, Scenario, Walks};
 use fuzzer::{seed, soak};
 use serde::{Deserialize, Serialize};
@@ -869,5 +869,48 @@ fn run_with_calls_takes_no_walks() {
         let checked = nodes(scenario, counts_calls).run();
         checked.assert_holds();
         assert_eq!(checked.sampled(), None);
+    }
+}
+
+/// Runs the command on a sample of these nodes, and asserts its exit code.
+#[track_caller]
+fn sample(check: Check<Model>, depth: usize, arguments: &str, code: u8) -> String {
+    let sampled = model("n", check).sampled(walks(5, depth));
+    crate::console::run_command("nodes", vec![sampled], arguments, code)
+}
+
+#[test]
+fn added_invariant_keeps_the_results_of_a_sample_on_live_nodes() {
+    let check = |scenario, script| nodes(scenario, script).check().always("added", |_, _| true);
+    let impossible = cluster(2).calls(1).expect(7);
+    let text = sample(
+        check(impossible.clone().timer_firings(1), gossips),
+        10,
+        "check",
+        1,
+    );
+    assert!(text.contains("5 of 5 walks have not settled"), "{text}");
+    let text = sample(check(impossible, announces), 10, "check", 1);
+    assert!(text.contains("violates expected_value"), "{text}");
+}
+
+#[test]
+fn sample_is_inconclusive_if_live_nodes_cannot_check_a_property() {
+    let check = || nodes(cluster(2).calls(1), announces).check();
+    sample(check(), 10, "check", 0);
+    let text = sample(check().eventually("added", |_, _| false), 10, "check", 3);
+    assert!(text.contains("they do not check added"), "{text}");
+}
+
+#[test]
+fn sample_of_live_nodes_pursues_a_skipped_goal_without_reporting_it() {
+    let below = |limit: u64| {
+        let scenario = cluster(1).clients([["next"; 6]]).expect(7);
+        let small = move |views: &[Option<u64>]| views[0] < Some(limit);
+        nodes(scenario, announces).invariant("small", small).check()
+    };
+    for arguments in ["check --property small", "check --safety-only"] {
+        sample(below(6), 1, arguments, 1);
+        sample(below(7), 1, arguments, 0);
     }
 }

@@ -116,6 +116,11 @@ impl Campaign<'_> {
         let observer = plan.search.observer;
         let mut scope = scope(self.model, self.simulator);
         scope.fixed.clone_from(&plan.fixed);
+        // The goals decide when the fair steps end, so a sample pursues the skipped ones too.
+        let skipped = self.model.skipped_goals.iter().map(|goal| goal.doc.name);
+        scope
+            .properties
+            .extend(skipped.filter(|name| self.simulator.checks(name)));
         let system = &System::new(self.simulator, scope);
         let is_interrupted = || clock.stop() == Some(Stop::Interrupt);
 
@@ -304,7 +309,12 @@ impl Campaign<'_> {
         });
     }
 
-    fn add(&self, tally: &mut Tally, walk: Walk, observer: &dyn Observer) {
+    fn add(&self, tally: &mut Tally, mut walk: Walk, observer: &dyn Observer) {
+        for goal in &self.model.skipped_goals {
+            walk.witnesses
+                .retain(|witness| witness.failure.cause.property != goal.doc.name);
+            walk.log.undecided.retain(|name| *name != goal.doc.name);
+        }
         let known = tally.failures.len();
         tally.add(walk);
         for group in &tally.sample.sampling.findings[known..] {

@@ -26,14 +26,11 @@ const BATCH: usize = 1 << 14;
 /// Runs the walks. Unwinds if the model is invalid.
 pub(super) fn run(simulation: &Simulation<'_>, model: &Description<'_>) -> Findings {
     let plan = simulation.plan;
-    let model = &model.with(|options| {
-        options.symmetry = false;
-        // A sample must reach the same states whichever properties are selected.
-        options.keeps_fairness = plan.walks.is_sample;
-    });
+    let model = &model.with(|options| options.symmetry = false);
     let clock = &simulation.clock();
-    // Live replicas check liveness themselves, and know which timers can fire.
-    let settles = model.has_liveness && model.schema().simulator.is_none();
+    // Live replicas check liveness themselves, know which timers can fire, and report the extent of their own walks.
+    let is_alone = model.schema().simulator.is_none();
+    let settles = model.has_liveness && is_alone;
     let mut walks = ModelWalks {
         model,
         job: plan.search.job,
@@ -57,7 +54,7 @@ pub(super) fn run(simulation: &Simulation<'_>, model: &Description<'_>) -> Findi
     let findings = Findings {
         stop: stop.or_else(|| clock.stop()),
         properties,
-        sampled: (settles || plan.walks.is_sample).then(|| walks.sampling()),
+        sampled: (settles || plan.walks.is_sample && is_alone).then(|| walks.sampling()),
         ..simulation.findings(model, covered, &covered.actions, clock)
     };
     let findings = apply_diagnosis(Diagnosis::of([model]), model, plan, findings);

@@ -1,7 +1,7 @@
 //! Checks a model by a fixed number of random walks instead of a search.
 //!
-//! A sample passes if it violates nothing, takes every action kind, reaches every `sometimes` property, and settles in
-//! nearly all walks. Its other verdicts stay unknown.
+//! A sample passes if it checks every property, violates none, takes every action kind, reaches every `sometimes`
+//! property, and settles in nearly all walks. Its other verdicts stay unknown.
 
 use concord_counterexample::format::Counterexample;
 use concord_counterexample::path::Path;
@@ -15,7 +15,6 @@ use super::settle::{self, Ending};
 use crate::engine::findings::{Finding, Findings, Outcome};
 use crate::engine::plan::Plan;
 use crate::engine::report::{Judgement, Strategy};
-use crate::engine::run::Search;
 use crate::engine::vacuity;
 
 /// The pseudo-property that is violated if too many walks end undecided.
@@ -37,16 +36,17 @@ pub(crate) fn with_defaults(walks: Walks, sample: Walks) -> Walks {
     }
 }
 
+/// Returns the model as its walks run it. They reach the same states whichever properties are selected.
+pub(crate) fn with_all_fair_steps<'a>(model: &Description<'a>) -> Description<'a> {
+    model
+        .guarded()
+        .with(|options| options.keeps_fairness = true)
+}
+
 /// Takes the walks, and returns their result as that of a check.
-pub(crate) fn check(search: Search<'_>, model: &Description<'_>, walks: Walks) -> Outcome {
-    let model = &model.guarded();
-    let plan = Plan {
-        walks: Walks {
-            is_sample: true,
-            ..walks
-        },
-        ..Plan::new(search)
-    };
+pub(crate) fn check(mut plan: Plan<'_>, model: &Description<'_>) -> Outcome {
+    let model = &with_all_fair_steps(model);
+    plan.walks.is_sample = true;
     let mut findings = plan.simulate(model);
     if findings.error().is_none() {
         // A variant that no walk catches is inconclusive, because a longer sample might.
@@ -65,7 +65,7 @@ pub(crate) fn check(search: Search<'_>, model: &Description<'_>, walks: Walks) -
         findings.deny_warnings(model, Strategy::Simulation);
         findings.credit_methods();
     }
-    let mut outcome = findings.outcome(model, search.job, search.observer);
+    let mut outcome = findings.outcome(model, plan.search.job, plan.search.observer);
     for property in &mut outcome.run.properties {
         if outcome.run.complete && property.verdict == Verdict::Unknown {
             property.expected = None;
@@ -83,13 +83,18 @@ fn complete(findings: &mut Findings) {
     else {
         return;
     };
+    let has_settled = sampled.undecided * 100 <= sampled.walks * MAX_UNDECIDED_PERCENT;
+    // Live replicas cannot evaluate a liveness property that was added to their check.
+    if has_settled && !sampled.unchecked.is_empty() {
+        return;
+    }
     findings.run.complete = true;
     for finding in &mut findings.properties {
         if finding.property.kind == Kind::Sometimes && finding.verdict == Verdict::Unknown {
             finding.verdict = Verdict::Unreached;
         }
     }
-    if sampled.undecided * 100 > sampled.walks * MAX_UNDECIDED_PERCENT {
+    if !has_settled {
         let why = format!(
             "{} of {} walks have not settled within the boundary and {} fair steps; the maximum is {MAX_UNDECIDED_PERCENT} %",
             sampled.undecided, sampled.walks, sampled.settle_steps
@@ -119,21 +124,20 @@ fn warnings(model: &Description<'_>, findings: &Findings) -> Vec<String> {
 
 /// Checks the property of a counterexample that no longer replays: first along its steps, then by the whole sample.
 pub(crate) fn recheck(
-    search: Search<'_>,
+    plan: Plan<'_>,
     model: &Description<'_>,
-    walks: Walks,
     recorded: &Counterexample,
 ) -> Verdict {
-    let settle_steps = settle::max_steps(walks.depth.max(recorded.steps.len()));
+    let settle_steps = settle::max_steps(plan.walks.depth.max(recorded.steps.len()));
     if recurs(
         &model.guarded(),
         recorded,
         settle_steps,
-        &Clock::start(search.limits),
+        &Clock::start(plan.search.limits),
     ) {
         return Verdict::Violated;
     }
-    let outcome = check(search, model, walks);
+    let outcome = check(plan, model);
     if outcome
         .counterexamples
         .iter()
