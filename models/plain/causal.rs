@@ -12,6 +12,7 @@
 //! any number of times. Each travels alone, whereas real nodes also batch and relay messages.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::sync::Arc;
 
 use concord::systems::causal::replica::{Commit, Replica, Store, Update};
@@ -36,7 +37,7 @@ struct State {
     network: BTreeMap<Id, Message>,
 }
 
-#[derive(Clone, Debug, PartialEq, Hash)]
+#[derive(Clone, PartialEq, Hash)]
 struct Node {
     /// The code under check.
     replica: Replica,
@@ -50,7 +51,7 @@ struct Node {
 /// The sender of a message, and its sequence number from 1.
 type Id = (usize, u64);
 
-#[derive(Clone, Debug, PartialEq, Hash)]
+#[derive(Clone, PartialEq, Hash)]
 struct Message {
     bytes: Vec<u8>,
     /// The oracle: the messages that the sender had delivered. The properties use this list, and no clock.
@@ -184,6 +185,26 @@ impl Node {
         self.received
             .iter()
             .filter(|id| !self.delivered.contains(id))
+    }
+}
+
+/// Counterexamples show the clock instead of the whole replica.
+impl fmt::Debug for Node {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Node")
+            .field("clock", self.replica.store().clock())
+            .field("received", &self.received)
+            .field("delivered", &self.delivered)
+            .finish()
+    }
+}
+
+/// Counterexamples leave out the encoded bytes.
+impl fmt::Debug for Message {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Message")
+            .field("causes", &self.causes)
+            .finish()
     }
 }
 

@@ -10,6 +10,7 @@
 //! Here, two nodes count and transfer their totals in any order, and node 0 can lose its disk. A transfer is one step.
 
 use std::collections::BTreeSet;
+use std::fmt;
 use std::sync::Arc;
 
 use concord::systems::counter::transfer::{Config, Replica, Update, Version};
@@ -37,7 +38,7 @@ struct State {
     has_lost_disk: bool,
 }
 
-#[derive(Clone, Debug, PartialEq, Hash)]
+#[derive(Clone, PartialEq, Hash)]
 struct Node {
     /// The code under check.
     replica: Replica<u64>,
@@ -133,6 +134,7 @@ impl Node {
         }
     }
 
+    /// Returns the exact difference, which a real node would clamp at 0.
     fn value(&self) -> i64 {
         let key = DataKey::new(KEY);
         let Ok(increments) = Replica::<u64>::sum(&self.disk, Direction::Incr, &key);
@@ -175,6 +177,17 @@ impl Node {
                 self.disk.insert(key, Version::of(&entry));
             }
         }
+    }
+}
+
+/// Counterexamples show the value instead of the whole replica.
+impl fmt::Debug for Node {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Node")
+            .field("value", &self.value())
+            .field("disk", &self.disk)
+            .field("seen", &self.seen)
+            .finish()
     }
 }
 

@@ -133,8 +133,8 @@ impl Model for Pullsync {
                 let is_idle = state.network.is_empty() && state.writes.is_empty();
                 !is_idle || state.sealed().eq([(1, state.uploads as u64)])
             }),
-            Property::<Self>::sometimes("seals_out_of_order", |_, state| {
-                state.sealed().eq([(3, 3)])
+            Property::<Self>::sometimes("seals_around_a_gap", |_, state| {
+                state.sealed().eq([(1, 1), (3, 3)])
             }),
         ]
     }
@@ -213,7 +213,8 @@ fn start(disk: Disk<Space>) -> pullsync::State<Space> {
     let settings = Settings {
         overlay: *disk.overlay(),
         bins: 2,
-        max_page: 2,
+        // With one chunk per offer, the historical worker can leave a gap below the live one.
+        max_page: 1,
         pending_cancels: 1,
         verifier: (),
         strategies: Strategies::CORRECT,

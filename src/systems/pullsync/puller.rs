@@ -555,6 +555,7 @@ fn hist_range(set: &IntervalSet, cursor: u64, how: &Strategies) -> Option<Range>
     if cursor == 0 {
         return None;
     }
+    // Without a seeded bug, this is `IntervalSet::next`.
     let gap = interval::faulty::next(set, Some(cursor), how.intervals);
     let from = gap.start.filter(|_| !gap.empty)?;
     let end = gap.end.filter(|_| how.ranges == Ranges::Missing);

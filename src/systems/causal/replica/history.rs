@@ -86,6 +86,7 @@ provable!(
             pub(super) fn admits(&self, id: MessageId, past: &Past) -> bool {
                 let continues = match self.spans.get(&id.origin()) {
                     Some(span) => id.seq == span.last + 1,
+                    // The first message of an incarnation follows its member's messages in `past`.
                     None => (past.iter()).all(|head| head.member != id.member || head.seq < id.seq),
                 };
                 continues && past.iter().all(|head| self.contains(*head))

@@ -1,4 +1,7 @@
 //! A replica that replicates by state transfer: its commits, merges and peer connections.
+//!
+//! A replica counts only in the entries of its own generation, and a read adds up the entries of all generations. A
+//! node that has lost its disk starts a new generation, so its new counts never compete with those that its peers kept.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -30,6 +33,7 @@ pub type Incarnation = u64;
 #[non_exhaustive]
 pub struct Config {
     pub node: Arc<str>,
+    /// The id under which this process counts. It must be new, unless the process resumes after a graceful close.
     pub generation: Generation,
     /// Whether an earlier process wrote under this generation: see [`Ticket`](super::Ticket).
     pub is_resumed: bool,
@@ -239,6 +243,7 @@ impl<A: BlockAddress> Replica<A> {
         let Config {
             node, generation, ..
         } = &self.config;
+        // Each key ends with the node and its generation, so no other process writes it.
         let full = |(direction, key): &_| Text::<A>::full(*direction, key, node, generation);
         let keys: Vec<Arc<str>> = increases.iter().map(|(counter, _)| full(counter)).collect();
         // A resumed generation must continue its stored totals, so each is read before its first commit.
