@@ -8,7 +8,7 @@ use std::mem;
 
 use super::cache::{Cache, Published};
 use super::defect::Defect;
-use super::entries::{Changes, Entries, Version};
+use super::entries::{Entries, Version};
 use super::log::{BlockAddress, BlockHash, Chain};
 use super::message::{Message, RangeDigest, Reply};
 use super::ownership::Ticket;
@@ -104,31 +104,28 @@ pub(super) const ENQUEUE: &[Defect] = &[
 #[cold]
 pub(super) fn enqueue<A: BlockAddress>(
     replica: &mut Replica<A>,
-    changes: Changes,
+    changed: &Entries,
     origin: Option<Incarnation>,
-) -> Update<A> {
-    let config = &replica.config;
-    if !config.has(Defect::StaleDigests) {
-        replica.coarse.invalidate(&changes.entries);
+) {
+    let coarse = replica.coarse.clone();
+    let senders = replica.senders.clone();
+    correctly(replica, |replica| replica.enqueue(changed, origin));
+    if replica.config.has(Defect::StaleDigests) {
+        replica.coarse = coarse;
     }
-    replica.senders.retain(|peer, sender| {
-        let is_dropped = match config.defect {
-            Some(Defect::NoRelay) => origin.is_some(),
-            Some(Defect::ChangesDuringPassDropped) => sender.has_begun_pass(),
-            _ => false,
-        };
-        let needed_pass = sender.needs_pass;
-        if !is_dropped && Some(*peer) != origin && !changes.entries.is_empty() {
-            sender.enqueue(&changes.entries, config);
+    for (peer, before) in senders.iter() {
+        let sender = replica
+            .senders
+            .get_mut(peer)
+            .expect("queuing removes no sender");
+        match replica.config.defect {
+            Some(Defect::NoRelay) if origin.is_some() => sender.clone_from(before),
+            Some(Defect::ChangesDuringPassDropped) if before.has_begun_pass() => {
+                sender.clone_from(before)
+            }
+            Some(Defect::OverflowDropped) => sender.needs_pass = before.needs_pass,
+            _ => {}
         }
-        if config.has(Defect::OverflowDropped) {
-            sender.needs_pass = needed_pass;
-        }
-        true
-    });
-    Update {
-        changes,
-        ..Update::default()
     }
 }
 

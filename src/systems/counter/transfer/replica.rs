@@ -107,16 +107,21 @@ pub struct Update<A: BlockAddress> {
 
 impl<A: BlockAddress> Default for Update<A> {
     fn default() -> Self {
-        Self {
-            writes: Vec::new(),
-            changes: Changes::default(),
-            head: None,
-            merged: 0,
-        }
+        Self::of(Changes::default())
     }
 }
 
 impl<A: BlockAddress> Update<A> {
+    /// Returns an update with these changes and no writes.
+    fn of(changes: Changes) -> Self {
+        Self {
+            writes: Vec::new(),
+            changes,
+            head: None,
+            merged: 0,
+        }
+    }
+
     fn add_entry_writes(&mut self) {
         let entries = self.changes.entries.iter();
         let writes = entries.map(|(key, version)| Write::Entry(key.into(), version.entry()));
@@ -265,7 +270,8 @@ impl<A: BlockAddress> Replica<A> {
             written.push(&key, *version);
         }
         let entries = sorted(written);
-        let mut update = self.enqueue(Changes { entries, increases }, None);
+        self.enqueue(&entries, None);
+        let mut update = Update::of(Changes { entries, increases });
         update.add_entry_writes();
         self.append_blocks(&mut update, hash);
         Ok(update)
@@ -291,7 +297,8 @@ impl<A: BlockAddress> Replica<A> {
             entries: sorted(published.entries),
             increases: Vec::new(),
         };
-        let mut update = self.enqueue(changes, None);
+        self.enqueue(&changes.entries, None);
+        let mut update = Update::of(changes);
         if needs_writes {
             update.add_entry_writes();
             self.append_blocks(&mut update, hash);
@@ -361,31 +368,29 @@ impl<A: BlockAddress> Replica<A> {
                 }
             }
         }
-        let mut update = self.enqueue(stored.merge(entries), origin);
+        let mut update = Update::of(stored.merge(entries));
+        self.enqueue(&update.changes.entries, origin);
         update.add_entry_writes();
         Update { merged, ..update }
     }
 
-    /// Queues changes for every peer but `origin`, and returns them as an update without writes.
-    fn enqueue(&mut self, changes: Changes, origin: Option<Incarnation>) -> Update<A> {
+    /// Queues changed entries for every peer but `origin`.
+    pub(super) fn enqueue(&mut self, changed: &Entries, origin: Option<Incarnation>) {
         if self.config.has_any(faulty::ENQUEUE) {
-            return faulty::enqueue(self, changes, origin);
+            return faulty::enqueue(self, changed, origin);
         }
         // A kept digest would hide these changes from the next pass (CTR-39).
-        self.coarse.invalidate(&changes.entries);
-        if !changes.entries.is_empty() {
-            self.senders.retain(|peer, sender| {
-                // Only that very process has the entries. Another one of the same name may have lost its disk.
-                if Some(*peer) != origin {
-                    sender.enqueue(&changes.entries, &self.config);
-                }
-                true
-            });
+        self.coarse.invalidate(changed);
+        if changed.is_empty() || self.senders.is_empty() {
+            return;
         }
-        Update {
-            changes,
-            ..Update::default()
-        }
+        self.senders.retain(|peer, sender| {
+            // Only that very process has the entries. Another one of the same name may have lost its disk.
+            if Some(*peer) != origin {
+                sender.enqueue(changed, &self.config);
+            }
+            true
+        });
     }
 
     /// Returns whether merged entries show that another process wrote under this replica's generation.
