@@ -7,6 +7,13 @@ use crate::map::SortedSet;
 impl<I: Ids> Disk<I> {
     /// Returns whether every processed block is a head or an ancestor of a head (CTR-S12). O(blocks).
     pub fn heads_cover_processed(&self) -> bool {
+        let covered = self.ancestry();
+        self.processed.keys().all(|block| covered.contains(block))
+    }
+
+    /// Returns the addresses of the heads and of their ancestors. O(blocks).
+    #[doc(hidden)]
+    pub fn ancestry(&self) -> SortedSet<I::Address> {
         let mut covered = SortedSet::new();
         let mut todo: Vec<I::Address> = self.heads.keys().copied().collect();
         while let Some(address) = todo.pop() {
@@ -16,7 +23,7 @@ impl<I: Ids> Disk<I> {
                 todo.extend(&block.parents);
             }
         }
-        self.processed.keys().all(|block| covered.contains(block))
+        covered
     }
 
     /// Returns whether every parent of a processed block is processed. O(blocks).

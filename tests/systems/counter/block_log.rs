@@ -165,6 +165,34 @@ fn export_has_one_head_at_its_end_and_withholds_only_when_it_turns_the_log_on() 
 }
 
 #[test]
+fn export_links_to_the_latest_blocks_of_a_block_peer() {
+    let mut node = logging(Some("old"));
+    let keys = Vec::from_iter((10..50).map(|name| key(&name.to_string())));
+    for version in [[1, 1], [2, 2]] {
+        node.merge(keys.iter().map(|key| (key.clone(), version)));
+        node.replica.age_withheld(0, address);
+    }
+    // The head is a parent of the export anyway, so it must be another block.
+    node.count([0]);
+    let before = node.replica.blocks().disk().blocks.clone();
+    let mut linked = Vec::new();
+    for write in export(&mut node, 1)
+        .iter()
+        .flat_map(|update| &update.writes)
+    {
+        if let Write::Block(_, block) = write {
+            assert!(!block.key.contains("/old/"), "{block:?}");
+            assert!(block.parents.is_sorted() && block.parents.len() < 20);
+            let stored = block.parents.iter().filter_map(|parent| before.get(parent));
+            linked.extend(stored.map(|parent| (parent.key.to_string(), parent.height)));
+        }
+    }
+    linked.retain(|(key, _)| key.contains("/old/"));
+    linked.sort();
+    assert_eq!(linked, Vec::from_iter(keys.into_iter().map(|key| (key, 2))));
+}
+
+#[test]
 fn unknown_block_causes_one_export_per_connection() {
     let mut node = Node::new("a", |_| ());
     assert!(!node.replica.exports_for_unknown_block());

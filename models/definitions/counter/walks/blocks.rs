@@ -74,7 +74,7 @@ impl Node {
         self.close_log()?;
         self.exports += 1;
         self.owes_export = false;
-        let heads = self.storage.store.database.blocks.heads.clone();
+        let before = self.storage.store.database.blocks.clone();
         let nonce = (self.incarnation << 32 | self.exports).to_be_bytes();
         loop {
             let Ok(update) = self.replica.export(&nonce, &*self.storage, address);
@@ -88,11 +88,12 @@ impl Node {
                 self.name()
             );
             if update.head.is_some() {
+                self.check_export(&before)?;
                 return self.check_blocks(&self.published);
             }
             ensure!(
                 BLOCKS_FOLLOW_RETENTION,
-                stored.heads == heads,
+                stored.heads == before.heads,
                 "{} stores a head before its export ends",
                 self.name()
             );

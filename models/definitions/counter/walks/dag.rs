@@ -21,7 +21,7 @@ impl Node {
             "{name} lacks a parent block, but is not dirty"
         );
         let disk = store.disk();
-        let covered = ancestry(disk);
+        let covered = disk.ancestry();
         let is_undisturbed =
             self.incarnation == 0 && !self.has_failed_fetch && !store.is_exchanging();
         for (address, block) in disk.blocks.iter() {
@@ -59,19 +59,36 @@ impl Node {
         }
         Ok(())
     }
-}
 
-/// Returns the addresses of the heads and of their ancestors.
-fn ancestry(disk: &Disk<Ids>) -> SortedSet<u64> {
-    let mut covered = SortedSet::new();
-    let mut pending = Vec::from_iter(disk.heads.keys().copied());
-    while let Some(address) = pending.pop() {
-        let is_new = covered.insert(address, ()).is_none();
-        if is_new && let Some(block) = disk.blocks.get(&address) {
-            pending.extend(&block.parents);
+    /// Checks that an export delivers every entry that the log had `before` it, whichever blocks a peer lacks (CTR-27).
+    /// A peer's walk ends at any block that it has, so it is only sure to reach the new blocks and their parents.
+    pub(super) fn check_export(&self, before: &Disk<Ids>) -> Outcome {
+        let blocks = &self.replica.blocks().disk().blocks;
+        let mut delivered = Vec::new();
+        for (address, block) in blocks.iter() {
+            if !before.blocks.contains(address) {
+                delivered.push(block);
+                delivered.extend(block.parents.iter().filter_map(|parent| blocks.get(parent)));
+            }
         }
+        for address in before.ancestry().keys() {
+            if let Some(old) = blocks.get(address)
+                && before.processed.contains(address)
+                && old.key.starts_with("/STATS/")
+            {
+                ensure!(
+                    BLOCKS_FOLLOW_RETENTION,
+                    delivered
+                        .iter()
+                        .any(|block| block.key == old.key && block.height >= old.height),
+                    "the export of {} does not lead to a block of {}",
+                    self.name(),
+                    old.key
+                );
+            }
+        }
+        Ok(())
     }
-    covered
 }
 
 /// Returns whether a block follows the unique first block of an export that has never written its head (CTR-27).
@@ -83,8 +100,8 @@ fn is_of_interrupted_export<'a>(
     while &*block.key != "/LOG" || block.value.is_empty() {
         let parent = block
             .parents
-            .first()
-            .filter(|parent| !covered.contains(parent));
+            .iter()
+            .find(|parent| !covered.contains(parent));
         let Some(parent) = parent.and_then(|parent| disk.blocks.get(parent)) else {
             return false;
         };

@@ -36,7 +36,7 @@ use hosts::Host;
 use network::{Lane, Traffic};
 use node::Node;
 use properties::{CONVERGENCE, COUNTED_EXACTLY_ONCE, Halt, Outcome, REPAIR_ENDS};
-use reference::{StoreKey, Versions};
+use reference::Versions;
 use store::Store;
 
 /// The timer periods in which a withheld entry ages, is released, and reaches the block peer, even by an export.
@@ -363,13 +363,7 @@ impl Cluster {
         }
         if self.deployment.feature == Feature::BlockPeer {
             let entries = self.block_peer_entries();
-            let mut owed = self.nodes[0].committed.clone();
-            // CTR-L1 assumes that no block is lost everywhere. An export makes up for one, except for the peer's own entries.
-            if self.block_peer.core.store().needs_repair() {
-                owed.0
-                    .retain(|key, _| StoreKey::parse(key).node != NAMES[BLOCK_PEER]);
-            }
-            has_all(BLOCK_PEER, &entries, &owed)?;
+            has_all(BLOCK_PEER, &entries, &self.nodes[0].committed)?;
             has_all(0, &self.nodes[0].committed, &entries)?;
         }
         for node in self.nodes.iter().filter(|node| node.is_running) {

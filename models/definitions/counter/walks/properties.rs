@@ -145,8 +145,7 @@ pub(super) const BLOCK_PEER_RUNS: Requirement = Requirement {
 pub(super) const CONVERGENCE: Requirement = Requirement {
     name: "convergence",
     ids: "CTR-L1 CTR-L2 CTR-L3",
-    statement: "Eventually each node has and reads the entries of every peer that can send to it. If a block is \
-                lost everywhere, the block peer may lack the entries of its own earlier generations.",
+    statement: "Eventually each node has and reads the entries of every peer that can send to it.",
 };
 pub(super) const REPAIR_ENDS: Requirement = Requirement {
     name: "repair_ends",

@@ -15,7 +15,8 @@ use super::retention::Retention;
 use super::table::{self, Table};
 use super::withheld::Withheld;
 use crate::counter::Text;
-use crate::merkle::value::{Bytes, encode};
+use crate::map::SortedMap;
+use crate::merkle::value::{Bytes, decode, encode};
 use crate::merkle::{Block, Disk, Input, Store, Write};
 
 /// A type that can be the address of a block: shorthand for the bounds of
@@ -32,6 +33,9 @@ const MARKER: &str = "/LOG";
 
 /// The key prefix of a flag block, which stays stored but unprocessed while some entries have no block yet (CTR-29).
 const FLAG: &str = "/WITHHELD";
+
+/// The maximum number of stored blocks that one filler block links to, which keeps it small enough for any peer.
+const MAX_LINKS: usize = 16;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
@@ -88,6 +92,17 @@ impl<A: BlockAddress> Chain<A> {
         ]);
     }
 
+    /// Appends a filler block that has these stored blocks as further parents.
+    fn link(&mut self, blocks: &[A], writes: &mut Vec<Write<Text<A>>>, hash: BlockHash<A>) {
+        for block in blocks {
+            // Peers refuse a block whose parents are not in ascending order.
+            if let Err(position) = self.tips.binary_search(block) {
+                self.tips.insert(position, *block);
+            }
+        }
+        self.push(MARKER, 1, Bytes::new(), writes, hash);
+    }
+
     /// Appends a block that carries an entry. The block's height is the entry's priority, so every peer orders it like
     /// the original write.
     fn push_entry(
@@ -131,6 +146,29 @@ impl<A: BlockAddress> Log<A> {
             height: 0,
             max_height: self.height(),
         }
+    }
+
+    /// Returns the latest block of each sub-counter whose writer may replicate by blocks.
+    fn latest_blocks_of_peers(&self) -> Vec<A> {
+        let disk = self.store.disk();
+        let mut latest = SortedMap::<Arc<str>, Version>::new();
+        let mut candidates = Vec::new();
+        for address in disk.ancestry().keys() {
+            if let Some(block) = disk.blocks.get(address)
+                && disk.processed.contains(address)
+                && self.withheld.applies_to(&block.key)
+            {
+                let version = Version {
+                    priority: block.height,
+                    total: decode(&block.value),
+                };
+                let greatest = latest.or_default(Arc::clone(&block.key));
+                *greatest = version.max(*greatest);
+                candidates.push((*address, &block.key, version));
+            }
+        }
+        candidates.retain(|(_, key, version)| latest.get(*key) == Some(version));
+        candidates.iter().map(|(address, ..)| *address).collect()
     }
 
     /// Writes or retires the flag block, so that the disk shows whether entries are withheld. The list of withheld
@@ -202,11 +240,13 @@ impl<A: BlockAddress> Replica<A> {
         if !self.log.is_on {
             return;
         }
-        let (mut chain, mut logged) = (self.log.chain(), Update::default());
+        let mut chain = self.log.chain();
+        let mut logged = Update::default();
         for (key, version) in update.changes.entries.iter() {
-            match self.log.withheld.applies_to(key) {
-                true => self.log.withheld.insert(key, version),
-                false => chain.push_entry((key, version), &mut logged.writes, hash),
+            if self.log.withheld.applies_to(key) {
+                self.log.withheld.insert(key, version);
+            } else {
+                chain.push_entry((key, version), &mut logged.writes, hash);
             }
         }
         let logged = self.finish_chain(chain, logged, hash);
@@ -272,9 +312,10 @@ impl<A: BlockAddress> Replica<A> {
         uses_blocks: bool,
         hash: BlockHash<A>,
     ) -> Update<A> {
-        match uses_blocks {
-            true => self.add_block_peer(peer),
-            false => drop(self.log.withheld.peers.remove(&peer.into())),
+        if uses_blocks {
+            self.add_block_peer(peer);
+        } else {
+            self.log.withheld.peers.remove(&peer.into());
         }
         self.release_withheld(u32::MAX, hash)
     }
@@ -381,6 +422,10 @@ impl<A: BlockAddress> Replica<A> {
             // The nonce makes every block new. A peer's walk ends at a block that it has processed, even if blocks
             // below that one are missing.
             chain.push(MARKER, 1, Bytes::from_slice(nonce), writes, hash);
+            // The entries of block peers get no new blocks (CTR-29), so the walk needs links to their stored ones.
+            for blocks in log.latest_blocks_of_peers().chunks(MAX_LINKS) {
+                chain.link(blocks, writes, hash);
+            }
             (chain, String::new())
         });
         let mut page = Entries::default();
