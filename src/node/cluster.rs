@@ -358,7 +358,9 @@ impl Adapter {
 pub(crate) fn with_fresh(body: &Json, id: u32) -> Json {
     let (client, index) = call_of(id);
     let mut letters = ('a'..='z').chain('A'..='Z').chain('\u{100}'..);
-    body.with_fresh(letters.nth(8 * index + client).expect("ids have 16 bits"))
+    // Each group of eight clients has letters for all of its 256 calls.
+    let position = 8 * (client / 8 * 256 + index) + client % 8;
+    body.with_fresh(letters.nth(position).expect("ids have 16 bits"))
 }
 
 /// Returns the input that an event passes to the node. A call that is yet to be picked passes none.

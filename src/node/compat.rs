@@ -31,7 +31,7 @@ pub fn simplified_check(
     if let Some(total) = nodes.max_calls.take() {
         let count = usize::from(nodes.count);
         let share = |node| vec![nodes.any_call.clone(); (total + count - 1 - node) / count];
-        bounds.clients = properties::clients((0..count).map(share));
+        bounds.clients = properties::clients((0..count).map(share), 1);
     }
     // Without `order = "fifo"`, each message has a stream of its own.
     bounds.order = Order::Fifo;

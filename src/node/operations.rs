@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Debug, Display};
 
-use concord_checker::cluster::letter;
+use concord_checker::cluster::{call_of, letter};
 use concord_checker::history::{Operation, Outcome};
 use indexmap::IndexSet;
 use serde::Serialize;
@@ -29,7 +29,7 @@ struct Record {
     session: Option<Session>,
 }
 
-/// The place of a call in a session. A session has the calls to one node, and outlasts its crashes. A data loss ends
+/// The place of a call in a session. A session has the calls of one client, and outlasts its node's crashes. A data loss ends
 /// it, because the node then starts as a new replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
 struct Session {
@@ -159,10 +159,25 @@ impl Operations {
         })
     }
 
+    /// Returns the name of the process that has made a call.
+    fn process(&self, call: &Record) -> String {
+        let Some(session) = call.session else {
+            // A crashed client's call stays open, so each call is a process of its own.
+            return call.id.to_string();
+        };
+        let mut calls = self.0.iter();
+        let first = calls.find(|first| first.session.is_some_and(|it| it.node == session.node));
+        if first.is_some_and(|first| first.client() != call.client()) {
+            format!("{session} (client {})", call.client())
+        } else {
+            session.to_string()
+        }
+    }
+
     /// Returns the operations in the order of invocation. Fails if a call or a reply has an unknown form.
     pub(crate) fn history(&self) -> Result<Vec<Operation>, String> {
         let operations = self.calls().map(|((start, call), reply)| {
-            let mut operation = operation(call)?;
+            let mut operation = operation(call, self.process(call))?;
             operation.invoked.position = start;
             let Some((end, reply)) = reply else {
                 return Ok(operation);
@@ -209,6 +224,13 @@ impl Operations {
     }
 }
 
+impl Record {
+    fn client(&self) -> usize {
+        // In a walk, the upper half of an id counts the client's calls beyond the first 256.
+        call_of(self.id & 0xffff).0
+    }
+}
+
 /// Omits a missing session, because saved counterexamples identify a state by its JSON or its `Debug` text.
 impl Debug for Record {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -238,7 +260,7 @@ pub(crate) fn is_read(operation: &Operation) -> bool {
     matches!(&*operation.function, "read" | "get" | "contains")
 }
 
-fn operation(call: &Record) -> Result<Operation, String> {
+fn operation(call: &Record, process: String) -> Result<Operation, String> {
     let body = &*Json::view(&call.body);
     let (function, argument) = match body["type"].as_str() {
         None if body.is_number() => ("add", body.clone()),
@@ -252,11 +274,7 @@ fn operation(call: &Record) -> Result<Operation, String> {
             (function, arguments.next().cloned().unwrap_or_default())
         }
     };
-    let mut operation = match call.session {
-        Some(session) => Operation::new(session, function, argument),
-        // A crashed client's call stays open, so each call is a process of its own.
-        None => Operation::new(call.id, function, argument),
-    };
+    let mut operation = Operation::new(process, function, argument);
     operation.key = body.get("key").cloned();
     Ok(operation)
 }

@@ -100,6 +100,9 @@ impl Local {
 
 impl System {
     pub(super) fn new(adapter: Adapter, bounds: ClusterBounds<Adapter>) -> Result<Self, Unproved> {
+        if adapter.scenario.clients_per_node > 1 {
+            return Err("it does not support `clients_per_node`".to_owned());
+        }
         let nodes = Vec::from_iter(bounds.clients.iter().map(|client| client.node));
         let is_ordinary = bounds.started
             && bounds.links == Links::Concurrent

@@ -191,6 +191,7 @@ pub(crate) fn model(table: &Arc<Table>, scenario: &Scenario, features: &Features
             lists
                 .into_iter()
                 .map(|it| it.into_iter().map(Call::Body).collect()),
+            scenario.clients_per_node,
         ),
         None => free_clients(&nodes),
     };
@@ -245,18 +246,27 @@ pub(crate) fn bounded_model(
     model
 }
 
-/// Returns a client for each node that has calls.
-pub(crate) fn clients(calls: impl Iterator<Item = Vec<Call>>) -> Vec<ClientProgram<Adapter>> {
-    let clients = calls
-        .enumerate()
-        .map(|(node, calls)| ClientProgram { node, calls });
-    clients.filter(|client| !client.calls.is_empty()).collect()
+/// Deals the calls of each node to `per_node` clients in turn, and returns the clients that have calls.
+pub(crate) fn clients(
+    lists: impl Iterator<Item = Vec<Call>>,
+    per_node: usize,
+) -> Vec<ClientProgram<Adapter>> {
+    let mut clients = Vec::new();
+    for (node, list) in lists.enumerate() {
+        for first in 0..per_node.min(list.len()) {
+            let calls = list[first..].iter().step_by(per_node).cloned().collect();
+            clients.push(ClientProgram { node, calls });
+        }
+    }
+    clients
 }
 
-/// Returns the clients with which any node can take all of [`Adapter::max_calls`].
+/// Returns clients of which any one can make all of [`Adapter::max_calls`].
 fn free_clients(nodes: &Adapter) -> Vec<ClientProgram<Adapter>> {
-    let calls = vec![nodes.any_call.clone(); nodes.max_calls.unwrap_or_default().min(MAX_CALLS)];
-    clients(repeat_n(calls, nodes.count.into()))
+    let per_node = nodes.scenario.clients_per_node;
+    let per_client = nodes.max_calls.unwrap_or_default().min(MAX_CALLS);
+    let calls = vec![nodes.any_call.clone(); per_client * per_node];
+    clients(repeat_n(calls, nodes.count.into()), per_node)
 }
 
 fn set_calls(model: &mut Model, count: u64) -> Result<(), String> {

@@ -44,6 +44,14 @@ impl Scenario {
         self
     }
 
+    /// Sets the number of clients at each node, at most 8, so that calls to one node can overlap. The default is 1.
+    ///
+    /// The [listed calls](Scenario::clients) of a node are dealt to its clients in turn.
+    pub fn clients_per_node(mut self, count: usize) -> Self {
+        self.clients_per_node = count;
+        self
+    }
+
     /// Sets the maximum number of crashes.
     pub fn crashes(mut self, count: u8) -> Self {
         self.crashes = count;

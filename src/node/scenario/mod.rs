@@ -35,6 +35,7 @@ pub const SPECIFICATIONS: [&str; 9] = [
 ];
 
 const MAX_NODES: usize = 8;
+const MAX_CLIENTS_PER_NODE: usize = 8;
 /// The maximum number of calls of one client.
 pub(crate) const MAX_CALLS: usize = 255;
 const DEFAULT_CALLS: usize = 3;
@@ -73,6 +74,7 @@ const UNRECORDED_KEYS: [&str; 3] = ["audit", "timeout", "nodes"];
 pub struct Scenario {
     nodes: Option<usize>,
     calls: Option<Json>,
+    pub(crate) clients_per_node: usize,
     crashes: u8,
     losses: u8,
     duplicates: u8,
@@ -152,6 +154,7 @@ impl Default for Scenario {
         Scenario {
             nodes: None,
             calls: None,
+            clients_per_node: 1,
             crashes: 0,
             losses: 0,
             duplicates: 0,
@@ -268,6 +271,10 @@ impl Scenario {
             longest <= MAX_CALLS,
             format!("a node takes at most {MAX_CALLS} calls, got {longest}"),
         )?;
+        ensure(
+            (1..=MAX_CLIENTS_PER_NODE).contains(&self.clients_per_node),
+            format!("`clients_per_node` must be from 1 to {MAX_CLIENTS_PER_NODE}"),
+        )?;
         self.validate_levels()?;
         self.validate_timers()?;
         let mut faulty = self.faulty_nodes.iter().flatten();
@@ -289,6 +296,7 @@ impl Scenario {
         let others = [
             ("expect", self.expect.is_some()),
             ("quiesces", self.quiesces),
+            ("clients_per_node", self.clients_per_node > 1),
             ("faulty_nodes", self.faulty_nodes.is_some()),
             ("clock_drift", self.clock_drift.is_some()),
             ("max_delay", self.max_delay.is_some()),

@@ -129,7 +129,7 @@ impl Cluster {
     }
 
     fn has_calls(&self) -> bool {
-        (0..self.count()).any(|node| self.next_call(node).is_some())
+        (0..self.count()).any(|node| self.next_calls(node).next().is_some())
     }
 
     /// Returns whether a liveness predicate of the user does not hold, and may depend on calls that every search makes.
@@ -212,15 +212,13 @@ impl Observation for Cluster {
     }
 
     fn have_calls_returned(&self) -> bool {
-        self.hosts.iter().all(|host| host.open_call.is_none())
+        self.unanswered_calls().next().is_none()
     }
 
     fn open_calls(&self) -> Vec<(String, u8)> {
-        let calls = (0..).zip(&self.hosts).filter_map(|(node, host)| {
-            let (_, body) = host.open_call.as_ref()?;
-            Some((format!("the call {body}"), node))
-        });
-        calls.collect()
+        self.unanswered_calls()
+            .map(|(node, body)| (format!("the call {body}"), node))
+            .collect()
     }
 
     fn evaluate(&self, evaluation: Evaluation) -> Option<String> {

@@ -9,13 +9,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use concord_checker::checker::abort_check;
-use concord_checker::cluster::token;
 use concord_checker::simulator::{
     Candidate, Effect, Event, EventKind, Execution, Frame, Log, Matching, Purpose, Random,
     Scheduler, Setup, find_operation,
 };
 use foldhash::{HashMap, HashSet};
 
+use super::clients::Client;
 use super::clock::Clock;
 use super::network::{Network, Outputs, Packet};
 use super::schedule::DEFAULT_PERIODS;
@@ -104,9 +104,7 @@ pub(super) struct Host {
     /// The number of times that the bounded timers with each stem have fired since the start.
     firings: HashMap<String, u8>,
     pub(super) clock: Clock,
-    calls: usize,
-    /// The id and the body of the call that waits for a reply.
-    pub(super) open_call: Option<(u32, Json)>,
+    pub(super) clients: Vec<Client>,
     /// The number of the node's last step. A crash may have kept its messages from leaving.
     last_step: u32,
 }
@@ -133,6 +131,13 @@ impl Host {
             .map(|(timer, _)| timer)
     }
 
+    fn open_call_count(&self) -> usize {
+        self.clients
+            .iter()
+            .flat_map(|client| &client.open_call)
+            .count()
+    }
+
     pub(super) fn timers(&self) -> &[Timer] {
         if self.is_running {
             &self.answer.status.timers
@@ -154,8 +159,7 @@ impl Cluster {
             starts: 0,
             firings: HashMap::default(),
             clock: Clock::default(),
-            calls: 0,
-            open_call: None,
+            clients: Client::all_of(&plan, node),
             last_step: 0,
         };
         let mut cluster = Cluster {
@@ -243,26 +247,6 @@ impl Cluster {
         deadline.is_none_or(|deadline| Some(deadline) == earliest && deadline <= MAX_TIME)
             && !self.is_exhausted(node, timer)
             && (!self.plan.scenario.slow_timers || self.network.is_quiet())
-    }
-
-    /// Returns the call that a node's client can make now.
-    pub(super) fn next_call(&self, node: u8) -> Option<&Call> {
-        let host = self.host(node);
-        let call = match &self.plan.workload {
-            _ if !host.is_running || host.open_call.is_some() => return None,
-            Workload::Listed(lists) => lists[usize::from(node)].get(host.calls)?,
-            Workload::Free(call, _) => (self.calls_left() != Some(0)).then_some(call)?,
-        };
-        (*call != Call::Offered || !host.answer.status.ops.is_empty()).then_some(call)
-    }
-
-    /// Returns the number of calls that remain, if it has a maximum.
-    pub(super) fn calls_left(&self) -> Option<usize> {
-        let total = match &self.plan.workload {
-            Workload::Listed(lists) => lists.iter().map(Vec::len).sum(),
-            Workload::Free(_, max) => (*max)?,
-        };
-        Some(total.saturating_sub(self.log.operations))
     }
 
     /// Gives an input to a node, or only reads it, and carries out the effects. Returns whether it has sent a message.
@@ -357,8 +341,8 @@ impl Cluster {
     }
 
     fn reply(&mut self, id: u32, body: &Json) {
-        for host in &mut self.hosts {
-            host.open_call.take_if(|(open, _)| *open == id);
+        for client in self.hosts.iter_mut().flat_map(|host| &mut host.clients) {
+            client.open_call.take_if(|(open, _)| *open == id);
         }
         if self.plan.records_operations {
             self.operations.complete(id, body);
@@ -385,9 +369,11 @@ impl Cluster {
         host.is_running = false;
         host.clock.stop_timers();
         host.firings.clear();
-        if let Some((id, _)) = host.open_call.take() {
-            self.has_unknown_outcome = true;
-            self.operations.abandon(&[id]);
+        for client in &mut host.clients {
+            if let Some((id, _)) = client.open_call.take() {
+                self.has_unknown_outcome = true;
+                self.operations.abandon(&[id]);
+            }
         }
         if loses_data {
             host.is_blank = true;
@@ -398,24 +384,18 @@ impl Cluster {
         }
     }
 
-    /// Returns the index of a node's client in the search, where only nodes with calls have one.
-    fn client(&self, node: u8) -> usize {
-        match &self.plan.workload {
-            Workload::Listed(lists) => lists[..node.into()]
-                .iter()
-                .filter(|calls| !calls.is_empty())
-                .count(),
-            Workload::Free(..) => node.into(),
-        }
-    }
-
-    /// Returns the body of the call that an event makes, and updates the event's text.
-    fn call_body(&self, event: &mut Event, matching: Matching) -> Option<Json> {
-        let body = match self.next_call(event.node)? {
+    /// Returns the body of a client's next call, and updates the text of the event that makes it.
+    fn call_body(
+        &self,
+        client: &Client,
+        call: &Call,
+        event: &mut Event,
+        matching: Matching,
+    ) -> Option<Json> {
+        let body = match call {
             // An expected view may name the letters that the search gives to listed calls.
             Call::Body(body) if matches!(self.plan.workload, Workload::Listed(_)) => {
-                let id = token(self.client(event.node), self.host(event.node).calls);
-                return Some(with_fresh(body, id));
+                return Some(with_fresh(body, client.next_id()));
             }
             Call::Body(body) => body,
             Call::Offered => {
@@ -434,14 +414,12 @@ impl Cluster {
         )
     }
 
-    fn call(&mut self, event: &Event, body: Json) -> bool {
+    fn call(&mut self, client: usize, event: &Event, body: Json) -> bool {
         let node = event.node;
-        let client = self.client(node);
-        let host = self.host_mut(node);
-        // The first 256 ids of a node are those of the search.
-        let id = token(client, host.calls % 256) | ((host.calls / 256) << 16) as u32;
-        host.calls += 1;
-        host.open_call = Some((id, body.clone()));
+        let client = &mut self.host_mut(node).clients[client];
+        let id = client.next_id();
+        client.calls += 1;
+        client.open_call = Some((id, body.clone()));
         self.log.operations += 1;
         self.used_fresh.extend(event.fresh);
         if self.plan.records_operations {
@@ -529,9 +507,10 @@ impl Cluster {
         match kind {
             _ if !self.allows(event) => return None,
             EventKind::Call => {
-                let body = self.call_body(event, matching)?;
+                let (client, call) = self.selected_call(event)?;
+                let body = self.call_body(&host.clients[client], call, event, matching)?;
                 self.advance(event);
-                let has_sent = self.call(event, body.clone());
+                let has_sent = self.call(client, event, body.clone());
                 return Some(Subject::Call { body, has_sent });
             }
             EventKind::Deliver | EventKind::Duplicate | EventKind::Lose | EventKind::Drop => {
@@ -621,7 +600,7 @@ impl Execution for Cluster {
         let before = self.now;
         let old_view = self.host(event.node).view.clone();
         let was_running = self.host(event.node).is_running;
-        let had_call = self.host(event.node).open_call.is_some();
+        let open_calls = self.host(event.node).open_call_count();
         let Some(subject) = self.try_take(event, matching) else {
             return Effect::Disabled;
         };
@@ -632,7 +611,7 @@ impl Execution for Cluster {
         let is_visible = has_changed || has_sent || host.view.is_none();
         let has_progressed = match (&old_view, &host.view) {
             (Some(Some(_)), Some(Some(_))) => has_changed,
-            _ => had_call && host.open_call.is_none(),
+            _ => host.open_call_count() < open_calls,
         };
         if self.purpose == Purpose::Recording {
             let event = event.clone();

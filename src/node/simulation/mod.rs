@@ -1,6 +1,7 @@
 //! Simulates a cluster of live nodes, for executions that are longer than a search can cover.
 
 mod checks;
+mod clients;
 mod clock;
 mod connections;
 mod execution;
@@ -13,7 +14,7 @@ mod transcript;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use concord_checker::checker::Bounds;
-use concord_checker::cluster::{ATOMIC_WRITES, Faults};
+use concord_checker::cluster::{ATOMIC_WRITES, ClientProgram, Faults};
 use concord_checker::readable::counted;
 use concord_checker::simulator::{EventKind, Execution, Profile, Purpose, Scope, Setup, Simulator};
 
@@ -23,7 +24,7 @@ pub use instance::{Instance, LiveRuntime, Moment, Wanted};
 use self::execution::{Cluster, MAX_CALM_TIMEOUTS};
 use crate::Scenario;
 use crate::clocks::MILLION;
-use crate::cluster::Call;
+use crate::cluster::{Adapter, Call};
 use crate::properties::table::{ASSERTIONS, NO_CALL, NO_EXCEPTION, Premise, Property};
 use crate::properties::{CLOCK_DRIFT, Features, UNMERGED, bounded_model};
 use crate::scenario::MAX_CALLS;
@@ -96,8 +97,8 @@ impl Required {
 }
 
 enum Workload {
-    /// The calls of each node's client.
-    Listed(Vec<Vec<Call>>),
+    /// The calls of each client.
+    Listed(Vec<ClientProgram<Adapter>>),
     /// Any node takes this call, up to a maximum for all together.
     Free(Call, Option<usize>),
 }
@@ -212,13 +213,7 @@ impl NodeSimulator {
         let is_open = self.is_open(scope);
         let workload = match adapter.max_calls {
             Some(count) => Workload::Free(adapter.any_call.clone(), (!is_open).then_some(count)),
-            None => {
-                let mut lists = vec![Vec::new(); 8];
-                for client in &model.bounds.clients {
-                    lists[client.node].extend_from_slice(&client.calls);
-                }
-                Workload::Listed(lists)
-            }
+            None => Workload::Listed(model.bounds.clients.clone()),
         };
         let is_default_drift = scenario.clock_drift.is_none() && !scope.is_fixed(CLOCK_DRIFT);
         let drift_ppm = scope.bound(CLOCK_DRIFT).filter(|_| !is_default_drift);
@@ -295,7 +290,10 @@ impl Simulator for NodeSimulator {
         let settle_steps = scenario.settle_steps.unwrap_or(default);
         let mut restrictions =
             Vec::from_iter((!limits.is_empty()).then(|| format!("at most {}", limits.join(", "))));
-        restrictions.push("one open call per node".to_owned());
+        restrictions.push(match scenario.clients_per_node {
+            1 => "one open call per node".to_owned(),
+            count => format!("{count} open calls per node"),
+        });
         restrictions.extend_from_slice(&self.features.restrictions);
         restrictions.extend(
             kinds

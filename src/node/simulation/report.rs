@@ -26,13 +26,9 @@ impl Cluster {
         let in_flight = in_flight.chain(self.network.streams.in_flight(&describe));
         let cut = pairs.filter(|(from, to)| self.network.is_cut(*from, *to));
         let cut = cut.map(|(from, to)| format!("{} -/-> {}", letter(from), letter(to)));
-        let unanswered = hosts.clone().filter_map(|(node, host)| {
-            Some(format!(
-                "call {} at {}",
-                host.open_call.as_ref()?.1,
-                letter(node)
-            ))
-        });
+        let unanswered = self
+            .unanswered_calls()
+            .map(|(node, body)| format!("call {body} at {}", letter(node)));
         let others = [
             ("in flight", in_flight.collect()),
             ("isolated", cut.collect()),

@@ -47,7 +47,7 @@ impl Cluster {
     fn add_local_candidates(&self, candidates: &mut Vec<Candidate>) {
         let earliest = self.deadline();
         for (node, host) in (0..).zip(&self.hosts) {
-            candidates.extend(self.next_call(node).map(|_| Candidate {
+            candidates.extend(self.next_calls(node).next().map(|_| Candidate {
                 budget: self.calls_left(),
                 ..Candidate::new(EventKind::Call, node)
             }));
@@ -213,8 +213,8 @@ impl Cluster {
             }
             EventKind::Call => {
                 let ops = &host.answer.status.ops;
-                let body = match self.next_call(candidate.node) {
-                    Some(Call::Body(body)) => body,
+                let body = match self.next_calls(candidate.node).next() {
+                    Some((_, Call::Body(body))) => body,
                     _ => {
                         let shapes = Vec::from_iter(ops.iter().map(|op| Shape::of(op)));
                         let body = &ops[pick(&shapes).unwrap_or(0)];

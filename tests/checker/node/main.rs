@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that panics says what is wrong")]
 
 mod audit;
+mod clients;
 mod connections;
 #[path = "../command/console.rs"]
 mod console;
