@@ -66,6 +66,10 @@ pub struct RandomWalks {
     #[arg(long)]
     deadlock: bool,
 
+    /// Fail on warnings, such as a property that no walk has decided.
+    #[arg(long)]
+    strict: bool,
+
     /// Number of threads (default: one per core). Does not affect the result.
     #[arg(long, value_name = "N", value_parser = value_parser!(u16).range(1..=1024))]
     threads: Option<u16>,
@@ -171,6 +175,7 @@ impl RandomWalks {
         let mut options = CheckOptions::default();
         options.only.clone_from(&self.property);
         options.no_deadlock = self.deadlock;
+        options.strict = self.strict;
         let budget = self.budget.budget();
         set_options(&mut selected, &options, budget)?;
         if !self.property.is_empty() {

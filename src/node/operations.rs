@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::json::Json;
 
 /// Maelstrom's error code for a missing key.
-const KEY_DOES_NOT_EXIST: u64 = 20;
+pub(crate) const KEY_DOES_NOT_EXIST: u64 = 20;
 const PRECONDITION_FAILED: u64 = 22;
 
 /// The invocations and completions of client calls, in real-time order. Adjacent records of the same kind are sorted,

@@ -1,6 +1,6 @@
 //! Finds the timers that only a bound of the search keeps from firing.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use crate::Scenario;
@@ -16,8 +16,6 @@ pub(crate) struct TimerCoverage(Mutex<Timers>);
 struct Timers {
     /// The timers that were set and allowed to fire, by the stem of their names.
     usage: BTreeMap<String, Usage>,
-    /// The stems of the timers that have used up their firings.
-    exhausted: BTreeSet<String>,
     /// Whether a timer with a duration has used up its firings. The time cannot pass its next deadline.
     has_stopped_time: bool,
 }
@@ -37,7 +35,6 @@ impl TimerCoverage {
     pub(crate) fn set(&self, timer: &Timer, is_exhausted: bool) {
         let mut timers = self.timers();
         if is_exhausted {
-            timers.exhausted.insert(stem(&timer.name).to_owned());
             timers.has_stopped_time |= timer.duration.is_some();
         } else {
             let usage = timers
@@ -56,18 +53,10 @@ impl TimerCoverage {
             .has_fired = true;
     }
 
-    /// Returns a warning for each timer that a bound has kept from firing, and for each bound of a timer that is never set.
+    /// Returns a warning for each timer that a bound has kept from firing.
     pub(crate) fn warnings(&self, scenario: &Scenario) -> Vec<String> {
         let timers = self.timers();
         let mut warnings = Vec::new();
-        for name in scenario.bounded_timers() {
-            if !timers.usage.contains_key(name) && !timers.exhausted.contains(name) {
-                warnings.push(format!(
-                    "`timer_firings` names {}, but no node sets such a timer",
-                    excerpt(name)
-                ));
-            }
-        }
         for (name, usage) in timers.usage.iter().filter(|(_, usage)| !usage.has_fired) {
             let cause = if usage.has_duration && timers.has_stopped_time {
                 "`timer_firings` stops the time before it expires"

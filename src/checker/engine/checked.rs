@@ -349,7 +349,8 @@ impl Display for Summary {
             writeln!(f, "liveness: {assumption}")?;
         }
         let Some(assurance) = &self.assurance else {
-            return Ok(());
+            let mut warnings = self.sampled.iter().flat_map(|sampled| &sampled.warnings);
+            return warnings.try_for_each(|warning| writeln!(f, "warning: {warning}"));
         };
         // A verdict with a path does not depend on how states were compared.
         let has_proof = self.has(Verdict::Holds) || self.has(Verdict::Unreached);

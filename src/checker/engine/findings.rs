@@ -11,6 +11,7 @@ use concord_search::limits::{Notice, Observer, Stop};
 use concord_search::model::{Bounds, COMPUTABLE, Description, Kind, PropertyInfo, Verdict};
 use concord_search::proof::Proof;
 use concord_search::sampling::Sampling;
+use concord_search::simulator::Activity;
 
 use super::plan::Change;
 use super::report::{PropertyVerdict, Reference, Run, Strategy};
@@ -73,6 +74,8 @@ pub(crate) struct Findings {
     pub(crate) sampled: Option<Sampling>,
     /// Its counterexamples, which are no paths of the model.
     pub(crate) simulated: Vec<Saved>,
+    /// The attempts and the successes of the walks and of the proof.
+    pub(super) activity: Activity,
 }
 
 /// The size of a search that has finished without a violation.
@@ -168,6 +171,7 @@ impl Findings {
             coverage: None,
             sampled: None,
             simulated: Vec::new(),
+            activity: Activity::default(),
         }
     }
 
@@ -254,6 +258,7 @@ impl Findings {
             .stop
             .filter(|_| walked.stop != Some(Stop::Interrupt))
             .or(walked.stop);
+        self.activity.merge(&walked.activity);
         if walked.sampled.is_some() {
             self.sampled = walked.sampled;
             self.simulated = walked.simulated;
@@ -286,11 +291,10 @@ impl Findings {
 
     /// Fails a strict check that has warnings.
     pub(super) fn deny_warnings(&mut self, model: &Description<'_>, method: Strategy) {
-        let has_warnings = self
-            .assurance
-            .iter()
-            .any(|assurance| !assurance.warnings.is_empty());
-        if has_warnings && model.options.denies_warnings {
+        let has_warnings = self.warnings_mut().is_some_and(|all| !all.is_empty());
+        let mut properties = self.properties.iter();
+        let is_denied = properties.any(|finding| finding.property.doc.name == NO_WARNINGS);
+        if has_warnings && model.options.denies_warnings && !is_denied {
             let property = PropertyInfo::new(NO_WARNINGS, Kind::Always);
             self.properties
                 .push(Finding::new(property, Verdict::Violated).by(method));

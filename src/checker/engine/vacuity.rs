@@ -4,8 +4,9 @@ use concord_search::bfs::Explored;
 use concord_search::invalid::refuse;
 use concord_search::model::{COMPUTABLE, Declared, Description, Kind, PropertyInfo};
 
-use super::findings::Job;
-use super::report::Run;
+use super::findings::{Findings, Job};
+use super::report::{Run, Strategy};
+use super::simulation::Walks;
 
 /// The name of the pseudo-property that is reported as violated when a strict check has warnings.
 pub(super) const NO_WARNINGS: &str = "no_warnings";
@@ -110,6 +111,49 @@ pub(super) fn unwitnessed(
         warnings.push(format!("actions never taken: {}", untaken.join(", ")));
     }
     warnings
+}
+
+/// Returns the warning for a property that every walk has left undecided.
+pub(super) fn undecided(property: &str) -> String {
+    format!("no walk has decided `{property}`, because each has reached a bound first")
+}
+
+impl Findings {
+    /// Returns the warnings of the check, or those of the walks if there was no search.
+    pub(super) fn warnings_mut(&mut self) -> Option<&mut Vec<String>> {
+        match &mut self.assurance {
+            Some(assurance) => Some(&mut assurance.warnings),
+            None => Some(&mut self.sampled.as_mut()?.warnings),
+        }
+    }
+
+    /// Warns if all methods of a plan together have exercised nothing, and then fails a strict check.
+    pub(super) fn warn_if_empty(&mut self, model: &Description<'_>, walks: Walks) {
+        if self.is_aborted() || self.has_violation() || !self.run.is_correct() {
+            return;
+        }
+        let mut new = Vec::new();
+        let mut has_walks = false;
+        if let Some(sampled) = &mut self.sampled {
+            new.append(&mut sampled.warnings);
+            has_walks = sampled.walks > 0;
+        }
+        // An incomplete search may lack a success only because it ended early.
+        if let Some(simulator) = &model.schema().simulator
+            && (self.run.complete || has_walks)
+        {
+            new.extend(simulator.warnings(&self.activity, self.run.complete));
+        }
+        if let Some(warnings) = self.warnings_mut() {
+            warnings.append(&mut new);
+        }
+        // The warnings of a sample count only once it is known to be complete.
+        if !walks.is_sample {
+            let mut methods = [Strategy::Pairs, Strategy::Simulation].into_iter();
+            let method = methods.find(|method| self.run.is_by(*method));
+            self.deny_warnings(model, method.unwrap_or(Strategy::Search));
+        }
+    }
 }
 
 /// Returns the restrictions of a run: those of the model, and the properties that were left out.

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::limits::Limits;
 use crate::readable::counted;
+use crate::simulator::Activity;
 
 /// The method by which the properties of nodes are checked. Every other model is searched.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -125,6 +126,11 @@ pub enum Attempt {
 pub trait Prover: Send + Sync {
     /// Continues the attempt to prove these properties, until it is decided or has taken `total` time.
     fn advance(&self, properties: &[&'static str], total: Duration, limits: &Limits) -> Attempt;
+
+    /// Returns the facts of the steps that the latest proof covers.
+    fn activity(&self) -> Activity {
+        Activity::default()
+    }
 
     /// Ends the current attempt, and frees its memory.
     fn abandon(&self, why: &str);

@@ -22,6 +22,7 @@ use std::time::{Duration, Instant};
 use concord_checker::Check;
 use concord_checker::checker::{Attempt, Bounds, Checkable as _, Limits, Proof, Prover};
 use concord_checker::cluster::{ATOMIC_WRITES, ClusterBounds};
+use concord_checker::simulator::Activity;
 
 use self::pause::Pause;
 use self::system::System;
@@ -64,6 +65,7 @@ pub fn with_prover(
         diagnostics: Arc::clone(diagnostics),
         features: features.clone(),
         current: Mutex::default(),
+        activity: Mutex::default(),
     });
     check.prover(move |model| {
         Arc::new(Pairs {
@@ -81,6 +83,8 @@ struct Shared {
     features: Features,
     /// The latest attempt. A check under a time limit runs in rounds, which continue it.
     current: Mutex<Option<Current>>,
+    /// The facts of the latest proof. Its steps include those of every execution.
+    activity: Mutex<Activity>,
 }
 
 /// The prover of a cluster under fixed bounds.
@@ -122,6 +126,10 @@ struct Verified {
 impl Pairs {
     fn current(&self) -> MutexGuard<'_, Option<Current>> {
         (self.shared.current.lock()).unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn proved_activity(&self) -> MutexGuard<'_, Activity> {
+        (self.shared.activity.lock()).unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Starts the thread of an attempt, and waits for the nodes' start, which every execution has.
@@ -170,6 +178,7 @@ impl Pairs {
     fn audit(&self, verified: Verified, limits: &Limits) -> Result<Attempt, Unproved> {
         let Verified { table, mut proof } = verified;
         proof.steps = table.memo().reactions.len();
+        *self.proved_activity() = table.activity();
         let sample = MIN_AUDITED + proof.steps / AUDITED_ONE_IN;
         let diagnostics = self.shared.diagnostics.of_table(table, sample);
         let audit = diagnostics.run_audit(limits);
@@ -218,6 +227,10 @@ impl Prover for Pairs {
             }
         }
         current.attempt.clone()
+    }
+
+    fn activity(&self) -> Activity {
+        self.proved_activity().clone()
     }
 
     fn abandon(&self, why: &str) {

@@ -128,6 +128,15 @@ impl Cluster {
         })
     }
 
+    /// Returns whether `quiesces` is checked, and a timer without a bound may yet keep sending.
+    pub(super) fn awaits_silence(&self) -> bool {
+        let scenario = &self.plan.scenario;
+        scenario.quiesces
+            && !scenario.bounds_all_timers()
+            && self.is_open(&Property::Quiesces)
+            && !self.chatter.has_ended()
+    }
+
     fn has_calls(&self) -> bool {
         (0..self.count()).any(|node| self.next_calls(node).next().is_some())
     }

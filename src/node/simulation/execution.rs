@@ -15,11 +15,13 @@ use concord_checker::simulator::{
 };
 use foldhash::{HashMap, HashSet};
 
+use super::chatter::Chatter;
 use super::clients::Client;
 use super::clock::Clock;
 use super::network::{Network, Outputs, Packet};
 use super::schedule::DEFAULT_PERIODS;
 use super::{Budgets, Instance, Moment, Plan, Wanted, Workload, transcript};
+use crate::activity;
 use crate::cluster::{Call, with_fresh};
 use crate::connections::{Move, UNDECLARED};
 use crate::consistency::Level;
@@ -64,6 +66,7 @@ pub(super) struct Cluster {
     pub(super) calm_timeouts: usize,
     /// The number of those after which the system counts as settled.
     pub(super) max_calm_timeouts: usize,
+    pub(super) chatter: Chatter,
     /// The length of the history when its consistency was last checked.
     pub(super) checked_records: usize,
     /// The levels whose check of the history a limit has ended.
@@ -95,6 +98,8 @@ pub(super) struct Host {
     pub(super) answer: Rc<Answer>,
     /// The node's view, or `None` if it was not read since the last step.
     pub(super) view: Option<Option<Json>>,
+    /// The first view that the node has reported.
+    first_view: Option<Json>,
     /// The virtual time that the node has last been told.
     known_time: u64,
     pub(super) is_running: bool,
@@ -153,6 +158,7 @@ impl Cluster {
             instance: plan.instance(node, setup.nodes, setup.purpose),
             answer: Rc::default(),
             view: None,
+            first_view: None,
             known_time: 0,
             is_running: false,
             is_blank: true,
@@ -184,6 +190,7 @@ impl Cluster {
                 Purpose::Recording => MAX_CALM_TIMEOUTS,
                 _ => CALM_TIMEOUTS[setup.seed as usize % CALM_TIMEOUTS.len()],
             },
+            chatter: Chatter::default(),
             checked_records: 0,
             unchecked_levels: RefCell::default(),
             log: Log::default(),
@@ -275,6 +282,16 @@ impl Cluster {
             return false;
         }
         host.view = wanted.view.then(|| answer.status.view.clone());
+        if let Some(view) = &host.view {
+            activity::record_view(
+                &mut self.log.activity,
+                host.first_view.as_ref().or(view.as_ref()),
+                view.as_ref(),
+            );
+            if host.first_view.is_none() {
+                host.first_view.clone_from(view);
+            }
+        }
         // As in the search, an order that no node can observe may vary between runs.
         let mut sends = Vec::from_iter(&answer.sends);
         if self.plan.scenario.is_fifo() {
@@ -296,6 +313,10 @@ impl Cluster {
         let Some(event) = &input else {
             return false;
         };
+        activity::record_step(&mut self.log.activity, event, &answer);
+        if self.plan.scenario.bounded_timers().next().is_some() {
+            activity::record_timers(&mut self.log.activity, timers);
+        }
         host.last_step = self.step;
         host.clock.update_timers(self.now, &answer);
         self.send(
@@ -342,7 +363,9 @@ impl Cluster {
 
     fn reply(&mut self, id: u32, body: &Json) {
         for client in self.hosts.iter_mut().flat_map(|host| &mut host.clients) {
-            client.open_call.take_if(|(open, _)| *open == id);
+            if let Some((_, call)) = client.open_call.take_if(|(open, _)| *open == id) {
+                activity::record_reply(&mut self.log.activity, &call, body, false);
+            }
         }
         if self.plan.records_operations {
             self.operations.complete(id, body);
@@ -445,6 +468,10 @@ impl Cluster {
         }
         let name = timer.name.clone();
         self.handle(event, Some(step::Event::Timer { name }));
+        if self.calm_timeouts > 0 && self.awaits_silence() {
+            self.chatter
+                .record_firing(is_bounded, !self.network.is_quiet());
+        }
     }
 
     /// Returns the index of an event's message on its link, if the event can happen to it.
@@ -592,7 +619,8 @@ impl Execution for Cluster {
     }
 
     fn seems_settled(&self) -> bool {
-        self.calm_timeouts > 0 || self.unmet_goals().next().is_none()
+        self.calm_timeouts > 0 && !self.chatter.seems_endless()
+            || self.unmet_goals().next().is_none()
     }
 
     fn take(&mut self, event: &mut Event, matching: Matching) -> Effect {

@@ -1,5 +1,6 @@
 //! Simulates a cluster of live nodes, for executions that are longer than a search can cover.
 
+mod chatter;
 mod checks;
 mod clients;
 mod clock;
@@ -16,13 +17,16 @@ use std::sync::{Arc, Mutex, PoisonError};
 use concord_checker::checker::Bounds;
 use concord_checker::cluster::{ATOMIC_WRITES, ClientProgram, Faults};
 use concord_checker::readable::counted;
-use concord_checker::simulator::{EventKind, Execution, Profile, Purpose, Scope, Setup, Simulator};
+use concord_checker::simulator::{
+    Activity, EventKind, Execution, Profile, Purpose, Scope, Setup, Simulator,
+};
 
 pub(crate) use instance::Local;
 pub use instance::{Instance, LiveRuntime, Moment, Wanted};
 
 use self::execution::{Cluster, MAX_CALM_TIMEOUTS};
 use crate::Scenario;
+use crate::activity;
 use crate::clocks::MILLION;
 use crate::cluster::{Adapter, Call};
 use crate::properties::table::{ASSERTIONS, NO_CALL, NO_EXCEPTION, Premise, Property};
@@ -324,6 +328,12 @@ impl Simulator for NodeSimulator {
             is_audited: scenario.audit,
             restrictions,
         }
+    }
+
+    fn warnings(&self, activity: &Activity, is_exhaustive: bool) -> Vec<String> {
+        let mut all = self.table.activity();
+        all.merge(activity);
+        activity::warnings(&all, &self.scenario, is_exhaustive)
     }
 
     fn start(&self, setup: Setup<'_>) -> Box<dyn Execution> {

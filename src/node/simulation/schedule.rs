@@ -242,13 +242,17 @@ impl Cluster {
     /// Returns a timeout that may disturb the liveness properties, which hold, or `None` if the system has settled.
     fn calm_event(&mut self, random: &mut Random) -> Option<Event> {
         self.log.has_met_goals = true;
-        if self.calm_timeouts == self.max_calm_timeouts {
+        let awaits_silence = self.awaits_silence();
+        if self.calm_timeouts >= self.max_calm_timeouts && !awaits_silence {
             return None;
         }
         self.calm_timeouts += 1;
         let mut candidates = Vec::new();
         self.add_local_candidates(&mut candidates);
-        candidates.retain(|candidate| candidate.kind == EventKind::Timeout);
+        candidates.retain(|candidate| {
+            candidate.kind == EventKind::Timeout
+                || candidate.kind == EventKind::Timer && awaits_silence
+        });
         Some(self.local_event(candidates.choose(random)?, &mut |_| None))
     }
 

@@ -7,6 +7,7 @@ mod clients;
 mod connections;
 #[path = "../command/console.rs"]
 mod console;
+mod empty;
 mod findings;
 mod growth;
 mod handlers;

@@ -192,6 +192,9 @@ impl Decision<'_> {
         }
         let assurance = findings.assurance.as_mut().expect("there is no error");
         assurance.proof = Some(proof);
+        if let Some(prover) = &model.schema().prover {
+            findings.activity = prover.activity();
+        }
         assurance.restrictions = vacuity::with_own_restrictions(model, restrictions);
         for finding in &mut findings.properties {
             if pacer.properties.contains(&finding.property.doc.name) {

@@ -123,8 +123,10 @@ impl<'a> Plan<'a> {
             execution.run(stage)?;
         }
         let mut findings = execution.take_findings();
+        let model = execution.models.take(&findings.changes);
+        findings.warn_if_empty(&model, self.walks);
         findings.credit_methods();
-        Ok((execution.models.take(&findings.changes), findings))
+        Ok((model, findings))
     }
 }
 

@@ -20,7 +20,7 @@ use concord_search::model::{Description, Kind};
 use concord_search::readable::counted;
 use concord_search::sampling::Sampling;
 use concord_search::simulator::run::{System, Walk, Walker, Witness};
-use concord_search::simulator::{EventKind, Scope, Simulator};
+use concord_search::simulator::{Activity, EventKind, Scope, Simulator};
 use concord_search::time::{Deadline, Workers};
 use concord_search::walk::WalkCoverage;
 use serde_json::json;
@@ -28,11 +28,15 @@ use serde_json::json;
 use super::shrinking::Shrinking;
 use super::{Simulation, recording};
 use crate::engine::plan::Plan;
+use crate::engine::vacuity;
 
 /// The maximum number of groups of findings for one property. Further causes count as the last one.
 const MAX_GROUPS: usize = 8;
 /// The number of walks without a failure that the audit replays.
 const AUDITED_WALKS: usize = 4;
+/// The number of undecided walks after a search that cause a warning. The time may allow fewer, which can all be
+/// undecided by chance.
+const MIN_UNDECIDED_WALKS: u64 = 20;
 /// The stack of a thread that runs nodes. A node may need as much as a main thread has.
 const STACK_BYTES: usize = 16 << 20;
 /// The time for shrinking all findings, unless the user has set a timeout.
@@ -54,6 +58,9 @@ pub(super) struct Sample {
     /// The counterexample of each of the sampling's findings.
     pub(super) findings: Vec<Saved>,
     pub(super) reached: Vec<&'static str>,
+    /// The properties that every walk has left undecided.
+    pub(super) undecided: Vec<&'static str>,
+    pub(super) activity: Activity,
     pub(super) covered: WalkCoverage,
     /// The number of events of each kind that has occurred or should have.
     pub(super) actions: BTreeMap<String, u64>,
@@ -165,6 +172,13 @@ impl Campaign<'_> {
             }));
         if self.simulation.is_alone {
             sample.sampling.warnings = self.warnings(system, &sample);
+        }
+        let has_enough_walks =
+            self.simulation.is_alone || sample.sampling.walks >= MIN_UNDECIDED_WALKS;
+        if has_enough_walks && sample.sampling.findings.is_empty() {
+            for property in &sample.undecided {
+                sample.sampling.warnings.push(vacuity::undecided(property));
+            }
         }
         let time = limits
             .timeout
@@ -356,6 +370,8 @@ impl Tally {
             sampling,
             findings: Vec::new(),
             reached: Vec::new(),
+            undecided: Vec::new(),
+            activity: Activity::default(),
             covered: WalkCoverage::new(EventKind::COUNT),
             actions: kinds.map(|kind| (kind.name(), 0)).collect(),
             audit: None,
@@ -374,6 +390,8 @@ impl Tally {
         let Sample {
             sampling,
             reached,
+            undecided,
+            activity,
             covered,
             actions,
             ..
@@ -382,6 +400,14 @@ impl Tally {
         let events = &walk.script.events;
         let last_timeout = events.iter().rfind(|it| it.kind == EventKind::Timeout);
         self.latest_timeout = self.latest_timeout.max(last_timeout.map(|it| it.time));
+        // A walk without operations meets most goals at once, so it counts only if no walk has any.
+        let has_operations = walk.log.operations > 0;
+        if sampling.walks == 0 || has_operations && sampling.operations == 0 {
+            undecided.clone_from(&walk.log.undecided);
+        } else if has_operations || sampling.operations == 0 {
+            undecided.retain(|property| walk.log.undecided.contains(property));
+        }
+        activity.merge(&walk.log.activity);
         sampling.walks += 1;
         sampling.steps += events.len() as u64;
         sampling.operations += walk.log.operations as u64;

@@ -47,7 +47,7 @@ pub struct Walks {
     pub(super) keeps_going: bool,
     weights: Option<&'static [(&'static str, u32)]>,
     /// Whether the walks replace the search of a check, so that its limit on states applies to them.
-    is_sample: bool,
+    pub(super) is_sample: bool,
 }
 
 impl Walks {
@@ -193,7 +193,9 @@ impl Simulation<'_> {
             } else if sample.reached.contains(&name) {
                 finding.verdict = Verdict::Reached;
             }
-            if sample.sampling.walks > 0 && campaign.simulator.checks(name) {
+            let is_decided = finding.verdict != Verdict::Unknown
+                || sample.sampling.walks > 0 && !sample.undecided.contains(&name);
+            if is_decided && campaign.simulator.checks(name) {
                 finding = finding.by(Strategy::Simulation);
             }
             findings
@@ -206,6 +208,7 @@ impl Simulation<'_> {
             findings.notices.push(audit);
         }
         findings.stop = sample.stop;
+        findings.activity = sample.activity;
         findings.run.transitions = sample.sampling.steps;
         findings.run.actions = sample.actions;
         findings.coverage = Some(Coverage {

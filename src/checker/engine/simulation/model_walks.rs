@@ -19,6 +19,7 @@ use crate::engine::diagnostics::apply_diagnosis;
 use crate::engine::findings::{Finding, Findings, Job};
 use crate::engine::report::Strategy;
 use crate::engine::run::DIVERGED;
+use crate::engine::vacuity;
 
 /// The approximate maximum number of steps in one batch of walks.
 const BATCH: usize = 1 << 14;
@@ -165,6 +166,14 @@ impl ModelWalks<'_> {
                 format!("`{name}` is never triggered: its premise holds in no state of the walks")
             };
             sampling.warnings.extend(self.untriggered().map(warning));
+            for (property, walk) in self.model.properties.iter().zip(&self.deciding) {
+                if property.kind.is_liveness() && walk.is_none() && self.undecided == sampling.walks
+                {
+                    sampling
+                        .warnings
+                        .push(vacuity::undecided(property.doc.name));
+                }
+            }
         }
         sampling
     }

@@ -6,6 +6,7 @@
 //!
 //! This module serves `concord-node` and `concord-foreign`, and is not part of the public API.
 
+mod activity;
 mod event;
 pub mod run;
 mod scheduler;
@@ -15,6 +16,7 @@ use std::ops::RangeInclusive;
 
 use serde_json::{Map, Value};
 
+pub use activity::{Activity, Fact};
 pub use event::{Event, EventKind, MessageId, Shape};
 pub use scheduler::{Candidate, Random, Scheduler};
 
@@ -101,6 +103,12 @@ pub trait Simulator: Send + Sync {
 
     /// Describes the executions within a scope.
     fn profile(&self, scope: &Scope) -> Profile;
+
+    /// Returns the warnings of an empty pass, given the facts of its walks and of its proof. `is_exhaustive` means that
+    /// a search or a proof has covered a whole state space.
+    fn warnings(&self, _activity: &Activity, _is_exhaustive: bool) -> Vec<String> {
+        Vec::new()
+    }
 
     /// Starts all nodes.
     fn start(&self, setup: Setup<'_>) -> Box<dyn Execution>;
@@ -198,6 +206,7 @@ pub struct Log {
     pub undecided: Vec<&'static str>,
     /// The `sometimes` properties and the [premises](Profile::premises) that have held.
     pub reached: Vec<&'static str>,
+    pub activity: Activity,
     /// The number of operations or calls.
     pub operations: usize,
     /// A hash of each observed state, for coverage.

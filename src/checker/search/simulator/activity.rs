@@ -1,0 +1,58 @@
+//! The attempts and the successes of a system, which show whether a pass is empty.
+
+/// Something that has happened in at least one execution. A call is identified by the name of its operation.
+#[derive(Clone, PartialEq, Eq)]
+pub enum Fact {
+    /// A call that may be an update was made.
+    Called(String),
+    /// Such a call has failed.
+    Refused(String),
+    /// Such a call has not failed.
+    Answered(String),
+    /// A call has succeeded that is an update if anything has [changed](Fact::Changed).
+    MaybeUpdated,
+    /// An update has succeeded.
+    Updated,
+    /// The data of a node has changed, or cannot be observed.
+    Changed,
+    /// Two replicas were compared after an exchange.
+    Compared,
+    /// A node has tried to open a connection.
+    Connecting,
+    /// A node has accepted a connection.
+    Accepted,
+    /// A timer with this name was set.
+    TimerSet(String),
+}
+
+/// A small set of facts, in the order of their discovery.
+#[derive(Clone, Default)]
+pub struct Activity(Vec<Fact>);
+
+impl Activity {
+    /// Returns the facts.
+    #[must_use]
+    pub fn facts(&self) -> &[Fact] {
+        &self.0
+    }
+
+    /// Returns whether a fact is known.
+    #[must_use]
+    pub fn has(&self, fact: &Fact) -> bool {
+        self.0.contains(fact)
+    }
+
+    /// Adds a fact, unless it is known.
+    pub fn add(&mut self, fact: Fact) {
+        if !self.has(&fact) {
+            self.0.push(fact);
+        }
+    }
+
+    /// Adds the facts of other executions.
+    pub fn merge(&mut self, other: &Activity) {
+        for fact in &other.0 {
+            self.add(fact.clone());
+        }
+    }
+}

@@ -1,0 +1,287 @@
+//! Every method warns of a pass that has exercised nothing, and of no harmless program that resembles one.
+
+use std::time::Duration;
+
+use concord_checker::{Check, Checked, Verdict, model};
+use concord_node::{
+    Connection, ConnectionEvent, Context, Method, Model, Node, Nodes, Scenario, Walks,
+};
+use serde_json::{Value, json};
+
+use crate::command;
+
+const SECOND: Duration = Duration::from_secs(1);
+const NO_UPDATE: Option<&str> = Some("no update ever succeeds");
+
+enum Input {
+    Start,
+    Call(u32, Value),
+    Timer,
+    Accept(Connection, u16),
+}
+
+/// The handlers of a [`Scripted`] node, which may change its number.
+type Script = fn(&mut u32, Input, &mut Context<Scripted>);
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Scripted<const CONNECTS: bool = false>(u32);
+
+impl<const CONNECTS: bool> Scripted<CONNECTS> {
+    fn handle(&mut self, input: Input, context: &mut Context<Self>) {
+        let script: fn(&mut u32, Input, &mut Context<Self>) = *context.config();
+        script(&mut self.0, input, context);
+    }
+}
+
+impl<const CONNECTS: bool> Node for Scripted<CONNECTS> {
+    type Call = Value;
+    type Reply = Value;
+    type Message = ();
+    type Timer = &'static str;
+    type View = u32;
+
+    const USES_CONNECTIONS: bool = CONNECTS;
+
+    fn start(context: &mut Context<Self>) -> Self {
+        let mut node = Scripted(0);
+        node.handle(Input::Start, context);
+        node
+    }
+
+    fn call(&mut self, id: u32, call: Value, context: &mut Context<Self>) {
+        self.handle(Input::Call(id, call), context);
+    }
+
+    fn receive(&mut self, _: usize, (): (), _: &mut Context<Self>) {}
+
+    fn timer(&mut self, _: &'static str, context: &mut Context<Self>) {
+        self.handle(Input::Timer, context);
+    }
+
+    fn connection(
+        &mut self,
+        connection: Connection,
+        event: ConnectionEvent<()>,
+        context: &mut Context<Self>,
+    ) {
+        if let ConnectionEvent::Accept { port, .. } = event {
+            self.handle(Input::Accept(connection, port), context);
+        }
+    }
+
+    fn view(&self) -> u32 {
+        self.0
+    }
+
+    fn ops(&self) -> Vec<Value> {
+        vec![json!("write")]
+    }
+}
+
+fn strict(scenario: Scenario, script: Script) -> Check<Model> {
+    let nodes = Nodes::<Scripted>::cloned(scenario).config(script);
+    nodes.check().threads(1).strict()
+}
+
+fn scenario(text: &str) -> Scenario {
+    Scenario::read(text.as_bytes()).unwrap()
+}
+
+fn walks() -> Walks {
+    println!("seed 1");
+    Walks::new(1, 4, 20)
+}
+
+/// Asserts that a strict check fails with this warning, or else has neither a warning nor a violation.
+#[track_caller]
+fn assert_warning(checked: &Checked<Model>, warning: Option<&str>) {
+    assert_eq!(checked.error(), None);
+    let text = checked.to_string();
+    if let Some(warning) = warning {
+        assert!(text.contains(&format!("warning: {warning}")), "{text}");
+        assert_eq!(checked.verdict("no_warnings"), Verdict::Violated);
+    } else {
+        assert!(
+            !checked.has_violation() && !text.contains("warning"),
+            "{text}"
+        );
+    }
+}
+
+#[track_caller]
+fn assert_in_every_method(scenario: &Scenario, script: Script, warning: Option<&str>) {
+    let check = || strict(scenario.clone(), script);
+    assert_warning(&check().method(Method::Search).run(), warning);
+    assert_warning(&check().method(Method::Pairs).run(), warning);
+    assert_warning(&check().simulate(walks()), warning);
+}
+
+/// Handles a call that lists its name, its reply and the node's next number.
+fn obeys(number: &mut u32, input: Input, context: &mut Context<Scripted>) {
+    if let Input::Call(id, call) = input {
+        *number = call[2].as_u64().unwrap().try_into().unwrap();
+        context.reply(id, call[1].clone());
+    }
+}
+
+#[track_caller]
+fn assert_calls(calls: &Value, warning: Option<&str>) {
+    println!("{calls}");
+    let scenario = Scenario::without_faults().clients([calls.as_array().unwrap().clone()]);
+    assert_in_every_method(&scenario, obeys, warning);
+}
+
+#[test]
+fn updates_that_all_fail_give_a_warning() {
+    let error = json!({ "type": "error", "code": 11 });
+    for calls in [
+        json!([["write", error, 0], ["read", 0, 0]]),
+        json!([["deposit", { "Err": "Closed" }, 0], ["balance", 0, 0]]),
+        json!([["deposit", { "ok": false }, 1]]),
+        json!([["GetAndSet", { "error": "not found" }, 0]]),
+        json!([["cas", false, 0]]),
+    ] {
+        assert_calls(&calls, NO_UPDATE);
+    }
+}
+
+#[test]
+fn reads_and_occasional_failures_give_no_warning() {
+    let error = json!({ "type": "error", "code": 11 });
+    for calls in [
+        json!([["read", error, 0]]),
+        json!([["balance", error, 0], ["balance", 0, 0]]),
+        json!([["balance", { "Err": "NotFound" }, 0]]),
+        json!([["withdraw", error, 0], ["deposit", { "error": null }, 1]]),
+        json!([["cas", error, 0], ["write", "ok", 0]]),
+        json!([["set", false, 1]]),
+    ] {
+        assert_calls(&calls, None);
+    }
+}
+
+#[test]
+fn update_that_fails_in_a_later_step_gives_a_warning() {
+    let times_out: Script = |pending, input, context| match input {
+        Input::Call(id, _) => {
+            *pending = id;
+            context.set_timer("deadline", None);
+        }
+        Input::Timer => context.reply(*pending, json!("Timeout")),
+        _ => {}
+    };
+    assert_in_every_method(&scenario("nodes = 1\ncalls = 1"), times_out, NO_UPDATE);
+}
+
+#[test]
+fn connections_give_a_warning_only_if_all_are_refused() {
+    fn connects<const PORT: u16>(_: &mut u32, input: Input, context: &mut Context<Scripted<true>>) {
+        match input {
+            Input::Start => {
+                context.connect(0, 1);
+                context.connect(0, PORT);
+            }
+            Input::Accept(connection, port) if port != 80 => context.reset(connection),
+            _ => {}
+        }
+    }
+    type Connects = fn(&mut u32, Input, &mut Context<Scripted<true>>);
+    let cases: [(Connects, _); 3] = [
+        (connects::<81>, Some("no connection ever opens")),
+        (connects::<80>, None),
+        (|_, _, _| (), None),
+    ];
+    for (script, warning) in cases {
+        let nodes = || Nodes::<Scripted<true>>::cloned(scenario("nodes = 1\ncalls = 0"));
+        let check = || nodes().config(script).check().threads(1).strict();
+        assert_warning(&check().run(), warning);
+        assert_warning(&check().simulate(walks()), warning);
+    }
+}
+
+fn gossips(_: &mut u32, _: Input, context: &mut Context<Scripted>) {
+    context.broadcast(());
+    context.set_timer("gossip", None);
+}
+
+#[test]
+fn misspelled_timer_gives_a_warning_after_an_incomplete_search() {
+    for (name, warning) in [
+        ("gosip", Some("`timer_firings` names gosip")),
+        ("gossip", None),
+    ] {
+        let text = format!("nodes = 4\ncalls = 0\ntimer_firings = {{ {name} = 2 }}");
+        let check = || strict(scenario(&text), gossips);
+        assert_warning(&check().method(Method::Pairs).run(), warning);
+        assert_warning(&check().simulate(walks()), warning);
+    }
+}
+
+#[test]
+fn timer_that_short_walks_miss_gives_no_warning() {
+    let compacts_late: Script = |ticks, _, context| {
+        *ticks = 1_000.min(*ticks + 1);
+        context.set_timer(if *ticks < 1_000 { "tick" } else { "compact" }, None);
+    };
+    let scenario = scenario("nodes = 1\ncalls = 0\ntimer_firings = { compact = 1 }");
+    assert_warning(&strict(scenario, compacts_late).simulate(walks()), None);
+}
+
+#[test]
+fn property_that_no_walk_decides_is_unchecked_and_fails_a_strict_simulation() {
+    let diverges: Script = |number, input, context| {
+        *number = context.node().try_into().unwrap();
+        gossips(number, input, context);
+    };
+    let bounded = || scenario("nodes = 2\ncalls = 0\ntimer_firings = 3");
+    let checked = strict(bounded(), diverges).simulate(walks());
+    assert_warning(&checked, Some("no walk has decided `converges`"));
+    assert!(checked.checked_by("converges").is_empty());
+    assert_eq!(checked.checked_by("calls_return"), ["simulation"]);
+
+    for (script, flag, code) in [
+        (diverges, "", 3),
+        (diverges, "--strict", 1),
+        (gossips, "--strict", 3),
+    ] {
+        let check = Nodes::<Scripted>::cloned(bounded()).config(script).check();
+        let arguments = format!("simulate gossip --walks 3 {flag}");
+        command(vec![model("gossip", check)], &arguments, code);
+    }
+}
+
+/// Sends at the first `COUNT` firings of a timer that never stops.
+fn beats<const COUNT: u32>(sent: &mut u32, _: Input, context: &mut Context<Scripted>) {
+    if *sent < COUNT {
+        *sent += 1;
+        context.broadcast(());
+    }
+    context.set_timer("beat", SECOND);
+}
+
+const QUIESCES: &str =
+    "nodes = 2\ncalls = 0\nconverges = false\nquiesces = true\nsettle_steps = 50";
+
+#[test]
+fn walks_find_that_a_heartbeat_violates_quiesces() {
+    let scripts: [Script; 2] = [beats::<{ u32::MAX }>, gossips];
+    for script in scripts {
+        let checked = strict(scenario(QUIESCES), script).simulate(walks());
+        assert_eq!(checked.verdict("quiesces"), Verdict::Violated, "{checked}");
+        assert!(checked.steps("quiesces") < Some(100), "{checked}");
+    }
+}
+
+#[test]
+fn timer_that_stops_sending_or_is_bounded_satisfies_quiesces_in_walks() {
+    let cases: [(Script, _); 3] = [
+        (beats::<1>, ""),
+        (beats::<300>, ""),
+        (gossips, "timer_firings = { gossip = 255 }"),
+    ];
+    for (script, bound) in cases {
+        let checked = strict(scenario(&format!("{QUIESCES}\n{bound}")), script).simulate(walks());
+        assert_warning(&checked, None);
+        assert_eq!(checked.checked_by("quiesces"), ["simulation"]);
+    }
+}
