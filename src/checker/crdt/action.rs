@@ -101,7 +101,7 @@ impl Kind {
         match self {
             Kind::Apply => bounds.operations,
             Kind::Receive => usize::MAX,
-            Kind::Duplicate => bounds.duplicates,
+            Kind::Duplicate => bounds.duplicates.max(bounds.overtaken),
             Kind::SendState | Kind::Merge => bounds.merges.unwrap_or(0),
             Kind::SendDelta => bounds.deltas.unwrap_or(0),
             Kind::Request | Kind::Reply => bounds.requests.unwrap_or(0),

@@ -7,11 +7,14 @@ use serde_json::{Map, Value};
 
 /// The name of the bound on the number of operations.
 pub(super) const OPERATIONS: &str = "operations";
+pub(super) const DUPLICATES: &str = "duplicates";
+/// The name of the bound [`Bounds::overtaken`]. Reports list it only if it is positive.
+pub(super) const OVERTAKEN: &str = "overtaken";
 
 pub(super) const MAX_REPLICAS: usize = 8;
 /// The maximum of `replicas * operations`. Each possible operation needs a bit in a `u64` and a unique character.
 const OPERATION_SLOTS: usize = 64;
-const MAX_BUDGET: usize = 100;
+pub(super) const MAX_BUDGET: usize = 100;
 const FRESH: &[u8; OPERATION_SLOTS] =
     b"abcdefghijklmnopqrstuvwxABCDEFGHIJKLMNOPQRSTUVWXyzYZ0123456789+#";
 
@@ -64,7 +67,12 @@ pub(super) struct Bounds {
     pub(super) replicas: usize,
     pub(super) operations: usize,
     pub(super) delivery: Delivery,
+    pub(super) has_default_delivery: bool,
     pub(super) duplicates: usize,
+    pub(super) has_default_duplicates: bool,
+    /// The number of operations whose message arrives for the first time after a sync has carried them. Such a step is a
+    /// duplicate to its receiver, so `duplicates` allows it too.
+    pub(super) overtaken: usize,
     pub(super) merges: Option<usize>,
     pub(super) deltas: Option<usize>,
     pub(super) requests: Option<usize>,
@@ -78,7 +86,10 @@ impl Default for Bounds {
             replicas: 3,
             operations: 3,
             delivery: Delivery::default(),
+            has_default_delivery: true,
             duplicates: 0,
+            has_default_duplicates: true,
+            overtaken: 0,
             merges: None,
             deltas: None,
             requests: None,
@@ -91,10 +102,17 @@ impl Default for Bounds {
 impl Bounds {
     /// Returns the numeric bounds by name.
     pub(super) fn numbers(&mut self) -> Vec<(&'static str, &mut usize)> {
+        self.numbers_and_overtaken().0
+    }
+
+    /// Borrows [`Bounds::numbers`] together with the one bound that they omit.
+    pub(super) fn numbers_and_overtaken(
+        &mut self,
+    ) -> (Vec<(&'static str, &mut usize)>, &mut usize) {
         let numbers = [
             ("replicas", Some(&mut self.replicas)),
             ("operations", Some(&mut self.operations)),
-            ("duplicates", Some(&mut self.duplicates)),
+            (DUPLICATES, Some(&mut self.duplicates)),
             ("merges", self.merges.as_mut()),
             ("deltas", self.deltas.as_mut()),
             ("requests", self.requests.as_mut()),
@@ -102,7 +120,10 @@ impl Bounds {
             ("reloads", self.reloads.as_mut()),
         ];
         let present = |(name, number): (_, Option<_>)| Some((name, number?));
-        numbers.into_iter().filter_map(present).collect()
+        (
+            numbers.into_iter().filter_map(present).collect(),
+            &mut self.overtaken,
+        )
     }
 
     /// Returns these bounds, with the values of those that a report or a counterexample names.
@@ -110,6 +131,9 @@ impl Bounds {
         for (name, number) in self.numbers() {
             let saved = named.get(name).and_then(Value::as_u64);
             *number = saved.map_or(*number, |saved| saved.try_into().unwrap_or(usize::MAX));
+        }
+        if let Some(saved) = named.get(OVERTAKEN).and_then(Value::as_u64) {
+            self.overtaken = saved.min(MAX_BUDGET as u64) as usize;
         }
         let saved = named.get("delivery").and_then(Value::as_str);
         let mut orders = Delivery::ALL.into_iter();
@@ -157,6 +181,18 @@ impl Bounds {
     /// Returns whether the type has a sync mechanism, even if the bounds allow no use of it.
     pub(super) fn has_sync_callback(&self) -> bool {
         self.syncs().next().is_some()
+    }
+
+    /// Returns whether the user's settings leave open that a sync overtakes an operation.
+    pub(super) fn may_overtake(&self) -> bool {
+        self.has_default_duplicates
+            && self.has_sync_callback()
+            && (self.delivery != Delivery::Never || self.has_default_delivery)
+    }
+
+    /// Returns whether overtaken operations can arrive, but no message arrives twice.
+    pub(super) fn only_overtakes(&self) -> bool {
+        self.overtaken > 0 && self.duplicates == 0
     }
 
     /// Returns the bit index in an `OpSet` of a replica's operation with this number, counted from 1.

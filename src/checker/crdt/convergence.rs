@@ -145,14 +145,19 @@ impl<R: Replicated + 'static> Convergence<R> {
     #[must_use]
     pub fn delivery(mut self, delivery: Delivery) -> Self {
         self.bounds.delivery = delivery;
+        self.bounds.has_default_delivery = false;
         self
     }
 
     /// Allows up to `count` duplicate deliveries of messages. Delivering an operation that has already arrived within a
     /// full state also counts as a duplicate.
+    ///
+    /// If this is not set, a check still lets a sync overtake an operation, and reports a violation as a
+    /// [warning](Report::warnings). Set it to 0 if a lower layer discards the operations that a replica already has.
     #[must_use]
     pub fn duplicates(mut self, count: usize) -> Self {
         self.bounds.duplicates = count;
+        self.bounds.has_default_duplicates = false;
         self
     }
 
@@ -348,6 +353,9 @@ impl<R: Replicated + 'static> Convergence<R> {
     }
 
     /// Makes a run with [warnings](Report::warnings) inconclusive, so that it does not [hold](Report::holds).
+    ///
+    /// Without a [timeout](Convergence::timeout), the run then has a budget of states and steps instead of time, so
+    /// that its verdict does not depend on the machine.
     #[must_use]
     pub fn strict(mut self) -> Self {
         self.settings.is_strict = true;
@@ -400,6 +408,7 @@ impl<R: Replicated + 'static> Convergence<R> {
             specifications: specifications.map(|it| it.info).collect(),
             bounds: self.bounds,
             options: self.options.clone(),
+            overtaken_type: None,
             is_reduced: true,
             reactions: Arc::default(),
         }
@@ -432,6 +441,13 @@ impl<R: Replicated + 'static> Convergence<R> {
     #[must_use]
     pub fn default_replicas(mut self, replicas: usize) -> Self {
         self.bounds.replicas = replicas;
+        self
+    }
+
+    /// Lets the message of an operation arrive only after a sync has carried it, because it may not suffice alone.
+    #[must_use]
+    pub fn default_to_syncs(mut self) -> Self {
+        self.bounds.delivery = Delivery::Never;
         self
     }
 

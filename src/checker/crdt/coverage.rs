@@ -50,7 +50,7 @@ pub(super) fn network_restrictions(
             delivery != Delivery::Never && bounds.has_sync(),
             "operations without a message travel only by sync",
         ),
-        (!allows(Kind::Duplicate), "no duplicates"),
+        (bounds.duplicates == 0, "no duplicates"),
         (
             !allows(Kind::Duplicate) && delivery != Delivery::Never && bounds.has_sync(),
             "no operation arrives after a sync has carried it",
@@ -93,7 +93,7 @@ pub(super) fn duplicate(bounds: &Bounds) -> Option<(String, Predicate<Convergenc
             state.taken[Kind::Duplicate as usize] > 0
         })
     };
-    let budget = Kind::Duplicate.budget(bounds);
+    let budget = bounds.duplicates;
     (budget > 0).then(|| (format!("fault never injected: duplicates={budget}"), occurs))
 }
 

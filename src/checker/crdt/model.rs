@@ -14,7 +14,7 @@ use serde_json::Value;
 use stateright::Model;
 
 use super::action::{Action, Kind};
-use super::bounds::{Bounds, Delivery};
+use super::bounds::{Bounds, Delivery, MAX_BUDGET, OVERTAKEN};
 use super::executor::{self, DataType};
 use super::history::{Histories, HistoryId, Input};
 use super::live::{LiveExecution, LiveSimulator, Reach, WalkOptions};
@@ -35,6 +35,8 @@ const MAX_REPEATS: usize = 4;
 pub struct ConvergenceModel {
     pub(super) name: String,
     pub(super) data_type: Arc<dyn DataType>,
+    /// The type that replaces `data_type` if the bounds allow overtaken operations.
+    pub(super) overtaken_type: Option<Arc<dyn DataType>>,
     pub(super) specifications: Vec<SpecificationInfo>,
     pub(super) bounds: Bounds,
     pub(super) options: WalkOptions,
@@ -57,9 +59,25 @@ impl ConvergenceModel {
         check.documented(properties).fail_fast()
     }
 
+    /// Uses the replicas of another model whenever the bounds allow overtaken operations.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn overtaken_as(mut self, other: Self) -> Self {
+        self.overtaken_type = Some(other.data_type);
+        self
+    }
+
+    fn current_type(&self) -> &Arc<dyn DataType> {
+        let other = self
+            .overtaken_type
+            .as_ref()
+            .filter(|_| self.bounds.overtaken > 0);
+        other.unwrap_or(&self.data_type)
+    }
+
     pub(super) fn simulator(&self, reach: Reach) -> LiveSimulator {
         LiveSimulator {
-            data_type: Arc::clone(&self.data_type),
+            data_type: Arc::clone(self.current_type()),
             specifications: self.specifications.clone(),
             bounds: self.bounds,
             options: self.options.clone(),
@@ -130,7 +148,16 @@ impl ConvergenceModel {
     fn execute(&self, table: &Histories, parent: HistoryId, input: Input) -> HistoryId {
         let count = self.reactions.fetch_add(1, Ordering::Relaxed);
         let repeats = audit::repeats(count, count).min(MAX_REPEATS);
-        executor::execute(&self.data_type, table, table.extend(parent, input), repeats)
+        let id = executor::execute(
+            self.current_type(),
+            table,
+            table.extend(parent, input),
+            repeats,
+        );
+        if matches!(input, Input::Apply(_)) && table[id].has_message {
+            self.options.has_messages.get_or_init(|| ());
+        }
+        id
     }
 
     /// Returns the state after a step, without checking that the bounds allow the step.
@@ -207,12 +234,33 @@ impl Checkable for ConvergenceModel {
         let numbers = bounds.numbers().into_iter();
         let mut named = model::bounds(numbers.map(|(name, number)| (name, *number)));
         named.insert("delivery".to_owned(), self.bounds.delivery.name().into());
+        if self.bounds.overtaken > 0 {
+            named.insert(OVERTAKEN.to_owned(), self.bounds.overtaken.into());
+        }
         named
     }
 
     fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
-        let numbers = self.bounds.numbers().into_iter();
-        numbers.map(|(name, n)| (name, Bound::number(n))).collect()
+        let may_overtake = self.bounds.may_overtake();
+        let (numbers, overtaken) = self.bounds.numbers_and_overtaken();
+        let mut bounds = Vec::from_iter(
+            numbers
+                .into_iter()
+                .map(|(name, n)| (name, Bound::number(n))),
+        );
+        if may_overtake {
+            let set = |count: u64| {
+                *overtaken = count.min(MAX_BUDGET as u64) as usize;
+                Ok(())
+            };
+            bounds.push((OVERTAKEN, Bound::by(set)));
+        }
+        bounds
+    }
+
+    fn snapshot_bounds(&self) -> Option<model::Restore<Self>> {
+        let overtaken = self.bounds.overtaken;
+        Some(Box::new(move |model| model.bounds.overtaken = overtaken))
     }
 
     fn kinds(&self) -> Vec<&'static str> {

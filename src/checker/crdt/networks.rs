@@ -52,6 +52,7 @@ impl NetworkTable {
             let mut model = model.clone();
             model.bounds.delivery = delivery;
             model.bounds.duplicates = usize::from(duplicates) * model.bounds.duplicates.max(1);
+            model.bounds.has_default_duplicates &= !duplicates;
             let network = Network {
                 delivery,
                 duplicates,

@@ -120,13 +120,38 @@ impl State {
         required & !table[id].inputs.seen == 0
     }
 
+    /// Returns whether the message of an operation can still reach a replica with this history: neither it nor a
+    /// message that must follow it has arrived.
+    fn is_in_flight(&self, id: HistoryId, op: HistoryId) -> bool {
+        let table = &*self.table;
+        let sent = &table[op].inputs;
+        !table.prefixes(id).any(|prefix| {
+            let Input::Receive(message) = table[prefix].inputs.last else {
+                return false;
+            };
+            let other = &table[message].inputs;
+            matches!(other.last, Input::Apply(_))
+                && match self.bounds().delivery {
+                    Delivery::Any => message == op,
+                    Delivery::PerSender => {
+                        other.replica == sent.replica && other.applied >= sent.applied
+                    }
+                    Delivery::Causal | Delivery::Never => other.seen & table.operation(sent) != 0,
+                }
+        })
+    }
+
     /// Returns the step by which a replica with this history receives a message, if it can.
     pub(super) fn receipt(&self, id: HistoryId, message: HistoryId) -> Option<Step> {
         let table = &*self.table;
         let (receiver, sent) = (&table[id].inputs, &table[message].inputs);
         let input = Input::Receive(message);
+        let only_overtakes = self.bounds().only_overtakes();
         let is_duplicate = match sent.last {
             _ if sent.replica == receiver.replica => return None,
+            Input::Apply(_) if only_overtakes && receiver.seen & table.operation(sent) != 0 => {
+                self.is_in_flight(id, message).then_some(true)?
+            }
             Input::Apply(_) => {
                 let is_enabled = self.is_deliverable_operation(message)
                     && self.is_in_order(self.bounds().delivery, id, message);
@@ -140,6 +165,9 @@ impl State {
             }
             _ => table.prefixes(id).any(|id| table[id].inputs.last == input),
         };
+        if is_duplicate && only_overtakes && !matches!(sent.last, Input::Apply(_)) {
+            return None;
+        }
         let kind = match sent.last {
             _ if is_duplicate => table[message].has_message.then_some(Kind::Duplicate)?,
             Input::SendState => Kind::Merge,

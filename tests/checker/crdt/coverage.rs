@@ -37,7 +37,7 @@ fn assert_warns<R: concord::crdt::Replicated + 'static>(check: Convergence<R>, w
 
 #[test]
 fn report_wraps_its_restrictions() {
-    let report = bag().merges(1, Bag::value).run();
+    let report = bag().merges(1, Bag::value).duplicates(0).run();
     let line = "
   restrictions: at most 2 operations, 1 merge; causal delivery;
     operations without a message travel only by sync; no duplicates;

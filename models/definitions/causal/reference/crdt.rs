@@ -156,6 +156,8 @@ fn build(budget: Budget, strategies: Strategies) -> ConvergenceModel {
         .replicas(if budget == Budget::Full { 3 } else { 2 })
         .operations(4)
         .merges(1, state)
+        // Causal delivery discards an operation that a state has already carried, so the OR-set never gets it.
+        .duplicates(0)
         .satisfies(
             mailboxes
                 .named("mailbox_add_wins")

@@ -471,8 +471,11 @@ impl LiveExecution {
         // Without a sync mechanism, an operation that sends nothing claims to have no effect. It is delivered as an
         // empty message, so that the comparison checks the claim.
         let is_sent = !message.payloads.is_empty() || !self.has_sync;
-        if is_sent && self.budgets.delivery != Delivery::Never && !message.knowledge.seen.is_empty()
-        {
+        let can_arrive = self.bounds.delivery != Delivery::Never || self.bounds.only_overtakes();
+        if !message.payloads.is_empty() {
+            self.options.has_messages.get_or_init(|| ());
+        }
+        if is_sent && can_arrive && !message.knowledge.seen.is_empty() {
             self.send(&Rc::new(message), None);
         }
     }
@@ -504,6 +507,7 @@ impl LiveExecution {
     /// Removes the messages of an event from their link, as far as they can arrive now.
     fn arrivals(&mut self, event: &Event) -> Vec<Rc<Message>> {
         let delivery = self.budgets.delivery;
+        let only_overtakes = self.bounds.only_overtakes();
         let mut seen = self.member(event.node).knowledge.seen.clone();
         let link = self.link_mut(event.peer, event.node);
         let mut messages: Vec<Rc<Message>> = Vec::new();
@@ -513,6 +517,7 @@ impl LiveExecution {
                 EventKind::Merge => &mut link.states,
                 EventKind::Reply => &mut link.requests,
                 EventKind::Receive if position(&link.changes, *id).is_some() => &mut link.changes,
+                _ if delivery == Delivery::Never => continue,
                 _ => &mut link.operations,
             };
             let index = position(queue, *id).filter(|index| {
@@ -522,10 +527,17 @@ impl LiveExecution {
             });
             if let Some(message) = index.and_then(|index| queue.remove(index)) {
                 seen.union_with(&message.knowledge.seen);
-                if event.kind != EventKind::Reply {
+                if event.kind != EventKind::Reply && !only_overtakes {
                     link.remember(Rc::clone(&message));
                 }
                 messages.push(message);
+            }
+        }
+        // An overtaken operation is no copy, so it keeps its place in the delivery order.
+        if let Some(last) = messages.last().filter(|_| only_overtakes) {
+            for from in 0..self.count() {
+                let overtaken = &mut self.link_mut(from, event.node).delivered;
+                overtaken.retain(|message| !message.must_precede(delivery, last));
             }
         }
         messages

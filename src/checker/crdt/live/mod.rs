@@ -9,12 +9,12 @@ mod replicas;
 mod report;
 mod schedule;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 pub(super) use execution::LiveExecution;
 pub(super) use replicas::{Replicas, TypedReplicas};
 
-use super::bounds::{Bounds, Delivery, OPERATIONS};
+use super::bounds::{Bounds, Delivery, OPERATIONS, OVERTAKEN};
 use super::executor::DataType;
 use super::properties::{COMPARED, CONVERGES, NO_PANIC};
 use super::spec::SpecificationInfo;
@@ -53,6 +53,8 @@ pub(super) struct WalkOptions {
     pub(super) has_open_replicas: bool,
     pub(super) skips_audit: bool,
     pub(super) invariants: Vec<&'static str>,
+    /// Set once an operation of a search or a walk has returned a message.
+    pub(super) has_messages: Arc<OnceLock<()>>,
 }
 
 impl WalkOptions {
@@ -108,6 +110,9 @@ impl LiveSimulator {
                 (Reach::Operations(operations), _) => MIN_SYNCS.max(operations / 4).max(*count),
                 (Reach::Unlimited, _) => UNLIMITED,
             };
+        }
+        if bounds.overtaken > 0 && !scope.is_fixed(OVERTAKEN) {
+            bounds.overtaken = UNLIMITED;
         }
         bounds
     }

@@ -71,6 +71,17 @@ impl Message {
         own == self.own_predecessors
     }
 
+    /// Returns whether `delivery` keeps these operations from arriving after another message.
+    pub(super) fn must_precede(&self, delivery: Delivery, other: &Self) -> bool {
+        match delivery {
+            Delivery::Causal | Delivery::Never => {
+                self.knowledge.seen.is_subset(&other.predecessors)
+            }
+            Delivery::PerSender => self.knowledge.seen.is_subset(&other.own_predecessors),
+            Delivery::Any => false,
+        }
+    }
+
     /// Returns whether `delivery` lets a replica with these operations receive the message now.
     pub(super) fn is_in_order(&self, delivery: Delivery, seen: &OperationSet) -> bool {
         match delivery {
@@ -101,6 +112,7 @@ impl Link {
     pub(super) fn deliverable(&self, delivery: Delivery, seen: &OperationSet) -> usize {
         match (delivery, self.operations.front()) {
             (Delivery::Any, _) => self.operations.len(),
+            (Delivery::Never, _) => 0,
             (_, next) => next
                 .is_some_and(|next| next.is_in_order(delivery, seen))
                 .into(),

@@ -18,6 +18,7 @@ const SKIPPED_READS: [f64; 8] = [0.0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.7, 1.0];
 fn budget(budgets: &mut Bounds, kind: EventKind) -> Option<&mut usize> {
     match kind {
         EventKind::Apply => Some(&mut budgets.operations),
+        EventKind::Duplicate if budgets.only_overtakes() => Some(&mut budgets.overtaken),
         EventKind::Duplicate => Some(&mut budgets.duplicates),
         EventKind::SendState => budgets.merges.as_mut(),
         EventKind::SendDelta => budgets.deltas.as_mut(),
