@@ -21,7 +21,7 @@ Examples:
   concord validate counter/replicated runs/* --apart --coverage --html logs.html
 
 Exit codes: 0 if every run conforms, 1 if one is refused, 2 if a log or the mapping cannot be used,
-3 if a log is truncated or a limit is reached.";
+3 if a log is truncated, a limit is reached or --strict is not satisfied.";
 
 /// Check that a system's logs are a behaviour that a model allows (trace validation).
 #[derive(Args)]
@@ -49,6 +49,10 @@ pub struct Validate {
     /// Treat each LOG as a separate run.
     #[arg(long)]
     apart: bool,
+
+    /// Make a run inconclusive if it checks nothing, or skips a line that the mapping does not ignore.
+    #[arg(long)]
+    strict: bool,
 
     /// Count all model paths that explain the log, instead of stopping at the first if there are many.
     #[arg(long)]
@@ -143,6 +147,9 @@ impl Validate {
     fn runs(&self, console: &mut Console<'_>, inputs: &mut Inputs) -> Result<Vec<Log>> {
         let mapping = self.mapping.as_ref().map(Mapping::open).transpose()?;
         let mut empty = Log::default().mapped(mapping.unwrap_or_default());
+        if self.strict {
+            empty = empty.strict();
+        }
         if self.exhaustive {
             empty = empty.exhaustive();
         }

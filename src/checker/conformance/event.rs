@@ -183,6 +183,16 @@ impl Constraint {
             .any(|kind| *kind == label.kind || kind == ANY_KIND)
     }
 
+    /// Returns whether every step or state satisfies the constraint.
+    pub(super) fn is_trivial(&self) -> bool {
+        let mut patterns = [&self.args, &self.before, &self.after]
+            .into_iter()
+            .flatten();
+        (self.kinds.is_empty() || self.kinds.iter().any(|kind| kind == ANY_KIND))
+            && patterns.all(|pattern| pattern.as_object().is_some_and(Map::is_empty))
+            && self.fields.is_none()
+    }
+
     pub(super) fn line(&self) -> LogLine<'_> {
         LogLine::new(
             &self.kinds,

@@ -41,7 +41,7 @@ pub use coverage::{Coverage, Share};
 pub use log::{Log, LogError, Place};
 pub use mapping::Mapping;
 #[doc(hidden)]
-pub use mapping::{HistoryRules, Translation};
+pub use mapping::{HistoryRules, OrderedKey, ScannedRange, Translation};
 #[doc(hidden)]
 pub use model::logged_state;
 #[doc(hidden)]

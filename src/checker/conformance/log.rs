@@ -22,6 +22,7 @@ pub struct Log {
     /// The number of expanded states after which the search switches to depth first, if it overrides the default.
     pub(super) max_visits: Option<usize>,
     pub(super) is_symmetric: bool,
+    pub(super) is_strict: bool,
 }
 
 type Translate = Arc<dyn Fn(&Value) -> Value + Send + Sync>;
@@ -140,6 +141,14 @@ impl Log {
     #[must_use]
     pub fn exhaustive(mut self) -> Self {
         self.max_visits = Some(usize::MAX);
+        self
+    }
+
+    /// Makes a conforming log inconclusive if a line was skipped that the mapping does not ignore, if its lines say
+    /// nothing about the model, or if all their times are equal. By default, these are only warnings.
+    #[must_use]
+    pub fn strict(mut self) -> Self {
+        self.is_strict = true;
         self
     }
 

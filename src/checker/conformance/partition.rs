@@ -4,7 +4,7 @@
 //! line happens before the next. The search treats a chain like the log of one node.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::rc::Rc;
 
 use concord_search::limits::{Clock, Stop};
@@ -78,6 +78,7 @@ struct Event {
     causes: Vec<usize>,
 }
 
+#[derive(PartialEq)]
 enum Time {
     /// The event has no timestamp, and is ordered only by its position in its node's log.
     Position,
@@ -167,7 +168,8 @@ impl Event {
 
 impl LoadedLog {
     fn read(reading: &LogReader<'_>, clock: &Clock<'_>) -> Result<Self, Halt> {
-        let (mut loaded, mut details) = (LoadedLog::default(), Vec::new());
+        let mut loaded = LoadedLog::default();
+        let mut details: Vec<(Option<String>, Vec<String>)> = Vec::new();
         let (mut nodes, mut names) = (
             IndexSet::<_, FixedState>::default(),
             IndexSet::<_, FixedState>::default(),
@@ -208,7 +210,17 @@ impl LoadedLog {
                     (Some(span.instance), span.id, span.causes)
                 });
                 // An exporter that retries repeats spans.
-                if id.is_some_and(|id| *ids.entry(id).or_insert(position) != position) {
+                let original = match id {
+                    Some(id) => *ids.entry(id).or_insert(position),
+                    None => position,
+                };
+                if original != position {
+                    if line.has_constraint()
+                        && (line.packed() != loaded.events[original].line.packed()
+                            || key != details[original].0)
+                    {
+                        reading.has_skipped.set(true);
+                    }
                     reading.warn(
                         &line.place,
                         "dropped, because an earlier span has its id".to_owned(),
@@ -272,7 +284,30 @@ impl LoadedLog {
         if loaded.keys.is_empty() {
             loaded.keys.insert(None, Vec::new());
         }
+        reading.lacks_order.set(loaded.lacks_order());
         Ok(loaded)
+    }
+
+    /// Returns whether all lines have one time, and that leaves lines concurrent that distinct times would order.
+    fn lacks_order(&self) -> bool {
+        let mut time = None;
+        let mut has_concurrent_lines = false;
+        for indices in self.keys.values() {
+            let mut siblings = HashSet::new();
+            for event in indices.iter().map(|index| &self.events[*index]) {
+                if **time.get_or_insert(&event.time) != event.time {
+                    return false;
+                }
+                has_concurrent_lines |= match event.time {
+                    Time::Position => return false,
+                    // Messages order a log without the help of times.
+                    _ if !event.line.receives.is_empty() => return false,
+                    Time::Clock(_) => event.node != self.events[indices[0]].node,
+                    Time::Interval { .. } => !siblings.insert((event.node, &event.causes)),
+                };
+            }
+        }
+        has_concurrent_lines
     }
 
     /// Delays each span's start to that of its parent and links on the same host. A clock that was set back would

@@ -81,6 +81,12 @@ pub(super) struct LogReader<'a> {
     used: Vec<Cell<bool>>,
     empty: RefCell<BTreeSet<Arc<str>>>,
     warnings: RefCell<IndexMap<(Arc<str>, String), Occurrences, FixedState>>,
+    /// Whether data was skipped that the mapping does not ignore.
+    pub(super) has_skipped: Cell<bool>,
+    /// Whether every step or state satisfies each line so far.
+    is_trivial: Cell<bool>,
+    /// Whether lines are concurrent because all their times are equal.
+    pub(super) lacks_order: Cell<bool>,
 }
 
 struct Occurrences {
@@ -148,6 +154,9 @@ impl<'a> LogReader<'a> {
             used: vec![Cell::new(false); log.rules.places.len()],
             empty: RefCell::default(),
             warnings: RefCell::default(),
+            has_skipped: Cell::new(false),
+            is_trivial: Cell::new(true),
+            lacks_order: Cell::new(false),
         }
     }
 
@@ -222,7 +231,13 @@ impl<'a> LogReader<'a> {
         Box::new(items.filter_map(move |item| match item {
             Ok(Item::Record(record)) => Some(self.entry(place(record.number, record.unit), record)),
             Ok(Item::Torn { number, unit }) => Some(Ok(Read::Torn(place(number, unit)))),
-            Ok(Item::Dropped { number, unit, why }) => {
+            Ok(Item::Dropped { text, .. }) if self.log.rules.ignores(&text) => {
+                Some(Ok(Read::Ignored))
+            }
+            Ok(Item::Dropped {
+                number, unit, why, ..
+            }) => {
+                self.has_skipped.set(true);
                 self.warn(&place(number, unit), why);
                 None
             }
@@ -267,6 +282,7 @@ impl<'a> LogReader<'a> {
                     && !rules.is_specific(rule)
                     && !rules.uses_unreadable(rule, &fields) =>
             {
+                self.has_skipped.set(true);
                 self.warn(
                     &place,
                     "ignored, because no rule of the mapping applies".to_owned(),
@@ -286,6 +302,8 @@ impl<'a> LogReader<'a> {
         };
         if let Some(constraint) = &mut event.constraint {
             constraint.fields = original.filter(|_| self.keeps_fields);
+            self.is_trivial
+                .set(self.is_trivial.get() && constraint.is_trivial());
             let mut patterns = [&constraint.args, &constraint.before, &constraint.after]
                 .into_iter()
                 .flatten();
@@ -388,6 +406,17 @@ impl<'a> LogReader<'a> {
         });
         if place.line > known.last {
             (known.last, known.count) = (place.line, known.count + 1);
+        }
+    }
+
+    /// Returns the reason why the conformance of the log proves little, if there is one.
+    pub(super) fn vacuity(&self) -> Option<&'static str> {
+        if self.is_trivial.get() {
+            Some("no line gives a kind, an argument or a part of a state, so nothing was compared")
+        } else if self.lacks_order.get() {
+            Some("all times are equal, so the order of the lines was not checked")
+        } else {
+            None
         }
     }
 

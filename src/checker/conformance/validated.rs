@@ -25,7 +25,7 @@ pub enum Conformance {
     Refused,
     /// A file ends within a line. All earlier lines are explained, or the missing data might explain them.
     Incomplete,
-    /// A limit ended the search, or a bound of the model ruled out an explanation.
+    /// A limit ended the search, a bound of the model ruled out an explanation, or a strict check was not satisfied.
     Inconclusive,
 }
 
@@ -68,7 +68,7 @@ pub struct Validated {
     pub bound: Option<String>,
     /// The key of the partition whose lines do not conform, if the mapping partitions the log.
     pub key: Option<String>,
-    /// Warnings about empty files, dropped records, and rules that applied to no line.
+    /// Warnings about empty files, dropped records, rules that applied to no line, and a log that checks nothing.
     pub warnings: Vec<String>,
     /// The limit that ended the search, if one did.
     #[serde(skip)]
@@ -153,6 +153,20 @@ impl Specification {
                 .concat()
                 .join("; "),
             ));
+        }
+        if validated.verdict == Conformance::Conforms {
+            let vacuity = summary.reading.vacuity();
+            validated.warnings.extend(vacuity.map(str::to_owned));
+            if log.is_strict && (vacuity.is_some() || summary.reading.has_skipped.get()) {
+                validated.verdict = Conformance::Inconclusive;
+                let why = match vacuity {
+                    Some(_) => "a strict validation allows no vacuous pass",
+                    None => {
+                        "a strict validation skips only lines that the mapping ignores, by a rule or by `ignore_text`"
+                    }
+                };
+                validated.warnings.push(why.to_owned());
+            }
         }
         Ok(validated)
     }

@@ -31,6 +31,7 @@ mod read;
 mod readings;
 mod report;
 mod sequential;
+mod vacuity;
 mod values;
 mod visibility;
 

@@ -10,14 +10,15 @@ use concord_search::readable::counted;
 
 use super::gaps::UNRECORDED;
 use super::meter::{Meter, remaining};
-use super::{History, Limits, LogError, Operation, Outcome, Report, Stop};
+use super::vacuity::{NO_ORDER, NO_UPDATE, ShowsUpdate};
+use super::{Conformance, History, Limits, LogError, Operation, Outcome, Report, Stop};
 
 /// The search states for the second reading of a history that conforms under the first, beyond twice those of the
 /// first. That search decides only whether there is a warning.
 const CONFIRMATION_STATES: usize = 100_000;
 
 /// A check of one reading of a valid history.
-type Check<'a> = &'a dyn Fn(&History, &Limits) -> Result<Report, LogError>;
+pub(super) type Check<'a> = &'a dyn Fn(&History, &Limits) -> Result<Report, LogError>;
 
 /// How well a reading explains a history, from worst to best.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,8 +34,40 @@ enum Fit {
 }
 
 impl History {
-    /// Returns the report of the reading that fits best, with a note that names it.
+    /// Checks the history against a built-in model.
     pub(super) fn check_readings(
+        &self,
+        has_sessions: bool,
+        limits: &Limits,
+        check: Check<'_>,
+    ) -> Result<Report, LogError> {
+        self.check_readings_with(&|_| true, has_sessions, limits, check)
+    }
+
+    /// Checks the history against any model, and warns if it conforms without exercising anything.
+    pub(super) fn check_readings_with(
+        &self,
+        shows_update: ShowsUpdate<'_>,
+        has_sessions: bool,
+        limits: &Limits,
+        check: Check<'_>,
+    ) -> Result<Report, LogError> {
+        let started = Instant::now();
+        let mut report = self.best_reading(has_sessions, limits, check)?;
+        if report.verdict == Conformance::Conforms {
+            if self.lacks_successful_update(shows_update, &remaining(limits, started), check) {
+                report.warn(NO_UPDATE.to_owned());
+            }
+            // Sessions order their operations without times.
+            if !has_sessions && self.lacks_order(shows_update) {
+                report.warn(NO_ORDER.to_owned());
+            }
+        }
+        Ok(report)
+    }
+
+    /// Returns the report of the reading that fits best, with a note that names it.
+    fn best_reading(
         &self,
         has_sessions: bool,
         limits: &Limits,
@@ -95,14 +128,8 @@ impl History {
         if unrecorded.is_empty() {
             return;
         }
-        let Ok(mut operations) = self.copy_operations(&Meter::new(limits)) else {
-            return;
-        };
-        for index in unrecorded {
-            operations[index].outcome = Outcome::Fail;
-        }
         // Some violations are only warnings, so a new warning counts as one.
-        if let Ok(other) = check(&self.with_operations(operations), limits)
+        if let Some(other) = self.check_without(&unrecorded, limits, check)
             && other.verdict == report.verdict
             && other.limit.is_none()
             && other
@@ -114,6 +141,20 @@ impl History {
                 .warnings
                 .retain(|warning| !warning.ends_with(UNRECORDED));
         }
+    }
+
+    /// Returns the report on a copy in which the operations with these indices fail, if it can be checked.
+    pub(super) fn check_without(
+        &self,
+        indices: &[usize],
+        limits: &Limits,
+        check: Check<'_>,
+    ) -> Option<Report> {
+        let mut operations = self.copy_operations(&Meter::new(limits)).ok()?;
+        for index in indices {
+            operations[*index].outcome = Outcome::Fail;
+        }
+        check(&self.with_operations(operations), limits).ok()
     }
 
     fn check_reading(

@@ -7,6 +7,7 @@ mod console;
 mod reports;
 mod rerun;
 mod sampled;
+mod validate;
 
 use concord_checker::Check;
 use concord_checker::check::Named;

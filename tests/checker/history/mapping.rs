@@ -2,6 +2,9 @@
 
 use std::io::BufRead;
 
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+
 use super::*;
 
 use Conformance::{Conforms, Refused};
@@ -85,6 +88,9 @@ fn mapping_reads_text_with_a_pattern() {
     }
     let log = "f=write value=1e+06 call=0 return=1\nf=read value=1000000.0 call=2 return=3\n";
     report("format = 'logfmt'", log).assert_conforms();
+    let mapping = &format!("{mapping}\nignore_text = '^#'");
+    let commented = report(mapping, "1-2 a add 5\n# a comment\n3-4 b read 5\n");
+    assert!(commented.warnings.is_empty(), "{commented}");
     for unmatched in ["5-6 b read -7", "5-6 b read 5.5"] {
         let report = report(
             mapping,
@@ -134,6 +140,20 @@ fn mistakes_in_a_mapping_are_named() {
         (
             "line = [{ each = '$list', f = 'read' }]",
             "can only have `when`",
+        ),
+        ("ignore_text = '('", "invalid `ignore_text`"),
+        ("line = [{ scan.start = 0 }]", "`scan` needs"),
+        (
+            "line = [{ scan = { start = 0, entries = '$list', key = 'k', value = 'v' } }]",
+            "expected the field `k`",
+        ),
+        (
+            "line = [{ scan = { start = 2, entries = ['$list'], key = 0, value = 0 } }]",
+            "within its range",
+        ),
+        (
+            "line = [{ f = 'put', scan = { start = 0, entries = [], key = 0, value = 1 } }]",
+            "a scan must be a `read`",
         ),
         ("clock = '$c'", "not for a history"),
         ("fields.f = '$f|names'", "needs [tables.names]"),
@@ -198,7 +218,7 @@ impl EtcdReport {
             output["Error"] = json!("");
         }
         let record = json!({"ClientId": call % 3, "Input": input, "Call": call, "Output": output, "Return": call + 5});
-        self.0.push(format!("{record}\n"));
+        self.0.push(format!("{record:#}\n"));
     }
 
     fn get(&mut self, key: &str, value: Option<&str>, revision: u64) {
@@ -272,4 +292,106 @@ fn etcd_example_checks_every_kind_of_update() {
             "{report}"
         );
     }
+}
+
+#[test]
+fn etcd_example_checks_the_values_and_the_omissions_of_scans() {
+    let mapping = include_str!("../../../examples/etcd.toml");
+    let success = || json!({"Txn": {"Failure": false}});
+    for (options, entries, expected) in [
+        (json!({}), "b=2 d=1", Conforms),
+        (json!({}), "b=1 d=1", Refused),
+        (json!({}), "b=2 c=1 d=1", Refused),
+        (json!({}), "b=2", Refused),
+        (json!({}), "", Refused),
+        (json!({"Limit": 1}), "b=2", Conforms),
+        (json!({"Limit": 1}), "d=1", Refused),
+        (json!({"Limit": 2}), "b=2", Refused),
+        (json!({"Start": "c", "End": "d"}), "", Conforms),
+        (json!({"Start": "c", "Limit": 1}), "", Refused),
+        (json!({"End": "b"}), "", Conforms),
+        (json!({"End": "\0"}), "b=2 d=1 e=1", Conforms),
+        (json!({"End": "\0"}), "b=2 d=1", Refused),
+        (json!({"Revision": 2}), "b=1 c=1 d=1", Conforms),
+        (json!({"KeysOnly": true}), "b= d=", Conforms),
+    ] {
+        let mut etcd = EtcdReport::default();
+        etcd.get("a", None, 0);
+        etcd.transaction(
+            &["a", "b", "c", "d", "e"].map(|key| (key, Some("1"), 0)),
+            success(),
+        );
+        etcd.transaction(&[("b", Some("2"), 0), ("c", None, 0)], success());
+        let mut input = json!({"Type": "range", "Range": {"Start": "b", "End": "e", "Limit": 0, "Revision": 0}});
+        etcd.push(input.clone(), json!({"Range": null, "Error": "timeout"}));
+        for (name, value) in options.as_object().unwrap() {
+            input["Range"][name] = value.clone();
+        }
+        let pairs = entries.split(' ').filter_map(|entry| entry.split_once('='));
+        let pairs =
+            pairs.map(|(key, value)| json!({"Key": key, "Value": {"Value": value, "Hash": 0}}));
+        etcd.push(input, json!({"Range": {"KVs": Vec::from_iter(pairs)}}));
+        let report = report(mapping, &etcd.0.concat());
+        assert_eq!(report.verdict, expected, "{options} {entries}: {report}");
+        assert!(report.warnings.is_empty(), "{report}");
+    }
+}
+
+#[test]
+fn scan_has_the_verdict_of_a_read_of_every_key() {
+    let mapping = "line = [{ when.f = 'scan', f = 'get', scan = { start = 0, entries = '$found', key = 0, value = 1 } }]";
+    let cases = sized(200, 1_000, 100_000);
+    let mut refused = 0;
+    for seed in 0..cases {
+        let mut random = ChaCha8Rng::seed_from_u64(seed);
+        let mut store = [None; 3];
+        let mut scans = Vec::new();
+        let mut reads = Vec::new();
+        for step in 4..16 {
+            // An interval may miss the step at which its operation takes effect.
+            let call = step + 1 - random.random_range(0..5);
+            let end = call + random.random_range(1..5);
+            let mut record =
+                json!({"process": step, "f": "get", "type": "ok", "call": call, "return": end});
+            if step % 2 == 0 {
+                for (key, value) in store.iter().enumerate() {
+                    let mut read = record.clone();
+                    read["key"] = json!(key);
+                    read["value"] = json!(value);
+                    reads.push(read);
+                }
+                let found = store
+                    .iter()
+                    .enumerate()
+                    .filter(|(_, value)| value.is_some());
+                record["f"] = json!("scan");
+                record["found"] = json!(Vec::from_iter(found));
+            } else {
+                let key = random.random_range(0..store.len());
+                let value = Some(step).filter(|_| store[key].is_none());
+                // Some updates are lost.
+                if random.random_bool(0.9) {
+                    store[key] = value;
+                }
+                record["f"] = json!("put");
+                record["key"] = json!(key);
+                record["value"] = json!(value);
+                record["type"] = json!(if random.random_bool(0.2) {
+                    "info"
+                } else {
+                    "ok"
+                });
+                reads.push(record.clone());
+            }
+            scans.push(record);
+        }
+        let [found, expected] =
+            [scans, reads].map(|records| report(mapping, &json!(records).to_string()));
+        assert_eq!(
+            found.verdict, expected.verdict,
+            "seed {seed}: {found}{expected}"
+        );
+        refused += u64::from(found.verdict == Refused);
+    }
+    assert!((cases / 10..cases * 9 / 10).contains(&refused), "{refused}");
 }

@@ -247,14 +247,18 @@ fn order_of_each_process_at_equal_times_agrees_with_brute_force() {
                 one.precedes(other)
                     || earlier < later && one.process == other.process && one.outcome == Outcome::Ok
             });
+            let warnings = report.warnings.iter();
+            let reorderings = warnings
+                .filter(|warning| warning.contains("overtake"))
+                .count();
             assert_eq!(
-                report.warnings.len(),
+                reorderings,
                 usize::from(is_valid && !keeps_order),
                 "{}",
                 context()
             );
             assert_eq!(report.unfinished_keys, 0, "{}", context());
-            warned += report.warnings.len();
+            warned += reorderings;
         }
         println!("{model}: {warned} of {cases} histories reorder the operations of a process");
         assert!(warned as u64 > cases / 50);

@@ -113,3 +113,111 @@ fn report_states_the_causes_of_each_operation() {
         "{text}"
     );
 }
+
+#[track_caller]
+fn assert_warns(report: &Report, warning: &str, is_expected: bool) {
+    report.assert_conforms();
+    assert_eq!(report.warnings.len(), usize::from(is_expected), "{report}");
+    assert!(
+        report.warnings.iter().all(|text| text.contains(warning)),
+        "{report}"
+    );
+}
+
+#[test]
+fn history_warns_if_updates_were_attempted_and_none_took_effect() {
+    let write = |position| at(position, "write", json!(1));
+    let limits = Limits::default();
+    for (operations, is_vacuous) in [
+        (vec![write(0).failed(), read(1).ok(())], true),
+        (vec![write(0), read(1).ok(())], true),
+        (vec![write(0), read(1).ok(1)], false),
+        (
+            vec![write(0).failed(), write(1).ok(()), read(2).ok(1)],
+            false,
+        ),
+        (vec![read(0).failed(), read(1), read(2).ok(())], false),
+    ] {
+        let history = History::from_iter(operations);
+        for report in [
+            history.check(Model::Register, &limits),
+            history.check_eventual(Model::Register, Eventual::new(), &limits),
+            history.check_causal(Model::Register, Causal::new(), &limits),
+        ] {
+            assert_warns(&report.unwrap(), "updates were attempted", is_vacuous);
+        }
+    }
+    for (count, is_vacuous) in [(0, true), (1, false)] {
+        for report in reports(&[add(0), read(1).ok(count)]) {
+            assert_warns(&report, "updates were attempted", is_vacuous);
+        }
+    }
+    let mismatch = sequence([("cas", json!([2, 1]), json!(false))]);
+    assert_warns(
+        &check(&mismatch, Model::Register),
+        "updates were attempted",
+        true,
+    );
+}
+
+/// A flag with the functions `raise` and `look`.
+struct Flag;
+
+impl Sequential for Flag {
+    type State = bool;
+    type Call = Effect<bool>;
+
+    fn initial(&self) -> bool {
+        false
+    }
+
+    fn call(&self, operation: &Operation) -> Result<Option<Self::Call>, String> {
+        Ok(match &*operation.function {
+            "raise" => Some(Effect::Overwrite(true)),
+            _ => operation.result.as_bool().map(Effect::Read),
+        })
+    }
+
+    fn apply(&self, state: &bool, call: &Self::Call) -> Option<bool> {
+        match call {
+            Effect::Read(seen) => (seen == state).then_some(*state),
+            _ => Some(true),
+        }
+    }
+}
+
+#[test]
+fn custom_specification_warns_if_no_update_took_effect() {
+    let first = |function| at(0, function, Value::Null);
+    for (operation, is_raised, is_vacuous) in [
+        (first("raise").failed(), false, true),
+        (first("raise"), false, true),
+        (first("raise"), true, false),
+        (first("raise").ok(()), true, false),
+        (first("look").failed(), false, false),
+    ] {
+        let history = History::from_iter([operation, at(1, "look", Value::Null).ok(is_raised)]);
+        let report = history.check_with(&Flag, &Limits::default()).unwrap();
+        assert_warns(&report, "updates were attempted", is_vacuous);
+    }
+}
+
+#[test]
+fn equal_times_warn_only_if_they_hide_an_order_that_matters() {
+    let write = |process, end| Operation::new(process, "write", 1).during(0, end).ok(());
+    let read = |process, end| Operation::new(process, "read", ()).during(0, end);
+    let unset_calls = (1..12)
+        .map(|end| read(end, end).ok(()))
+        .chain([write(0, 1)]);
+    for (operations, is_vacuous) in [
+        (vec![write(0, 0), read(1, 0).ok(())], true),
+        (unset_calls.collect(), true),
+        (vec![write(0, 5), read(1, 5).ok(())], false),
+        (vec![write(0, 0), read(0, 0).ok(1)], false),
+        (vec![write(0, 0).key(0), read(1, 0).key(1).ok(())], false),
+        (vec![read(0, 0).ok(()), read(1, 0).ok(())], false),
+    ] {
+        let report = check(&History::from_iter(operations), Model::Register);
+        assert_warns(&report, "at the same time", is_vacuous);
+    }
+}

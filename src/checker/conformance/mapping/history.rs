@@ -8,11 +8,13 @@ use serde_json::{Map, Number, Value};
 use toml::Spanned;
 
 use super::super::number;
+use super::scan::{self, ScannedRange};
 use super::{Format, LogError, Rules, field, optional, read_file, reference, templates};
 
 /// The fields of a history's record that a rule can give.
-const FIELDS: [&str; 11] = [
+const FIELDS: [&str; 12] = [
     "process", "type", "f", "key", "value", "input", "output", "time", "call", "return", "final",
+    "scan",
 ];
 /// The field that holds the current element of a rule's `each`.
 const ITEM: &str = "item";
@@ -33,6 +35,8 @@ pub struct Translation<'a> {
     pub fields: Map<String, Value>,
     /// The paths of the record's own fields that the rule has substituted.
     pub substituted: &'a [String],
+    /// The range of a scan, if this is the first of its reads.
+    pub range: Option<ScannedRange>,
 }
 
 impl HistoryRules {
@@ -56,7 +60,7 @@ impl HistoryRules {
             .take()
             .map(Spanned::into_inner)
             .unwrap_or_default();
-        if let Some(key) = ["when", "each", "ignore"]
+        if let Some(key) = ["when", "each", "ignore", "scan"]
             .iter()
             .find(|key| common.contains_key(**key))
         {
@@ -73,7 +77,10 @@ impl HistoryRules {
         for rule in rules.line.iter_mut().map(Spanned::get_mut) {
             if !rule.contains_key("each") && !rule.contains_key("ignore") {
                 for (key, template) in &common {
-                    rule.entry(key).or_insert_with(|| template.clone());
+                    // The reads of a scan get their keys and results from its entries.
+                    if !rule.contains_key("scan") || !matches!(&**key, "key" | "value" | "output") {
+                        rule.entry(key).or_insert_with(|| template.clone());
+                    }
                 }
             }
         }
@@ -91,6 +98,11 @@ impl HistoryRules {
     /// Returns whether the mapping mentions a field of this name.
     pub fn mentions(&self, name: &str) -> bool {
         self.rules.names.contains(name)
+    }
+
+    /// Returns whether the mapping ignores this text, which is no record.
+    pub fn ignores(&self, text: &str) -> bool {
+        self.rules.ignores(text)
     }
 
     /// Translates a record to one or more operations or events. `None` stands for one that is ignored.
@@ -136,7 +148,9 @@ impl HistoryRules {
                 continue;
             };
             // A table says what an absent field means, so then it may be absent throughout.
-            if let Some(path) = optional(text).filter(|_| !text.contains('|')) {
+            if let Some(path) = optional(text).filter(|_| !text.contains('|'))
+                && !is_in_empty_list(record, path)
+            {
                 *is_found.entry(path.to_owned()).or_default() |= field(record, path).is_some();
             }
             if !matches!(&**key, "f" | "type")
@@ -149,11 +163,29 @@ impl HistoryRules {
             }
         }
         let mut fields = rules.by_rule(Some(index), record).map_err(in_rule)?;
+        if let Some(scan) = fields.remove("scan") {
+            let (reads, range) = scan::reads(&scan).map_err(in_rule)?;
+            let mut range = Some(range);
+            if reads.is_empty() {
+                translations.push(None);
+            }
+            for [key, output] in reads {
+                fields.insert("key".to_owned(), key);
+                fields.insert("output".to_owned(), output);
+                translations.push(Some(Translation {
+                    fields: fields.clone(),
+                    substituted,
+                    range: range.take(),
+                }));
+            }
+            return Ok(());
+        }
         let items = match fields.remove("each") {
             None if !fields.contains_key("ignore") => {
                 translations.push(Some(Translation {
                     fields,
                     substituted,
+                    range: None,
                 }));
                 return Ok(());
             }
@@ -175,6 +207,14 @@ impl HistoryRules {
         }
         Ok(())
     }
+}
+
+/// Returns whether `path` leads into the first element of an empty list, so that its absence suggests no misspelling.
+fn is_in_empty_list(record: &Value, path: &str) -> bool {
+    let list = path
+        .split_once(".0")
+        .and_then(|(list, _)| field(record, list)?.as_array());
+    list.is_some_and(Vec::is_empty)
 }
 
 /// Converts a number such as `1.0` or `1e+06`, which the text formats leave a string because a log compares it as text.
@@ -200,6 +240,7 @@ fn check(rule: &Map<String, Value>) -> Result<(), String> {
             ));
         }
     }
+    rule.get("scan").map_or(Ok(()), scan::check)?;
     let mut keys = templates(rule).map(|(key, _)| key.as_str());
     match keys.find(|key| !FIELDS.contains(key)) {
         None => Ok(()),

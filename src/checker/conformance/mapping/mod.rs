@@ -1,6 +1,7 @@
 //! Mappings: rules that translate the records of an existing log into steps of a model.
 
 mod history;
+mod scan;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,15 +10,17 @@ use std::path::Path;
 use std::str::FromStr;
 
 use concord_search::readable::cut;
+use regex_lite::Regex;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use toml::Spanned;
 
 pub use self::history::{HistoryRules, Translation};
+pub use self::scan::{OrderedKey, ScannedRange};
 use super::LogError;
 use super::event::{Event, FIELDS, Hidden, check_form, check_readable, check_spelling, is_ordered};
 use super::pattern::{child, is_record, matches, text};
-use super::records::{Format, read_text_document};
+use super::records::{Format, compile_regex, read_text_document};
 use super::{spelling, value};
 
 /// The key of a table's entry for all values that have none of their own.
@@ -36,6 +39,10 @@ pub(super) struct Rules {
     pattern: Option<Spanned<String>>,
     #[serde(skip)]
     pub(super) reader: Format,
+    /// The regular expression for text that is no record, and is skipped without a warning.
+    ignore_text: Option<Spanned<String>>,
+    #[serde(skip)]
+    ignored_text: Option<Regex>,
     pub(super) hidden: Hidden,
     /// The field that names a record's node, if a file has records of several nodes.
     pub(super) node: Option<Field>,
@@ -116,6 +123,10 @@ impl Rules {
             .next();
         rules.reader =
             Format::named(format, pattern).map_err(|why| at(start.unwrap_or(0), &why))?;
+        if let Some(pattern) = &rules.ignore_text {
+            let regex = compile_regex("ignore_text", pattern.get_ref());
+            rules.ignored_text = Some(regex.map_err(|why| at(pattern.span().start, &why))?);
+        }
         rules.places = rules
             .line
             .iter()
@@ -358,6 +369,13 @@ impl Rules {
             }
         }
         Ok(())
+    }
+
+    /// Returns whether the mapping ignores this text, which is no record.
+    pub(super) fn ignores(&self, text: &str) -> bool {
+        self.ignored_text
+            .as_ref()
+            .is_some_and(|regex| regex.is_match(text))
     }
 
     /// Returns whether a rule substitutes a field that is unreadable or duplicated in this record.

@@ -10,7 +10,7 @@ use super::input::Input;
 use super::json::{self, Dialect};
 use super::lines::ByLine;
 use super::regex::{Matches, Pattern};
-use super::sequence::{EdnMaps, JsonArray};
+use super::sequence::{EdnMaps, JsonArray, JsonObjects};
 use super::{Reader, itf, jepsen, logfmt, otlp};
 
 /// The format of a log.
@@ -21,7 +21,7 @@ pub enum Format {
     Auto,
     /// Detects the format like `Auto`, for a history, whose values keep more of their types.
     History,
-    /// JSON Lines or one JSON array.
+    /// JSON Lines, indented JSON objects or one JSON array.
     Json,
     /// The output of Go's `slog.JSONHandler` or `slog.TextHandler`.
     Slog,
@@ -67,12 +67,16 @@ impl Format {
     pub(super) fn reader<'a>(
         &self,
         detected: Detected,
+        head: &[u8],
         text: Box<dyn BufRead + 'a>,
     ) -> Box<dyn Reader + 'a> {
         use Detected::{Itf, Other, Otlp};
         let json = |dialect: Dialect, text| -> Box<dyn Reader + 'a> {
             match detected {
                 Other(Syntax::JsonArray) => Box::new(JsonArray::new(Input::new(text), dialect)),
+                Other(Syntax::Json) if json::is_indented(head) => {
+                    Box::new(JsonObjects::new(Input::new(text), dialect))
+                }
                 _ => Box::new(ByLine::new(text, move |line, position, output| {
                     json::read_line(dialect, line, position, output)
                 })),

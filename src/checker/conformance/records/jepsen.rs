@@ -3,7 +3,6 @@
 use std::borrow::Cow;
 use std::cell::Cell;
 
-use concord_search::readable::cut;
 use concord_trace::internal::TextLine;
 use serde_json::{Map, Value};
 
@@ -55,10 +54,7 @@ impl Log {
                 return Err(Stop::at(position, why));
             }
             // A nemesis may print any Java object.
-            _ => {
-                let text = cut(text.trim().to_owned(), 60);
-                output.dropped(position, format!("not an operation: {text}"));
-            }
+            _ => output.skipped(position, &text, "not an operation"),
         }
         Ok(())
     }

@@ -53,6 +53,20 @@ pub(super) fn read_line(
     Ok(())
 }
 
+/// Returns whether an object in `head` continues with a key on a new line. A truncated line of JSON Lines differs from
+/// that, since another object follows it.
+pub(super) fn is_indented(head: &[u8]) -> bool {
+    let mut expects_key = false;
+    for line in head.split(|byte| matches!(byte, b'\n' | b'\r')) {
+        match line.trim_ascii() {
+            [] => {}
+            [b'"', ..] if expects_key => return true,
+            [.., last] => expects_key = matches!(last, b'{' | b','),
+        }
+    }
+    false
+}
+
 /// Returns the keys of the object with which `bytes` begin, and whether that object ends within them.
 pub(super) fn first_keys(bytes: &[u8]) -> (Vec<String>, bool) {
     let mut keys = Vec::new();

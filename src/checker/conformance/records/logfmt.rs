@@ -5,7 +5,6 @@
 use std::borrow::Cow;
 use std::str::Chars;
 
-use concord_search::readable::cut;
 use concord_trace::internal::TextLine;
 use serde_json::{Map, Value};
 
@@ -22,8 +21,7 @@ pub(super) fn read_line(
         if line.is_last {
             return Err(Stop::Cut);
         }
-        let text = cut(text.to_owned(), 60);
-        output.dropped(position, format!("no key=value pair: {text}"));
+        output.skipped(position, text, "no key=value pair");
         return Ok(());
     }
     let mut rest = text;

@@ -27,6 +27,7 @@ use std::iter;
 use std::rc::Rc;
 
 pub use concord_search::memory::check_room;
+use concord_search::readable::cut;
 use concord_trace::internal::decode;
 use serde_json::{Map, Value};
 
@@ -37,6 +38,7 @@ pub(super) use itf::PARAMETERS;
 pub(super) use json::parse_all as parse_json;
 use meter::Meter;
 pub use meter::{read_document, read_text_document};
+pub(super) use regex::compile as compile_regex;
 
 /// The number of bytes at the start of a log from which its format is detected.
 const HEAD: u64 = 16 << 10;
@@ -55,6 +57,8 @@ pub enum Item {
         number: u64,
         unit: &'static str,
         why: String,
+        /// The dropped text, or else the name of the dropped data.
+        text: String,
     },
 }
 
@@ -165,9 +169,24 @@ impl Output {
         }));
     }
 
-    fn dropped(&mut self, (number, unit): Position, why: impl Into<String>) {
-        let why = why.into();
-        self.0.push_back(Item::Dropped { number, unit, why });
+    fn dropped(&mut self, (number, unit): Position, text: &str, why: String) {
+        let text = text.to_owned();
+        self.0.push_back(Item::Dropped {
+            number,
+            unit,
+            why,
+            text,
+        });
+    }
+
+    /// Reports text that is no record, and quotes its start after the `reason`.
+    fn skipped(&mut self, position: Position, text: &str, reason: &str) {
+        let text = text.trim();
+        self.dropped(
+            position,
+            text,
+            format!("{reason}: {}", cut(text.to_owned(), 60)),
+        );
     }
 }
 
@@ -217,9 +236,9 @@ impl<'a> Items<'a> {
         let mismatch = format.mismatch(detected, &head);
         let text = Meter::new(&head, text, max_memory);
         let estimate = Rc::clone(&text.estimate);
-        let text = Box::new(Cursor::new(head).chain(BufReader::new(text)));
+        let text = Box::new(Cursor::new(head.clone()).chain(BufReader::new(text)));
         Ok(Items {
-            reader: Some(format.reader(detected, text)),
+            reader: Some(format.reader(detected, &head, text)),
             output: Output::default(),
             error: None,
             mismatch,

@@ -3,7 +3,6 @@
 use std::borrow::Cow;
 use std::io::BufRead;
 
-use concord_search::readable::cut;
 use concord_trace::internal::TextLines;
 use regex_lite::{Captures, Regex, RegexBuilder};
 use serde_json::{Map, Value};
@@ -19,10 +18,7 @@ pub struct Pattern(Regex);
 
 impl Pattern {
     pub(super) fn new(pattern: &str) -> Result<Self, String> {
-        let regex = RegexBuilder::new(&from_javascript(pattern))
-            .multi_line(true)
-            .build()
-            .map_err(|error| format!("invalid `pattern`: {error}"))?;
+        let regex = compile("pattern", pattern)?;
         if regex.capture_names().flatten().next().is_none() {
             return Err(
                 "`pattern` needs a named group for each field, as in `(?<host>\\S+)`".into(),
@@ -46,6 +42,14 @@ impl Pattern {
             .map(|(name, text)| (name.to_owned(), field(text)))
             .collect()
     }
+}
+
+/// Compiles the regular expression that a mapping has under `key`.
+pub(crate) fn compile(key: &str, pattern: &str) -> Result<Regex, String> {
+    RegexBuilder::new(&from_javascript(pattern))
+        .multi_line(true)
+        .build()
+        .map_err(|error| format!("invalid `{key}`: {error}"))
 }
 
 /// Escapes the characters that are literals only in JavaScript: `{` outside a repetition, and `[` within a class.
@@ -144,11 +148,7 @@ impl<'a> Matches<'a> {
     fn skip(&mut self, end: usize, output: &mut Output) {
         for (number, text) in (self.line..).zip(self.window[self.start..end].lines()) {
             if !text.trim().is_empty() {
-                let text = cut(text.trim().to_owned(), 60);
-                output.dropped(
-                    (number, "line"),
-                    format!("`pattern` does not match: {text}"),
-                );
+                output.skipped((number, "line"), text, "`pattern` does not match");
             }
         }
         self.consume(end);

@@ -1,4 +1,4 @@
-//! Readers of one JSON array, and of EDN maps that stand alone or in a vector.
+//! Readers of one JSON array, of indented JSON objects, and of EDN maps that stand alone or in a vector.
 
 use concord_trace::internal::kind;
 use serde_json::{Map, Value};
@@ -91,6 +91,35 @@ impl Reader for JsonArray<'_> {
 
     fn position(&self) -> Position {
         self.numbering.next(self.cursor.input.line())
+    }
+}
+
+/// A reader of consecutive JSON objects, each of which may span lines.
+pub(super) struct JsonObjects<'a> {
+    cursor: Cursor<'a>,
+    dialect: Dialect,
+}
+
+impl<'a> JsonObjects<'a> {
+    pub(super) fn new(input: Input<'a>, dialect: Dialect) -> Self {
+        let cursor = Cursor::new(input);
+        JsonObjects { cursor, dialect }
+    }
+}
+
+impl Reader for JsonObjects<'_> {
+    fn advance(&mut self, output: &mut Output) -> Result<bool, Stop> {
+        if self.cursor.peek()?.is_none() {
+            return Ok(false);
+        }
+        let position = self.position();
+        let fields = object(self.cursor.value()?, position, "a JSON object")?;
+        self.dialect.emit(fields, position, output);
+        Ok(true)
+    }
+
+    fn position(&self) -> Position {
+        self.cursor.input.line()
     }
 }
 

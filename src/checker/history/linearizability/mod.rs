@@ -20,7 +20,7 @@ use self::plan::Plan;
 use self::search::{Answer, Search};
 use self::view::{Entry, View};
 use super::meter::Meter;
-use super::{History, Limits, LogError, Outcome, Report, Sequential, Stop, Violation};
+use super::{History, Limits, LogError, Operation, Outcome, Report, Sequential, Stop, Violation};
 
 /// The number of search moves in a key's first time slice: a constant, plus a number per operation. Each later slice is
 /// twice as long.
@@ -39,7 +39,13 @@ impl History {
     ///
     /// If the history is empty or malformed, or if the specification rejects an operation.
     pub fn check_with<S: Sequential>(&self, spec: &S, limits: &Limits) -> Result<Report, LogError> {
-        self.check_readings(false, limits, &|history, limits| {
+        let initial = spec.initial();
+        let shows_update = |operation: &Operation| match spec.call(operation) {
+            Ok(Some(call)) => spec.apply(&initial, &call).as_ref() != Some(&initial),
+            Ok(None) => false,
+            Err(_) => true,
+        };
+        self.check_readings_with(&shows_update, false, limits, &|history, limits| {
             history.linearize_with(spec, limits)
         })
     }

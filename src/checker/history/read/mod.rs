@@ -10,6 +10,7 @@ mod order;
 mod payload;
 mod reader;
 mod record;
+mod scans;
 
 use std::fs::File;
 use std::io::{BufRead, BufReader};
@@ -24,7 +25,7 @@ use self::reader::Reader;
 use super::{History, Limits, LogError};
 
 impl History {
-    /// Reads the files of one run: JSON Lines, a JSON array, EDN or Jepsen's text log. Several files are merged by time.
+    /// Reads the files of one run: JSON objects, a JSON array, EDN or Jepsen's text log. Several files are merged by time.
     /// Their process names are local, and a record without a process belongs to a process that is named after its file.
     ///
     /// # Errors

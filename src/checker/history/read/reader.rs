@@ -4,9 +4,9 @@ use std::collections::{HashMap, HashSet};
 use std::io::BufRead;
 use std::sync::Arc;
 
-use concord_conformance::reached;
 use concord_conformance::records::{self, Format, Item};
 use concord_conformance::time::Time;
+use concord_conformance::{ScannedRange, reached};
 use concord_search::limits::Clock;
 use serde_json::Value;
 
@@ -18,9 +18,10 @@ use super::omissions::{Interval, Omissions};
 use super::order::{Side, Times};
 use super::payload::{self, Payload};
 use super::record::{Kind, Record, Taken};
+use super::scans::{self, Scan};
 use crate::gaps::Need;
 use crate::operation::ANONYMOUS;
-use crate::values::{is_final_read, is_query};
+use crate::values::{Function, is_final_read, is_query};
 use crate::{Event, History, Limits, LogError, Operation, Outcome};
 
 /// The process that injects faults in Jepsen.
@@ -33,6 +34,7 @@ pub(super) struct Reader<'a> {
     times: Times,
     late_arguments: LateArguments,
     omissions: Omissions,
+    scans: Vec<Scan>,
     has_intervals: bool,
     /// Whether the history has several files.
     is_merged: bool,
@@ -55,6 +57,7 @@ impl<'a> Reader<'a> {
             times: Times::default(),
             late_arguments: LateArguments::default(),
             omissions: Omissions::default(),
+            scans: Vec::new(),
             has_intervals: false,
             is_merged: false,
             taken_names: HashSet::new(),
@@ -98,7 +101,14 @@ impl<'a> Reader<'a> {
                 Ok(Item::Dropped { .. }) if matches!(format, Format::History | Format::Jepsen) => {
                     self.history.ignored += 1;
                 }
-                Ok(Item::Dropped { number, unit, why }) => {
+                Ok(Item::Dropped { text, .. })
+                    if self.mapping.is_some_and(|mapping| mapping.0.ignores(&text)) =>
+                {
+                    self.history.ignored += 1;
+                }
+                Ok(Item::Dropped {
+                    number, unit, why, ..
+                }) => {
                     self.misfits.skip(&place(number, unit), &why);
                 }
                 Err(failure) => {
@@ -137,6 +147,12 @@ impl<'a> Reader<'a> {
             result = result.and_then(|()| self.times.order(&mut history));
         }
         result.map_err(|error| history.advice.add_to(error))?;
+        if let Err(stop) =
+            scans::add_omitted_keys(&self.scans, &mut history.operations, &self.clock)
+        {
+            let why = format_args!("{} while reading the scans", reached(stop));
+            return Err(LogError::new(history.name(), why));
+        }
         self.misfits.warn(&mut history);
         history.validate()?;
         Ok(history)
@@ -160,13 +176,39 @@ impl<'a> Reader<'a> {
         let own = fields.as_object().expect("the mapping only adds fields");
         for translation in translations.map_err(|why| record.error(why))? {
             match translation {
-                Some(translation) => {
+                Some(mut translation) => {
+                    let range = translation.range.take();
+                    let index = self.history.operations.len();
                     self.make_room(&record)?;
                     let added = self.add(record.with_fields(mapping.merge(translation, own)));
                     added.map_err(|error| self.history.advice.add_to(error))?;
+                    if let Some(range) = range {
+                        self.add_scan(&record, index, range)?;
+                    }
                 }
                 None => self.history.ignored += 1,
             }
+        }
+        Ok(())
+    }
+
+    /// Records the range of a scan, whose first read was just added with the index `read`.
+    fn add_scan(
+        &mut self,
+        record: &Record,
+        read: usize,
+        range: ScannedRange,
+    ) -> Result<(), LogError> {
+        // An operation that consists of two events has no key until it completes.
+        let is_whole_read = |operation: &&Operation| {
+            Function::of(operation) == Some(Function::Read) && operation.key.is_some()
+        };
+        let Some(operation) = self.history.operations.get(read).filter(is_whole_read) else {
+            return Err(record
+                .error("a scan must be a `read` or `get` with the times \"call\" and \"return\""));
+        };
+        if operation.outcome == Outcome::Ok {
+            self.scans.push(Scan { read, range });
         }
         Ok(())
     }

@@ -160,7 +160,11 @@ impl<'a> Exports<'a> {
         if frame.level.header() != Some(key) {
             frame.has_other_key |= !is_list;
             if member.as_array().is_some_and(|list| !list.is_empty()) {
-                output.dropped(line, format!("the unknown OTLP list `{key}` is not read"));
+                output.dropped(
+                    line,
+                    key,
+                    format!("the unknown OTLP list `{key}` is not read"),
+                );
             }
             return Ok(());
         }
@@ -182,7 +186,7 @@ impl<'a> Exports<'a> {
             Signal::Traces => self.context.span(record, &mut self.counts, output),
             Signal::Logs => self.context.log_record(record, &mut self.counts, output),
             Signal::Metrics => {
-                output.dropped(position, "metrics are not read");
+                output.dropped(position, "metrics", "metrics are not read".to_owned());
                 self.counts.metrics += 1;
                 Ok(())
             }

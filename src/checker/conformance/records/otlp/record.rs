@@ -208,6 +208,7 @@ pub(super) fn report_losses(holder: &Value, position: Position, output: &mut Out
         if let Some(count @ 1..) = holder.get(name).and_then(unsigned) {
             output.dropped(
                 position,
+                name,
                 format!("the exporter discarded data: `{name}` is {count}"),
             );
         }

@@ -31,7 +31,9 @@ impl Outcome {
             match item {
                 Ok(Item::Record(record)) => outcome.records.push(record),
                 Ok(Item::Torn { number, unit }) => outcome.torn = Some(format!("{unit} {number}")),
-                Ok(Item::Dropped { number, unit, why }) => {
+                Ok(Item::Dropped {
+                    number, unit, why, ..
+                }) => {
                     outcome.dropped.push(format!("{unit} {number}: {why}"));
                 }
                 Err(ReadError { at, why }) => {

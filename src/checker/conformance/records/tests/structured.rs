@@ -16,6 +16,44 @@ fn json_lines_skip_blank_lines_and_report_a_torn_one() {
 }
 
 #[test]
+fn indented_objects_have_the_fields_of_json_lines() {
+    let record = json!({ "level": "INFO", "fields": { "a": [{ "b": "}\n{" }], "c": "Some(1)" } });
+    for name in ["auto", "json", "slog", "tracing"] {
+        let expected = outcome(name, format!("{record}\n{record}\n")).fields();
+        for log in [
+            format!("{record:#}\n{record:#}\n"),
+            format!("{record:#}{record:#}").replace('\n', "\r\n"),
+            format!("{record}\n\n{record:#}"),
+        ] {
+            assert_eq!(outcome(name, &log).fields(), expected, "{name}: {log}");
+        }
+    }
+}
+
+#[test]
+fn truncated_indented_object_is_torn_only_at_the_end_of_the_file() {
+    let record = "{\n  \"a\": 1\n}\n";
+    for length in 1..record.len() - 1 {
+        let log = format!("{record}{}", &record[..length]);
+        let read = outcome("auto", &log);
+        assert_eq!(read.places(), ["line 1"]);
+        assert_eq!(read.torn.unwrap(), "line 4");
+        outcome("auto", format!("{log}\n{record}{record}")).assert_error("not JSON");
+    }
+}
+
+#[test]
+fn truncated_json_line_is_not_taken_for_an_indented_object() {
+    let line = r#"{"a":{"b":1},"c":["d"]}"#;
+    for length in 1..line.len() {
+        for rest in ["", line] {
+            outcome("auto", format!("{}\n{rest}", &line[..length]))
+                .assert_error("line 1: the JSON object does not end on this line");
+        }
+    }
+}
+
+#[test]
 fn sequences_are_numbered_by_line_unless_records_share_one() {
     for (log, places) in [
         ("[\n{\"a\":1},\r\n\r\n {\"a\":\n2}]", ["line 2", "line 4"]),

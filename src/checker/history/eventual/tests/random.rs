@@ -303,7 +303,9 @@ fn linearizability_implies_eventual_consistency() {
             searched.verdict
         };
         assert_eq!(verdict, expected, "{}", context(seed, &case));
-        if verdict == Conformance::Conforms && checked.warnings.is_empty() {
+        let mut warnings = checked.warnings.iter();
+        let is_reordered = warnings.any(|warning| warning.contains("at equal times"));
+        if verdict == Conformance::Conforms && !is_reordered {
             linearizable += 1;
             let report = check(&history, model, case.options);
             let may_disagree = report.counts.unknown > 0

@@ -1,0 +1,96 @@
+//! Recognizes histories that conform only because they exercise nothing.
+
+use super::convergence::FinalReads;
+use super::operation::ANONYMOUS;
+use super::readings::Check;
+use super::values::{Function, is_mismatch, is_query, is_relevant};
+use super::{History, Limits, Operation, Outcome};
+
+pub(super) const NO_UPDATE: &str = "updates were attempted, but none is known to have succeeded, so only the initial value was checked";
+pub(super) const NO_ORDER: &str =
+    "all operations are invoked at the same time, so a stale read cannot be detected";
+
+/// The maximum number of operations that are taken for a deliberate race if they all begin at one time and end later.
+/// Beyond it, the recorder has more likely left the time of invocation unset.
+const MAX_RACE: usize = 8;
+
+/// Returns whether an operation whose function is not built in is an update, or shows the effect of one.
+pub(super) type ShowsUpdate<'a> = &'a dyn Fn(&Operation) -> bool;
+
+impl History {
+    /// Returns whether this conforming history has updates, but no evidence that any took effect.
+    pub(super) fn lacks_successful_update(
+        &self,
+        shows_update: ShowsUpdate<'_>,
+        limits: &Limits,
+        check: Check<'_>,
+    ) -> bool {
+        let mut attempts = Vec::new();
+        let mut custom_queries = Vec::new();
+        for (index, operation) in self.operations.iter().enumerate() {
+            match Function::of(operation) {
+                _ if is_query(operation) => {}
+                _ if operation.outcome != Outcome::Ok => attempts.push(index),
+                Some(Function::Cas) if is_mismatch(operation) => attempts.push(index),
+                None if !shows_update(operation) => {
+                    if !custom_queries.contains(&&operation.function) {
+                        custom_queries.push(&operation.function);
+                    }
+                }
+                _ => return false,
+            }
+        }
+        if attempts
+            .iter()
+            .all(|index| custom_queries.contains(&&self.operations[*index].function))
+        {
+            return false;
+        }
+        // An update with an unknown outcome has succeeded if a read cannot be explained without it.
+        attempts.retain(|index| self.operations[*index].outcome == Outcome::Info);
+        attempts.is_empty()
+            || self
+                .check_without(&attempts, limits, check)
+                .is_none_or(|report| report.violation.is_none())
+    }
+
+    /// Returns whether the times order no operations, although the order of some matters.
+    pub(super) fn lacks_order(&self, shows_update: ShowsUpdate<'_>) -> bool {
+        let mut time = None;
+        let mut count = 0;
+        let mut is_instant = true;
+        for operation in self
+            .operations
+            .iter()
+            .filter(|operation| is_relevant(operation))
+        {
+            let start = operation.invoked.position;
+            if *time.get_or_insert(start) != start {
+                return false;
+            }
+            count += 1;
+            is_instant &= operation.deadline().is_none_or(|end| end == start);
+        }
+        if !is_instant && count <= MAX_RACE {
+            return false;
+        }
+        FinalReads::new(self, true).keys.iter().any(|indices| {
+            let mut previous = None;
+            let mut has_update = false;
+            let mut is_ordered = true;
+            for operation in indices.iter().map(|index| &self.operations[*index]) {
+                if !is_relevant(operation) {
+                    continue;
+                }
+                has_update |= !is_query(operation)
+                    && (Function::of(operation).is_some() || shows_update(operation));
+                if let Some(process) = previous.replace(&operation.process) {
+                    // At equal times, the operations of one process are checked in the order of their records.
+                    is_ordered &=
+                        is_instant && *process == operation.process && process != ANONYMOUS;
+                }
+            }
+            has_update && !is_ordered
+        })
+    }
+}
