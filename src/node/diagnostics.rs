@@ -8,7 +8,7 @@ use std::time::Duration;
 use concord_checker::checker::{self, AuditReport, Bounds, Limits, Progress};
 use serde_json::json;
 
-use crate::audit::{self, Audit};
+use crate::audit::{self, Audit, IsRequired};
 use crate::growth::{self, Hint};
 use crate::table::{Step, Table};
 use crate::{Error, Scenario};
@@ -17,7 +17,7 @@ use crate::{Error, Scenario};
 const LONG_SEARCH: Duration = Duration::from_secs(5);
 /// The time limit of the audit during a search. The first steps of a node show most causes of nondeterminism.
 const EARLY_AUDIT_TIME: Duration = Duration::from_millis(200);
-/// The number of steps that it repeats in any case, because the start of a program may take all that time.
+/// The number of steps that it repeats while the search has time, because the start of a program may take all that time.
 const EARLY_AUDIT_STEPS: usize = 64;
 
 /// The kind of node that a message addresses.
@@ -93,25 +93,26 @@ impl Diagnostics {
     ///
     /// If an answer differs, or the node has misbehaved before. The table keeps the error.
     pub fn run_audit(&self, limits: &Limits) -> Result<Audit, Error> {
-        self.audit_at_least(0, limits)
+        self.audit_at_least(&|_| false, limits)
     }
 
-    fn audit_at_least(&self, min_steps: usize, limits: &Limits) -> Result<Audit, Error> {
+    fn audit_at_least(&self, is_required: IsRequired<'_>, limits: &Limits) -> Result<Audit, Error> {
         let mut audits = self.audits.lock().unwrap_or_else(PoisonError::into_inner);
         let traces = std::mem::take(&mut audits.traces);
         let is_current = |last: &Audit| traces.is_empty() && last.covers(&self.table);
         let audit = match audits.last.take().filter(is_current) {
             Some(last) => Ok(last),
-            None => audit::audit(self, traces, min_steps, limits),
+            None => audit::audit(self, traces, is_required, limits),
         };
         let audit = audit.inspect_err(|error| self.table.memo().error = Some(error.clone()))?;
         Ok(audits.last.insert(audit).clone())
     }
 
-    fn hint(&self, bounds: &Bounds) -> Option<Hint> {
+    fn hint(&self, bounds: &Bounds, timeout: Option<Duration>) -> Option<Hint> {
         let mut last = self.hint.lock().unwrap_or_else(PoisonError::into_inner);
         last.take_if(|(known, _)| known != bounds);
-        let (_, hint) = last.get_or_insert_with(|| (bounds.clone(), growth::hint(self, bounds)));
+        let (_, hint) =
+            last.get_or_insert_with(|| (bounds.clone(), growth::hint(self, bounds, timeout)));
         hint.clone()
     }
 }
@@ -131,7 +132,7 @@ impl checker::Diagnostics for Diagnostics {
         })
     }
 
-    fn audit_early(&self) {
+    fn audit_early(&self, has_stopped: &(dyn Fn() -> bool + Sync)) {
         if self.has_audited_early.swap(true, Ordering::Relaxed) {
             return;
         }
@@ -139,18 +140,19 @@ impl checker::Diagnostics for Diagnostics {
             timeout: Some(EARLY_AUDIT_TIME),
             ..Limits::default()
         };
+        let is_required = |step| step < EARLY_AUDIT_STEPS && !has_stopped();
         // The search may need no further step of the node, and so would not meet the error that the table keeps.
-        if let Err(error @ Error::Invalid(_)) = self.audit_at_least(EARLY_AUDIT_STEPS, &limits) {
+        if let Err(error @ Error::Invalid(_)) = self.audit_at_least(&is_required, &limits) {
             checker::abort_check(error);
         }
     }
 
-    fn growth(&self, bounds: &Bounds) -> Option<String> {
-        Some(self.hint(bounds)?.text)
+    fn growth(&self, bounds: &Bounds, timeout: Option<Duration>) -> Option<String> {
+        Some(self.hint(bounds, timeout)?.text)
     }
 
     fn early_growth(&self, bounds: &Bounds, progress: &Progress) -> Option<String> {
-        let hint = (progress.elapsed >= LONG_SEARCH).then(|| self.hint(bounds))??;
+        let hint = (progress.elapsed >= LONG_SEARCH).then(|| self.hint(bounds, None))??;
         (hint.is_endless).then(|| format!("this search may never end: {}", hint.text))
     }
 }

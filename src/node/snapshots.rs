@@ -3,6 +3,7 @@
 use std::fmt::Debug;
 use std::hash::Hash;
 
+use concord_checker::checker::{DropGuard, GuardedCache};
 use concord_checker::readable;
 use foldhash::fast::RandomState;
 use indexmap::IndexMap;
@@ -25,21 +26,28 @@ pub(crate) fn show<N: Debug>(node: &N) -> Json {
 }
 
 /// The distinct nodes so far, each with its readable form.
-pub(crate) struct Clones<N>(IndexMap<N, Json, RandomState>);
+pub(crate) struct Clones<N>(GuardedCache<IndexMap<DropGuard<N>, Json, RandomState>>);
 
 impl<N> Default for Clones<N> {
     fn default() -> Self {
-        Clones(IndexMap::default())
+        Clones(GuardedCache::default())
     }
 }
 
 impl<N: Clone + Eq + Hash + Debug + Send> Snapshots<N> for Clones<N> {
     fn save(&mut self, node: N, status: &mut Status) {
+        let node = DropGuard::new(node);
         let hash = stable_hash(&node);
-        let entry = self.0.entry(node);
-        let index = entry.index();
-        let state = entry.or_insert_with_key(show);
-        status.state = Some(state.clone());
+        // Both branches drop a node, so that a panic in its destructor fails every step that leads to this state.
+        let index = if let Some(index) = self.0.get_index_of(&node) {
+            drop(node.into_inner());
+            index
+        } else {
+            drop(N::clone(&node));
+            let state = show(&node);
+            self.0.insert_full(node, state).0
+        };
+        status.state = Some(self.0[index].clone());
         status.snapshot = Some(Snapshot { index, hash });
         status.key = None;
     }
@@ -47,6 +55,6 @@ impl<N: Clone + Eq + Hash + Debug + Send> Snapshots<N> for Clones<N> {
     fn restore(&self, status: &Status) -> N {
         let snapshot = status.snapshot.as_ref().expect("`save` sets it");
         let (node, _) = self.0.get_index(snapshot.index).expect("none is removed");
-        node.clone()
+        N::clone(node)
     }
 }

@@ -63,7 +63,7 @@ impl Path {
                 path.push(action, next);
             }
             for part in parts {
-                path.take(model, Action::Listed(part, 0)).then_some(())?;
+                path.take(model, Action::listed(part, 0)).then_some(())?;
             }
         }
         Some(path)

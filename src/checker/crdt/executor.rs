@@ -13,6 +13,7 @@ use std::slice;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use concord_search::drops::{DropGuard, GuardedCache, GuardedVec};
 use concord_search::invalid::refuse;
 use concord_search::panics::catch_panic;
 use foldhash::HashMap;
@@ -28,6 +29,7 @@ use super::{Replicated, diagnosis};
 const CONFIGURED: &str = "the bounds enable only inputs that have a callback";
 
 type Callback<F> = Option<Arc<F>>;
+type CachedExecutor = GuardedCache<Box<dyn Executor>>;
 
 /// The user's closures that were passed to a `Convergence`: the constructor, the sync callbacks and the specifications.
 #[expect(clippy::type_complexity, reason = "each signature occurs once")]
@@ -95,7 +97,7 @@ pub(super) trait Executor {
 
 thread_local! {
     /// This thread's executor, with the id of the [`Histories`] table that its caches refer to.
-    static CURRENT: RefCell<Option<(u64, Box<dyn Executor>)>> = const { RefCell::new(None) };
+    static CURRENT: RefCell<Option<(u64, CachedExecutor)>> = const { RefCell::new(None) };
 }
 
 /// Calls [`Executor::execute`] on this thread's executor.
@@ -106,7 +108,12 @@ pub(super) fn execute(
     repeats: usize,
 ) -> HistoryId {
     let current = CURRENT.take().filter(|(id, _)| *id == table.id);
-    let (_, mut executor) = current.unwrap_or_else(|| (table.id, Arc::clone(data_type).executor()));
+    let (_, mut executor) = current.unwrap_or_else(|| {
+        (
+            table.id,
+            GuardedCache::new(Arc::clone(data_type).executor()),
+        )
+    });
     let id = executor.execute(table, inputs, repeats);
     CURRENT.set(Some((table.id, executor)));
     id
@@ -144,9 +151,9 @@ struct TypedExecutor<R: Replicated> {
     /// The latest instance of each replica, with its history. An input that extends that history needs no replay.
     live: [Option<(HistoryId, Live<R>)>; super::bounds::MAX_REPLICAS],
     outputs: HashMap<HistoryId, Rc<Output<R>>>,
-    values: HashMap<ValueId, Rc<R::Value>>,
-    value_ids: HashMap<Rc<R::Value>, ValueId>,
-    op_texts: HashMap<Vec<R::Op>, Arc<[Arc<str>]>>,
+    values: HashMap<ValueId, Rc<DropGuard<R::Value>>>,
+    value_ids: HashMap<Rc<DropGuard<R::Value>>, ValueId>,
+    op_texts: HashMap<GuardedVec<R::Op>, Arc<[Arc<str>]>>,
     /// The last case that satisfied the specifications, with the set of those that constrained it. Consecutive steps
     /// often share a case.
     satisfying: (Case, u8),
@@ -164,9 +171,9 @@ struct Case {
 /// A replica instance, with its current value and its possible operations.
 struct Live<R: Replicated> {
     /// Boxed, because replays nest and a replica can be large.
-    replica: Box<R>,
-    value: R::Value,
-    ops: Vec<R::Op>,
+    replica: DropGuard<Box<R>>,
+    value: DropGuard<R::Value>,
+    ops: GuardedVec<R::Op>,
 }
 
 impl<R: Replicated> Live<R> {
@@ -177,15 +184,15 @@ impl<R: Replicated> Live<R> {
 
 /// The operation, message or request that a replica produced on an input.
 enum Output<R: Replicated> {
-    Operation(R::Op, Option<R::Message>),
-    Message(R::Message),
-    Request(Box<dyn Any>),
+    Operation(DropGuard<R::Op>, Option<DropGuard<R::Message>>),
+    Message(DropGuard<R::Message>),
+    Request(DropGuard<Box<dyn Any>>),
 }
 
 impl<R: Replicated> Output<R> {
     fn message(&self) -> Option<&R::Message> {
         match self {
-            Output::Operation(_, message) => message.as_ref(),
+            Output::Operation(_, message) => message.as_deref(),
             Output::Message(message) => Some(message),
             Output::Request(_) => None,
         }
@@ -196,7 +203,7 @@ struct Reaction<R: Replicated> {
     live: Live<R>,
     output: Option<Output<R>>,
     /// The other replica after a sync session, before its value is read.
-    peer: Option<Box<R>>,
+    peer: Option<DropGuard<Box<R>>>,
 }
 
 impl<R: Replicated> Executor for TypedExecutor<R> {
@@ -207,7 +214,7 @@ impl<R: Replicated> Executor for TypedExecutor<R> {
         let id = self.record(table, inputs, reaction);
         if let (Some(peer), Input::Session(before, initiates)) = (peer, inputs.last) {
             let inputs = table.extend(before, Input::Session(inputs.parent, !initiates));
-            let reaction = read(table, &inputs, peer).map(|live| Reaction {
+            let reaction = read(table, &inputs, peer.into_inner()).map(|live| Reaction {
                 live,
                 output: None,
                 peer: None,
@@ -251,10 +258,10 @@ impl<R: Replicated> TypedExecutor<R> {
             _ => {}
         }
         // A panic leaks the replicas: their destructors could panic again.
-        let mut replicas = ManuallyDrop::new((Some(replica), peer));
+        let mut replicas = ManuallyDrop::new((Some(replica.into_inner()), peer));
         let output = catch_panic(|| {
             let (replica, peer) = &mut *replicas;
-            let peer = peer.as_mut().map(|peer| &mut *peer.replica);
+            let peer = peer.as_mut().map(|peer| &mut **peer.replica);
             self.call(inputs.last, replica, &ops, received.as_deref(), peer)
                 .expect(CONFIGURED)
         })?;
@@ -283,7 +290,10 @@ impl<R: Replicated> TypedExecutor<R> {
         match (input, received) {
             (Input::Apply(index), _) => {
                 let op = ops.get(index as usize)?;
-                output = Some(Output::Operation(op.clone(), replica.apply(op)));
+                output = Some(Output::Operation(
+                    DropGuard::new(op.clone()),
+                    replica.apply(op).map(DropGuard::new),
+                ));
             }
             (Input::Receive(_), Some(received)) => {
                 if let Some(message) = received.message() {
@@ -291,17 +301,20 @@ impl<R: Replicated> TypedExecutor<R> {
                 }
             }
             (Input::SendState, _) => {
-                output = Some(Output::Message(callbacks.state.as_ref()?(replica)));
+                let state = callbacks.state.as_ref()?(replica);
+                output = Some(Output::Message(DropGuard::new(state)));
             }
             (Input::SendDelta(_), _) => {
-                output = Some(Output::Message(callbacks.delta.as_ref()?(replica, peer?)));
+                let delta = callbacks.delta.as_ref()?(replica, peer?);
+                output = Some(Output::Message(DropGuard::new(delta)));
             }
             (Input::Request, _) => {
-                output = Some(Output::Request(callbacks.request.as_ref()?(replica)));
+                let request = callbacks.request.as_ref()?(replica);
+                output = Some(Output::Request(DropGuard::new(request)));
             }
             (Input::Reply(_), Some(Output::Request(request))) => {
-                let reply = callbacks.reply.as_ref()?(replica, &**request);
-                output = Some(Output::Message(reply));
+                let reply = callbacks.reply.as_ref()?(replica, &***request);
+                output = Some(Output::Message(DropGuard::new(reply)));
             }
             (Input::Session(_, true), _) => callbacks.session.as_ref()?(replica, peer?),
             (Input::Session(_, false), _) => callbacks.session.as_ref()?(peer?, replica),
@@ -383,7 +396,7 @@ impl<R: Replicated> TypedExecutor<R> {
             differs(match value == table.text(id) {
                 false => format!("read {value}"),
                 true if has_message != history.has_message => "sent another message".to_owned(),
-                true => format!("offered other operations: {:?}", live.ops),
+                true => format!("offered other operations: {:?}", &*live.ops),
             });
         }
         if let Some(output) = output {
@@ -400,7 +413,7 @@ impl<R: Replicated> TypedExecutor<R> {
         Rc::clone(&self.outputs[&id])
     }
 
-    fn value(&mut self, table: &Histories, id: ValueId) -> Rc<R::Value> {
+    fn value(&mut self, table: &Histories, id: ValueId) -> Rc<DropGuard<R::Value>> {
         if let Some(value) = self.values.get(&id) {
             return Rc::clone(value);
         }
@@ -408,7 +421,7 @@ impl<R: Replicated> TypedExecutor<R> {
         self.remember(id, value)
     }
 
-    fn remember(&mut self, id: ValueId, value: R::Value) -> Rc<R::Value> {
+    fn remember(&mut self, id: ValueId, value: DropGuard<R::Value>) -> Rc<DropGuard<R::Value>> {
         let value = Rc::new(value);
         self.values.insert(id, Rc::clone(&value));
         self.value_ids.insert(Rc::clone(&value), id);
@@ -416,7 +429,12 @@ impl<R: Replicated> TypedExecutor<R> {
     }
 
     /// Returns the id of a value. Ids are valid on all threads, and only values that are equal by `==` share one.
-    fn intern(&mut self, table: &Histories, value: &R::Value, witness: HistoryId) -> ValueId {
+    fn intern(
+        &mut self,
+        table: &Histories,
+        value: &DropGuard<R::Value>,
+        witness: HistoryId,
+    ) -> ValueId {
         if let Some(id) = self.value_ids.get(value) {
             return *id;
         }
@@ -437,12 +455,12 @@ impl<R: Replicated> TypedExecutor<R> {
         }
     }
 
-    fn texts(&mut self, ops: &[R::Op]) -> Arc<[Arc<str>]> {
+    fn texts(&mut self, ops: &GuardedVec<R::Op>) -> Arc<[Arc<str>]> {
         if let Some(texts) = self.op_texts.get(ops) {
             return Arc::clone(texts);
         }
         let texts: Arc<[_]> = ops.iter().map(|op| format!("{op:?}").into()).collect();
-        self.op_texts.insert(ops.to_vec(), Arc::clone(&texts));
+        self.op_texts.insert(ops.clone(), Arc::clone(&texts));
         texts
     }
 
@@ -468,7 +486,7 @@ impl<R: Replicated> TypedExecutor<R> {
         let reads = Vec::from_iter(reads.map(|((visible, seen, _), value)| Read {
             visible: slice::from_ref(visible),
             seen: slice::from_ref(seen),
-            value: &**value,
+            value: &***value,
         }));
         let mut parts = Vec::new();
         for &id in &case.operations {
@@ -483,9 +501,9 @@ impl<R: Replicated> TypedExecutor<R> {
             };
             Some(Event {
                 replica: inputs.replica.into(),
-                op,
-                before: &**before,
-                after: &**after,
+                op: &**op,
+                before: &***before,
+                after: &***after,
                 id: table.operation(inputs).trailing_zeros() as usize,
                 seen: slice::from_ref(&table[inputs.parent].inputs.seen),
             })
@@ -548,9 +566,14 @@ fn read<R: Replicated>(
     let may_apply = (inputs.past.count_ones() as usize) < bounds.operations;
     let fresh = may_apply.then(|| bounds.fresh(inputs.replica, inputs.applied + 1));
     let ops = |fresh| replica.ops(fresh);
-    let (value, ops) = catch_panic(|| (replica.value(), fresh.map_or_else(Vec::new, ops)))?;
+    let (value, ops) = catch_panic(|| {
+        (
+            DropGuard::new(replica.value()),
+            GuardedVec(fresh.map_or_else(Vec::new, ops)),
+        )
+    })?;
     Ok(Live {
-        replica: ManuallyDrop::into_inner(replica),
+        replica: DropGuard::new(ManuallyDrop::into_inner(replica)),
         value,
         ops,
     })

@@ -244,7 +244,10 @@ impl Search<'_> {
             })?;
         }
         let memory = budget::memory(self.setting.limits);
-        while let Some((layer, is_whole)) = self.setting.next_layer(&mut self.explored) {
+        while let Some((layer, is_whole)) = self
+            .setting
+            .next_layer(&mut self.explored, self.model.frontier())
+        {
             let is_kept = is_whole && self.model.is_worth_keeping(layer.len(), memory);
             self.model.enter(layer.start, is_kept);
             self.explored.ancestry.index(&mut self.index);

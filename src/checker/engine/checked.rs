@@ -78,7 +78,7 @@ impl<M: Model> Checked<M> {
     /// Returns whether the search explored every reachable state, or a pair invariant covers them.
     #[must_use]
     pub fn is_complete(&self) -> bool {
-        self.summary.run.complete
+        self.summary.run.complete && !self.summary.notices.contains(&Notice::Decided)
     }
 
     /// Returns why the model could not be checked, such as a missing initial state. All verdicts are then unknown.
@@ -167,11 +167,12 @@ impl<M: Model> Checked<M> {
         (result.verdict == Verdict::Violated).then_some(found)
     }
 
-    /// Returns whether the search was complete, every property holds, and every `sometimes` was reached.
+    /// Returns whether no limit has ended the search, every property holds, and every `sometimes` was reached.
     #[must_use]
     pub fn holds(&self) -> bool {
         let mut verdicts = self.summary.properties.iter().map(|result| result.verdict);
-        self.is_complete() && verdicts.all(|v| matches!(v, Verdict::Holds | Verdict::Reached))
+        self.summary.run.complete
+            && verdicts.all(|v| matches!(v, Verdict::Holds | Verdict::Reached))
     }
 
     /// Returns whether any property is violated.
@@ -317,6 +318,7 @@ impl Display for Summary {
             Some(Stop::Memory) => Some("the memory limit"),
             Some(Stop::Interrupt) => Some("an interrupt"),
             None if is_simulation || self.run.is_by(Strategy::Pairs) => None,
+            None if self.notices.contains(&Notice::Decided) => None,
             None if has_failed => Some("a step that cannot be computed"),
             None if self.options.fails_fast && self.has(Verdict::Violated) => {
                 Some("the first violation")

@@ -29,7 +29,7 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Adds the notices of a diagnosis to the findings, or replaces them after a failed audit, unless the observer takes that over.
 pub(super) fn apply_diagnosis(
-    diagnosis: Diagnosis,
+    mut diagnosis: Diagnosis,
     model: &Description<'_>,
     plan: &Plan<'_>,
     mut findings: Findings,
@@ -53,6 +53,7 @@ pub(super) fn apply_diagnosis(
         }
     }
     let is_invalid = findings.error().is_some();
+    diagnosis.timeout = limits.timeout;
     let diagnosis = observer.defer(diagnosis).unwrap_or_default();
     let mut audits = diagnosis.audit(limits);
     if plan.backend.any(audits.is_err())? && audits.is_ok() {
@@ -126,9 +127,12 @@ impl<'a> LongSearchWatch<'a> {
 
     fn watch(&self, progress: &Progress) {
         if let Some(diagnostics) = &self.schema.diagnostics {
+            let clock = self.clock;
+            let has_stopped = || clock.stop().is_some();
             if self.may_audit
                 && progress.elapsed >= EARLY_AUDIT
-                && let Err(abort) = catch_unwind(AssertUnwindSafe(|| diagnostics.audit_early()))
+                && let Err(abort) =
+                    catch_unwind(AssertUnwindSafe(|| diagnostics.audit_early(&has_stopped)))
             {
                 // With several threads, the search runs on others than this one, and the unwinding waits for them.
                 self.clock.expire();

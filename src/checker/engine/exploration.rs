@@ -140,7 +140,7 @@ impl Exploration<'_> {
         let questions = (0..model.properties.len()).filter(is_liveness);
         let questions: Vec<_> = questions.map(|at| model.liveness(at)).collect();
         let signer = || model.signer(is_memoized);
-        let explored = match backend {
+        let mut explored = match backend {
             Backend::Memory => bfs::explore(states.frontier(), setting, None),
             Backend::Disk(disk) => {
                 let identity = identity(model, job);
@@ -160,6 +160,9 @@ impl Exploration<'_> {
             }
         };
         drop(states);
+        if let Some(answers) = &mut explored.early_answers {
+            return Ok((std::mem::take(answers), explored));
+        }
         // A partial graph may contain a violation too, but only the state limit cuts it reproducibly.
         let is_reproducible = explored.complete || explored.stop == Some(Stop::States);
         let answers = match explored.edges.is_some() && is_reproducible {

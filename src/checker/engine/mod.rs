@@ -4,6 +4,7 @@ pub(crate) mod backend;
 pub(crate) mod check;
 pub(crate) mod checked;
 mod diagnostics;
+mod early_end;
 mod exploration;
 pub(crate) mod findings;
 pub(crate) mod plan;

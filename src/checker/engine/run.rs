@@ -25,6 +25,7 @@ use concord_search::time::Deadline;
 
 use super::backend::Backend;
 use super::diagnostics::LongSearchWatch;
+use super::early_end::{EarlyEnd, only_seeks_examples};
 use super::exploration::explore;
 use super::findings::{Finding, Findings, Job, Outcome};
 use super::plan::pacing::{Paced, Pacer};
@@ -119,7 +120,7 @@ impl<'a> Search<'a> {
             let default = || Limits::default_memory(Disk::DEFAULT_MEMORY);
             limits.memory.get_or_insert_with(default);
         }
-        let clock = &Clock::until(&limits, self.deadline);
+        let clock = &Clock::until(&limits, self.deadline).for_search();
         let observer = &LongSearchWatch::new(self, model, backend, clock);
         let phases = Phases {
             search: Search {
@@ -309,7 +310,7 @@ impl Phases<'_> {
         let threads = self.search.limits.threads;
         let states = explored.states() + explored.ahead.states;
         let seconds = self.clock.elapsed().as_secs_f64();
-        let run = Run {
+        let mut run = Run {
             depth: explored.depth(),
             complete: explored.complete && stop.is_none(),
             peak_bytes: self.clock.memory().peak_bytes,
@@ -325,6 +326,13 @@ impl Phases<'_> {
         assurance.cut_transitions = explored.complete.then_some(explored.cut);
         assurance.warnings = vacuity::warnings(model, &explored, &run);
         assurance.restrictions = vacuity::restrictions(model, &run);
+        if explored.early_answers.is_some() {
+            self.search.observer.notice(&Notice::Decided);
+            explored.notices.push(Notice::Decided);
+            assurance.restrictions.push(Notice::Decided.to_string());
+            // No further state could change this pass. It is set after the warnings, which would need all states.
+            run.complete = only_seeks_examples(model);
+        }
         let has_diverged = properties
             .iter()
             .any(|p| p.why.as_deref() == Some(DIVERGED));
@@ -363,6 +371,7 @@ impl Phases<'_> {
         let goes_on = job.variant.is_none() && enough.is_empty();
         let speculation = &self.speculation;
         ThreadPool::run(limits.threads, observer, |pool, observer| {
+            let early_end = EarlyEnd::of(model, job, limits, backend, clock);
             let observer = &Paced {
                 observer,
                 pacer,
@@ -379,6 +388,11 @@ impl Phases<'_> {
                     if goes_on && model.options.beyond == BoundaryPolicy::Cut {
                         announce(model, job, explored, index, observer);
                     }
+                },
+                ends_early: &|explored, frontier| {
+                    early_end
+                        .as_ref()
+                        .is_some_and(|end| end.attempt(explored, frontier))
                 },
                 max_depth,
                 limits,

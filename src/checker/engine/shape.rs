@@ -26,6 +26,7 @@ fn search(model: &Description<'_>) -> String {
         fails_fast: false,
         stops_at_once: false,
         on_found: &|_, _| {},
+        ends_early: &|_, _| false,
         limits: &limits,
         clock: &clock,
         observer: &(),

@@ -13,6 +13,7 @@ use super::fairness::Instance;
 use super::fingerprint::Fingerprint;
 use super::frontier::{Frontier, LookaheadResults, Steps};
 use super::limits::{Clock, Limits, Notice, Observer, Stop};
+use super::liveness::Answer;
 use super::notes::SharedNotes;
 use super::pool::ThreadPool;
 use super::predicates::PackedBits;
@@ -46,6 +47,8 @@ pub struct Explored {
     pub actions: Vec<u64>,
     /// Whether every reachable state was expanded.
     pub complete: bool,
+    /// The results of the liveness properties, if the search has ended because every property was decided.
+    pub early_answers: Option<Vec<Answer>>,
     pub stop: Option<Stop>,
     pub notices: Vec<Notice>,
 }
@@ -66,6 +69,7 @@ impl Explored {
             cut: 0,
             actions: vec![0; compiled.kinds],
             complete: false,
+            early_answers: None,
             stop: None,
             notices: Vec::new(),
         }
@@ -79,6 +83,11 @@ impl Explored {
     /// Returns the depth of the deepest state found.
     pub fn depth(&self) -> usize {
         self.layers.len().saturating_sub(1).max(self.ahead.depth)
+    }
+
+    /// Returns whether exactly the states of the last layer are unexpanded.
+    pub fn is_between_layers(&self) -> bool {
+        self.layers.last() == Some(&(self.ancestry.families() - 1))
     }
 
     /// Returns whether the state with this id is initial.
@@ -99,6 +108,8 @@ pub struct SearchContext<'a> {
     pub stops_at_once: bool,
     /// A callback that receives a property's index as soon as a state decides it.
     pub on_found: &'a dyn Fn(&Explored, usize),
+    /// Returns whether the search ends because every property is decided, and then sets [`Explored::early_answers`].
+    pub ends_early: &'a dyn Fn(&mut Explored, &mut dyn Frontier) -> bool,
     pub max_depth: Option<usize>,
     pub limits: &'a Limits,
     pub notes: &'a SharedNotes,
@@ -117,13 +128,18 @@ impl SearchContext<'_> {
     }
 
     /// Returns the ids of the states to expand next and whether they form a whole layer, or `None` if the search ends.
-    pub fn next_layer(&self, explored: &mut Explored) -> Option<(Range<u32>, bool)> {
+    pub fn next_layer(
+        &self,
+        explored: &mut Explored,
+        frontier: &mut dyn Frontier,
+    ) -> Option<(Range<u32>, bool)> {
         // The initial states form a family without a parent, so this is the id of the first unexpanded state.
         let first = explored.ancestry.families() - 1;
         let states = explored.states() as u32;
         let last = explored.layers.last().copied().unwrap_or(0);
         explored.complete = first == states;
-        let ends = explored.complete || (first == last && self.is_enough(explored));
+        let ends = explored.complete
+            || first == last && (self.is_enough(explored) || (self.ends_early)(explored, frontier));
         (!ends).then_some((
             first..if first < last { last } else { states },
             first == last,
@@ -200,6 +216,10 @@ impl Search<'_> {
                 if self.setting.stops_at_once && self.keep_first_violation() {
                     return Ok(());
                 }
+                if queue + self.next > 0 && (self.setting.ends_early)(&mut self.explored, frontier)
+                {
+                    return Ok(());
+                }
             }
         }
     }
@@ -230,6 +250,9 @@ impl Search<'_> {
         let mut inserted = self.insert(block).into_iter();
         for steps in block {
             let mut new = Vec::with_capacity(steps.places.len());
+            if let (Some(edges), None) = (&mut self.explored.edges, stop) {
+                stop = edges.reserve(steps.targets.len(), self.setting.clock).err();
+            }
             // After a limit, the remaining successors get no ids. Their empty lists make the frontier discard them.
             if stop.is_none() {
                 let first = self.explored.states();

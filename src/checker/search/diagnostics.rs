@@ -1,6 +1,7 @@
 //! The checks of a model that memoizes other code, which the search cannot see behind its table.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde_json::Value;
 
@@ -24,11 +25,11 @@ pub trait Diagnostics: Send + Sync {
     fn audit(&self, limits: &Limits) -> Result<AuditReport, String>;
 
     /// Repeats some of the steps so far while a search is running. If one gives another result, aborts the check
-    /// with that error.
-    fn audit_early(&self);
+    /// with that error. `has_stopped` returns whether a limit has ended the search.
+    fn audit_early(&self, has_stopped: &(dyn Fn() -> bool + Sync));
 
-    /// Returns a hint for a search under these bounds that a limit has ended.
-    fn growth(&self, bounds: &Bounds) -> Option<String>;
+    /// Returns a hint for a search under these bounds that a limit has ended. It takes a fraction of the timeout.
+    fn growth(&self, bounds: &Bounds, timeout: Option<Duration>) -> Option<String>;
 
     /// Returns a hint if a running search has become large and seems endless.
     fn early_growth(&self, bounds: &Bounds, progress: &Progress) -> Option<String>;
@@ -52,6 +53,8 @@ pub struct Diagnosis {
     pub sources: Vec<Arc<dyn Diagnostics>>,
     /// The bounds of the run, if a limit has ended it.
     pub unfinished: Option<Bounds>,
+    /// The timeout of the run.
+    pub timeout: Option<Duration>,
 }
 
 impl Diagnosis {
@@ -85,7 +88,10 @@ impl Diagnosis {
     /// Returns a [`Notice::Growth`] if the run has not finished.
     #[must_use]
     pub fn growth(&self) -> Option<Notice> {
-        let hint = self.sources.last()?.growth(self.unfinished.as_ref()?);
+        let hint = self
+            .sources
+            .last()?
+            .growth(self.unfinished.as_ref()?, self.timeout);
         hint.map(Notice::Growth)
     }
 }

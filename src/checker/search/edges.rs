@@ -2,6 +2,8 @@
 
 use std::iter::FusedIterator;
 
+use super::limits::{Clock, Stop};
+
 /// A transition of the state graph.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Edge {
@@ -21,6 +23,8 @@ pub struct Edges {
 }
 
 const SPAN: usize = 64;
+/// The maximum size of an encoded edge.
+const MAX_EDGE_BYTES: usize = 10;
 
 impl Default for Edges {
     fn default() -> Self {
@@ -41,6 +45,11 @@ impl Edges {
     /// Returns the memory use in bytes.
     pub fn bytes(&self) -> usize {
         self.bytes.len() + size_of_val(&*self.starts)
+    }
+
+    /// Makes room for this number of edges. They can be most of a search's memory, so no margin covers their doubling.
+    pub(crate) fn reserve(&mut self, edges: usize, clock: &Clock<'_>) -> Result<(), Stop> {
+        clock.reserve(&mut self.bytes, edges * MAX_EDGE_BYTES)
     }
 
     /// Appends the outgoing transitions of the next state, in id order.

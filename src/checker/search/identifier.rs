@@ -15,6 +15,7 @@ use std::sync::{OnceLock, PoisonError, RwLock};
 use foldhash::HashMap;
 
 use super::defects::{Defect, has};
+use super::drops::{DropGuard, GuardedCache};
 use super::fingerprint::{Fingerprint, Hashing};
 use super::invalid::refuse;
 
@@ -39,11 +40,13 @@ pub struct Identifier {
     is_shared: bool,
     /// The sampling mask: a fingerprint is in the sample if it has none of these bits.
     mask: AtomicU64,
-    kept: RwLock<HashMap<Fingerprint, Box<dyn StoredValue>>>,
+    kept: GuardedCache<RwLock<HashMap<Fingerprint, Stored>>>,
     /// The number of values stored so far, including those later dropped from the sample.
     count: AtomicUsize,
     collision: OnceLock<String>,
 }
+
+type Stored = DropGuard<Box<dyn StoredValue>>;
 
 trait StoredValue: Any + Debug + Send + Sync {
     fn copy(&self) -> Box<dyn StoredValue>;
@@ -151,7 +154,7 @@ impl Identifier {
         loop {
             let table = self.kept.read().unwrap_or_else(PoisonError::into_inner);
             while let Some(kept) = table.get(&fingerprint) {
-                if value.equals(&**kept) {
+                if value.equals(&***kept) {
                     return fingerprint;
                 }
                 self.collide(kept, value);
@@ -161,14 +164,14 @@ impl Identifier {
             // `insert` needs the write lock. If another thread takes the fingerprint in between, the next round
             // compares with that thread's value.
             drop(table);
-            if self.insert(fingerprint, value.keep()) {
+            if self.insert(fingerprint, DropGuard::new(value.keep())) {
                 return fingerprint;
             }
         }
     }
 
     /// Stores a value under a fingerprint. Returns false if another thread took the fingerprint first.
-    fn insert(&self, fingerprint: Fingerprint, value: Box<dyn StoredValue>) -> bool {
+    fn insert(&self, fingerprint: Fingerprint, value: Stored) -> bool {
         let mut table = self.kept.write().unwrap_or_else(PoisonError::into_inner);
         let Entry::Vacant(entry) = table.entry(fingerprint) else {
             return false;
@@ -181,7 +184,9 @@ impl Identifier {
             if self.mask.swap(mask, Ordering::Relaxed) != mask {
                 // Left in place, the remaining values would keep the allocator from reusing the pages of the others.
                 let sample = table.iter().filter(|(it, _)| it.low & mask == 0);
-                *table = sample.map(|(it, value)| (*it, (**value).copy())).collect();
+                *table = sample
+                    .map(|(it, value)| (*it, DropGuard::new((***value).copy())))
+                    .collect();
             }
         }
         true

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::assurance::Assurance;
 use super::diagnostics::{AuditReport, Diagnosis};
-use super::memory::{Memory, has_address_space_limit};
+use super::memory::{Memory, Workload, has_address_space_limit};
 use super::progress::Estimate;
 use super::sampling::FindingGroup;
 use super::time::Deadline;
@@ -57,7 +57,7 @@ pub enum Stop {
     States,
     /// [`Limits::timeout`] expired.
     Time,
-    /// [`Limits::memory`] was reached, a log or a history has reached the limit of `ulimit -v`, or a search on disk
+    /// [`Limits::memory`] was reached, the process has reached the limit of `ulimit -v`, or a search on disk
     /// failed as a [`Notice`] describes.
     Memory,
     /// [`Limits::interrupt`] was set.
@@ -114,6 +114,8 @@ pub enum Notice {
     Violated(Provisional),
     /// A search without a limit has been running for long.
     Running(Progress),
+    /// A large search has ended before its last state, because every property was decided.
+    Decided,
 }
 
 /// A confirmed counterexample of a run that has not ended.
@@ -157,6 +159,9 @@ impl fmt::Display for Notice {
                 progress.depth,
                 progress.queue
             ),
+            Notice::Decided => {
+                f.write_str("the search ended early, because every property was decided")
+            }
             Notice::Audit(audit) => f.write_str(&audit.text),
             Notice::Invalid(why) => write!(f, "error: {why}"),
             Notice::Reason { property, why } => write!(f, "{property}: {why}"),
@@ -215,13 +220,19 @@ impl<'a> Clock<'a> {
     }
 
     /// Starts measuring work on a log or a history against its limits and that of the address space.
-    ///
-    /// Searches of a model ignore the latter: glibc maps 64 MB for each of their threads, so that a small search would
-    /// seem to have no room.
     pub fn for_input(limits: &'a Limits) -> Self {
-        let clock = Clock::start(limits);
-        clock.memory().heeds_address_space = has_address_space_limit();
-        clock
+        Clock::start(limits).heeding_address_space(Workload::Input)
+    }
+
+    /// Makes the limit of the address space apply to a search too.
+    #[must_use]
+    pub fn for_search(self) -> Self {
+        self.heeding_address_space(Workload::Search)
+    }
+
+    fn heeding_address_space(self, workload: Workload) -> Self {
+        self.memory().workload = has_address_space_limit().then_some(workload);
+        self
     }
 
     /// Starts measuring a search against its limits and the end of its stage.

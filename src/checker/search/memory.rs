@@ -14,6 +14,8 @@ const LOOK_EVERY: Duration = Duration::from_millis(2);
 /// The memory, in bytes, that stays free below a limit of the system for the allocations between two measurements.
 const MARGIN: usize = 16 << 20;
 
+const DATA_LIMIT: &str = "data size limit (`ulimit -d`)";
+
 static SYSTEM_LIMITS: LazyLock<SystemLimits> = LazyLock::new(|| SystemLimits::read(Path::new("/")));
 
 impl Limits {
@@ -41,6 +43,14 @@ struct SystemLimits {
     baseline: usize,
 }
 
+/// The kind of work, which determines the room that it needs below a limit of the system.
+#[derive(Clone, Copy)]
+pub(crate) enum Workload {
+    /// Reading or checking a log or a history.
+    Input,
+    Search,
+}
+
 /// The memory of the process, in bytes.
 #[derive(Clone, Copy, Default)]
 struct Usage {
@@ -63,7 +73,7 @@ impl SystemLimits {
         let table = fs::read_to_string(root.join("proc/self/limits")).unwrap_or_default();
         let rows = [
             ("Max address space", "address space limit (`ulimit -v`)"),
-            ("Max data size", "data size limit (`ulimit -d`)"),
+            ("Max data size", DATA_LIMIT),
         ];
         let limits = rows.into_iter().filter_map(|(row, name)| {
             let soft_limit = table.split_once(row)?.1.split_whitespace().next()?;
@@ -77,12 +87,23 @@ impl SystemLimits {
     }
 
     /// Returns the limit on the address space if it leaves no room for `more` bytes.
-    fn exceeded_address_space(&self, usage: Usage, more: usize) -> Option<(usize, &'static str)> {
+    fn exceeded_address_space(
+        &self,
+        usage: Usage,
+        more: usize,
+        workload: Workload,
+    ) -> Option<(usize, &'static str)> {
         // One failed allocation aborts the process, and a table that doubles is mapped long before it is resident.
         let data = usage.resident.saturating_sub(self.baseline);
-        let needed = more.saturating_add(data / 2 + MARGIN);
-        self.address_space.filter(|(limit, _)| {
-            let unmapped = limit.saturating_sub(usage.mapped);
+        let needed = more.saturating_add(match workload {
+            Workload::Input => data / 2 + MARGIN,
+            // The visited set doubles in shards. A small search must fit even if its threads have mapped most of the
+            // space, as glibc does with 64 MB for each.
+            Workload::Search => data / 3 + MARGIN.min(data),
+        });
+        self.address_space.filter(|(limit, name)| {
+            let writable = (*name == DATA_LIMIT).then(writable_bytes).flatten();
+            let unmapped = limit.saturating_sub(writable.unwrap_or(usage.mapped));
             needed > unmapped && !has_mapped_room(needed - unmapped)
         })
     }
@@ -104,7 +125,7 @@ impl SystemLimits {
     fn check_room(&self, usage: Usage, more: usize, max_memory: Option<usize>) -> io::Result<()> {
         let exceeded = self
             .exceeded_cgroup(usage, more, max_memory)
-            .or_else(|| self.exceeded_address_space(usage, more));
+            .or_else(|| self.exceeded_address_space(usage, more, Workload::Input));
         let Some((limit, name)) = exceeded else {
             return Ok(());
         };
@@ -123,6 +144,21 @@ fn has_mapped_room(bytes: usize) -> bool {
     // The compiler may remove an unused allocation.
     hint::black_box(&mut probe);
     is_reserved && Usage::measure().mapped <= mapped
+}
+
+/// Returns the size of the mappings that count towards `ulimit -d`.
+fn writable_bytes() -> Option<usize> {
+    let status = fs::read_to_string("/proc/self/status").ok()?;
+    let kibibytes = status.split_once("VmData:")?.1.split_whitespace().next()?;
+    kibibytes.parse::<usize>().ok()?.checked_mul(1024)
+}
+
+/// Lowers a memory budget, in bytes, to fit `ulimit`. A search on disk maps about twice as much as it uses.
+pub(crate) fn within_address_space(memory: usize) -> usize {
+    match SYSTEM_LIMITS.address_space {
+        Some((limit, _)) if memory > limit / 2 => limit / 4,
+        _ => memory,
+    }
 }
 
 /// Returns whether `ulimit` limits the process's memory.
@@ -145,8 +181,8 @@ pub fn check_room(more: usize, max_memory: Option<usize>) -> io::Result<()> {
 /// Watches the memory of the process.
 pub struct Memory {
     most: Option<usize>,
-    /// Whether the limit on the address space applies too.
-    pub(crate) heeds_address_space: bool,
+    /// The kind of work, if the limit on the address space applies to it.
+    pub(crate) workload: Option<Workload>,
     looked: Option<Instant>,
     /// The process's memory use at the last measurement.
     bytes: usize,
@@ -170,7 +206,7 @@ impl Memory {
     pub(crate) fn limited(most: Option<usize>) -> Self {
         Memory {
             most,
-            heeds_address_space: false,
+            workload: None,
             looked: None,
             bytes: 0,
             growth: 0,
@@ -201,8 +237,8 @@ impl Memory {
 
     /// Returns whether the process exceeds its memory limit now. For searches that spill, whose tables stop growing.
     pub fn is_exceeded(&mut self) -> bool {
-        let bytes = self.look();
-        self.exceeds(bytes)
+        let usage = self.measure();
+        self.exceeds(usage.resident) || self.lacks_address_space(usage, 0)
     }
 
     fn exceeds(&mut self, bytes: usize) -> bool {
@@ -248,10 +284,15 @@ impl Memory {
         self.bytes = bytes;
         // A table that doubles adds twice what it added before.
         let next = bytes.saturating_add(2 * self.growth).saturating_add(more);
-        let is_exceeded = self.exceeds(next)
-            || self.heeds_address_space
-                && SYSTEM_LIMITS.exceeded_address_space(usage, more).is_some();
-        is_exceeded.then_some(Stop::Memory)
+        (self.exceeds(next) || self.lacks_address_space(usage, more)).then_some(Stop::Memory)
+    }
+
+    fn lacks_address_space(&self, usage: Usage, more: usize) -> bool {
+        self.workload.is_some_and(|workload| {
+            SYSTEM_LIMITS
+                .exceeded_address_space(usage, more, workload)
+                .is_some()
+        })
     }
 }
 

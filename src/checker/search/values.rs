@@ -196,13 +196,15 @@ fn expand<M: StateSpace>(
     let (calls, expanded, recent) = (worker.calls, worker.expanded, &mut worker.recent);
     let mut batch = Batch::default();
     for (at, state) in states.into_iter().enumerate() {
-        if at % TURNS == 0 {
+        let repeats = audit::repeats(calls + at + steps.kinds.len(), expanded + at);
+        // The repeats of one early state cost as much as a whole turn.
+        if at % TURNS == 0 || repeats > 1 {
             steps.stop = clock.stop_growing();
             if steps.stop.is_some() {
                 break;
             }
         }
-        if let repeats @ 1.. = audit::repeats(calls + at + steps.kinds.len(), expanded + at) {
+        if repeats > 0 {
             space.audit(&state, repeats);
         }
         let before = steps.kinds.len();

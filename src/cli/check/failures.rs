@@ -296,6 +296,7 @@ pub(super) fn stop_reason(check: &Check, done: &Finished) -> String {
         Some(Stop::States) => "the checker's maximum number of states",
         Some(Stop::Time) => "--timeout",
         Some(Stop::Memory) if check.disk().is_some() => "--memory or the disk",
+        Some(Stop::Memory) if check.memory.is_none() => "the available memory (see `ulimit`)",
         Some(Stop::Memory) => "--memory",
         Some(Stop::Interrupt) => "an interrupt",
         None if run.is_by(Strategy::Simulation) => "the number of walks",

@@ -9,7 +9,7 @@ use std::panic::resume_unwind;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use concord_checker::checker::{Limits, Workers, stopwatch};
 use concord_checker::readable::{counted, sorted_by_key};
@@ -49,6 +49,9 @@ const REPETITIONS: usize = 25;
 /// The field of a snapshot that lists the objects that it holds twice. It is not compared, because a live node may also
 /// share constants that a restored one has copies of.
 const SHARED: &str = "$shared";
+
+/// Returns whether the step with this index is repeated even after the timeout.
+pub(crate) type IsRequired<'a> = &'a (dyn Fn(usize) -> bool + Sync);
 
 /// The statistics of a determinism audit in which every repeated step gave its original answer.
 #[derive(Clone, Default, Serialize)]
@@ -122,11 +125,11 @@ impl Display for Audit {
 }
 
 /// Repeats the steps of counterexamples, and then the other memoized steps within the timeout of `limits`. That timeout
-/// does not apply to the first `min_steps` steps.
+/// does not apply to the required steps.
 pub(crate) fn audit(
     node: &Diagnostics,
     mut traces: Vec<Vec<Step>>,
-    min_steps: usize,
+    is_required: IsRequired<'_>,
     limits: &Limits,
 ) -> Result<Audit, Error> {
     let error = node.table.error();
@@ -141,7 +144,7 @@ pub(crate) fn audit(
         Some(error) => return Err(error.clone()),
     }
     // Thread-local state then differs from that of the search, as the state of a second process does.
-    let audit = on_new_thread(|| repeat_all(node, &traces, min_steps, limits))?;
+    let audit = on_new_thread(|| repeat_all(node, &traces, is_required, limits))?;
     error.map_or(Ok(audit), Err)
 }
 
@@ -158,7 +161,7 @@ fn on_new_thread<T: Send>(run: impl FnOnce() -> Result<T, Error> + Send) -> Resu
 fn repeat_all(
     node: &Diagnostics,
     traces: &[Vec<Step>],
-    min_steps: usize,
+    is_required: IsRequired<'_>,
     limits: &Limits,
 ) -> Result<Audit, Error> {
     let memo = node.table.memo();
@@ -184,14 +187,23 @@ fn repeat_all(
         is_fifo: node.scenario.is_fifo(),
         incoming: HashMap::default(),
         random: ChaCha8Rng::seed_from_u64(0),
+        has_skipped_history: false,
     };
     for (step, reaction) in &reactions {
         if let Some(after) = &reaction.after {
             auditor.incoming.entry(after).or_default().push(step);
         }
     }
-    // No limit applies to the steps of a counterexample, so that a reported violation is one of the live node.
+    let _worker = Workers::one();
+    let stopwatch = stopwatch(limits.timeout);
+    // Unlike the default time, the user's timeout also limits the audit of counterexamples and of a single step.
+    let has_time_for = |work: Duration| {
+        limits
+            .timeout
+            .is_none_or(|timeout| !stopwatch.has_reached(timeout.saturating_sub(work)))
+    };
     let mut steps = IndexSet::<_, RandomState>::default();
+    let mut overdue: Vec<Vec<&Step>> = Vec::new();
     for trace in traces {
         let mut histories: HashMap<&NodeState, Vec<&Step>> = HashMap::default();
         for (step, reaction) in trace
@@ -207,11 +219,20 @@ fn repeat_all(
             } else {
                 1
             };
-            for _ in 0..rounds {
-                auditor.repeat(&history)?;
+            for round in 0..rounds {
+                if has_time_for(Duration::ZERO) {
+                    auditor.repeat(&history)?;
+                } else if is_new && round == 0 {
+                    overdue.retain(|prefix| !history.starts_with(prefix));
+                    overdue.push(history.clone());
+                }
             }
             histories.extend(reaction.after.as_ref().map(|after| (after, history)));
         }
+    }
+    // A counterexample is replayed once even after the timeout, so that a reported violation is one of the live node.
+    for history in &overdue {
+        auditor.repeat(history)?;
     }
     let traced = steps.len();
     let mut others = Vec::from_iter(reactions.keys());
@@ -220,8 +241,6 @@ fn repeat_all(
     }
     steps.extend(others);
     steps.truncate(node.max_audited.max(traced));
-    let _worker = Workers::one();
-    let stopwatch = stopwatch(limits.timeout);
     let timeout = limits.timeout.unwrap_or(DEFAULT_TIMEOUT);
     let is_interrupted = || (limits.interrupt.iter()).any(|flag| flag.load(Ordering::Relaxed));
     let is_within = |limit| !is_interrupted() && !stopwatch.has_reached(limit);
@@ -241,19 +260,22 @@ fn repeat_all(
         audit.repeated_evaluations += 1;
     }
     for step in &steps {
-        let is_due = audit.repeated < traced || audit.repeated < min_steps && !is_interrupted();
+        let index = audit.repeated;
+        let fits = |work| is_required(index) || has_time_for(work);
+        let is_due = is_required(index) || index < traced && has_time_for(Duration::ZERO);
         if !is_due && !is_within(timeout) {
             break;
         }
-        audit.after_other_histories += usize::from(auditor.audit(step)? > 1);
+        audit.after_other_histories += usize::from(auditor.audit(step, &fits)? > 1);
         audit.repeated += 1;
     }
-    audit.cut_short = audit.repeated < steps.len()
+    audit.cut_short = auditor.has_skipped_history
+        || audit.repeated < steps.len()
         || audit.repeated_evaluations < evaluations.len().min(node.max_audited);
     let rounds = (MIN_STEPS / steps.len().max(1)).min(MAX_ROUNDS);
     let further = (1..rounds).flat_map(|_| &steps);
     for step in further.take_while(|_| is_within(timeout)) {
-        auditor.audit(step)?;
+        auditor.audit(step, &has_time_for)?;
     }
     Ok(audit)
 }
@@ -271,19 +293,35 @@ struct Auditor<'a> {
     /// The known steps that lead to each node state, in the order of discovery.
     incoming: HashMap<&'a NodeState, Vec<&'a Step>>,
     random: ChaCha8Rng,
+    /// Whether the time did not suffice for some history of a repeated step.
+    has_skipped_history: bool,
 }
 
 impl<'a> Auditor<'a> {
-    /// Repeats a step after its first history and after random others. Returns the number of distinct histories.
-    fn audit(&mut self, step: &'a Step) -> Result<usize, Error> {
+    /// Repeats a step after its first history and after the random others for which there is time. Returns the number
+    /// of those histories.
+    fn audit(
+        &mut self,
+        step: &'a Step,
+        has_time_for: &dyn Fn(Duration) -> bool,
+    ) -> Result<usize, Error> {
         let mut histories = vec![step.history()];
         let long = self.is_rust.then_some(MAX_LONG_DETOUR);
         for max_detour in [MAX_DETOUR; OTHER_HISTORIES].into_iter().chain(long) {
             let other = self.other_history(step, max_detour);
             histories.extend((!histories.contains(&other)).then_some(other));
         }
-        for history in &histories {
+        let started = Instant::now();
+        let mut replayed = 0;
+        for (index, history) in histories.iter().enumerate() {
+            let length = history.len() as u32;
+            // A replay cannot be stopped, so its duration is estimated from the earlier ones.
+            if index > 0 && !has_time_for(started.elapsed() / replayed * length) {
+                self.has_skipped_history = true;
+                return Ok(index);
+            }
             self.repeat(history)?;
+            replayed += length;
         }
         Ok(histories.len())
     }

@@ -7,6 +7,7 @@ pub(crate) mod probe;
 
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::time::{Duration, Instant};
 
 use concord_checker::checker::Bounds;
 use concord_checker::cluster::letter;
@@ -34,10 +35,15 @@ pub(crate) struct Hint {
 }
 
 /// Returns the hint for the cluster of a node, unless the node fails on the way.
-pub(crate) fn hint(node: &Diagnostics, bounds: &Bounds) -> Option<Hint> {
+pub(crate) fn hint(node: &Diagnostics, bounds: &Bounds, timeout: Option<Duration>) -> Option<Hint> {
     // The model of a CRDT has no network, and is finite.
     bounds.get("network")?;
-    let analysis = Analysis { node, bounds };
+    let deadline = timeout.and_then(probe::common_deadline);
+    let analysis = Analysis {
+        node,
+        bounds,
+        deadline,
+    };
     let probe = analysis.probe(&node.scenario)?;
     let mut text = match probe.growing() {
         Some(_) => analysis.endless(&probe),
@@ -64,6 +70,8 @@ pub(crate) fn hint(node: &Diagnostics, bounds: &Bounds) -> Option<Hint> {
 struct Analysis<'a> {
     node: &'a Diagnostics,
     bounds: &'a Bounds,
+    /// The end of all probes, if the check has a timeout.
+    deadline: Option<Instant>,
 }
 
 impl Analysis<'_> {
@@ -72,7 +80,7 @@ impl Analysis<'_> {
         let table = (*self.node.new_table)().ok()?;
         let features = Features::of(&table, scenario).ok()?;
         let model = properties::bounded_model(&table, scenario, &features, self.bounds);
-        catch_unwind(AssertUnwindSafe(|| Probe::run(model))).ok()
+        catch_unwind(AssertUnwindSafe(|| Probe::run(model, self.deadline))).ok()
     }
 
     /// Bounds the timers that feed the growth, one by one, until it ends or no timer is left.

@@ -53,6 +53,13 @@ pub fn set_probe_timeout(timeout: Duration) {
     TIMEOUT.set(timeout);
 }
 
+/// Returns the end of all probes for the hint of a check with this timeout, which has usually expired.
+pub(super) fn common_deadline(timeout: Duration) -> Option<Instant> {
+    // A shorter probe would find nothing.
+    let min_time = TIMEOUT.get() / 3;
+    Instant::now().checked_add(min_time.max(timeout / 4))
+}
+
 /// A state that a walk has reached.
 struct Visit {
     state: State<Adapter>,
@@ -101,14 +108,15 @@ pub(super) struct Probe {
 }
 
 impl Probe {
-    pub(super) fn run(model: Model) -> Self {
+    pub(super) fn run(model: Model, common_deadline: Option<Instant>) -> Self {
+        let deadline = Instant::now() + TIMEOUT.get();
         let mut probe = Probe {
             model,
             tracks: BTreeMap::new(),
             durations: BTreeMap::new(),
             is_cut_short: false,
             steps: 0,
-            deadline: Instant::now() + TIMEOUT.get(),
+            deadline: common_deadline.map_or(deadline, |common| common.min(deadline)),
             visits: Vec::new(),
             origins: HashMap::default(),
             measured: HashSet::default(),

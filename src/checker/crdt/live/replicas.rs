@@ -6,6 +6,7 @@ use std::hash::{BuildHasher, Hash};
 use std::rc::Rc;
 use std::sync::Arc;
 
+use concord_search::drops::{DropGuard, GuardedVec};
 use concord_search::simulator::{EventKind, Shape};
 use foldhash::HashSet;
 use foldhash::quality::FixedState;
@@ -20,7 +21,7 @@ pub(super) const PROBES: [char; 2] = ['+', '#'];
 
 const CONFIGURED: &str = "only inputs that have a callback are enabled";
 
-/// An operation, a message or a request.
+/// An operation, a message or a request, in a [`DropGuard`].
 pub(super) type Payload = Rc<dyn Any>;
 
 /// A value that a replica has read.
@@ -29,9 +30,9 @@ pub(in crate::crdt) trait Value: Any + Debug {
     fn hash_value(&self) -> u64;
 }
 
-impl<T: Any + Debug + Eq + Hash> Value for T {
+impl<T: Any + Debug + Eq + Hash> Value for DropGuard<T> {
     fn equals(&self, other: &dyn Value) -> bool {
-        self == get::<T>(other)
+        **self == *get::<T>(other)
     }
 
     fn hash_value(&self) -> u64 {
@@ -92,8 +93,8 @@ pub(in crate::crdt) trait Replicas {
 pub(in crate::crdt) struct TypedReplicas<R: Replicated> {
     callbacks: Arc<Callbacks<R>>,
     /// Boxed, because a replica can be large.
-    replicas: Vec<Option<Box<R>>>,
-    ops: Vec<R::Op>,
+    replicas: Vec<Option<DropGuard<Box<R>>>>,
+    ops: Vec<DropGuard<R::Op>>,
 }
 
 impl<R: Replicated> TypedReplicas<R> {
@@ -120,7 +121,7 @@ impl<R: Replicated + 'static> TypedReplicas<R> {
         received: &[&dyn Any],
     ) -> Option<Option<Payload>> {
         let callbacks = &*self.callbacks;
-        let sent = |message: R::Message| Some(Rc::new(message) as Payload);
+        let sent = |message: R::Message| Some(payload(message));
         if let Ok([Some(replica), Some(peer)]) = self.replicas.get_disjoint_mut([replica, peer]) {
             match kind {
                 EventKind::SendDelta => {
@@ -134,16 +135,22 @@ impl<R: Replicated + 'static> TypedReplicas<R> {
             }
         }
         let slot = &mut self.replicas[replica];
-        let replica = slot.as_deref_mut()?;
+        let replica = &mut **slot.as_deref_mut()?;
         let messages = received.iter().map(|message| get::<R::Message>(*message));
         match kind {
             EventKind::SendState => return Some(sent(callbacks.state.as_ref()?(replica))),
-            EventKind::Request => return Some(Some(callbacks.request.as_ref()?(replica).into())),
-            EventKind::Reply => return Some(sent(callbacks.reply.as_ref()?(replica, received[0]))),
+            EventKind::Request => return Some(Some(payload(callbacks.request.as_ref()?(replica)))),
+            EventKind::Reply => {
+                let request = get::<Box<dyn Any>>(received[0]);
+                return Some(sent(callbacks.reply.as_ref()?(replica, &**request)));
+            }
             EventKind::Commit => return Some(callbacks.commit.as_ref()?(replica).and_then(sent)),
             EventKind::Begin => callbacks.begin.as_ref()?(replica),
             EventKind::Collect => callbacks.collect.as_ref()?(replica),
-            EventKind::Reload => *slot = Some(Box::new(callbacks.reload.as_ref()?(*slot.take()?))),
+            EventKind::Reload => {
+                let reloaded = callbacks.reload.as_ref()?(*slot.take()?.into_inner());
+                *slot = Some(DropGuard::new(Box::new(reloaded)));
+            }
             EventKind::Batch if !received.is_empty() => {
                 replica.receive(&callbacks.batch.as_ref()?(&Vec::from_iter(messages)));
             }
@@ -156,14 +163,15 @@ impl<R: Replicated + 'static> TypedReplicas<R> {
 impl<R: Replicated + 'static> Replicas for TypedReplicas<R> {
     fn push(&mut self, count: u8) {
         let replica = (self.callbacks.new)(self.replicas.len(), count.into());
-        self.replicas.push(Some(Box::new(replica)));
+        self.replicas.push(Some(DropGuard::new(Box::new(replica))));
     }
 
     fn offer(&mut self, replica: u8, fresh: Option<char>) -> usize {
         let replica = self.replica(replica);
-        let mut ops = replica.ops(fresh.unwrap_or(PROBES[0]));
+        let offered = |fresh| replica.ops(fresh).into_iter().map(DropGuard::new);
+        let mut ops = Vec::from_iter(offered(fresh.unwrap_or(PROBES[0])));
         if fresh.is_none() {
-            let others = HashSet::from_iter(replica.ops(PROBES[1]));
+            let others = HashSet::from_iter(offered(PROBES[1]));
             ops.retain(|op| others.contains(op));
         }
         self.ops = ops;
@@ -179,14 +187,14 @@ impl<R: Replicated + 'static> Replicas for TypedReplicas<R> {
     }
 
     fn is_offered(&self, replica: u8, index: usize, probe: char) -> bool {
-        self.replica(replica).ops(probe).contains(&self.ops[index])
+        GuardedVec(self.replica(replica).ops(probe)).contains(&self.ops[index])
     }
 
     fn apply(&mut self, replica: u8, index: usize) -> (Payload, Option<Payload>) {
         let op = self.ops.swap_remove(index);
         let replica = self.replicas[usize::from(replica)].as_mut();
         let message = replica.expect("a panic ends the execution").apply(&op);
-        (Rc::new(op), message.map(|message| Rc::new(message) as _))
+        (Rc::new(op), message.map(payload))
     }
 
     fn call(
@@ -201,7 +209,7 @@ impl<R: Replicated + 'static> Replicas for TypedReplicas<R> {
     }
 
     fn read(&self, replica: u8) -> Box<dyn Value> {
-        Box::new(self.replica(replica).value())
+        Box::new(DropGuard::new(self.replica(replica).value()))
     }
 
     fn flush(&self, replica: u8) {
@@ -248,7 +256,11 @@ impl<R: Replicated + 'static> Replicas for TypedReplicas<R> {
     }
 }
 
+fn payload<T: 'static>(value: T) -> Payload {
+    Rc::new(DropGuard::new(value))
+}
+
 fn get<T: 'static>(value: &dyn Any) -> &T {
-    let value = value.downcast_ref();
+    let value = value.downcast_ref::<DropGuard<T>>();
     value.expect("values go back to the type that they came from")
 }

@@ -53,7 +53,7 @@ impl<'a> Pacer<'a> {
             prover,
             properties: properties.map(|property| property.doc.name).collect(),
             limits: search.limits,
-            clock: Clock::until(search.limits, search.deadline),
+            clock: Clock::until(search.limits, search.deadline).for_search(),
             max_time: time.map(|time| time / 2),
             is_forced,
             ends_early: model.options.fails_fast,

@@ -22,6 +22,8 @@ use crate::engine::findings::Job;
 /// would then cost more than the shrinking.
 const REPORT_DELAY: Duration = Duration::from_secs(1);
 
+const OUT_OF_TIME: &str = "the time has ended the shrinking, so a shorter counterexample may exist";
+
 /// The shrinking of one failure.
 pub(super) struct Shrinking<'a> {
     pub(super) model: &'a Description<'a>,
@@ -40,6 +42,16 @@ impl Shrinking<'_> {
     /// Returns the counterexample. Unwinds if the failure does not recur.
     pub(super) fn run(&self, observer: &dyn Observer) -> Saved {
         let FirstFailure { walk, witness } = self.failure;
+        // Without time for attempts, the recording is the only replay, and confirms the failure.
+        if walk.is_slow()
+            && self.deadline.has_passed()
+            && let Ok(saved) = catch_mistake(|| {
+                self.save(&isolated(|| self.confirmed(Some(walk.script_of(witness)))))
+            })
+        {
+            observer.notice(&Notice::Hint(OUT_OF_TIME.to_owned()));
+            return saved;
+        }
         let (running, ended) = mpsc::channel::<()>();
         let shrunk = thread::scope(|scope| {
             let shrinker = spawn(scope, move || {
@@ -69,8 +81,7 @@ impl Shrinking<'_> {
             Err(error) => refuse(error),
         };
         if !self.is_interrupted() && self.deadline.has_passed() {
-            let hint = "the time has ended the shrinking, so a shorter counterexample may exist";
-            observer.notice(&Notice::Hint(hint.to_owned()));
+            observer.notice(&Notice::Hint(OUT_OF_TIME.to_owned()));
         }
         self.save(&script)
     }

@@ -13,6 +13,7 @@ use crate::bfs::{Explored, SearchContext};
 use crate::frontier::NO_POSITION;
 use crate::limits::{Clock, Notice, Stop};
 use crate::liveness;
+use crate::memory::within_address_space;
 use crate::progress::ProgressReporter;
 use crate::signature::Signer;
 
@@ -41,7 +42,7 @@ pub fn explore(
     disk: &Disk,
     identity: &Identity,
 ) -> Result<Explored, SearchError> {
-    let memory = setting.limits.memory.unwrap_or(Disk::DEFAULT_MEMORY);
+    let memory = within_address_space(setting.limits.memory.unwrap_or(Disk::DEFAULT_MEMORY));
     let room = room(memory, setting.clock);
     let mut explored = Explored::new(setting.compiled);
     explored
@@ -125,7 +126,10 @@ impl Search<'_> {
             Some(standing) => self.resume(standing)?,
             None => self.begin()?,
         }
-        while let Some((layer, is_whole)) = self.setting.next_layer(&mut self.explored) {
+        while let Some((layer, is_whole)) = self
+            .setting
+            .next_layer(&mut self.explored, self.model.frontier())
+        {
             let may_keep = is_whole && layer.len() <= self.max_in_memory;
             let is_small = layer.len() <= self.memory / FOR_KEPT;
             let is_kept =

@@ -88,7 +88,8 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
     }
 
     /// Returns the number of speculative expansions allowed for each state that the breadth-first search needs. It is
-    /// zero for a small graph, after a violation, and once half of the time or memory limit is used.
+    /// zero for a small graph, after a violation, once every property is decided, and once half of the time or memory
+    /// limit is used.
     fn budget(&self, clock: &Clock<'_>) -> usize {
         let is_early = self.speculation.is_early;
         let min_states = if is_early {
@@ -96,7 +97,12 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
         } else {
             MIN_STATES
         };
-        if self.graph.len() <= min_states || self.is_violated() || clock.is_half_spent() {
+        let is_decided = self.open == 0 && !self.compiled.claims.is_empty();
+        if self.graph.len() <= min_states
+            || is_decided
+            || self.is_violated()
+            || clock.is_half_spent()
+        {
             return 0;
         }
         if is_early { BUDGET / 32 } else { BUDGET }
@@ -136,6 +142,10 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
         };
         let mut first_stop = None;
         for (stack, stop) in results {
+            // The leaves can be most of the search's memory, so no margin covers their doubling.
+            if leaves.try_reserve(stack.len()).is_err() {
+                return Some(Stop::Memory);
+            }
             leaves.extend(stack);
             first_stop = first_stop.or(stop);
         }

@@ -12,7 +12,7 @@ use crate::fairness::Instance;
 use crate::fingerprint::Fingerprint;
 use crate::frontier::{Detail, Frontier, PIECE, Steps};
 use crate::identifier::Identifier;
-use crate::limits::Clock;
+use crate::limits::{Clock, Stop};
 use crate::pool::ThreadPool;
 use crate::visited::Visited;
 
@@ -67,9 +67,13 @@ impl MemoizedModel<'_> {
     }
 
     /// Completes the lookups that missed while a chunk of states was expanded, by running the model.
-    fn complete(&mut self, expanded: &mut Expanded) {
-        let width = self.width;
-        self.learn(|machine| expanded.complete(machine, width));
+    fn complete(&mut self, expanded: &mut Expanded, clock: &Clock<'_>) -> Result<(), Stop> {
+        while let Err(missing) = expanded.complete(&self.machine, self.width) {
+            // One chunk can need thousands of steps of a slow node.
+            clock.check()?;
+            self.learner.learn(&missing, &mut self.machine);
+        }
+        Ok(())
     }
 
     pub(super) fn context(&mut self) -> Context<'_> {
@@ -135,7 +139,8 @@ impl<'a> Memoized<'a> {
             let (rows, bits) = (row.to_vec(), vec![0]);
             let batch = &mut self.workers[0].batch;
             expanded.expand(Piece { rows, bits }, &model.machine, model.width, batch);
-            model.complete(&mut expanded);
+            let width = model.width;
+            model.learn(|machine| expanded.complete(machine, width));
         } else {
             expanded.targets = model.learner.initial(&mut model.machine);
         }
@@ -205,6 +210,14 @@ impl<'a> Memoized<'a> {
     }
 }
 
+/// Returns the result of an expansion that a limit has prevented.
+fn stopped(stop: Stop) -> Vec<Steps> {
+    vec![Steps {
+        stop: Some(stop),
+        ..Steps::default()
+    }]
+}
+
 /// Appends states and their predicate values to a queue of fixed-size chunks, filling the last chunk first.
 pub(super) fn push(pieces: &mut VecDeque<Piece>, mut rows: &[u32], mut bits: &[u64], width: usize) {
     while !bits.is_empty() {
@@ -246,10 +259,7 @@ impl Frontier for Memoized<'_> {
 
     fn expand(&mut self, visited: &Visited, clock: &Clock<'_>) -> Vec<Steps> {
         if let Some(stop) = clock.stop() {
-            return vec![Steps {
-                stop: Some(stop),
-                ..Steps::default()
-            }];
+            return stopped(stop);
         }
         let count = match self.pool.threads() {
             1 => 1,
@@ -264,7 +274,10 @@ impl Frontier for Memoized<'_> {
                 into.expand(piece, machine, width, &mut worker.batch);
             });
         for piece in 0..count {
-            self.model.complete(&mut self.block[piece]);
+            if let Err(stop) = self.model.complete(&mut self.block[piece], clock) {
+                self.block.clear();
+                return stopped(stop);
+            }
             self.audit(piece);
         }
         let (context, detail) = (self.model.context(), self.detail);

@@ -13,6 +13,7 @@ use super::logged::{Candidates, LogLine};
 use super::schema::Schema;
 use super::{Breach, Description, Settings};
 use crate::disk::Reloading;
+use crate::drops::DropGuard;
 use crate::fairness::Instance;
 use crate::fingerprint::{Fingerprint, hash};
 use crate::frontier::{Detail, Frontier};
@@ -163,7 +164,7 @@ impl dyn AnyValue {
 #[derive(Clone)]
 pub enum State {
     /// A state within the model's boundary, with its cached hash.
-    Within(Arc<dyn AnyValue + Send + Sync>, u64),
+    Within(DropGuard<Arc<dyn AnyValue + Send + Sync>>, u64),
     /// Any state outside the model's boundary.
     Beyond,
     /// The result of a transition that panicked or was nondeterministic, with the reason.
@@ -173,13 +174,13 @@ pub enum State {
 impl State {
     pub(super) fn new<S: AnyValue + Hash + Send + Sync>(state: S) -> Self {
         let hash = hash(&state);
-        State::Within(Arc::new(state), hash)
+        State::Within(DropGuard::new(Arc::new(state)), hash)
     }
 
     /// Returns the model's state, or `None` for a pseudo-state.
     pub fn value(&self) -> Option<&dyn AnyValue> {
         match self {
-            State::Within(value, _) => Some(&**value),
+            State::Within(value, _) => Some(&***value),
             State::Beyond | State::Failed(_) => None,
         }
     }
@@ -226,17 +227,22 @@ impl Debug for State {
 #[derive(Clone)]
 pub enum Action {
     /// An action of the model, with its index in its state's action list.
-    Listed(Rc<dyn AnyValue>, u32),
+    Listed(DropGuard<Rc<dyn AnyValue>>, u32),
     Stutter,
     /// A pseudo-action for a state whose `actions` call panicked or was nondeterministic, with the reason.
     Fail(String),
 }
 
 impl Action {
+    /// Creates an action of the model, with its index in its state's action list.
+    pub fn listed(action: Rc<dyn AnyValue>, position: u32) -> Self {
+        Action::Listed(DropGuard::new(action), position)
+    }
+
     /// Returns the model's action, or `None` for a pseudo-action.
     pub fn value(&self) -> Option<&dyn AnyValue> {
         match self {
-            Action::Listed(value, _) => Some(&**value),
+            Action::Listed(value, _) => Some(&***value),
             Action::Stutter | Action::Fail(_) => None,
         }
     }

@@ -60,7 +60,7 @@ pub(crate) type LineConstraint<M, S = <M as Model>::State> =
     Arc<dyn Fn(&M, &LogLine<'_>, &S, &S) -> bool + Send + Sync>;
 
 pub(super) fn erase<A: AnyValue>(actions: Candidates<A>, position: u32) -> Candidates<Action> {
-    let erase = |(action, bound)| (Action::Listed(Rc::new(action), position), bound);
+    let erase = |(action, bound)| (Action::listed(Rc::new(action), position), bound);
     actions.into_iter().map(erase).collect()
 }
 

@@ -12,6 +12,7 @@ pub mod declared;
 mod definition;
 mod description;
 mod erased;
+mod guarded_space;
 mod kinds;
 pub mod logged;
 mod mark;

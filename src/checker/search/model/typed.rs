@@ -10,6 +10,7 @@ use stateright::Model;
 use super::declared::{Declared, Diagram, cloned};
 use super::definition::TransitionFn;
 use super::erased::AnyValue;
+use super::guarded_space::GuardedSpace;
 use super::kinds::variant_index;
 use super::logged::{self, CONSTRUCTED, Candidates, LogLine};
 use super::schema::Schema;
@@ -77,9 +78,25 @@ impl<M: Searchable> SearchCode<M> {
     #[inline(never)]
     pub fn typed() -> Self {
         let frontiers = Frontiers {
-            values: |space, pool, detail| Box::new(Replayed::new(space, pool, detail)),
+            values: |space, pool, detail| {
+                if const { needs_drop::<(M::State, M::Action)>() } {
+                    Box::new(Replayed::new(GuardedSpace(space), pool, detail))
+                } else {
+                    Box::new(Replayed::new(space, pool, detail))
+                }
+            },
             lookahead: |space, pool, speculation| {
-                Box::new(Lookahead::new(space, &space.of.compiled, pool, speculation))
+                let compiled = &space.of.compiled;
+                if const { needs_drop::<(M::State, M::Action)>() } {
+                    Box::new(Lookahead::new(
+                        GuardedSpace(space),
+                        compiled,
+                        pool,
+                        speculation,
+                    ))
+                } else {
+                    Box::new(Lookahead::new(space, compiled, pool, speculation))
+                }
             },
         };
         SearchCode {
@@ -377,7 +394,7 @@ impl<M: Searchable> DynSearch for Typed<'_, M> {
         };
         let mut actions = Vec::new();
         list(self.model.get(), state.get(), &mut actions);
-        let erase = |(position, action)| Action::Listed(Rc::new(action), position);
+        let erase = |(position, action)| Action::listed(Rc::new(action), position);
         (0..).zip(actions).map(erase).collect()
     }
 
@@ -629,7 +646,7 @@ impl<'a, M: Searchable> Space<'a, M> {
         };
         let capture = || {
             (
-                Action::Listed(Rc::new(action.clone()), position.unwrap_or(0)),
+                Action::listed(Rc::new(action.clone()), position.unwrap_or(0)),
                 position.and(state).cloned().map(State::new),
             )
         };

@@ -1,5 +1,7 @@
 //! Drives one execution: by the scheduler, by a script, or fairly until it has settled.
 
+use std::time::{Duration, Instant};
+
 use rand::{RngExt as _, SeedableRng as _};
 
 use super::{
@@ -10,6 +12,9 @@ use crate::invalid::{catch_mistake, refuse};
 
 /// The number of steps up to which the expensive checks follow every step. Later, the intervals grow.
 const DENSE_CHECKS: usize = 16;
+
+/// The duration from which the replays of a walk matter to a timeout.
+const SLOW_WALK: Duration = Duration::from_millis(200);
 
 /// The data that replays an execution.
 #[derive(Clone, PartialEq)]
@@ -51,6 +56,12 @@ pub struct Walk {
     pub witnesses: Vec<Witness>,
     /// Why the system could not be checked any further, if that has ended a walk with witnesses.
     pub error: Option<String>,
+    /// The wall time that the walk has taken, which predicts that of a replay.
+    pub duration: Duration,
+    /// Whether the fair steps have reached their maximum.
+    is_cut_off: bool,
+    /// Whether the script lacks the last steps of the log.
+    is_truncated: bool,
 }
 
 impl Walk {
@@ -59,9 +70,42 @@ impl Walk {
     pub fn until(&self, witness: &Witness) -> Walk {
         let mut walk = self.clone();
         if witness.is_liveness {
+            let fraction = witness.steps as f64 / self.script.events.len().max(1) as f64;
+            walk.duration = self.duration.mul_f64(fraction);
             walk.script.events.truncate(witness.steps);
         }
         walk
+    }
+
+    /// Returns whether the replays of this walk matter to a timeout.
+    #[must_use]
+    pub fn is_slow(&self) -> bool {
+        self.duration >= SLOW_WALK
+    }
+
+    /// Keeps the first steps that a replay is expected to take within this time.
+    pub fn truncate(&mut self, time: Duration) {
+        if self.is_slow() && time < self.duration {
+            let steps = self.script.events.len() as f64 * time.div_duration_f64(self.duration);
+            self.script.events.truncate(steps as usize);
+            self.duration = time;
+            self.is_truncated = true;
+        }
+    }
+
+    /// Returns the script that shows a witness's failure without any shrinking.
+    #[must_use]
+    pub fn script_of(&self, witness: &Witness) -> Script {
+        if witness.is_liveness && !self.is_cut_off {
+            return self.script.clone();
+        }
+        let mut script = self
+            .script
+            .with_events(&self.script.events[..witness.steps]);
+        if witness.is_liveness {
+            script.events.push(Event::new(EventKind::Settle, 0));
+        }
+        script
     }
 }
 
@@ -125,7 +169,9 @@ impl<'a> System<'a> {
             witnesses: Vec::new(),
             next_check: 0,
         };
+        let started = Instant::now();
         let result = catch_mistake(|| self.drive(&mut run, &mut scheduler, &mut watch));
+        let is_cut_off = matches!(result, Ok(End::CutOff(_)));
         let error = match result {
             Ok(End::Abandoned) if watch.witnesses.is_empty() && (walker.is_cancelled)() => {
                 return None;
@@ -139,6 +185,9 @@ impl<'a> System<'a> {
             script: run.script,
             witnesses: watch.witnesses,
             error,
+            duration: started.elapsed(),
+            is_cut_off,
+            is_truncated: false,
         })
     }
 
@@ -218,7 +267,7 @@ fn repeat(run: &mut Run, walk: &Walk) -> Option<usize> {
         }
     }
     run.execution.check(true);
-    let differs = run.execution.log().has_ended != walk.log.has_ended;
+    let differs = !walk.is_truncated && run.execution.log().has_ended != walk.log.has_ended;
     run.difference(&walk.log)
         .or(differs.then_some(run.script.events.len()))
 }

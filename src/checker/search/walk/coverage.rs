@@ -3,16 +3,20 @@
 use foldhash::HashMap;
 
 use crate::fingerprint::Fingerprint;
+use crate::memory::within_address_space;
 use crate::visited::Visited;
 
 /// The maximum number of states counted, which bounds the memory of a simulation.
 const MAX_STATES: usize = 10_000_000;
+/// An upper bound of the memory for each counted state.
+const STATE_BYTES: usize = 32;
 
 /// The counts of the walks so far.
 pub struct WalkCoverage {
     /// The number of walks.
     pub walks: u64,
     states: Visited,
+    max_states: usize,
     /// The number of steps per action kind.
     pub actions: Vec<u64>,
     /// For each pair of action kinds, the number of times that the second directly followed the first.
@@ -27,6 +31,7 @@ impl WalkCoverage {
         WalkCoverage {
             walks: 0,
             states: Visited::default(),
+            max_states: within_address_space(MAX_STATES * STATE_BYTES) / STATE_BYTES,
             actions: vec![0; kinds],
             pairs: HashMap::default(),
             longest: 0,
@@ -38,7 +43,7 @@ impl WalkCoverage {
         self.walks += 1;
         self.longest = self.longest.max(kinds.len());
         for state in states {
-            if self.states() < MAX_STATES {
+            if self.states() < self.max_states {
                 self.states.insert(Fingerprint {
                     low: *state,
                     high: 0,
@@ -69,6 +74,6 @@ impl WalkCoverage {
 
     /// Returns whether the count of states is still below its maximum.
     pub fn counts_all_states(&self) -> bool {
-        self.states() < MAX_STATES
+        self.states() < self.max_states
     }
 }

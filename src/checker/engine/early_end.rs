@@ -1,0 +1,136 @@
+//! Ends a large search once every property is decided, because its model may be unbounded.
+//!
+//! A smaller search runs to its end, so that its counts describe the model and not the place of a violation.
+
+use std::cell::Cell;
+use std::time::Duration;
+
+use concord_search::bfs::Explored;
+use concord_search::frontier::Frontier;
+use concord_search::limits::{Clock, Limits};
+use concord_search::liveness::{self, Answer};
+use concord_search::model::{Description, Kind, PropertyInfo};
+use concord_search::pool::ThreadPool;
+
+use super::backend::Backend;
+use super::findings::{Findings, Job};
+use super::report::Run;
+use super::vacuity;
+
+/// The number of states up to which a search runs to its end.
+const ORDINARY_STATES: usize = 1_024_000;
+/// The time after which a failed search ends with fewer states, because its steps are slow or its states grow.
+const ORDINARY_TIME: Duration = Duration::from_secs(10);
+/// The factor by which a search grows between two attempts to end it. Each may look for cycles in the whole graph.
+const BACKOFF: u32 = 4;
+
+/// The rule for the early end of one search.
+pub(super) struct EarlyEnd<'a> {
+    model: &'a Description<'a>,
+    clock: &'a Clock<'a>,
+    /// A report without counts, if a missing premise, fault or action would fail the pass.
+    strict_run: Option<Run>,
+    /// The number of states and the time of the next attempt.
+    next_states: Cell<usize>,
+    next_time: Cell<Option<Duration>>,
+}
+
+impl<'a> EarlyEnd<'a> {
+    /// Returns the rule for a search, or `None` if it cannot end early.
+    pub(super) fn of(
+        model: &'a Description<'a>,
+        job: Job<'_>,
+        limits: &Limits,
+        backend: &Backend,
+        clock: &'a Clock<'a>,
+    ) -> Option<Self> {
+        let is_pass = only_seeks_examples(model);
+        let is_strict = is_pass && (model.options.denies_warnings || model.schema().is_strict);
+        let is_local = matches!(backend, Backend::Memory | Backend::Disk(_));
+        // A search without properties counts states. A process of a distributed one knows only a part of the graph.
+        if model.properties.len() == model.premises.len()
+            || !is_local && (model.has_liveness || is_strict)
+        {
+            return None;
+        }
+        // Neither a pass nor the result of a state limit may depend on the machine.
+        let heeds_time =
+            is_local && !is_pass && job.variant.is_none() && limits.max_states.is_none();
+        let blank_run = || Findings::unknown(model, job, &[]).run;
+        Some(EarlyEnd {
+            model,
+            clock,
+            strict_run: is_strict.then(blank_run),
+            next_states: Cell::new(ORDINARY_STATES),
+            next_time: Cell::new(heeds_time.then_some(ORDINARY_TIME)),
+        })
+    }
+
+    /// Returns whether the search ends now, and then sets [`Explored::early_answers`].
+    pub(super) fn attempt(&self, explored: &mut Explored, frontier: &mut dyn Frontier) -> bool {
+        let is_open = |(index, property): (usize, &PropertyInfo)| {
+            !property.kind.is_liveness()
+                && !self.model.premises.contains(&index)
+                && !self.is_found(explored, index)
+        };
+        if self.model.properties.iter().enumerate().any(is_open) {
+            return false;
+        }
+        let states = explored.states() + explored.ahead.states;
+        // An end between layers does not depend on the number of threads, but one layer can be huge.
+        let slack = if explored.is_between_layers() { 1 } else { 2 };
+        if states / slack > self.next_states.get() {
+            self.next_states
+                .set(states.saturating_mul(BACKOFF as usize));
+        } else if self
+            .next_time
+            .get()
+            .is_some_and(|time| self.clock.elapsed() >= time)
+        {
+            self.next_time.set(Some(self.clock.elapsed() * BACKOFF));
+        } else {
+            return false;
+        }
+        if !self.lacks_witness(explored) {
+            explored.instances = frontier.instances();
+            explored.early_answers = self.liveness_violations(explored);
+        }
+        explored.early_answers.is_some()
+    }
+
+    fn is_found(&self, explored: &Explored, index: usize) -> bool {
+        explored.found[index].is_some()
+            || explored.ahead.reached & self.model.compiled.claims[index].mask() != 0
+    }
+
+    /// Returns whether the check would fail for a premise, a fault or an action that may still occur.
+    fn lacks_witness(&self, explored: &Explored) -> bool {
+        let Some(mut run) = self.strict_run.clone() else {
+            return false;
+        };
+        run.actions = self.model.coverage(&explored.actions);
+        !vacuity::unwitnessed(self.model, &run, &|index| !self.is_found(explored, index)).is_empty()
+    }
+
+    /// Returns a violation of each liveness property, if the graph so far has them all.
+    fn liveness_violations(&self, explored: &Explored) -> Option<Vec<Answer>> {
+        let mut answers = Vec::new();
+        for (index, property) in self.model.properties.iter().enumerate() {
+            if property.kind.is_liveness() {
+                // A search on disk may have given up its graph.
+                explored.edges.as_ref()?;
+                let question = [self.model.liveness(index)];
+                let answer =
+                    liveness::violations(explored, &question, self.clock, ThreadPool::ALONE).pop();
+                answers.push(answer.filter(|answer| matches!(answer, Ok(Some(_))))?);
+            }
+        }
+        Some(answers)
+    }
+}
+
+/// Returns whether all properties are `sometimes`, so that a search passes once they are decided.
+pub(super) fn only_seeks_examples(model: &Description<'_>) -> bool {
+    let mut properties = model.properties.iter();
+    properties.all(|property| property.kind == Kind::Sometimes)
+}
