@@ -88,7 +88,8 @@ pub struct Run {
     /// The maximum distance of a state from the initial states, in steps.
     pub depth: usize,
     /// Whether the whole state space was explored or covered by a proof, and every property was decided. For a
-    /// sampled model, whose strategy is `simulation`, it means only that all walks of the check were taken.
+    /// sampled model, whose strategy is `simulation`, it means only that all walks of the check were taken. A large
+    /// search whose properties are all `sometimes` is complete once it has reached them.
     pub complete: bool,
     /// The run's duration in seconds.
     pub seconds: f64,
