@@ -11,6 +11,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	goast "go/ast"
+	goparser "go/parser"
+	gotoken "go/token"
 	"io"
 	"math"
 	"os"
@@ -87,6 +90,8 @@ type Node[D, V any] struct {
 	hasReadClock   bool
 	sends, replies [][2]any
 	instances      map[int]nodeInstance[D, V]
+	// The background sites in the folder of each handler that has run.
+	sites map[string]backgroundSites
 }
 
 // A node of a simulation, between two requests.
@@ -160,6 +165,7 @@ type (
 	choiceNeeded    int
 	timeNeeded      struct{}
 	failedAssertion string
+	unsupportedStep string
 )
 
 // NewNode returns a node without handlers. Register them, then call Run.
@@ -173,6 +179,7 @@ func NewNode[D, V any]() *Node[D, V] {
 		observers:         map[string]func() any{},
 		start:             func() error { return nil },
 		instances:         map[int]nodeInstance[D, V]{},
+		sites:             map[string]backgroundSites{},
 	}
 }
 
@@ -338,6 +345,8 @@ func (n *Node[D, V]) respond(request nodeRequest) (answer Body) {
 			answer = Body{"choose": cause}
 		case timeNeeded:
 			answer = Body{"needs_time": true}
+		case unsupportedStep:
+			answer = Body{"unsupported": string(cause)}
 		case failedAssertion:
 			answer = Body{"assertion": string(cause) + shortTrace()}
 		default:
@@ -462,12 +471,12 @@ func (n *Node[D, V]) apply(input nodeInput) error {
 		for name, period := range n.periodic {
 			n.timers[name] = period
 		}
-		return n.start()
+		return n.runHandler(n.start, n.start)
 	case "timer":
 		if _, isPeriodic := n.periodic[input.Name]; !isPeriodic {
 			n.CancelTimer(input.Name)
 		}
-		return n.timerHandlers[input.Name]()
+		return n.runHandler(n.timerHandlers[input.Name], n.timerHandlers[input.Name])
 	}
 	var body struct{ Type string }
 	if json.Unmarshal(input.Body, &body) != nil || n.handlers[body.Type] == nil {
@@ -477,7 +486,189 @@ func (n *Node[D, V]) apply(input nodeInput) error {
 	if input.Type == "call" {
 		src = fmt.Sprint("c", input.ID)
 	}
-	return n.handlers[body.Type](Message{Src: src, Dest: n.id, Body: input.Body})
+	handler := n.handlers[body.Type]
+	return n.runHandler(handler, func() error { return handler(Message{Src: src, Dest: n.id, Body: input.Body}) })
+}
+
+// runHandler runs a handler by `run`. It ends the check if that leaves work which would use the node outside any step.
+func (n *Node[D, V]) runHandler(handler any, run func() error) error {
+	address := reflect.ValueOf(handler).Pointer()
+	file, _ := runtime.FuncForPC(address).FileLine(address)
+	folder := filepath.Dir(file)
+	if _, isKnown := n.sites[folder]; !isKnown {
+		n.sites[folder] = findBackgroundSites(folder)
+	}
+	site, err := n.sites[folder].watch(run)
+	if site != "" {
+		problem := "a handler left a goroutine or real timer that uses the node after its step"
+		panic(unsupportedStep(fmt.Sprintf("%s, at %s; use SetTimer", problem, filepath.Base(site))))
+	}
+	return err
+}
+
+// The places, as "file:line", that start work which uses a node, and which nothing awaits or stops.
+type backgroundSites struct{ goroutines, timers []string }
+
+// watch runs a handler, and returns a site that it has executed, or "".
+func (sites backgroundSites) watch(run func() error) (string, error) {
+	if len(sites.timers) > 0 {
+		// Go lists no timers, but the heap profile shows where one was allocated.
+		defer func(rate int) { runtime.MemProfileRate = rate }(runtime.MemProfileRate)
+		runtime.MemProfileRate = 1
+	}
+	count := runtime.NumGoroutine()
+	if err := run(); err != nil {
+		return "", err
+	}
+	if len(sites.goroutines) > 0 && runtime.NumGoroutine() > count {
+		buffer := make([]byte, 1<<20)
+		stacks := string(buffer[:runtime.Stack(buffer, true)])
+		for _, site := range sites.goroutines {
+			if strings.Contains(stacks, site+" ") {
+				return site, nil
+			}
+		}
+	}
+	if len(sites.timers) > 0 {
+		started := startedRealTimers()
+		for _, site := range sites.timers {
+			if started[site] {
+				return site, nil
+			}
+		}
+	}
+	return "", nil
+}
+
+// startedRealTimers returns the calls of time.AfterFunc in the heap profile, as "file:line".
+func startedRealTimers() map[string]bool {
+	// Only a collection publishes the profile.
+	runtime.GC()
+	var records []runtime.MemProfileRecord
+	count, fits := runtime.MemProfile(nil, true)
+	for !fits {
+		records = make([]runtime.MemProfileRecord, 2*count)
+		count, fits = runtime.MemProfile(records, true)
+	}
+	started := map[string]bool{}
+	for index := range records[:count] {
+		frames := runtime.CallersFrames(records[index].Stack())
+		for frame, more := frames.Next(); more; frame, more = frames.Next() {
+			if frame.Function == "time.AfterFunc" {
+				caller, _ := frames.Next()
+				started[fmt.Sprint(caller.File, ":", caller.Line)] = true
+			}
+		}
+	}
+	return started
+}
+
+// findBackgroundSites reads the sources in a folder. A running program cannot tell a watchdog from other work.
+func findBackgroundSites(folder string) (sites backgroundSites) {
+	folder, _ = filepath.Abs(folder)
+	_, library, _, _ := runtime.Caller(0)
+	isOwn := func(file os.FileInfo) bool {
+		return file.Name() != filepath.Base(library) && !strings.HasSuffix(file.Name(), "_test.go")
+	}
+	files := gotoken.NewFileSet()
+	// A program that runs without its sources has no known sites.
+	packages, _ := goparser.ParseDir(files, folder, isOwn, 0)
+	functions := sourceFunctions{}
+	for _, parsed := range packages {
+		goast.Inspect(parsed, functions.add)
+	}
+	place := func(position gotoken.Pos) string {
+		return fmt.Sprint(filepath.ToSlash(files.Position(position).Filename), ":", files.Position(position).Line)
+	}
+	for _, parsed := range packages {
+		goast.Inspect(parsed, func(node goast.Node) bool {
+			if start, ok := node.(*goast.GoStmt); ok && functions.usesNode(start.Call) {
+				sites.goroutines = append(sites.goroutines, place(start.Go))
+			}
+			return true
+		})
+	}
+	for _, body := range functions[""] {
+		var pending []string
+		goast.Inspect(body, func(node goast.Node) bool {
+			if call, ok := node.(*goast.CallExpr); ok {
+				if name := lastIdentifier(call.Fun); name == "Stop" {
+					pending = nil
+					return false
+				} else if name == "AfterFunc" && functions.usesNode(call) {
+					pending = append(pending, place(call.Lparen))
+				}
+			}
+			_, isNested := node.(*goast.FuncLit)
+			return !isNested
+		})
+		sites.timers = append(sites.timers, pending...)
+	}
+	sort.Strings(sites.goroutines)
+	sort.Strings(sites.timers)
+	return sites
+}
+
+// The bodies of the functions, methods and closures with each name. The empty name has all of them.
+type sourceFunctions map[string][]*goast.BlockStmt
+
+func (functions sourceFunctions) add(node goast.Node) bool {
+	switch node := node.(type) {
+	case *goast.FuncDecl:
+		if node.Body != nil {
+			functions[""] = append(functions[""], node.Body)
+			functions[node.Name.Name] = append(functions[node.Name.Name], node.Body)
+		}
+	case *goast.FuncLit:
+		functions[""] = append(functions[""], node.Body)
+	case *goast.AssignStmt:
+		if closure, ok := node.Rhs[0].(*goast.FuncLit); ok {
+			name := lastIdentifier(node.Lhs[0])
+			functions[name] = append(functions[name], closure.Body)
+		}
+	}
+	return true
+}
+
+// usesNode returns whether a call refers to a node's state, messages or timers. It excludes work that reports its end
+// to the handler, and a watchdog that prints the state and ends the process.
+func (functions sourceFunctions) usesNode(call *goast.CallExpr) bool {
+	names := map[string]bool{}
+	sends := false
+	var visit func(goast.Node) bool
+	visit = func(node goast.Node) bool {
+		switch node := node.(type) {
+		case *goast.SendStmt:
+			sends = true
+		case *goast.UnaryExpr:
+			// The `Done` of a context reports nothing.
+			return node.Op != gotoken.ARROW
+		case *goast.Ident:
+			if !names[node.Name] {
+				names[node.Name] = true
+				for _, body := range functions[node.Name] {
+					goast.Inspect(body, visit)
+				}
+			}
+		}
+		return true
+	}
+	goast.Inspect(call, visit)
+	acts := names["Send"] || names["Reply"] || names["SetTimer"] || names["CancelTimer"]
+	exits := names["Exit"] || names["Fatal"] || names["Fatalf"] || names["Fatalln"] || names["panic"]
+	isAwaited := sends || names["close"] || names["Done"]
+	return !isAwaited && (acts || !exits && (names["Durable"] || names["Volatile"]))
+}
+
+// lastIdentifier returns "b" for the expressions `b` and `a.b`, and otherwise "".
+func lastIdentifier(expression goast.Expr) string {
+	switch expression := expression.(type) {
+	case *goast.Ident:
+		return expression.Name
+	case *goast.SelectorExpr:
+		return expression.Sel.Name
+	}
+	return ""
 }
 
 // randomBits returns the 32 random bits with this index. Close seeds give unrelated bits.
@@ -543,6 +734,9 @@ func findLoss(value reflect.Value, decoding valueDecoding) (loss string) {
 			return fmt.Sprintf(" is the invalid UTF-8 string %q", value.String())
 		}
 	case reflect.Pointer:
+		if decoding != sent && value.Elem().Kind() == reflect.Pointer && value.Elem().IsNil() {
+			return " is a pointer to a nil pointer, which is restored as nil"
+		}
 		return findLoss(value.Elem(), decoding)
 	case reflect.Slice, reflect.Array:
 		for index := 0; index < value.Len(); index++ {

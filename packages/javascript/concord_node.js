@@ -8,6 +8,7 @@
 "use strict";
 
 const { AssertionError } = require("node:assert");
+const { createHook } = require("node:async_hooks");
 const { realpathSync } = require("node:fs");
 const path = require("node:path");
 const { pathToFileURL } = require("node:url");
@@ -83,6 +84,7 @@ class Node {
   /** @type {Map<number, [Body, Body, Map<string, number | null>, number | undefined]>} The nodes of a simulation. */
   #instances = new Map();
   #letterIds;
+  #background = new BackgroundWork(() => [this.durable, this.volatile, this.#sends, this.#replies, [...this.#timers]]);
 
   /** With `letterIds`, the nodes are "a", "b", ... as in reports, and not "n0", "n1", ... */
   constructor({ letterIds = false } = {}) {
@@ -241,26 +243,23 @@ class Node {
 
   /** Answers requests until standard input ends. */
   run() {
-    const writeAnswer = reserveStdout();
+    const writeAnswer = this.#background.watch(reserveStdout());
     readLines((line) => {
+      this.#background.checkUnchanged();
       const request = JSON.parse(line);
       if (request.protocol !== 1) throw new Error(`unsupported protocol version ${request.protocol}`);
       this.nodeIds = Array.from({ length: request.nodes }, (_, index) => (this.#letterIds ? String.fromCharCode(97 + index) : `n${index}`));
       this.#needed = this.#seed = this.#time = undefined;
       [this.#choices, this.#drawn] = [[], []];
-      const answer = typeof request.invariant === "string" ? this.#check(request, line) : this.#answer(request, line);
+      const answer = refuseRoundedInteger(line) ?? (typeof request.invariant === "string" ? this.#check(request) : this.#answer(request));
       const choices = this.#drawn.length > 0 ? this.#drawn : undefined;
-      writeAnswer(`${JSON.stringify(this.#needed ?? { ...answer, choices })}\n`);
+      writeAnswer(this.#needed ?? { ...answer, choices });
     });
   }
 
-  /**
-   * @param {Body} request
-   * @param {string} line The text of the request.
-   */
-  #check({ invariant, calls, views }, line) {
+  /** @param {Body} request */
+  #check({ invariant, calls, views }) {
     try {
-      requireExactIntegers(line);
       const result = calls ? this.#historyInvariants.get(invariant)?.(calls, views) : this.#invariants.get(invariant)?.(views);
       return verdict(result);
     } catch (error) {
@@ -270,24 +269,18 @@ class Node {
     }
   }
 
-  /**
-   * @param {Body} request
-   * @param {string} line The text of the request.
-   */
-  #answer(request, line) {
+  /** @param {Body} request */
+  #answer(request) {
     this.nodeId = this.nodeIds[request.node];
     const instance = request.instance ?? undefined;
     const isLive = instance !== undefined;
     const skip = (isLive && request.skip) || [];
     [this.#sends, this.#replies, this.#resets] = [[], [], new Set()];
     try {
-      const start = this.#load(request);
-      // This follows the load, so that a failure also discards the instance.
-      requireExactIntegers(line);
       // The audit relies on these steps running on live objects, with no copy between them.
-      for (const input of [...start, ...request.inputs]) {
+      for (const input of [...this.#load(request), ...request.inputs]) {
         this.#seed = isLive ? (input.seed ?? undefined) : undefined;
-        this.#apply(input);
+        this.#background.step(() => this.#apply(input));
       }
       const state = skip.includes("state") ? undefined : this.#snapshot();
       const timers = copy(this.#listedTimers(), ["timers"]);
@@ -384,6 +377,164 @@ class Node {
   }
 }
 
+/** Ends the check if a handler leaves a real timer, a promise or a callback that uses the node outside any step. */
+class BackgroundWork {
+  /** @type {any[] | undefined} The real timers of the running step. */
+  #timers;
+  /** @type {Map<string, { usesNode: boolean | undefined, timer: any }>} The last timer with each source text. */
+  #known = new Map();
+  /** Whether a step has started work that is not known to be harmless. */
+  #hasStarted = false;
+  /** @type {string | undefined} The node's data at the last answer, once such work has started. */
+  #answered;
+  #isRefused = false;
+  #data;
+
+  /** @param {() => unknown[]} data Returns everything that a step can change. */
+  constructor(data) {
+    this.#data = data;
+  }
+
+  /**
+   * Begins to record background work, and returns the function that writes answers.
+   * @param {(text: string) => void} write
+   * @returns {(answer: Body) => void}
+   */
+  watch(write) {
+    /** @type {(id: number, type: string, trigger: number, resource: any) => void} */
+    const init = (_id, type, _trigger, resource) => {
+      if (type === "Timeout") this.#timers?.push(resource);
+      // Every print schedules this callback.
+      else if (this.#timers && resource.callback?.name !== "afterWriteTick") this.#hasStarted = true;
+    };
+    createHook({ init }).enable();
+    const unsupported = "a handler left a promise, callback or real timer that uses the node after its step; use `node.setTimer`";
+    /** @param {Body} answer */
+    const finish = (answer) => {
+      this.checkUnchanged();
+      write(`${JSON.stringify(this.#isRefused ? { unsupported } : answer)}\n`);
+    };
+    return (answer) => {
+      if (!this.#hasStarted) return finish(answer);
+      this.#answered = this.#text();
+      // The step's promises and immediate callbacks run first.
+      setImmediate(finish, answer);
+    };
+  }
+
+  /** @param {() => void} handle */
+  step(handle) {
+    /** @type {any[]} */
+    const timers = (this.#timers = []);
+    try {
+      handle();
+    } finally {
+      this.#timers = undefined;
+    }
+    for (const timer of timers.filter(isPending)) {
+      const source = String(timer._onTimeout);
+      const last = this.#known.get(source);
+      const usesNode = last ? last.usesNode : refersToNode([timer._onTimeout, ...(timer._timerArgs ?? [])], this.#data());
+      // A watchdog does not keep the process alive, or replaces its predecessor.
+      this.#isRefused ||= usesNode ?? (timer.hasRef() && last !== undefined && isPending(last.timer));
+      this.#hasStarted ||= usesNode === undefined;
+      this.#known.set(source, { usesNode, timer });
+    }
+  }
+
+  /** Checks that nothing has changed the node since the last answer. */
+  checkUnchanged() {
+    this.#isRefused ||= this.#answered !== undefined && this.#answered !== this.#text();
+  }
+
+  #text() {
+    try {
+      return JSON.stringify(this.#data());
+    } catch {
+      // The snapshot reports a state that is not JSON data.
+      return "";
+    }
+  }
+}
+
+/** @param {any} timer */
+function isPending(timer) {
+  return !timer._destroyed;
+}
+
+/**
+ * Returns whether a callback refers to the node's state, messages or timers, or undefined if its source does not tell.
+ * @param {unknown[]} roots The callback and its arguments.
+ * @param {unknown[]} data
+ */
+function refersToNode(roots, data) {
+  const stored = new Map();
+  findShared(data, [], stored);
+  /** @type {Set<any>} */
+  const reached = new Set(roots);
+  /** @type {Set<string>} */
+  const names = new Set();
+  let isOpaque = false;
+  for (const value of reached) {
+    if (stored.has(value) || value === Node.prototype.send || value === Node.prototype.reply) return true;
+    if (typeof value === "function") {
+      const source = Function.prototype.toString.call(value);
+      // A watchdog may print the state before it ends the process.
+      if (/\bprocess\.(exit|kill|abort)\b/.test(source)) continue;
+      const used = new Set(source.match(/[\w$]+/g));
+      const captured = capturedValues(value, used);
+      if (!captured) continue;
+      if (/\.(durable|volatile|setTimer|cancelTimer)\b/.test(source)) return true;
+      if (/\.(send|reply)\b/.test(source) && (used.has("this") || captured.some((item) => item instanceof Node))) return true;
+      isOpaque ||= used.has("this") || source.includes("[native code]");
+      for (const name of used) names.add(name);
+      for (const item of captured) reached.add(item);
+    } else if (typeof value === "object" && value !== null && !(value instanceof Node)) {
+      for (const owner of [value, Object.getPrototypeOf(value) ?? value]) {
+        for (const name of names) reached.add(Object.getOwnPropertyDescriptor(owner, name)?.value);
+      }
+    }
+  }
+  return isOpaque ? undefined : false;
+}
+
+/**
+ * Returns the target of a bound function, or the variables with these names in a closure. Only a debugger can read them.
+ * @param {Function} callback
+ * @param {Set<string>} names
+ * @returns {unknown[] | undefined} Undefined for the function of a library.
+ */
+function capturedValues(callback, names) {
+  if (!process.features.inspector) return [];
+  const session = new (require("node:inspector").Session)();
+  session.connect();
+  /** @type {Set<string>} The scripts of Node.js and of installed packages. */
+  const libraries = new Set();
+  session.on("Debugger.scriptParsed", ({ params }) => /^node:|\bnode_modules\b/.test(params.url) && libraries.add(params.scriptId));
+  session.post("Debugger.enable");
+  /** @type {(method: string, parameters: object) => any} A session within one thread opens no port, and answers at once. */
+  const ask = (method, parameters) => {
+    let answer;
+    session.post(`Runtime.${method}`, parameters, (_, result) => (answer = result));
+    return answer;
+  };
+  /** @type {(property: Body) => { result: Body[], internalProperties: Body[] }} */
+  const open = ({ value }) => ask("getProperties", { objectId: value.objectId, ownProperties: true });
+  const values = [callback];
+  Reflect.set(globalThis, "$concord", values);
+  const list = ask("evaluate", { expression: "$concord" }).result;
+  Reflect.deleteProperty(globalThis, "$concord");
+  const slots = open(open({ value: list }).result[0]).internalProperties;
+  const scopes = slots.filter(({ name }) => name === "[[Scopes]]").flatMap((slot) => open(slot).result);
+  const variables = scopes.filter(({ value }) => value.objectId && value.description !== "Global").flatMap((scope) => open(scope).result).filter(({ name }) => names.has(name));
+  const found = [...variables, ...slots.filter(({ name }) => name === "[[TargetFunction]]")];
+  const items = found.map(({ value }) => ({ objectId: value?.objectId }));
+  ask("callFunctionOn", { objectId: list.objectId, functionDeclaration: "Array.prototype.push", arguments: items });
+  session.disconnect();
+  const location = slots.find(({ name }) => name === "[[FunctionLocation]]");
+  return libraries.has(location?.value.value.scriptId) ? undefined : values.slice(1);
+}
+
 /**
  * Converts the result of an invariant to its answer.
  * @param {unknown} result
@@ -478,18 +629,19 @@ function ignoreRejection(value) {
 }
 
 /**
- * Rejects JSON text with an integer that `JSON.parse` rounds.
+ * Returns the answer that ends the check if a request has an integer that `JSON.parse` rounds.
  * @param {string} text
  */
-function requireExactIntegers(text) {
+function refuseRoundedInteger(text) {
   // Integers with fewer digits are below 2^53.
-  if (!/\d{16}/.test(text)) return;
+  if (!/\d{16}/.test(text)) return undefined;
   // Strings are matched too, so that the digits in them are skipped.
   for (const [token] of text.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|[\d.eE+-]+/g)) {
     if (/^-?\d{16,}$/.test(token) && String(Number(token)) !== token) {
-      throw new RangeError(`JavaScript would round the integer ${token}; send it as a string`);
+      return { unsupported: `JavaScript would round the integer ${token}; send it as a string` };
     }
   }
+  return undefined;
 }
 
 /**
@@ -580,4 +732,4 @@ function scriptFolder() {
 }
 
 // `internal` is for the runtime of asynchronous programs, and may change in any release.
-module.exports = { Node, internal: { copy, random, requireExactIntegers, verdict } };
+module.exports = { Node, internal: { copy, random, refuseRoundedInteger, verdict } };

@@ -415,7 +415,8 @@ def check_pipelined_requests(project: Project) -> None:
 
 def check_values(project: Project) -> None:
     shutil.copy(VALUE_FIXTURES / project.language.source, project.folder)
-    failures = value_cases.failures(project.language.name, project.language.command, project.folder)
+    language = project.built().language
+    failures = value_cases.failures(language.name, language.command, project.folder)
     project.require(not failures, "the library mishandles values or verdicts", "\n".join(failures))
 
 

@@ -1,6 +1,6 @@
 """The values and verdicts that each node library must carry or refuse.
 
-One process of the node in `values` answers all requests of a language, so a case needs no check.
+The node in `values` answers the requests directly, so a case needs no check.
 """
 
 import json
@@ -108,8 +108,21 @@ REFUSED: dict[str, list[tuple[str, list[str], str]]] = {
         ("invalid_key", ANYWHERE, "invalid UTF-8"),
         ("invalid_timer", ["handler"], "the name of a timer is the invalid UTF-8"),
         ("large", STATE, f"[0] has the integer {LARGE}"),
+        ("nested_nil", STATE, "a pointer to a nil pointer"),
         ("large_raw", STATE, f"has the integer {LARGE}"),
     ],
+}
+
+# The background work of a handler that cannot affect the node after its step, and that which can.
+HARMLESS_WORK = {
+    "python": ["watchdog", "idle_exit", "cancelled", "joined", "pool", "awaited", "alarm"],
+    "javascript": ["watchdog", "idle_exit", "cancelled", "log", "log_soon"],
+    "go": ["watchdog", "idle_exit", "cancelled", "joined"],
+}
+REFUSED_WORK = {
+    "python": ["expiry", "alias", "late_send", "thread", "future", "task", "call_later", "signal"],
+    "javascript": ["expiry", "alias", "late_send", "election", "then", "immediate", "sleep"],
+    "go": ["expiry", "election", "goroutine"],
 }
 
 
@@ -142,10 +155,13 @@ def exchanges(language: str) -> Iterator[Exchange]:
         yield Exchange(put("assertion", place), "assertion", "too large")
         if language != "go":
             yield Exchange(put("false", place), "holds", "false")
+    for name in HARMLESS_WORK[language] * 2:
+        yield Exchange(put(name, "background"), "state", "durable")
     yield from null_exchanges(language)
     if language == "javascript":
         for value in [LARGE, -LARGE, 2**64 - 1]:
-            yield Exchange({"inputs": [call(type="echo", value=value)]}, "error", str(value))
+            yield Exchange({"inputs": [call(type="echo", value=value)]}, "unsupported", str(value))
+            yield Exchange({"invariant": "named", "views": [value]}, "unsupported", str(value))
         for exact in [2**53, f'"{LARGE}', 0.12345678901234568, 1e300]:
             request = {"inputs": [call(type="echo", value=exact)]}
             yield Exchange(request, "replies", json.dumps(exact))
@@ -167,7 +183,15 @@ def null_exchanges(language: str) -> Iterator[Exchange]:
 
 def failures(language: str, command: str, folder: Path) -> list[str]:
     """Runs the node in `folder`, and describes each answer that differs from the expected one."""
-    cases = list(exchanges(language))
+    found = mismatches(list(exchanges(language)), command, folder)
+    # A refusal ends a check, so each one needs its own process.
+    for name in REFUSED_WORK[language]:
+        request = {"inputs": put(name, "background")["inputs"] * 2}
+        found += mismatches([Exchange(request, "unsupported", "after its step")], command, folder)
+    return found
+
+
+def mismatches(cases: list[Exchange], command: str, folder: Path) -> list[str]:
     common: Json = {"protocol": 1, "node": 0, "nodes": 1, "state": None, "inputs": []}
     lines = "".join(f"{json.dumps(common | case.request)}\n" for case in cases)
     result = subprocess.run(

@@ -2,7 +2,7 @@
 // Answers the requests of the node protocol.
 "use strict";
 
-const { requireExactIntegers, verdict } = require("../concord_node.js").internal;
+const { refuseRoundedInteger, verdict } = require("../concord_node.js").internal;
 const { failure } = require("./errors.js");
 const { Directory } = require("./files.js");
 const { undoChanges } = require("./globals.js");
@@ -38,11 +38,8 @@ function* answer(line) {
   const request = JSON.parse(line);
   if (request.protocol !== 1) throw new Error(`unsupported protocol version ${request.protocol}`);
   if ("describe" in request) return yield* describe(request.describe);
-  try {
-    requireExactIntegers(line);
-  } catch (error) {
-    return failure(error);
-  }
+  const refusal = refuseRoundedInteger(line);
+  if (refusal) return refusal;
   return yield* typeof request.invariant === "string" ? check(request) : step(request);
 }
 

@@ -8,16 +8,21 @@ Snapshots and messages keep the order of each dict, so dicts that differ in orde
 
 from __future__ import annotations
 
+import gc
 import inspect
 import json
 import math
 import os
+import signal
 import sys
+import threading
+import time
 import traceback
 from collections.abc import AsyncGenerator, Awaitable, Callable, Generator, Iterable, Iterator
 from dataclasses import dataclass
-from functools import cache, reduce
+from functools import cache, partial, reduce, wraps
 from operator import getitem
+from types import CodeType, FunctionType, MethodType
 from typing import Any, TextIO, TypeVar
 
 Body = dict[str, Any]
@@ -39,12 +44,15 @@ HistoryInvariant = Callable[[list[Body], list[Any]], "bool | str"]
 _Path = list[Any]
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 _CONTAINERS = (dict, list)
+# The members of a node that only a step may use, and the functions that end a process.
+_STEP_MEMBERS = {"durable", "volatile", "send", "reply", "set_timer", "cancel_timer"}
+_EXITS = {"_exit", "exit", "kill"}
 _encode = json.JSONEncoder(allow_nan=False).encode
 _decode = json.JSONDecoder().raw_decode
 
 
 class _Needed(BaseException):
-    """Ends a step that lacks a choice or the time. `except Exception` does not catch it."""
+    """Ends a step that lacks a choice, the time or support. `except Exception` lets it pass."""
 
 
 class Node:
@@ -81,6 +89,8 @@ class Node:
         self._subclasses: set[str] = set()
         # The durable and volatile state, the timers and the time of each node of a simulation.
         self._instances: dict[int, tuple[Body, Body, dict[str, float | None], float | None]] = {}
+        # The threads, tasks and real timers of this step, each with a test whether it is pending.
+        self._background: list[tuple[object, Callable[[], bool]]] = []
 
         # Under concord, the program may print before `run`. An importing test keeps its output.
         if "CONCORD_NODE" in os.environ:
@@ -180,6 +190,7 @@ class Node:
         if not __debug__ and os.environ.get("PYTHONOPTIMIZE"):
             sys.exit("PYTHONOPTIMIZE disables the node's `assert` statements; unset it")
         output = _reserve_stdout()
+        _watch_background(self._background)
         for line in sys.stdin.buffer:
             request = json.loads(line)
             if request["protocol"] != 1:
@@ -222,7 +233,9 @@ class Node:
             # The audit relies on these steps running on live objects, with no copy between them.
             for step in [*self._load(request), *request["inputs"]]:
                 self._seed = step.get("seed") if is_live else None
+                self._background.clear()
                 self._apply(step)
+                self._refuse_background()
             state = None if "state" in skip else self._snapshot()
             timers = state["timers"] if state else _copy(self._listed_timers(), "timers")
             self._time, self._has_read_clock = request.get("time", self._time), False
@@ -290,6 +303,14 @@ class Node:
                 known = f"a body must be a dict whose `type` is one of {sorted(self._handlers)}"
                 raise LookupError(f"no handler for {json.dumps(body)}; {known}")
             _require_finished(self._handlers[body["type"]](Message(src, self.node_id, body)))
+
+    def _refuse_background(self) -> None:
+        """Ends the check if the step has left work that would use the node outside any step."""
+        data = (self.durable, self.volatile, self._timers, self._sends, self._replies)
+        for work, is_pending in self._background:
+            if is_pending() and _uses_node(work, self) and not _ends_quietly(is_pending, data):
+                problem = "a handler left a thread, task or real timer that uses the node"
+                raise _Needed({"unsupported": f"{problem} after its step; use `node.set_timer`"})
 
     def _listed_timers(self) -> Any:
         if any(ms is not None for ms in self._timers.values()):
@@ -379,6 +400,112 @@ def _require_finished(result: object) -> None:
     """Rejects the result of a handler whose work is still to be done, since nothing would do it."""
     if result is not None and isinstance(result, Awaitable | Generator | AsyncGenerator):
         raise TypeError(f"a handler cannot be async or a generator: it returned {_show(result)}")
+
+
+def _watch_background(started: list[tuple[object, Callable[[], bool]]]) -> None:
+    """Appends each thread, task and real timer that starts, with a test whether it is pending."""
+
+    def watch(owner: Any, name: str, is_pending: Callable[[Any, Any], bool]) -> None:
+        original = getattr(owner, name)
+
+        @wraps(original)
+        def start(*args: Any, **kwargs: Any) -> Any:
+            result = original(*args, **kwargs)
+            work = signal.getsignal(signal.SIGALRM) if owner is signal else (args, kwargs)
+            started.append((work, lambda: is_pending(args[0], result)))
+            return result
+
+        setattr(owner, name, start)
+
+    def is_running(thread: threading.Thread, _: None) -> bool:
+        is_cancelled = isinstance(thread, threading.Timer) and thread.finished.is_set()
+        return thread.is_alive() and not is_cancelled
+
+    def is_scheduled(loop: Any, handle: Any) -> bool:
+        return not handle.cancelled() and handle in [*loop._ready, *loop._scheduled]
+
+    watch(threading.Thread, "start", is_running)
+    if hasattr(signal, "setitimer"):
+        for name in ["alarm", "setitimer"]:
+            watch(signal, name, lambda *_: signal.getitimer(signal.ITIMER_REAL)[0] > 0)
+    # Importing these modules would slow down the start of every node.
+    if futures := sys.modules.get("concurrent.futures"):
+        watch(futures.ThreadPoolExecutor, "submit", lambda _, future: not future.done())
+    if asyncio := sys.modules.get("asyncio"):
+        watch(asyncio.BaseEventLoop, "create_task", lambda _, task: not task.done())
+        for name in ["call_at", "call_soon", "call_soon_threadsafe"]:
+            watch(asyncio.BaseEventLoop, name, is_scheduled)
+
+
+def _ends_quietly(is_pending: Callable[[], bool], data: object) -> bool:
+    """Waits briefly, because a thread outlives the signal that its work is done."""
+    before = repr(data)
+    for _ in range(200):
+        if not is_pending():
+            return repr(data) == before
+        time.sleep(0.001)
+    return False
+
+
+def _uses_node(work: object, node: Node) -> bool:
+    """Returns whether background work refers to the node's state, messages or timers."""
+    state = _references([node.durable, node.volatile], set())
+    names: set[str] = set()
+    reached = _references(work, names)
+    if id(node) in reached and names & _STEP_MEMBERS:
+        return True
+    return any(isinstance(state.get(key), _CONTAINERS) for key in reached)
+
+
+def _references(root: object, names: set[str]) -> dict[int, object]:
+    """Returns the objects that `root` refers to by their ids, and adds the names in their code."""
+    reached: dict[int, object] = {}
+    queue = [root]
+    for value in queue:
+        if id(value) not in reached:
+            reached[id(value)] = value
+            queue.extend(_referents(value, names))
+    return reached
+
+
+def _referents(value: Any, names: set[str]) -> Iterable[object]:
+    """Returns the parts of a value that code with these names can use. Code adds its own names."""
+    if isinstance(value, dict | list | tuple):
+        return list(value.values() if isinstance(value, dict) else value)
+    if isinstance(value, partial):
+        return [value.func, value.args, value.keywords]
+    if isinstance(value, threading.Thread):
+        return [value.run, vars(value)]
+    if isinstance(value, FunctionType):
+        # The traversal of the garbage collector omits an empty cell, whose content raises an error.
+        captured = [*gc.get_referents(*value.__closure__ or ()), value.__defaults__]
+        return _code_referents(value.__code__, value.__globals__, captured, names)
+    if inspect.iscoroutine(value) and (frame := value.cr_frame):
+        return _code_referents(frame.f_code, frame.f_globals, [*frame.f_locals.values()], names)
+    if isinstance(value, MethodType) or inspect.isbuiltin(value):
+        names.add(getattr(value, "__name__", ""))
+        return [getattr(value, "__func__", None), value.__self__]
+    if type(value) is Node or inspect.ismodule(value) and _is_standard(value.__name__):
+        return []
+    return [inspect.getattr_static(value, name, None) for name in sorted(names)]
+
+
+def _code_referents(code: CodeType, scope: Body, captured: list[Any], names: set[str]) -> list[Any]:
+    codes = [code]
+    for outer in codes:
+        codes.extend(item for item in outer.co_consts if isinstance(item, CodeType))
+    used = {name for inner in codes for name in inner.co_names}
+    if _is_standard(scope.get("__name__", "")):
+        return captured
+    # A watchdog may print the state before it ends the process.
+    if used & _EXITS:
+        return []
+    names.update(used)
+    return [*captured, *(scope.get(name) for name in sorted(used))]
+
+
+def _is_standard(module: str) -> bool:
+    return module.partition(".")[0] in sys.stdlib_module_names
 
 
 def _copy(value: Any, name: str, lists: tuple[type, ...] = (list, tuple)) -> Any:

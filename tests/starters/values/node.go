@@ -50,12 +50,30 @@ func main() {
 		"large":         func() any { return []int64{1<<53 + 1} },
 		"large_raw":     func() any { return json.RawMessage(`["9007199254740995",9007199254740993]`) },
 		"large_typed":   func() any { n.Volatile.Typed = math.MaxUint64; return 1 },
+		"nested_nil":    func() any { return new(*int) },
 		"same_key": func() any {
 			return struct {
 				left
 				right
 			}{left{1}, right{2}}
 		},
+	}
+	expire := func() { n.Durable = nil }
+	exit := func() { log.Fatal("no reply from ", n.Durable) }
+	timer := time.AfterFunc(time.Hour, exit)
+	background := map[string]func(){
+		"watchdog":  func() { go func() { time.Sleep(time.Hour); exit() }() },
+		"idle_exit": func() { timer.Stop(); timer = time.AfterFunc(time.Hour, exit) },
+		"cancelled": func() { time.AfterFunc(time.Hour, expire).Stop() },
+		"joined": func() {
+			var group sync.WaitGroup
+			group.Add(1)
+			go func() { defer group.Done(); expire() }()
+			group.Wait()
+		},
+		"expiry":    func() { time.AfterFunc(time.Hour, func() { expire() }) },
+		"election":  func() { timer.Stop(); timer = time.AfterFunc(time.Hour, expire) },
+		"goroutine": func() { go func() { time.Sleep(time.Hour); expire() }() },
 	}
 	observe := func(name string) any {
 		if name == "" {
@@ -87,6 +105,8 @@ func main() {
 			n.Durable = observe(body.Name)
 		case "volatile":
 			n.Volatile.Value = observe(body.Name)
+		case "background":
+			background[body.Name]()
 		default:
 			observe(body.Name)
 		}

@@ -49,6 +49,33 @@ const VALUES = {
   async *async_generator() {},
 };
 
+const HOUR = 3_600_000;
+const expire = () => (node.durable.expired = true);
+const exit = () => process.exit(node.durable ? 1 : 2);
+let timer = setTimeout(exit, HOUR);
+
+/** @param {() => void} callback */
+function rearm(callback) {
+  clearTimeout(timer);
+  timer = setTimeout(callback, HOUR);
+}
+
+/** @type {Record<string, (durable: Record<string, unknown>) => unknown>} */
+const BACKGROUND = {
+  watchdog: () => setTimeout(() => assert.fail(`no reply from ${node.nodeId}`), HOUR).unref(),
+  idle_exit: () => rearm(() => exit()),
+  cancelled: () => clearTimeout(setTimeout(expire, HOUR)),
+  log: () => setTimeout(() => console.error("later"), HOUR),
+  log_soon: () => Promise.resolve("soon").then(console.error),
+  expiry: () => setTimeout(expire.bind(null), HOUR).unref(),
+  alias: (durable) => setInterval(() => (durable.expired = true), HOUR),
+  late_send: () => setTimeout(() => node.send("n0", {}), HOUR),
+  election: () => rearm(() => expire()),
+  then: () => Promise.resolve().then(expire),
+  immediate: () => setImmediate(expire),
+  sleep: () => require("node:timers/promises").setTimeout(HOUR).then(expire),
+};
+
 /** @param {string} place */
 const observe = (place) => (place in node.volatile ? VALUES[node.volatile[place]]() : []);
 
@@ -66,9 +93,12 @@ node.on("put", (msg) => {
   else if (place === "durable") node.durable = VALUES[name]();
   else if (place === "volatile") node.volatile.value = VALUES[name]();
   else if (place === "duration") node.setTimer("timer", VALUES[name]()[0]);
+  else if (place === "background") BACKGROUND[name](node.durable);
   else return VALUES[name]();
 });
 
 node.on("echo", (msg) => node.reply(msg, msg.body.value));
 
 node.run();
+// The timers would keep the process alive.
+process.stdin.on("end", () => setImmediate(() => process.exit()));

@@ -1,9 +1,15 @@
 """A node that puts a named value in a named place. `value_cases.py` has the expected answers."""
 
+import asyncio
 import math
+import os
+import signal
+import time
 from collections import Counter
 from collections.abc import AsyncIterator, Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from enum import IntEnum
+from threading import Thread, Timer
 from typing import Any
 
 from concord_node import Body, Message, Node
@@ -71,6 +77,54 @@ VALUES: dict[str, Callable[[], Any]] = {
     "async_generator": async_generator,
 }
 
+HOUR = 3600
+pool = ThreadPoolExecutor()
+loop = asyncio.new_event_loop()
+
+
+def expire(delay: float = 0) -> None:
+    time.sleep(delay)
+    node.durable["expired"] = True
+
+
+async def expire_soon() -> None:
+    expire()
+
+
+def give_up() -> None:
+    print("no reply from", node.durable)
+    os._exit(1)
+
+
+def later(delay: float, function: Callable[..., object], *args: object) -> Timer:
+    timer = Timer(delay, function, args)
+    timer.start()
+    return timer
+
+
+def alarm(function: Callable[[], None]) -> None:
+    signal.signal(signal.SIGALRM, lambda *_: function())
+    signal.alarm(HOUR)
+
+
+BACKGROUND: dict[str, Callable[[], object]] = {
+    "watchdog": lambda: later(HOUR, lambda: print("slow", node.node_id)),
+    "idle_exit": lambda: later(HOUR, give_up),
+    "cancelled": lambda: later(HOUR, expire).cancel(),
+    "joined": lambda: later(0, expire).join(),
+    "pool": lambda: pool.submit(expire).result(),
+    "awaited": lambda: asyncio.run(expire_soon()),
+    "alarm": lambda: alarm(give_up),
+    "expiry": lambda: later(HOUR, lambda: expire()),
+    "alias": lambda: later(HOUR, node.durable.clear),
+    "late_send": lambda: later(HOUR, node.send, "n0", {}),
+    "thread": lambda: Thread(target=expire, args=[HOUR], daemon=True).start(),
+    "future": lambda: pool.submit(expire, HOUR),
+    "task": lambda: loop.create_task(expire_soon()),
+    "call_later": lambda: loop.call_later(HOUR, expire),
+    "signal": lambda: alarm(expire),
+}
+
 
 def observe(place: str) -> Any:
     return VALUES[node.volatile[place]]() if place in node.volatile else []
@@ -89,6 +143,9 @@ def put(msg: Message) -> Any:
     if place in ("view", "ops", "timer"):
         node.volatile[place] = name
         return None
+    if place == "background":
+        BACKGROUND[name]()
+        return None
     value: Body = VALUES[name]()
     if place == "send":
         node.send("n0", value)
@@ -104,3 +161,5 @@ def put(msg: Message) -> Any:
 
 
 node.run()
+# The threads would keep the process alive.
+os._exit(0)
