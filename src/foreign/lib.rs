@@ -115,6 +115,9 @@ impl ForeignNode {
             ));
         }
         let mut notes = Vec::new();
+        if features.has_failed {
+            return Ok((models, notes));
+        }
         if !features.has_ops && scenario.listed_calls().is_none() && scenario.call_count() > 0 {
             notes.push("the node offers no `ops` and no scenario lists `calls`, so each call is the number 1");
         }

@@ -301,9 +301,7 @@ fn parse_fields(
     if fields.take("needs_time", "true or false")? == Some(true) {
         return Err(NEEDS_TIME.to_owned());
     }
-    if let Some(text) = fields.take::<String>("unsupported", "a string")? {
-        return Err(visible_lines(text.trim_end()));
-    }
+    fields.require_supported()?;
     let error = fields.take("error", "a string")?;
     let assertion = fields.take("assertion", "a string")?;
     let failure = (error.map(Failure::Error)).or(assertion.map(Failure::Assertion));
@@ -402,6 +400,7 @@ fn keep_order(answer: &mut Answer, line: &[u8]) {
 /// Parses the answer to an invariant. Returns the node's explanation if it does not hold.
 pub(crate) fn parse_violation(line: &[u8]) -> Result<Option<String>, String> {
     let mut fields = Fields::parse(line)?;
+    fields.require_supported()?;
     for name in ["error", "assertion"] {
         if let Some(text) = fields.take::<String>(name, "a string")? {
             return Ok(Some(format!("evaluating it failed: {text}")));
@@ -466,7 +465,7 @@ impl<'a> Fields<'a> {
 
     /// Fails if a number may be rounded, or the version is unknown.
     fn validated(mut self) -> Result<Self, String> {
-        if self.0.values().any(has_rounded_integer) && has_oversized_integer(self.1) {
+        if self.0.values().any(has_rounded_integer) && Json::oversized_integer(self.1).is_some() {
             return Err(self.invalid("an integer does not fit into 64 bits; send it as a string"));
         }
         match self.take("protocol", "a number")? {
@@ -475,6 +474,12 @@ impl<'a> Fields<'a> {
                 "it uses protocol version {version}, and this release speaks version {VERSION}"
             ))),
         }
+    }
+
+    /// Fails with the program's reason if it cannot be checked.
+    fn require_supported(&mut self) -> Result<(), String> {
+        let reason = self.take::<String>("unsupported", "a string")?;
+        reason.map_or(Ok(()), |text| Err(visible_lines(text.trim_end())))
     }
 
     /// Removes a field. Null counts as absent.
@@ -605,27 +610,6 @@ fn unreadable(line: &[u8], error: &serde_json::Error) -> String {
         "a string is not valid Unicode: it has a lone surrogate, or is not in UTF-8"
     };
     why.to_owned()
-}
-
-/// Returns whether a valid JSON text has an integer that does not fit into 64 bits. Its value would look like a float.
-fn has_oversized_integer(text: &[u8]) -> bool {
-    let mut outside_strings = String::new();
-    let mut is_in_string = false;
-    let mut bytes = text.iter();
-    while let Some(&byte) = bytes.next() {
-        match byte {
-            b'"' => is_in_string = !is_in_string,
-            b'\\' => _ = bytes.next(),
-            _ if !is_in_string => outside_strings.push(char::from(byte)),
-            _ => {}
-        }
-    }
-    let mut numbers =
-        outside_strings.split(|char: char| !char.is_ascii_digit() && !"+-.eE".contains(char));
-    numbers.any(|number| {
-        let is_integer = number.len() > 1 && !number.contains(['.', 'e', 'E']);
-        is_integer && number.parse::<i64>().is_err() && number.parse::<u64>().is_err()
-    })
 }
 
 /// Returns whether a value has a number that the parser may have rounded from a larger integer.

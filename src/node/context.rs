@@ -13,6 +13,7 @@ use serde::de::DeserializeOwned;
 use crate::connections::{Command, Connection, ConnectionEvent};
 use crate::executor::Runtime;
 use crate::json::Json;
+use crate::json::round_trip::{self, Original, SavedValues, Usage, Usages};
 use crate::simulation::Moment;
 use crate::step::{
     Answer, Event, Failure, Input, MAX_DURATION, MAX_OPTIONS, NEEDS_TIME, Status, Timer,
@@ -31,6 +32,7 @@ pub struct Context<N: Node> {
     nodes: u8,
     runtime: Arc<dyn Runtime>,
     timers: TimerValues<N>,
+    saved: SavedValues,
     input: Input,
     /// The number of the input's choices that the handler has taken.
     chosen: usize,
@@ -92,7 +94,7 @@ impl<N: Node> Context<N> {
     pub fn send(&mut self, to: usize, message: N::Message) {
         let to = self.recipient(to);
         if !self.is_replay {
-            let message = self.encode(&message, "message");
+            let message = self.encode(&message, "message", Usage::Decoded);
             self.answer.sends.push((to, message));
         }
     }
@@ -100,16 +102,17 @@ impl<N: Node> Context<N> {
     /// Sends a message to every other node.
     pub fn broadcast(&mut self, message: N::Message) {
         if !self.is_replay {
-            let message = self.encode(&message, "message");
+            let message = self.encode(&message, "message", Usage::Decoded);
             let sends = self.peers().map(|to| (to as u8, message.clone()));
             self.answer.sends.extend(sends);
         }
     }
 
-    /// Answers the call with this id, which may have been made at another node. A reply to a call that is not open is ignored.
+    /// Answers the call with this id, which may have been made at another node. A reply to a call that is not open is ignored,
+    /// but two different replies to one call in one step cause a warning.
     pub fn reply(&mut self, id: u32, reply: N::Reply) {
         if !self.is_replay {
-            let reply = self.encode(&reply, "reply");
+            let reply = self.encode(&reply, "reply", self.usages().replies);
             let replies = self.answer.replies.get_or_insert_default();
             replies.push((id, reply));
         }
@@ -155,12 +158,23 @@ impl<N: Node> Context<N> {
 
     /// Replaces the value on the node's disk, which survives a crash.
     pub fn save(&mut self, value: &impl Serialize) {
-        self.answer.status.durable = Some(self.encode(value, "saved value"));
+        let json = self.serialize(value, "saved value");
+        // A live node can load only its last value.
+        if self.moment.is_some() {
+            self.saved.clear();
+        }
+        if let Err(error) = self.saved.save(&json, Original::of(value)) {
+            self.abort(error);
+        }
+        self.answer.status.durable = Some(json);
     }
 
     /// Returns the value that the node saved last, or `None` if it is new or has lost its data.
     pub fn durable<T: DeserializeOwned + 'static>(&mut self) -> Option<T> {
         let durable = self.answer.status.durable.clone()?;
+        if let Err(error) = self.saved.load::<T>(&durable) {
+            self.abort(error);
+        }
         Some(self.decode(&durable, "saved value"))
     }
 
@@ -274,7 +288,7 @@ impl<N: Node> Context<N> {
     /// Sends a message on a connection.
     pub fn write(&mut self, connection: Connection, message: N::Message) {
         if !self.is_replay {
-            let body = self.encode(&message, "message");
+            let body = self.encode(&message, "message", Usage::Decoded);
             self.command(Command::Write { connection, body });
         }
     }
@@ -348,6 +362,7 @@ impl<N: Node> Context<N> {
         status: Option<&Status>,
         runtime: Arc<dyn Runtime>,
         timers: TimerValues<N>,
+        saved: SavedValues,
     ) -> Self {
         let mut answer = Answer::default();
         if let Some(status) = status {
@@ -360,6 +375,7 @@ impl<N: Node> Context<N> {
             nodes,
             runtime,
             timers,
+            saved,
             input: Event::Start.into(),
             chosen: 0,
             is_replay: false,
@@ -419,7 +435,25 @@ impl<N: Node> Context<N> {
         name
     }
 
-    pub(crate) fn encode(&mut self, value: &impl Serialize, subject: &str) -> Json {
+    pub(crate) fn usages(&self) -> Usages {
+        self.runtime.usages()
+    }
+
+    /// Converts a value to JSON, and ends the check if that would change it.
+    pub(crate) fn encode<T: Serialize + DeserializeOwned>(
+        &mut self,
+        value: &T,
+        subject: &str,
+        usage: Usage,
+    ) -> Json {
+        let json = self.serialize(value, subject);
+        if let Err(error) = round_trip::check(value, &json, subject, usage) {
+            self.abort(error);
+        }
+        json
+    }
+
+    fn serialize(&mut self, value: &impl Serialize, subject: &str) -> Json {
         let value = serde_json::to_value(value).unwrap_or_else(|error| {
             self.invalid(format_args!(
                 "the node's {subject} has no JSON form: {error}"

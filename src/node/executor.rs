@@ -7,6 +7,7 @@ use concord_checker::checker::catch_panic;
 use foldhash::HashSet;
 
 use crate::context::TimerValues;
+use crate::json::round_trip::{SavedValues, Usages};
 use crate::json::{Json, excerpt};
 use crate::operations::Operations;
 use crate::simulation::Wanted;
@@ -50,6 +51,11 @@ pub trait Runtime: Send + Sync {
     /// If the predicate cannot be evaluated.
     fn evaluate(&self, evaluation: &Evaluation) -> Result<Option<String>, Error>;
 
+    /// Returns how the check uses the values that the node converts to JSON.
+    fn usages(&self) -> Usages {
+        Usages::default()
+    }
+
     /// Returns this runtime such that it keeps the order of keys in snapshots, if they have one.
     fn ordered(&self) -> Option<Arc<dyn Runtime>> {
         None
@@ -85,14 +91,18 @@ pub struct Driver<N: Node> {
     /// The store of the nodes' states. Without one, each node is rebuilt from its inputs.
     snapshots: Option<Box<dyn Snapshots<N>>>,
     timers: TimerValues<N>,
+    saved: SavedValues,
 }
 
 impl<N: Node> Driver<N> {
     /// Creates a driver that continues from `snapshots`, if there are any.
     #[must_use]
     pub fn new(snapshots: Option<Box<dyn Snapshots<N>>>) -> Self {
-        let timers = Arc::default();
-        Driver { snapshots, timers }
+        Driver {
+            snapshots,
+            timers: Arc::default(),
+            saved: SavedValues::default(),
+        }
     }
 
     /// Records the node's status in the context's answer.
@@ -121,7 +131,13 @@ impl<N: Node> Executor for Driver<N> {
         steps: &[&Step],
     ) -> Result<Answer, Error> {
         let place = [steps[0].node, steps[0].nodes];
-        let mut context = Context::new(place, from, Arc::clone(runtime), Arc::clone(&self.timers));
+        let mut context = Context::new(
+            place,
+            from,
+            Arc::clone(runtime),
+            Arc::clone(&self.timers),
+            self.saved.clone(),
+        );
         let result = catch_panic(|| {
             let snapshot = self.snapshots.as_ref().zip(from);
             let mut node = snapshot.map(|(snapshots, status)| snapshots.restore(status));
@@ -163,14 +179,14 @@ fn distinct_inputs(history: &[&Step]) -> Json {
 /// Records a node's view and its offered calls in the context's answer.
 pub(crate) fn observe<N: Node>(node: &N, wanted: Wanted, context: &mut Context<N>) {
     if wanted.view && TypeId::of::<N::View>() != TypeId::of::<()>() {
-        let view = context.encode(&node.view(), "view");
+        let view = context.encode(&node.view(), "view", context.usages().views);
         context.answer.status.view = Some(view.into_view());
     }
     if wanted.ops {
         let ops = node.ops();
         let mut ops: Vec<_> = ops
             .iter()
-            .map(|call| context.encode(call, "call"))
+            .map(|call| context.encode(call, "call", context.usages().offered_calls))
             .collect();
         // The offered calls are part of the node's state, and their order must not tell two states apart.
         ops.sort();

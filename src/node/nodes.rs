@@ -13,6 +13,7 @@ use crate::cluster::Adapter;
 use crate::diagnostics::{Diagnostics, Language};
 use crate::executor::{Driver, Evaluation, Runtime};
 use crate::json::Json;
+use crate::json::round_trip::{Usage, Usages};
 use crate::pairs::with_prover;
 use crate::properties::{self, Features, Predicate};
 use crate::simulation::{Instance, LiveRuntime, Local, NodeSimulator};
@@ -133,6 +134,7 @@ impl<N: Node> Nodes<N> {
             runtime: InProcess {
                 config: Box::new(()),
                 predicates: Vec::new(),
+                usages: Usages::default(),
                 show: None,
             },
         }
@@ -207,12 +209,16 @@ impl<N: Node> Nodes<N> {
     /// If the scenario is invalid.
     #[must_use]
     #[track_caller]
-    pub fn check(self) -> Check<Model> {
+    pub fn check(mut self) -> Check<Model> {
         if let Err(why) = self.scenario.validate_for_rust() {
             panic!("invalid scenario: {why}");
         }
+        if let Err(why) = self.scenario.validate_values::<N>() {
+            panic!("invalid scenario: {why}");
+        }
         let predicates = self.runtime.predicates.iter();
-        let predicates = predicates.map(|(predicate, _)| *predicate).collect();
+        let predicates = Vec::from_iter(predicates.map(|(predicate, _)| *predicate));
+        self.runtime.usages = usages(&self.scenario, &predicates);
         let new_driver = self.new_driver;
         let live = Arc::new(self.runtime);
         let runtime: Arc<dyn Runtime> = live.clone();
@@ -250,6 +256,24 @@ impl<N: Node> Nodes<N> {
     }
 }
 
+fn usages(scenario: &Scenario, predicates: &[Predicate]) -> Usages {
+    let mut usages = Usages::default();
+    if scenario.listed_calls().is_none() {
+        usages.offered_calls = Usage::Decoded;
+    }
+    if predicates.iter().any(|predicate| predicate.reads_calls) {
+        usages.replies = Usage::Decoded;
+    } else if scenario.consistencies().next().is_some() {
+        usages.replies = Usage::Interpreted;
+    }
+    if !predicates.is_empty() {
+        usages.views = Usage::Decoded;
+    } else if scenario.converges || scenario.expect.is_some() {
+        usages.views = Usage::Compared;
+    }
+    usages
+}
+
 fn check(
     name: String,
     new_table: Box<dyn Fn() -> Arc<Table> + Send + Sync>,
@@ -284,6 +308,7 @@ fn simulate(check: Check<Model>, walks: Walks) -> Checked<Model> {
 struct InProcess<N: Node> {
     config: Box<dyn Any + Send + Sync>,
     predicates: Vec<(Predicate, Test<N>)>,
+    usages: Usages,
     /// Returns the readable form of a node, if the type has one.
     show: Option<fn(&N) -> Json>,
 }
@@ -303,6 +328,10 @@ impl<N: Node> LiveRuntime for InProcess<N> {
 impl<N: Node> Runtime for InProcess<N> {
     fn config(&self) -> &dyn Any {
         &*self.config
+    }
+
+    fn usages(&self) -> Usages {
+        self.usages
     }
 
     fn evaluate(&self, evaluation: &Evaluation) -> Result<Option<String>, Error> {

@@ -53,6 +53,8 @@ pub struct Features {
     /// Whether some node's `ops` are not empty.
     pub(crate) has_offers: bool,
     pub has_view: bool,
+    /// Whether a start has failed, so that the nodes may have further features.
+    pub has_failed: bool,
     pub(crate) has_connections: bool,
     /// The ways in which the nodes' own environment is gentler than reality.
     pub(crate) restrictions: Vec<String>,
@@ -75,6 +77,7 @@ impl Features {
                 step.input.choices.push(0);
             }
             let start = &table.try_react(&step)?.answer;
+            features.has_failed |= start.failure.is_some();
             features.has_ops |= start.has_ops;
             features.has_offers |= !start.status.ops.is_empty();
             features.has_view |= start.status.view.is_some();

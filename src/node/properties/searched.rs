@@ -41,11 +41,12 @@ pub(super) fn with_properties(
             .required()
             .explains(move |_, state| failure(state, name).unwrap_or_default());
     }
+    let may_have_view = features.has_view || features.has_failed;
     for property in Property::all(scenario, features) {
         check = with_property(check, &property, has_free_calls);
-        check = with_premises(check, &property, scenario.converges && features.has_view);
+        check = with_premises(check, &property, scenario.converges && may_have_view);
     }
-    if scenario.converges && !features.has_view {
+    if scenario.converges && !may_have_view {
         let warning = "`converges` is not checked: the node has no `view` at its start; give it one, or set `converges = false`";
         check = check.warn(None, warning);
     }

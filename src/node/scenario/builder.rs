@@ -9,6 +9,7 @@ use serde_json::Value;
 use super::timers::OTHERS;
 use super::{Order, Scenario};
 use crate::json::Json;
+use crate::json::round_trip::Original;
 
 impl Scenario {
     /// Returns the scenario in which two nodes take three calls. Messages are delayed and reordered, but nothing fails.
@@ -37,10 +38,9 @@ impl Scenario {
         mut self,
         calls: impl IntoIterator<Item = impl IntoIterator<Item = impl Serialize>>,
     ) -> Self {
-        let lists = calls
-            .into_iter()
-            .map(|list| Value::from_iter(list.into_iter().map(to_json)));
-        self.calls = Some(Json::new(Value::from_iter(lists)));
+        let lists = Vec::from_iter(calls.into_iter().map(Vec::from_iter));
+        self.original_calls = lists.iter().flatten().map(Original::of).collect();
+        self.calls = Some(Json::new(to_json(lists)));
         self
     }
 
@@ -157,6 +157,7 @@ impl Scenario {
     ///
     /// If the view has no JSON form.
     pub fn expect(mut self, view: impl Serialize) -> Self {
+        self.original_expect = Some(Original::of(&view));
         self.expect = Some(Json::new(to_json(view)));
         self
     }

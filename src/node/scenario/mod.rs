@@ -3,8 +3,10 @@
 mod builder;
 mod errors;
 mod timers;
+mod values;
 
 use std::io::BufRead;
+use std::sync::Arc;
 use std::time::Duration;
 
 use concord_checker::cluster::{Faults, letter};
@@ -20,6 +22,7 @@ use crate::Error;
 use crate::clocks::MILLION;
 use crate::consistency::{Consistency, Level};
 use crate::json::Json;
+use crate::json::round_trip::Original;
 
 /// The names of the CRDT specifications.
 pub const SPECIFICATIONS: [&str; 9] = [
@@ -108,6 +111,11 @@ pub struct Scenario {
     #[serde(skip)]
     pub(crate) has_default_faults: bool,
     timeout: f64,
+    /// The values of `calls` and `expect` before their conversion, if they come from Rust.
+    #[serde(skip)]
+    original_calls: Vec<Arc<Original>>,
+    #[serde(skip)]
+    original_expect: Option<Arc<Original>>,
     /// The keys of the file that its counterexamples record.
     #[serde(skip)]
     #[doc(hidden)]
@@ -182,6 +190,8 @@ impl Default for Scenario {
             audit: true,
             has_default_faults: false,
             timeout: 10.0,
+            original_calls: Vec::new(),
+            original_expect: None,
         }
     }
 }
@@ -230,7 +240,15 @@ impl Scenario {
             Ok(keys) => errors::of_keys(keys).unwrap_or(error),
             Err(syntax) => syntax.clone(),
         });
-        let valid = parsed.and_then(|scenario| scenario.validate().map(|()| scenario));
+        let valid = parsed.and_then(|scenario| {
+            scenario.validate()?;
+            if is_json {
+                Scenario::validate_json(&text)?;
+            } else {
+                scenario.validate_toml()?;
+            }
+            Ok(scenario)
+        });
         let mut scenario = valid.map_err(|why| Error::Invalid(visible_lines(why.trim_end())))?;
         scenario.keys = keys.unwrap_or_default();
         scenario

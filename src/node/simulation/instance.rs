@@ -8,6 +8,7 @@ use concord_checker::checker::{abort_check, catch_panic};
 
 use crate::context::TimerValues;
 use crate::executor::{Evaluation, Runtime, conclude, handle, observe};
+use crate::json::round_trip::SavedValues;
 use crate::json::{Json, stable_hash};
 use crate::step::{Answer, Event, Status};
 use crate::{Context, Node};
@@ -73,6 +74,7 @@ pub(crate) struct Local<N: Node> {
     place: [u8; 2],
     runtime: Arc<dyn Runtime>,
     timers: TimerValues<N>,
+    saved: SavedValues,
     /// Returns the readable form of a node, if the type has one.
     show: Option<fn(&N) -> Json>,
 }
@@ -89,6 +91,7 @@ impl<N: Node> Local<N> {
             place,
             runtime,
             timers: TimerValues::<N>::default(),
+            saved: SavedValues::default(),
             show,
         }
     }
@@ -107,6 +110,7 @@ impl<N: Node> Instance for Local<N> {
             Some(&self.status),
             runtime,
             Arc::clone(&self.timers),
+            self.saved.clone(),
         );
         context.moment = moment;
         if let Some(Event::Restart { durable }) = &mut event {

@@ -1,5 +1,7 @@
 //! JSON values that are cheap to copy, compare and hash.
 
+pub(crate) mod round_trip;
+
 use std::any::Any;
 use std::cmp::Ordering;
 use std::fmt::{self, Debug, Display};
@@ -90,6 +92,29 @@ impl Json {
         }
         let replace = |scalar: &Value| (scalar == FRESH).then(|| fresh.to_string().into());
         Json::new(map_scalars(self, &replace))
+    }
+
+    /// Returns the first integer in a valid JSON text that does not fit into 64 bits. Its value would look like a float.
+    #[must_use]
+    pub fn oversized_integer(text: &[u8]) -> Option<String> {
+        let mut outside_strings = String::new();
+        let mut is_in_string = false;
+        let mut bytes = text.iter();
+        while let Some(&byte) = bytes.next() {
+            match byte {
+                b'"' => is_in_string = !is_in_string,
+                b'\\' => _ = bytes.next(),
+                _ if !is_in_string => outside_strings.push(char::from(byte)),
+                _ => {}
+            }
+        }
+        let mut numbers =
+            outside_strings.split(|char: char| !char.is_ascii_digit() && !"+-.eE".contains(char));
+        let oversized = numbers.find(|number| {
+            let is_integer = number.len() > 1 && !number.contains(['.', 'e', 'E']);
+            is_integer && number.parse::<i64>().is_err() && number.parse::<u64>().is_err()
+        });
+        oversized.map(str::to_owned)
     }
 
     /// Returns the compact text.

@@ -1,0 +1,280 @@
+//! The values that JSON carries unchanged to and from a node, and those that a check refuses.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, HashMap, HashSet};
+
+use concord_checker::Checked;
+use concord_node::{Context, Key, Model, Node, Nodes, Scenario, Walks};
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::{Value, json};
+
+#[derive(Clone, Serialize, Deserialize)]
+enum Sample {
+    Patch(Option<Option<u8>>),
+    Flag(Option<()>),
+    Float(Option<f64>),
+    Untagged(Vec<Untagged>),
+    Keys(BTreeMap<Untagged, u8>),
+    Tables(HashMap<u8, Option<u8>>, HashSet<Option<u8>>),
+    Mixed((u8, char), Cow<'static, str>, Value),
+    Cached {
+        #[serde(skip)]
+        _hidden: u8,
+        #[serde(skip_deserializing)]
+        shown: (Option<u8>, Vec<u8>),
+    },
+    KeptPatch {
+        #[serde(
+            default,
+            deserialize_with = "present",
+            skip_serializing_if = "Option::is_none"
+        )]
+        age: Option<Option<u8>>,
+    },
+    #[serde(untagged)]
+    Ping(u8),
+    #[serde(untagged)]
+    Pong(u8),
+}
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(untagged)]
+enum Untagged {
+    Small(u8),
+    Large(u64),
+    Text(String),
+    Read { key: u8 },
+    Write { key: u8, value: u8 },
+}
+
+fn present<'de, D: Deserializer<'de>>(field: D) -> Result<Option<Option<u8>>, D::Error> {
+    Option::deserialize(field).map(Some)
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Place {
+    Message,
+    Reply,
+    View,
+    Call,
+    Disk,
+}
+
+const PLACES: [(Place, &str); 5] = [
+    (Place::Message, "message"),
+    (Place::Reply, "reply"),
+    (Place::View, "view"),
+    (Place::Call, "call"),
+    (Place::Disk, "saved value"),
+];
+
+/// Puts a sample in one place, and a plain value in the others.
+#[derive(Clone)]
+struct Carrier(Place, Sample);
+
+impl Carrier {
+    fn value(&self, place: Place) -> Sample {
+        if place == self.0 {
+            self.1.clone()
+        } else {
+            Sample::Patch(None)
+        }
+    }
+}
+
+impl Node for Carrier {
+    type Call = Sample;
+    type Reply = Sample;
+    type Message = Sample;
+    type Timer = ();
+    type View = Sample;
+
+    fn start(context: &mut Context<Self>) -> Self {
+        // This has the JSON of `Patch(Some(None))`, so a search memoizes its restart before that is saved.
+        if context.durable::<Sample>().is_none() {
+            context.save(&Sample::Patch(None));
+        }
+        context.config::<Carrier>().clone()
+    }
+
+    fn call(&mut self, id: u32, _: Sample, context: &mut Context<Self>) {
+        context.send(0, self.value(Place::Message));
+        context.reply(id, self.value(Place::Reply));
+    }
+
+    fn receive(&mut self, _: usize, _: Sample, context: &mut Context<Self>) {
+        context.save(&self.value(Place::Disk));
+    }
+
+    fn view(&self) -> Sample {
+        self.value(Place::View)
+    }
+
+    fn ops(&self) -> Vec<Sample> {
+        vec![self.value(Place::Call)]
+    }
+
+    fn key(&self) -> Option<Key> {
+        Some(Key::new(()))
+    }
+}
+
+fn one_call() -> Scenario {
+    Scenario::without_faults().nodes(1).calls(1)
+}
+
+fn carrier(scenario: Scenario, place: Place, sample: &Sample) -> Nodes<Carrier> {
+    Nodes::replayed(scenario).config(Carrier(place, sample.clone()))
+}
+
+/// Returns a cluster in which every value is decoded.
+fn decoding(place: Place, sample: &Sample) -> Nodes<Carrier> {
+    carrier(one_call().crashes(1), place, sample).history_invariant("reads", |_, _| true)
+}
+
+fn shadowed_write() -> Sample {
+    Sample::Untagged(vec![Untagged::Write { key: 1, value: 2 }])
+}
+
+#[track_caller]
+fn assert_refuses(checked: &Checked<Model>, subject: &str, change: &str) {
+    let error = checked.error().unwrap_or_default();
+    let is_named = error.contains(&format!("JSON changes the {subject} "));
+    assert!(
+        is_named && error.contains(change),
+        "{subject}, {change}: {checked}"
+    );
+}
+
+#[test]
+fn harmless_conversions_are_accepted_in_every_place() {
+    let options = || (0..8).map(|number| (number % 2 == 0).then_some(number));
+    for sample in [
+        Sample::Patch(Some(Some(0))),
+        Sample::Float(Some(2.0)),
+        Sample::Untagged(vec![Untagged::Large(256), Untagged::Read { key: 1 }]),
+        Sample::Tables((0..).zip(options()).collect(), options().collect()),
+        Sample::Mixed((1, 'a'), "b".into(), json!({ "c": [null, -1, 0.5] })),
+        Sample::Cached {
+            _hidden: 1,
+            shown: (Some(1), vec![1]),
+        },
+        Sample::KeptPatch { age: Some(None) },
+        Sample::Ping(1),
+    ] {
+        for (place, _) in PLACES {
+            decoding(place, &sample).run().assert_holds();
+        }
+        _ = carrier(
+            one_call()
+                .clients([[sample.clone()]])
+                .expect(sample.clone()),
+            Place::View,
+            &sample,
+        )
+        .check();
+    }
+}
+
+#[test]
+fn changed_values_are_refused_by_name_in_every_place() {
+    for (sample, change) in [
+        (Sample::Patch(Some(None)), "Some(None) becomes None"),
+        (Sample::Flag(Some(())), "Some(()) becomes None"),
+        (Sample::Float(Some(f64::NAN)), "Some(NaN) becomes None"),
+        (
+            Sample::Float(Some(f64::INFINITY)),
+            "Some(infinity) becomes None",
+        ),
+        (
+            Sample::Untagged(vec![Untagged::Large(255)]),
+            "at `[_]`, u64 becomes u8",
+        ),
+        (
+            shadowed_write(),
+            "with .key, .value becomes Untagged with .key",
+        ),
+        (
+            Sample::Keys([(Untagged::Small(1), 1)].into()),
+            "at `.keys()`, u8 becomes a string",
+        ),
+        (Sample::Pong(1), "its variant becomes another one"),
+    ] {
+        for (place, subject) in PLACES {
+            assert_refuses(&decoding(place, &sample).run(), subject, change);
+        }
+    }
+}
+
+#[test]
+fn walks_refuse_changed_values() {
+    for (place, subject) in PLACES {
+        let nodes = decoding(place, &Sample::Patch(Some(None)));
+        let checked = nodes.simulate(Walks::new(1, 1_000, 20));
+        assert_refuses(&checked, subject, "Some(None) becomes None");
+    }
+}
+
+#[test]
+fn changed_values_that_nothing_reads_are_accepted() {
+    for place in [Place::Reply, Place::View, Place::Disk] {
+        let nodes = carrier(
+            one_call().converges(false),
+            place,
+            &Sample::Patch(Some(None)),
+        );
+        nodes.run().assert_holds();
+    }
+}
+
+#[test]
+fn compared_view_is_refused_only_if_another_view_has_its_json() {
+    carrier(one_call(), Place::View, &shadowed_write())
+        .run()
+        .assert_holds();
+    for sample in [Sample::Pong(1), Sample::Float(Some(f64::NAN))] {
+        assert_refuses(
+            &carrier(one_call(), Place::View, &sample).run(),
+            "view",
+            "becomes",
+        );
+    }
+}
+
+#[test]
+#[should_panic(expected = "invalid scenario: JSON changes the call 1 ")]
+fn changed_call_of_a_scenario_is_refused() {
+    _ = Nodes::<Carrier>::replayed(one_call().clients([[Sample::Pong(1)]])).check();
+}
+
+#[test]
+#[should_panic(expected = "the expected view null of type `f64`: NaN becomes null")]
+fn changed_expected_view_is_refused() {
+    _ = Nodes::<Carrier>::replayed(one_call().expect(f64::NAN)).check();
+}
+
+#[test]
+fn scenario_file_refuses_values_that_json_changes() {
+    for (text, why) in [
+        ("calls = [[{ value = nan }]]", "`calls` has `nan` or `inf`"),
+        ("expect = -inf", "`expect` has `nan` or `inf`"),
+        ("expect = [1979-05-27]", "`expect` has a date"),
+        (
+            r#"{"expect":18446744073709551616}"#,
+            "18446744073709551616 does not fit",
+        ),
+    ] {
+        let error = Scenario::read(text.as_bytes()).err().unwrap().to_string();
+        assert!(error.contains(why), "{error}");
+    }
+    let exact = r#"{"expect":[null,1e300,18446744073709551615,"18446744073709551616"]}"#;
+    assert!(Scenario::read(exact.as_bytes()).is_ok());
+}
+
+#[test]
+fn failed_start_gets_no_warning_about_a_missing_view() {
+    // The start panics without a configuration.
+    let checked = Nodes::<Carrier>::replayed(one_call()).run();
+    assert!(checked.has_violation(), "{checked}");
+    assert!(!checked.to_string().contains("`view`"), "{checked}");
+}
