@@ -2,6 +2,7 @@
 //!
 //! Searches, pair invariants and walks record the same facts, and one rule turns their union into warnings.
 
+pub(crate) mod replies;
 mod vocabulary;
 
 use std::iter::successors;
@@ -22,8 +23,9 @@ const NO_CONNECTION: &str =
 /// The length below which two names of timers may well differ in one letter, as `ping` and `pong` do.
 const MIN_MISSPELLED_LENGTH: usize = 5;
 
-/// Records the call and the connections of a step whose handler has finished.
+/// Records the call, the replies and the connections of a step whose handler has finished.
 pub(crate) fn record_step(activity: &mut Activity, event: &Event, answer: &Answer) {
+    replies::record(activity, event, answer);
     let mut commands = answer.commands.iter();
     if commands.any(|command| matches!(command, Command::Connect { .. })) {
         activity.add(Fact::Connecting);
@@ -138,6 +140,7 @@ pub(crate) fn warnings(
     is_exhaustive: bool,
 ) -> Vec<String> {
     let mut warnings = Vec::from_iter(update_warning(activity));
+    warnings.extend(replies::warning(activity));
     if activity.has(&Fact::Connecting) && !activity.has(&Fact::Accepted) {
         warnings.push(NO_CONNECTION.to_owned());
     }

@@ -27,6 +27,7 @@ use concord_checker::simulator::Activity;
 use self::pause::Pause;
 use self::system::System;
 pub use self::verify::NOT_INDUCTIVE;
+use crate::activity::replies;
 use crate::audit::STACK_BYTES;
 use crate::cluster::{Adapter, Call};
 use crate::diagnostics::Diagnostics;
@@ -178,7 +179,12 @@ impl Pairs {
     fn audit(&self, verified: Verified, limits: &Limits) -> Result<Attempt, Unproved> {
         let Verified { table, mut proof } = verified;
         proof.steps = table.memo().reactions.len();
-        *self.proved_activity() = table.activity();
+        let activity = table.activity();
+        // Only a search can tell whether such a step is reachable.
+        if let Some(warning) = replies::warning(&activity) {
+            return Err(format!("on inputs that may be impossible, {warning}"));
+        }
+        *self.proved_activity() = activity;
         let sample = MIN_AUDITED + proof.steps / AUDITED_ONE_IN;
         let diagnostics = self.shared.diagnostics.of_table(table, sample);
         let audit = diagnostics.run_audit(limits);

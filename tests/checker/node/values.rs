@@ -15,7 +15,7 @@ enum Sample {
     Float(Option<f64>),
     Untagged(Vec<Untagged>),
     Keys(BTreeMap<Untagged, u8>),
-    Tables(HashMap<u8, Option<u8>>, HashSet<Option<u8>>),
+    Tables(HashMap<char, Option<u8>>, HashSet<Option<u8>>),
     Mixed((u8, char), Cow<'static, str>, Value),
     Cached {
         #[serde(skip)]
@@ -153,7 +153,7 @@ fn harmless_conversions_are_accepted_in_every_place() {
         Sample::Patch(Some(Some(0))),
         Sample::Float(Some(2.0)),
         Sample::Untagged(vec![Untagged::Large(256), Untagged::Read { key: 1 }]),
-        Sample::Tables((0..).zip(options()).collect(), options().collect()),
+        Sample::Tables(('a'..).zip(options()).collect(), options().collect()),
         Sample::Mixed((1, 'a'), "b".into(), json!({ "c": [null, -1, 0.5] })),
         Sample::Cached {
             _hidden: 1,
@@ -277,4 +277,62 @@ fn failed_start_gets_no_warning_about_a_missing_view() {
     let checked = Nodes::<Carrier>::replayed(one_call()).run();
     assert!(checked.has_violation(), "{checked}");
     assert!(!checked.to_string().contains("`view`"), "{checked}");
+}
+
+/// Sends itself maps with integer keys in a `Cow`, and replies twice for each entry, with the configured offsets.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Replier;
+
+impl Node for Replier {
+    type Call = ();
+    type Reply = u8;
+    type Message = Cow<'static, BTreeMap<u32, u8>>;
+    type Timer = ();
+    type View = ();
+
+    fn start(_: &mut Context<Self>) -> Self {
+        Replier
+    }
+
+    fn call(&mut self, id: u32, (): (), context: &mut Context<Self>) {
+        static EMPTY: BTreeMap<u32, u8> = BTreeMap::new();
+        context.send(0, Cow::Borrowed(&EMPTY));
+        for base in [10, 20] {
+            context.send(0, Cow::Owned([(id, base)].into()));
+        }
+    }
+
+    fn receive(&mut self, _: usize, calls: Self::Message, context: &mut Context<Self>) {
+        for (id, base) in &*calls {
+            for offset in *context.config::<[u8; 2]>() {
+                context.reply(*id, base + offset);
+            }
+        }
+    }
+
+    fn view(&self) {}
+}
+
+#[test]
+fn only_different_replies_within_one_step_fail_a_strict_check() {
+    let scenario = one_call().clients([[()]]).converges(false);
+    for (offsets, warns) in [([0_u8, 0], false), ([0, 1], true)] {
+        let check = || {
+            Nodes::<Replier>::cloned(scenario.clone())
+                .config(offsets)
+                .check()
+        };
+        check().run().assert_holds();
+        for checked in [
+            check().strict().run(),
+            check().strict().simulate(Walks::new(1, 20, 10)),
+        ] {
+            assert_eq!(checked.has_violation(), warns, "{checked}");
+            assert_eq!(
+                checked.to_string().contains("two different replies"),
+                warns,
+                "{checked}"
+            );
+        }
+    }
 }

@@ -23,6 +23,8 @@ pub enum Fact {
     Accepted,
     /// A timer with this name was set.
     TimerSet(String),
+    /// One step has given a call two different replies. This is the name of its input, which may be empty.
+    RepliedTwice(String),
 }
 
 /// A small set of facts, in the order of their discovery.
