@@ -12,10 +12,11 @@ use concord_checker::checker::{Checkable as _, Limits, abort_check};
 use concord_checker::cluster::letter;
 use concord_checker::crdt::{self, Convergence, ConvergenceModel};
 use concord_checker::registry::{Budget, Subject as _};
-use concord_checker::simulator::{Execution, Profile, Scope, Setup, Simulator};
+use concord_checker::simulator::{Activity, Execution, Fact, Profile, Scope, Setup, Simulator};
 use concord_checker::{Check, model};
 use concord_node::internal::{
-    CrdtOptions, Delivery, Evaluation, Features, Json, LiveRuntime as _, Table, with_facts,
+    CrdtOptions, Delivery, Evaluation, Features, Json, LiveRuntime as _, Table, update_warning,
+    with_facts,
 };
 
 use self::live::Live;
@@ -84,7 +85,7 @@ pub(crate) fn check(
         check = check.restriction(steps);
     }
     let small = searched.operations(VALIDATED_OPERATIONS).model();
-    let table = Arc::clone(table);
+    let validated = Arc::clone(table);
     let validate = move || {
         let limits = Limits {
             max_states: Some(VALIDATED_STATES),
@@ -92,12 +93,13 @@ pub(crate) fn check(
         };
         // A violation is left to the walks. Unlike `Check::run`, this does not explain it, which takes further steps.
         model("validation", small.clone().check()).check(None, Budget::Quick, &limits, &());
-        if let Some(error) = table.error() {
+        if let Some(error) = validated.error() {
             abort_check(error);
         }
     };
     check.simulator(Arc::new(Validated {
         simulator: live.simulator(),
+        table: Arc::clone(table),
         sessions: Arc::clone(sessions),
         validate: Box::new(validate),
         restrictions,
@@ -220,6 +222,7 @@ fn with_invariants(
 /// Walks would report such a node as diverging, because they lose the messages that it sends on receipt.
 struct Validated {
     simulator: Arc<dyn Simulator>,
+    table: Arc<Table>,
     sessions: Arc<Sessions>,
     /// Runs the search, and aborts the check if that does.
     validate: Box<dyn Fn() + Send + Sync>,
@@ -247,6 +250,14 @@ impl Simulator for Validated {
             .restrictions
             .extend(restrictions.map(|text| (*text).to_owned()));
         profile
+    }
+
+    fn warnings(&self, activity: &Activity, is_exhaustive: bool) -> Vec<String> {
+        // Only the memoized steps have the replies, but an update may first succeed late in a walk.
+        match update_warning(&self.table.activity()) {
+            Some(warning) if !activity.has(&Fact::Changed) => vec![warning],
+            _ => self.simulator.warnings(activity, is_exhaustive),
+        }
     }
 
     fn start(&self, setup: Setup<'_>) -> Box<dyn Execution> {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use concord::checker::Walks;
 use concord::crdt::spec::{self, Specification};
 use concord::crdt::{Convergence, Delivery, Replicated as _, Schedule};
 use concord::{Check, Verdict};
@@ -33,6 +34,56 @@ fn assert_warns<R: concord::crdt::Replicated + 'static>(check: Convergence<R>, w
         Check::from(strict).run().verdict("no_warnings"),
         Verdict::Violated
     );
+}
+
+/// A flag whose only operation assigns `VALUE`.
+struct Flag<const VALUE: bool>(bool);
+
+impl<const VALUE: bool> concord::crdt::Replicated for Flag<VALUE> {
+    type Op = ();
+    type Message = ();
+    type Value = bool;
+
+    fn ops(&self, _: char) -> Vec<()> {
+        vec![()]
+    }
+
+    fn apply(&mut self, (): &()) -> Option<()> {
+        self.receive(&());
+        Some(())
+    }
+
+    fn receive(&mut self, (): &()) {
+        self.0 = VALUE;
+    }
+
+    fn value(&self) -> bool {
+        self.0
+    }
+}
+
+#[test]
+fn walks_warn_if_no_value_changes_or_none_is_compared() {
+    let working = || Convergence::new(|_| Flag::<true>(false));
+    let stuck = Convergence::new(|_| Flag::<false>(false));
+    for (check, warning) in [
+        (Check::from(working()), None),
+        (
+            stuck.into(),
+            Some("no update ever succeeds: no operation changes a value"),
+        ),
+        (
+            working().replicas(1).into(),
+            Some("no two replicas were compared after an exchange"),
+        ),
+    ] {
+        let checked = check.simulate(Walks::new(1, 4, 20));
+        assert_eq!(
+            checked.sampled().unwrap().warnings,
+            warning.as_slice(),
+            "{checked}"
+        );
+    }
 }
 
 #[test]

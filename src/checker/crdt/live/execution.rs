@@ -8,7 +8,7 @@ use std::rc::Rc;
 
 use concord_search::panics::catch_panic;
 use concord_search::simulator::{
-    self, ASCII_FRESH, Candidate, Effect, Event, EventKind, Execution, Frame, Log, Matching,
+    self, ASCII_FRESH, Candidate, Effect, Event, EventKind, Execution, Fact, Frame, Log, Matching,
     MessageId, Purpose, Random, Scheduler, Setup, find_operation,
 };
 
@@ -209,8 +209,16 @@ impl LiveExecution {
             .filter(|_| !self.log.has_ended)
         {
             let other = self.observer.counterpart(&reading);
+            let first = self
+                .observer
+                .first
+                .get_or_insert_with(|| Rc::clone(&reading));
+            let activity = &mut self.log.activity;
             let differs = |other: &Rc<Reading>| !other.value.equals(&*reading.value);
             let compared = catch_panic(|| {
+                if !activity.has(&Fact::Changed) && differs(first) {
+                    activity.add(Fact::Changed);
+                }
                 (
                     reading.value.hash_value(),
                     other.as_ref().is_some_and(differs),
@@ -233,6 +241,7 @@ impl LiveExecution {
                 && self.log.reached.is_empty()
             {
                 self.log.reached.push(COMPARED);
+                self.log.activity.add(Fact::Compared);
             }
             if differs && self.is_open(CONVERGES) {
                 let operations = self
@@ -378,6 +387,7 @@ impl LiveExecution {
         let before = self.member(replica).reading.clone();
         let output = self.guard([replica; 2], |replicas| replicas.apply(replica, index));
         self.log.operations += 1;
+        self.log.activity.add(Fact::MaybeUpdated);
         let name = self.record.as_mut().map(|record| record.applied(event));
         let Some((op, payload)) = output else {
             return Effect::Visible;

@@ -20,7 +20,7 @@ use super::properties::{COMPARED, CONVERGES, NO_PANIC};
 use super::spec::SpecificationInfo;
 use concord_search::readable::counted;
 use concord_search::simulator::{
-    ASCII_FRESH, EventKind, Execution, Profile, REPLICAS, Scope, Setup, Simulator,
+    ASCII_FRESH, Activity, EventKind, Execution, Fact, Profile, REPLICAS, Scope, Setup, Simulator,
 };
 
 /// The budget of a kind of step that only the length of a walk limits.
@@ -190,6 +190,19 @@ impl Simulator for LiveSimulator {
             premises: Vec::new(),
             is_audited: !options.skips_audit,
             restrictions,
+        }
+    }
+
+    fn warnings(&self, activity: &Activity, is_exhaustive: bool) -> Vec<String> {
+        // A complete search has stronger premises of its own.
+        if is_exhaustive || !activity.has(&Fact::MaybeUpdated) {
+            Vec::new()
+        } else if !activity.has(&Fact::Changed) {
+            vec!["no update ever succeeds: no operation changes a value".to_owned()]
+        } else if !activity.has(&Fact::Compared) {
+            vec!["no two replicas were compared after an exchange".to_owned()]
+        } else {
+            Vec::new()
         }
     }
 

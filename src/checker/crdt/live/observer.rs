@@ -39,6 +39,8 @@ pub(in crate::crdt) struct Operation {
 pub(super) struct Observer {
     /// The readings that are not yet compared. A replica in another process may not have computed them yet.
     pub(super) pending: VecDeque<Rc<Reading>>,
+    /// The first reading of the execution.
+    pub(super) first: Option<Rc<Reading>>,
     /// The latest comparable readings of each replica.
     recent: [VecDeque<Rc<Reading>>; 8],
     /// Every operation, if there are specifications.
