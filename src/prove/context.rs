@@ -255,11 +255,18 @@ pub(crate) fn call_natively(function: &Function, arguments: &[&Value]) -> Result
     catch_panic(|| (function.call)(&arguments))
 }
 
+/// The name and the address of a symbolic function, and the leaves of its arguments.
+type Call = (&'static str, usize, Vec<Vec<Term>>);
+
+thread_local!(static SUMMARIES: RefCell<HashMap<Call, Summary>> = RefCell::default());
+
+/// Makes every symbolic function run again at its next call.
+pub(crate) fn forget_summaries() {
+    SUMMARIES.take();
+}
+
 /// Returns the summary of a symbolic function. Each context numbers its inputs anew, so many calls repeat an earlier one.
 fn call_symbolically(function: &Function, arguments: &[&Value]) -> Summary {
-    type Call = (&'static str, usize, Vec<Vec<Term>>);
-    thread_local!(static SUMMARIES: RefCell<HashMap<Call, Summary>> = RefCell::default());
-
     let leaves = zip(function.shapes(), arguments).map(|(shape, value)| shape.flatten(value));
     let call: Call = (function.name, function.call as usize, leaves.collect());
     if let Some(known) = SUMMARIES.with_borrow(|summaries| summaries.get(&call).cloned()) {

@@ -55,6 +55,17 @@ struct Used {
 thread_local! {
     static USED: RefCell<Vec<Used>> = RefCell::default();
     static DEPTH: Cell<usize> = Cell::default();
+    static HAS_HANDWRITTEN_CLONE: Cell<bool> = Cell::default();
+}
+
+/// Records that the proof ranges over a type that does not derive `Clone`.
+pub fn record_handwritten_clone() {
+    HAS_HANDWRITTEN_CLONE.set(true);
+}
+
+/// Returns whether a clone of some value may differ from that value.
+pub(crate) fn has_handwritten_clone() -> bool {
+    HAS_HANDWRITTEN_CLONE.get()
 }
 
 /// A running call, which ends when this value is dropped.
@@ -102,7 +113,7 @@ impl Module {
 }
 
 /// Returns whether a module that the proof has used has a function whose name ends in this suffix.
-pub(crate) fn defines(suffix: &str) -> bool {
+fn defines(suffix: &str) -> bool {
     USED.with_borrow(|all| {
         let mut functions = all.iter().flat_map(|used| used.module.functions);
         functions.any(|(name, _)| name.ends_with(suffix))
@@ -120,6 +131,8 @@ fn short_name(path: &str) -> &str {
 pub(crate) struct Coverage {
     /// The reason why the native form does not run the proved code, if it does not.
     pub(crate) objection: Option<String>,
+    /// A warning for each destructor, because only the native form runs it.
+    pub(crate) warnings: Vec<String>,
     /// The functions that can run, but are not proved.
     unproved: IndexSet<String>,
     /// The public functions that have run, but only with the arguments that their callers pass.
@@ -163,6 +176,11 @@ impl Coverage {
             } else if is_hidden && is_written && owner != "Int" {
                 let name = format!("`{owner}::{member}` outside of the module");
                 self.unproved.insert(name);
+                if member == "drop" {
+                    self.warnings.push(format!(
+                        "`no_panic` is not proved for the `Drop` of `{owner}`; implement it for a wrapper outside of the module"
+                    ));
+                }
             }
         }
         // The module of a type has probed only for the traits that it knows.

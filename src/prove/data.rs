@@ -12,6 +12,10 @@ use crate::value::Value;
     note = "a struct or enum must be in a #[provable] module, and derive `PartialEq`"
 )]
 pub trait Data: Clone + PartialEq + 'static {
+    /// Whether this type and all types within it derive `Ord`.
+    #[doc(hidden)]
+    const DERIVES_ORD: bool = false;
+
     #[doc(hidden)]
     fn shape() -> Shape;
     #[doc(hidden)]
@@ -21,11 +25,16 @@ pub trait Data: Clone + PartialEq + 'static {
 }
 
 /// A type that can be the key of a map or the id of a replica: [`Data`] that derives `Copy`, `PartialOrd` and `Ord`.
+///
+/// A type with a handwritten order implements this trait in its provable module. A proof then shows that the order is
+/// total and agrees with `==` on the keys that maps are given.
 pub trait Key: Data + Copy + Ord {}
 
 macro_rules! integers {
     ($($type:ident)*) => {$(
         impl Data for $type {
+            const DERIVES_ORD: bool = true;
+
             fn shape() -> Shape {
                 Shape::Int { min: $type::MIN.into(), max: $type::MAX.into() }
             }
@@ -46,6 +55,8 @@ macro_rules! integers {
 integers!(u8 u16 u32 u64 i8 i16 i32 i64);
 
 impl Data for bool {
+    const DERIVES_ORD: bool = true;
+
     fn shape() -> Shape {
         Shape::of_cases(vec![("false", Vec::new()), ("true", Vec::new())])
     }
@@ -62,6 +73,8 @@ impl Data for bool {
 impl Key for bool {}
 
 impl<T: Data> Data for Option<T> {
+    const DERIVES_ORD: bool = T::DERIVES_ORD;
+
     fn shape() -> Shape {
         Shape::of_cases(vec![("None", Vec::new()), ("Some", vec![("", T::shape())])])
     }
@@ -81,6 +94,8 @@ impl<T: Key> Key for Option<T> {}
 macro_rules! tuples {
     ($(($($item:ident $index:tt),*))*) => {$(
         impl<$($item: Data),*> Data for ($($item,)*) {
+            const DERIVES_ORD: bool = $($item::DERIVES_ORD &&)* true;
+
             fn shape() -> Shape {
                 Shape::of_cases(vec![("", vec![$(("", $item::shape())),*])])
             }

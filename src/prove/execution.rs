@@ -91,7 +91,7 @@ impl Action {
 /// A native world, and its violation.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
 pub(crate) struct State {
-    world: World,
+    pub(crate) world: World,
     /// The number of steps of a script that were taken.
     position: usize,
     /// The violated property and its cause. An execution ends here.

@@ -12,6 +12,7 @@ mod coverage;
 mod data;
 mod execution;
 mod induction;
+mod order;
 pub mod prelude;
 mod proof;
 mod property;

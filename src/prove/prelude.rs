@@ -8,7 +8,9 @@ pub use crate::traits::{OpBased, StateBased, StateMachine};
 /// The names that generated code uses.
 #[doc(hidden)]
 pub mod __prove {
-    pub use crate::coverage::{Absent, Member, Module, Probe, Unsupported, is_inherent};
+    pub use crate::coverage::{
+        Absent, Member, Module, Probe, Unsupported, is_inherent, record_handwritten_clone,
+    };
     pub use crate::data::{Data, Key};
     pub use crate::shape::Shape;
     pub use crate::symbolic::int::literal;

@@ -32,6 +32,7 @@ pub struct Proof {
     pub(crate) queries: Option<PathBuf>,
     pub(crate) seed: u64,
     pub(crate) effort: usize,
+    pub(crate) is_strict: bool,
 }
 
 impl Proof {
@@ -49,6 +50,7 @@ impl Proof {
             queries: None,
             seed: 0,
             effort: 1,
+            is_strict: false,
         }
     }
 
@@ -103,6 +105,13 @@ impl Proof {
     #[must_use]
     pub fn effort(mut self, factor: usize) -> Self {
         self.effort = factor.clamp(1, 1_000_000);
+        self
+    }
+
+    /// Makes the verdict `unknown` instead of `proved` if the proof has [warnings](Report::warnings).
+    #[must_use]
+    pub fn strict(mut self) -> Self {
+        self.is_strict = true;
         self
     }
 

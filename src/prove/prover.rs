@@ -11,6 +11,7 @@ use crate::comparison::compare;
 use crate::coverage::Coverage;
 use crate::execution::Execution;
 use crate::induction::{self, Conclusion};
+use crate::order::{self, Lawfulness};
 use crate::proof::Proof;
 use crate::property::EQUIVALENT;
 use crate::report::{Report, Verdict};
@@ -39,6 +40,9 @@ pub(crate) fn run(proof: &Proof, limits: &Limits) -> Report {
 /// Returns whether the solver proves every obligation, without the native checks.
 pub(crate) fn is_inductive(proof: &Proof) -> bool {
     let report = supervise(proof, &Limits::default(), |prover| {
+        if let Lawfulness::Unproved(_) = order::check(&prover.program, &mut prover.solver)? {
+            return Ok(());
+        }
         let mut obligations = prover.program.obligations();
         let queries = prover.program.queries.iter();
         obligations.extend(queries.map(|(name, _)| Obligation::query(name)));
@@ -140,8 +144,14 @@ impl<'a> Prover<'a> {
     /// Continues after the search and the comparison of the two forms.
     fn prove(&mut self, compared: Result<usize, String>) -> Done {
         self.report.induction.compared = *compared.as_ref().unwrap_or(&0);
+        let lawfulness = order::check(&self.program, &mut self.solver)?;
         // The comparison has run every function, so the coverage is complete.
-        let coverage = Coverage::of(self.proof.text.module);
+        let mut coverage = Coverage::of(self.proof.text.module);
+        if lawfulness == Lawfulness::UsedKeys {
+            for (name, _) in &self.program.queries {
+                coverage.add_query(name, Some("it may use a key on which `Ord` is wrong"));
+            }
+        }
         let difference = coverage.objection.clone().or(compared.err());
         self.report.warnings.extend(difference.clone());
         if self.found.is_some() {
@@ -153,6 +163,10 @@ impl<'a> Prover<'a> {
         self.found = walks.found.take().map(|found| (found, "a random walk"));
         if let Some(difference) = difference {
             return Err(difference);
+        }
+        if let Lawfulness::Unproved(reason) = lawfulness {
+            self.report.conclude(Verdict::Unknown, reason);
+            return Ok(());
         }
         // A variant is expected to fail, so it needs no induction unless it escapes.
         let is_variant = self.proof.variant != CORRECT;
@@ -217,6 +231,12 @@ impl<'a> Prover<'a> {
             return Err(format!("the assumptions about {name} are contradictory"));
         }
         report.warnings.extend(warnings);
+        report.warnings.append(&mut coverage.warnings);
+        if !walks.has_changed_state {
+            report
+                .warnings
+                .extend(vacuity::check_progress(&program, &mut self.solver)?);
+        }
         let restrictions = &mut report.restrictions;
         if program.written.contains(&"precondition") {
             restrictions.push("clients respect `precondition`".to_owned());
@@ -225,7 +245,11 @@ impl<'a> Prover<'a> {
             restrictions.push(vacuity::check_equivalence(&program, &mut self.solver)?);
         }
         restrictions.extend(coverage.into_restrictions());
-        report.conclude(Verdict::Proved, program.scope(vacuous.is_empty()));
+        if self.proof.is_strict && !report.warnings.is_empty() {
+            report.conclude(Verdict::Unknown, "a strict proof allows no warning");
+        } else {
+            report.conclude(Verdict::Proved, program.scope(vacuous.is_empty()));
+        }
         Ok(())
     }
 

@@ -20,7 +20,8 @@ pub enum Verdict {
     /// A step violates a property in states that satisfy the hints. Either the hints are too weak, or the violation
     /// needs a long execution.
     NotInductive,
-    /// There is neither a proof nor a counterexample, because of a limit or an [error](Report::error).
+    /// There is neither a proof nor a counterexample, because of a limit or an [error](Report::error), or a
+    /// [strict](Proof::strict) proof has warnings.
     Unknown,
 }
 

@@ -33,8 +33,13 @@ impl Obligation {
     /// Returns the assumptions and the failures of this obligation.
     pub(crate) fn run<'a>(&self, program: &'a Program, inputs: Inputs) -> Context<'a> {
         let mut context = Context::new(program, inputs);
-        (self.step)(&mut context, self.name);
+        self.run_in(&mut context);
         context
+    }
+
+    /// Adds the inputs, the assumptions and the failures of this obligation to a context.
+    pub(crate) fn run_in(&self, context: &mut Context<'_>) {
+        (self.step)(context, self.name);
     }
 }
 

@@ -27,6 +27,8 @@ pub(crate) struct Walks {
     pub(crate) steps: usize,
     /// The tags of the operations that were applied.
     pub(crate) applied: BTreeSet<usize>,
+    /// Whether some replica has left the initial state.
+    pub(crate) has_changed_state: bool,
     /// An execution that violates a property.
     pub(crate) found: Option<Execution>,
 }
@@ -127,6 +129,8 @@ pub(crate) fn walk(program: &Arc<Program>, count: usize, random: &mut ChaCha8Rng
             let Some((next, action, tag)) = step else {
                 break;
             };
+            let mut replicas = state.world.replicas.iter().zip(&next.world.replicas);
+            walks.has_changed_state |= replicas.any(|(old, new)| old.value != new.value);
             state = next;
             script.push(action);
             walks.applied.extend(tag);

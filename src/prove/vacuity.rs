@@ -1,4 +1,4 @@
-//! Checks that a proof is not empty: its operations can happen, and its equivalence can tell states apart.
+//! Checks that a proof is not empty: its operations can happen and change the state, and its equivalence can tell states apart.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use crate::context::{Context, Inputs};
 use crate::property::EQUIVALENT;
 use crate::smt::Solver;
 use crate::symbolic::term::Term;
-use crate::text::Program;
+use crate::text::{Program, Rule};
 use crate::unrolling::{self, MAX_STEPS};
 use crate::world::Step;
 
@@ -71,4 +71,34 @@ pub(crate) fn check_operations(
         }
     }
     Ok(warnings)
+}
+
+/// Returns a warning if the solver shows that no step leaves the initial state.
+pub(crate) fn check_progress(
+    program: &Program,
+    solver: &mut Solver,
+) -> Result<Option<String>, String> {
+    // A machine without data is the way to prove a function for all of its arguments.
+    if program.rule == Rule::StateMachine && program.state.cardinality() == 1 {
+        return Ok(None);
+    }
+    let mut context = Context::new(program, Inputs::Unbounded);
+    let initial = context.call("default", &[]);
+    let me = context.any_id("me");
+    let op = context.any_op("op");
+    let next = if program.rule == Rule::OpBased {
+        let message = context.call_allowed("prepare", [&initial, &me, &op]);
+        context.call("apply", &[&initial, &message])
+    } else {
+        context.call_allowed("update", [&initial, &me, &op])
+    };
+    let mut stays = context.equal(&program.state, &initial, &next);
+    if program.rule == Rule::StateBased {
+        // A merge is idempotent only up to `is_equivalent`.
+        let merged = context.call("merge", &[&initial, &initial]);
+        stays = stays.and(context.equal(&program.state, &initial, &merged));
+    }
+    let is_stuck = solver.refutes("a second state", context.assumed.and(stays.not()))?;
+    let warning = "only the initial state is reachable, because no allowed operation changes it";
+    Ok(is_stuck.then(|| warning.to_owned()))
 }

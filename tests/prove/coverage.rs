@@ -281,6 +281,10 @@ fn outside_method_that_no_proved_code_calls_is_only_named() {
     report.assert_proved();
     let unproved = "not covered by this proof: `Items::merge` outside of the module, `Items::drop` outside of the module";
     assert_eq!(report.restrictions(), [unproved]);
+    assert_contains(
+        &report.warnings()[0],
+        "not proved for the `Drop` of `Items`",
+    );
 }
 
 #[provable]

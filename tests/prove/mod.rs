@@ -16,6 +16,7 @@ mod coverage;
 #[cfg(unix)]
 mod harmless;
 mod integers;
+mod keys;
 mod lockstep;
 mod records;
 mod scope;

@@ -485,3 +485,60 @@ fn lazy_form_agrees_with_the_native_one() {
     assert_forms_agree(proof::<wide::Order>());
     assert_forms_agree(proof::<awkward::Switches>());
 }
+
+#[provable]
+#[variant(lossy_clone, "A clone loses one rare value.", { *self } => { Self(if self.0 == 77_777 { 0 } else { self.0 }) })]
+#[variant(other_order, "`cmp` disagrees with `partial_cmp` on one rare value.",
+    { self.0.cmp(&other.0) } => { if self.0 == 77_777 { Ordering::Less } else { self.0.cmp(&other.0) } })]
+#[allow(
+    clippy::derive_ord_xor_partial_ord,
+    clippy::expl_impl_clone_on_copy,
+    reason = "the test needs these mistakes"
+)]
+mod handwritten {
+    use std::cmp::Ordering;
+
+    use concord_prove::prelude::*;
+
+    #[derive(Copy, PartialEq, Eq, PartialOrd)]
+    pub struct Level(u32);
+
+    impl Clone for Level {
+        fn clone(&self) -> Self {
+            *self
+        }
+    }
+
+    impl Ord for Level {
+        fn cmp(&self, other: &Self) -> Ordering {
+            self.0.cmp(&other.0)
+        }
+    }
+
+    #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+    pub struct Panel {
+        level: Option<Level>,
+        a: bool,
+        b: bool,
+        c: bool,
+    }
+
+    impl StateMachine for Panel {
+        type Op = Panel;
+
+        fn update(&mut self, panel: &Panel) {
+            let copy = panel.clone();
+            assert!(copy.cmp(panel).is_eq());
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs z3"]
+fn lazy_field_runs_its_handwritten_clone_and_order() {
+    let panel = proof::<handwritten::Panel>();
+    assert!(panel.is_inductive());
+    for variant in panel.variants() {
+        assert!(!variant.is_inductive(), "{}", variant.name());
+    }
+}

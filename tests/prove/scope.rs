@@ -2,6 +2,7 @@
 
 use concord_prove::{Verdict, provable};
 
+use crate::command::command;
 use crate::{assert_contains, assert_report, proof, variant};
 
 #[provable]
@@ -188,4 +189,60 @@ fn operation_that_no_search_reaches_is_a_warning() {
     let report = variant::<late::Timer>("large_first_operation").run();
     report.assert_proved();
     assert_contains(&report.warnings()[0], "allows any operation");
+}
+
+#[provable]
+#[variant(rare_change, "Only one rare operation changes the state.", { self.0.contains(*item) } => { *item == 77_777 })]
+mod stuck {
+    use concord_prove::prelude::*;
+
+    #[derive(Clone, Default, PartialEq)]
+    pub struct Items(Set<u64>);
+
+    impl OpBased for Items {
+        type Id = u64;
+        type Op = u64;
+        type Message = Option<u64>;
+
+        fn prepare(&self, _: u64, item: &u64) -> Option<u64> {
+            let is_accepted = self.0.contains(*item);
+            (is_accepted && *item > 0).then_some(*item)
+        }
+
+        fn apply(&mut self, message: &Option<u64>) {
+            if let Some(item) = message {
+                self.0.insert(*item);
+            }
+        }
+    }
+
+    #[derive(Clone, Default, PartialEq)]
+    pub struct Stateless;
+
+    impl StateMachine for Stateless {
+        type Op = u64;
+
+        fn update(&mut self, value: &u64) {
+            assert!(*value / 2 <= *value);
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs z3"]
+fn proof_that_never_leaves_the_initial_state_warns_and_fails_if_strict() {
+    for (arguments, code) in [("prove --no-faults", 0), ("prove --no-faults --strict", 3)] {
+        let output = command(proof::<stuck::Items>(), arguments, code);
+        assert_contains(&output, "only the initial state is reachable");
+    }
+}
+
+#[test]
+#[ignore = "needs z3"]
+fn rare_change_and_stateless_machine_pass_a_strict_proof() {
+    variant::<stuck::Items>("rare_change")
+        .strict()
+        .run()
+        .assert_proved();
+    proof::<stuck::Stateless>().strict().run().assert_proved();
 }

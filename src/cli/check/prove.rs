@@ -48,6 +48,10 @@ pub struct Prove {
     #[arg(long)]
     no_faults: bool,
 
+    /// Do not pass a proof that has warnings.
+    #[arg(long)]
+    strict: bool,
+
     /// Run only shard M of N, to split the runs among CI jobs.
     #[arg(long, value_name = "M/N")]
     partition: Option<Partition>,
@@ -145,6 +149,9 @@ impl Prove {
     }
 
     fn configure(&self, mut proof: Proof) -> Proof {
+        if self.strict {
+            proof = proof.strict();
+        }
         proof = self.solver.iter().fold(proof, Proof::solver);
         proof = self
             .query_timeout
@@ -165,7 +172,11 @@ impl Prove {
             .query_timeout
             .map(|timeout| format!("--query-timeout {}", timeout.as_secs_f64()));
         let seed = self.seed.map(|seed| format!("--seed {seed}"));
-        [solver, timeout, seed].into_iter().flatten().collect()
+        let strict = self.strict.then(|| "--strict".to_owned());
+        [solver, timeout, seed, strict]
+            .into_iter()
+            .flatten()
+            .collect()
     }
 }
 

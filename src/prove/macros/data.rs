@@ -28,7 +28,7 @@ pub(crate) fn derives(declared: &DeriveInput, name: &str) -> bool {
 }
 
 /// Returns the implementations for a type that derives `PartialEq`. The prover compares values field by field, so a
-/// handwritten equality or order would disagree with it.
+/// handwritten equality would disagree with it.
 pub(crate) fn implement(item: &Item) -> Option<TokenStream> {
     let declared = declaration(item).filter(|it| derives(it, "PartialEq"))?;
     let mut cases = Vec::new();
@@ -39,6 +39,13 @@ pub(crate) fn implement(item: &Item) -> Option<TokenStream> {
             cases.push((quote!(Self::#ident), ident, fields));
         }
     }
+    let fields = cases.iter().flat_map(|(_, _, fields)| fields.iter());
+    let types = fields.map(|field| &field.ty);
+    let order = derives(&declared, "Ord").then(
+        || quote!(const DERIVES_ORD: bool = #(<#types as __prove::Data>::DERIVES_ORD &&)* true;),
+    );
+    let clone =
+        (!derives(&declared, "Clone")).then(|| quote!(__prove::record_handwritten_clone();));
     let [mut shapes, mut encoders, mut decoders] = [const { Vec::new() }; 3];
     for (tag, (path, name, fields)) in cases.into_iter().enumerate() {
         let members: Vec<_> = fields.members().collect();
@@ -61,8 +68,11 @@ pub(crate) fn implement(item: &Item) -> Option<TokenStream> {
     let key = is_key.then(|| quote!(#key {}));
     Some(quote! {
         #data {
+            #order
+
             fn shape() -> __prove::Shape {
                 let __call = __MODULE.enter(usize::MAX, &[]);
+                #clone
                 __prove::Shape::of_cases(::std::vec![#(#shapes),*])
             }
 

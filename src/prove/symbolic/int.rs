@@ -293,6 +293,8 @@ impl<T: Primitive> From<bool> for Int<T> {
 }
 
 impl<T: Primitive + Data> Data for Int<T> {
+    const DERIVES_ORD: bool = true;
+
     fn shape() -> Shape {
         T::shape()
     }

@@ -9,6 +9,7 @@ use super::int::Int;
 use super::map::{encode, joined};
 use super::paths::branch;
 use super::term::{HashMap, IndexSet, Term};
+use crate::coverage;
 use crate::data::Data;
 use crate::shape::{LAZY, Shape};
 use crate::value::Value;
@@ -21,11 +22,24 @@ thread_local! {
 }
 
 /// A field of type `T` that branches on its tags when it is dereferenced.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 pub enum Lazy<T> {
     Known(T),
     Unread(usize),
 }
+
+impl<T: Data> Clone for Lazy<T> {
+    fn clone(&self) -> Self {
+        match self {
+            // A derived `clone` needs no branch, but a handwritten one must run.
+            Self::Unread(index) if !coverage::has_handwritten_clone() => Self::Unread(*index),
+            Self::Unread(_) => joined(|| Self::Known(T::clone(self))),
+            Self::Known(value) => Self::Known(value.clone()),
+        }
+    }
+}
+
+impl<T: Data + Copy> Copy for Lazy<T> {}
 
 impl<T: Data> Deref for Lazy<T> {
     type Target = T;
@@ -77,11 +91,14 @@ impl<T: Data + PartialOrd> PartialOrd for Lazy<T> {
 
 impl<T: Data + Ord> Ord for Lazy<T> {
     fn cmp(&self, other: &Self) -> Ordering {
-        self.partial_cmp(other).expect("the order is total")
+        // A handwritten `cmp` may disagree with `partial_cmp`.
+        joined(|| Int::<i8>::new((**self).cmp(other) as i8)).cmp(&Int::default())
     }
 }
 
 impl<T: Data> Data for Lazy<T> {
+    const DERIVES_ORD: bool = T::DERIVES_ORD;
+
     fn shape() -> Shape {
         Shape::of_cases(vec![(LAZY, vec![("", T::shape())])])
     }

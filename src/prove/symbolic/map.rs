@@ -1,5 +1,6 @@
 //! The symbolic form of `Map`. A closure runs once, on an arbitrary key.
 
+use std::any::TypeId;
 use std::marker::PhantomData;
 use std::sync::Arc;
 
@@ -10,6 +11,7 @@ use super::term::{Head, Term};
 use crate::coverage;
 use crate::coverage::Running;
 use crate::data::{Data, Key};
+use crate::order;
 use crate::property::ensure;
 use crate::shape::Shape;
 use crate::value::Value;
@@ -33,21 +35,28 @@ impl<K: Key, V: Data + Default> Map<K, V> {
     }
 
     fn value(&self, key: K) -> V {
-        decode(&load(&self.0, &encode(&key)))
+        decode(&load(&self.0, &Self::locate(key)))
     }
 
     /// The native map clones its keys and values. This one does not, so a handwritten `clone` must return an equal value.
     #[expect(clippy::clone_on_copy, reason = "the native map clones")]
     fn check_clones(&self) {
-        if coverage::defines("::clone") {
+        if coverage::has_handwritten_clone() {
             let are_equal = self.all(|key, value| key.clone() == key && value.clone() == *value);
             ensure("clone_is_equal", are_equal);
         }
     }
 
+    /// Returns the leaves of a key that the native map compares with its own.
+    fn locate(key: K) -> Vec<Term> {
+        let leaves = encode(&key);
+        order::record_use(TypeId::of::<K>(), &leaves);
+        leaves
+    }
+
     /// Sets the value of a key.
     pub fn set(&mut self, key: K, value: V) {
-        *self = Self::of(store(&self.0, &encode(&key), &encode(&value)));
+        *self = Self::of(store(&self.0, &Self::locate(key), &encode(&value)));
     }
 
     /// Changes the value of a key in place.
@@ -114,6 +123,8 @@ impl<K: Key, V: Data + Default> Map<K, V> {
         for_every_key(keys.width(), &|key| {
             let value = load(&self.0, key);
             let is_absent = values.are_equal(&value, &values.zeros());
+            // No map has the watched key before its first use.
+            let is_absent = is_absent.or(order::is_watched(TypeId::of::<K>(), key));
             if branch(keys.is_valid(key).and(is_absent.not())) {
                 entry(decode(key), decode(&value))
             } else {
@@ -146,6 +157,7 @@ impl<K: Key, V: Data + Default> Data for Map<K, V> {
     fn shape() -> Shape {
         // The default of a recursive `V` asks for this shape again.
         let _call = Running::start();
+        order::register::<K>();
         Shape::of_map::<K, V>()
     }
 
