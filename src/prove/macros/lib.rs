@@ -3,6 +3,7 @@
 mod accessors;
 mod data;
 mod hiders;
+mod imports;
 mod inventory;
 mod lazy;
 mod purity;
@@ -163,20 +164,26 @@ fn all_forms(text: TokenStream, depth: usize, variants: &[Variant]) -> Result<To
     };
     let mut output = complete(&items);
     let mut symbolic = items.clone();
-    let mut generated = None;
+    // No module imports from a variant, and no program ships one.
+    let shipped = if depth == 0 { &items[..] } else { &[] };
     // Without the prelude, a module has neither symbolic values nor the names that generated code uses.
-    if text_of(&text).contains("prelude::*")
-        || tokens::mentions(&quote!(#output #queries), &["__prove"])
-    {
+    let has_prelude = text_of(&text).contains("prelude::*")
+        || tokens::mentions(&quote!(#output #queries), &["__prove"]);
+    let generated = if has_prelude {
         let inventory::Inventory { native, stand_ins } = inventory::describe(&items, &mut symbolic);
-        // No module imports from a variant.
-        let exported = if depth == 0 { &items[..] } else { &[] };
-        let probes = hiders::probes(exported);
-        let tags = hiders::tags(exported);
+        let probes = hiders::probes(shipped);
+        let tags = hiders::tags(shipped);
         output.extend(unlinted(&quote!(#native #probes #queries)));
         let additions = unlinted(&quote!(#stand_ins #tags #queries));
-        generated = Some(quote! { use super::__MODULE; #additions });
-    }
+        quote! { use super::__MODULE; #additions }
+    } else {
+        // Only `unlinted` code can name a deprecated type in every crate, and that needs the prelude.
+        let mut current = shipped.to_vec();
+        current.retain(|item| !is_deprecated_type(item));
+        output.extend(hiders::probes(&current));
+        output.extend(inventory::guard_borrowers(&current));
+        hiders::tags(&current)
+    };
     let symbolic: Vec<_> = symbolic.into_iter().map(symbolic::convert).collect();
     let lazy = rules.first().and_then(|_| lazy::convert(symbolic.clone()));
     let proved = lazy.as_ref().map_or(quote!(symbolic), |_| quote!(__lazy));
@@ -187,14 +194,16 @@ fn all_forms(text: TokenStream, depth: usize, variants: &[Variant]) -> Result<To
         aliases.push(quote!(pub(super) type #alias = #self_ty;));
         output.extend(implement_provable(rule, &quote!(#proved::#alias), variants));
     }
-    let guards = hiders::guard_calls(&items);
     let ambiguous = accessors::ambiguous_methods(&text);
+    // The lazy form has the calls of the symbolic one, so it needs no guards.
+    let symbolic = hiders::guard_calls(shipped, complete(&symbolic), has_prelude);
+    let lazy = lazy.as_deref().map(complete);
     for (name, form) in [(quote!(symbolic), Some(symbolic)), (quote!(__lazy), lazy)] {
-        output.extend(form.as_deref().map(complete).map(|form| {
+        output.extend(form.map(|form| {
             quote! {
                 #[doc(hidden)]
                 #[allow(unused, unreachable_pub, clippy::all, reason = "the native form is linted")]
-                pub mod #name { #generated #guards #ambiguous #form #(#aliases)* }
+                pub mod #name { #generated #ambiguous #form #(#aliases)* }
             }
         }));
     }
@@ -236,6 +245,13 @@ fn methods(block: &ItemImpl) -> impl Iterator<Item = &ImplItemFn> {
         ImplItem::Fn(method) => Some(method),
         _ => None,
     })
+}
+
+fn is_deprecated_type(item: &Item) -> bool {
+    let mut attributes = data::declaration(item)
+        .into_iter()
+        .flat_map(|declared| declared.attrs);
+    attributes.any(|attribute| attribute.path().is_ident("deprecated"))
 }
 
 fn is_public(visibility: &Visibility) -> bool {
