@@ -139,10 +139,10 @@ pub(crate) fn describe(items: &[Item], symbolic: &mut [Item]) -> Inventory {
                     reserved.push(format_ident!("{member}", span = name.span()));
                 }
             }
-            guards.push(
-                quote!(impl #parameters #name #arguments #conditions { #(fn #reserved() {})* }),
-            );
-            guards.push(forbid_drop(&declared));
+            guards.push(quote! {
+                impl #parameters #name #arguments #conditions { #(fn #reserved() {})* }
+                impl #parameters MustNotImplementDrop for #name #arguments #conditions {}
+            });
         }
     }
     // Native integers have many inherent methods that symbolic ones lack.
@@ -161,7 +161,6 @@ pub(crate) fn describe(items: &[Item], symbolic: &mut [Item]) -> Inventory {
         assumptions.push("no trait that is implemented elsewhere hides a proved method".to_owned());
     }
     let [called, names] = [called, names].map(BTreeSet::into_iter);
-    let guards = guard_module(&guards);
     let native = quote! {
         #[allow(unused, reason = "a module may have no functions")]
         static __MODULE: __prove::Module = __prove::Module {
@@ -191,33 +190,6 @@ pub(crate) fn describe(items: &[Item], symbolic: &mut [Item]) -> Inventory {
             }
         }
 
-        #guards
-    };
-    Inventory { native, stand_ins }
-}
-
-/// Returns the guards of a module without the prelude. Only a lifetime or a bound lets a destructor change other values.
-pub(crate) fn guard_borrowers(items: &[Item]) -> TokenStream {
-    let types = items.iter().filter_map(data::declaration);
-    let borrowers = types.filter(|DeriveInput { generics, .. }| {
-        generics.lifetimes().next().is_some()
-            || generics.where_clause.is_some()
-            || generics
-                .type_params()
-                .any(|parameter| !parameter.bounds.is_empty())
-    });
-    let guards: Vec<_> = borrowers.map(|declared| forbid_drop(&declared)).collect();
-    guard_module(&guards)
-}
-
-fn forbid_drop(declared: &DeriveInput) -> TokenStream {
-    let name = &declared.ident;
-    let (parameters, arguments, conditions) = declared.generics.split_for_impl();
-    quote!(impl #parameters MustNotImplementDrop for #name #arguments #conditions {})
-}
-
-fn guard_module(guards: &[TokenStream]) -> TokenStream {
-    quote! {
         #[allow(unused, clippy::all, reason = "generated")]
         mod __guards {
             use super::*;
@@ -225,7 +197,8 @@ fn guard_module(guards: &[TokenStream]) -> TokenStream {
             impl<__T: ::std::ops::Drop> MustNotImplementDrop for __T {}
             #(#guards)*
         }
-    }
+    };
+    Inventory { native, stand_ins }
 }
 
 /// Returns the names after a dot or a path separator.

@@ -3,7 +3,6 @@
 mod accessors;
 mod data;
 mod hiders;
-mod imports;
 mod inventory;
 mod lazy;
 mod purity;
@@ -164,26 +163,20 @@ fn all_forms(text: TokenStream, depth: usize, variants: &[Variant]) -> Result<To
     };
     let mut output = complete(&items);
     let mut symbolic = items.clone();
-    // No module imports from a variant, and no program ships one.
-    let shipped = if depth == 0 { &items[..] } else { &[] };
+    let mut generated = None;
     // Without the prelude, a module has neither symbolic values nor the names that generated code uses.
-    let has_prelude = text_of(&text).contains("prelude::*")
-        || tokens::mentions(&quote!(#output #queries), &["__prove"]);
-    let generated = if has_prelude {
+    if text_of(&text).contains("prelude::*")
+        || tokens::mentions(&quote!(#output #queries), &["__prove"])
+    {
         let inventory::Inventory { native, stand_ins } = inventory::describe(&items, &mut symbolic);
-        let probes = hiders::probes(shipped);
-        let tags = hiders::tags(shipped);
+        // No module imports from a variant.
+        let exported = if depth == 0 { &items[..] } else { &[] };
+        let probes = hiders::probes(exported);
+        let tags = hiders::tags(exported);
         output.extend(unlinted(&quote!(#native #probes #queries)));
         let additions = unlinted(&quote!(#stand_ins #tags #queries));
-        quote! { use super::__MODULE; #additions }
-    } else {
-        // Only `unlinted` code can name a deprecated type in every crate, and that needs the prelude.
-        let mut current = shipped.to_vec();
-        current.retain(|item| !is_deprecated_type(item));
-        output.extend(hiders::probes(&current));
-        output.extend(inventory::guard_borrowers(&current));
-        hiders::tags(&current)
-    };
+        generated = Some(quote! { use super::__MODULE; #additions });
+    }
     let symbolic: Vec<_> = symbolic.into_iter().map(symbolic::convert).collect();
     let lazy = rules.first().and_then(|_| lazy::convert(symbolic.clone()));
     let proved = lazy.as_ref().map_or(quote!(symbolic), |_| quote!(__lazy));
@@ -194,16 +187,14 @@ fn all_forms(text: TokenStream, depth: usize, variants: &[Variant]) -> Result<To
         aliases.push(quote!(pub(super) type #alias = #self_ty;));
         output.extend(implement_provable(rule, &quote!(#proved::#alias), variants));
     }
+    let guards = hiders::guard_calls(&items);
     let ambiguous = accessors::ambiguous_methods(&text);
-    // The lazy form has the calls of the symbolic one, so it needs no guards.
-    let symbolic = hiders::guard_calls(shipped, complete(&symbolic), has_prelude);
-    let lazy = lazy.as_deref().map(complete);
     for (name, form) in [(quote!(symbolic), Some(symbolic)), (quote!(__lazy), lazy)] {
-        output.extend(form.map(|form| {
+        output.extend(form.as_deref().map(complete).map(|form| {
             quote! {
                 #[doc(hidden)]
                 #[allow(unused, unreachable_pub, clippy::all, reason = "the native form is linted")]
-                pub mod #name { #generated #ambiguous #form #(#aliases)* }
+                pub mod #name { #generated #guards #ambiguous #form #(#aliases)* }
             }
         }));
     }
@@ -245,13 +236,6 @@ fn methods(block: &ItemImpl) -> impl Iterator<Item = &ImplItemFn> {
         ImplItem::Fn(method) => Some(method),
         _ => None,
     })
-}
-
-fn is_deprecated_type(item: &Item) -> bool {
-    let mut attributes = data::declaration(item)
-        .into_iter()
-        .flat_map(|declared| declared.attrs);
-    attributes.any(|attribute| attribute.path().is_ident("deprecated"))
 }
 
 fn is_public(visibility: &Visibility) -> bool {
