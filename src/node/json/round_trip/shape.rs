@@ -264,7 +264,7 @@ macro_rules! integers {
     ($($method:ident: $type:ty),*) => {$(
         #[inline]
         fn $method(self, value: $type) -> Recorded {
-            self.scalar(stringify!($type), range(value as i128))
+            self.scalar(stringify!($type), range(value.into()))
         }
     )*};
 }
@@ -280,8 +280,16 @@ impl Serializer for &mut Recorder {
     type SerializeStruct = Self;
     type SerializeStructVariant = Self;
 
-    integers!(serialize_i8: i8, serialize_i16: i16, serialize_i32: i32, serialize_i64: i64, serialize_i128: i128);
-    integers!(serialize_u8: u8, serialize_u16: u16, serialize_u32: u32, serialize_u64: u64, serialize_u128: u128);
+    integers!(serialize_i8: i8, serialize_i16: i16, serialize_i32: i32, serialize_i64: i64);
+    integers!(serialize_u8: u8, serialize_u16: u16, serialize_u32: u32, serialize_u64: u64);
+
+    fn serialize_i128(self, value: i128) -> Recorded {
+        self.scalar("i128", range(value))
+    }
+
+    fn serialize_u128(self, value: u128) -> Recorded {
+        self.scalar("u128", range(value.try_into().unwrap_or(i128::MAX)))
+    }
 
     fn serialize_bool(self, _: bool) -> Recorded {
         self.scalar("bool", ())
