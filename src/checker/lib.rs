@@ -31,6 +31,8 @@ pub use concord_conformance as conformance;
 #[cfg(feature = "logs")]
 #[doc(inline)]
 pub use concord_history as history;
+#[doc(hidden)]
+pub use concord_search::disk::folder;
 #[doc(inline)]
 pub use concord_search::readable;
 #[doc(hidden)]

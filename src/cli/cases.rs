@@ -96,9 +96,10 @@ impl Cases {
             (schedules, steps) = (schedules + 1, steps + case.len() - 1);
             let lines: String = case.iter().map(|line| line.to_string() + "\n").collect();
             match &self.out {
-                Some(directory) => {
-                    files::write(&directory.join(format!("{schedules:06}.jsonl")), &lines)?
-                }
+                Some(directory) => files::write_in_folder(
+                    &directory.join(format!("{schedules:06}.jsonl")),
+                    &lines,
+                )?,
                 None => console.print_json(&lines)?,
             }
         }

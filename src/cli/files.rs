@@ -6,6 +6,7 @@ use std::iter;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
+use concord_checker::folder;
 use concord_trace::internal::Syntax;
 
 /// The number of bytes at the start of a file from which its kind is guessed.
@@ -22,6 +23,11 @@ pub fn write(file: &Path, text: &str) -> Result<()> {
         fs::write(file, text)
     };
     written.with_context(|| format!("cannot write {}", file.display()))
+}
+
+/// Writes a file whose name concord has chosen, in a folder of the user. It replaces a symbolic link of that name.
+pub fn write_in_folder(file: &Path, text: &str) -> Result<()> {
+    folder::write(file, text.as_bytes()).with_context(|| format!("cannot write {}", file.display()))
 }
 
 /// Returns whether written text cannot be replaced later: the path is a pipe, a device, or a descriptor such as

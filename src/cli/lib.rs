@@ -43,7 +43,7 @@ pub mod internal {
     pub use crate::check::{Bar, Check, Resume, verdict};
     pub use crate::command::Inspect;
     pub use crate::console::{printable, with_process_console};
-    pub use crate::files::{is_stream, write as write_file};
+    pub use crate::files::{is_stream, write as write_file, write_in_folder};
     pub use crate::http::{Reply, Server};
     pub use crate::list::List;
     pub use crate::options::{Format, cores, limit_replay_memory, parse_seconds, parse_size};

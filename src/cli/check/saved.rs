@@ -7,6 +7,7 @@ use std::sync::PoisonError;
 
 use anyhow::{Context, Result};
 use concord_checker::checker::{Counterexample, Explanation, Notice, Outcome, Saved};
+use concord_checker::folder;
 use concord_checker::readable::escape;
 use concord_checker::registry::Subject;
 
@@ -68,7 +69,7 @@ impl<'a> Out<'a> {
     /// the note for the user.
     fn set_aside(self, name: &str, found: &Counterexample) -> Result<Option<String>> {
         let file = self.directory.join(name);
-        let bytes = fs::read(&file).unwrap_or_default();
+        let bytes = read_earlier(&file);
         let has_same_steps = |old: Saved| {
             let texts = old.counterexample.steps.iter().map(|it| &it.text);
             texts.eq(found.steps.iter().map(|it| &it.text))
@@ -83,7 +84,9 @@ impl<'a> Out<'a> {
         );
         let kept = folder.join(stem + ".json");
         // A rename could take the new file of another process of the search, which shares the directory.
-        let copied = fs::create_dir_all(&folder).and_then(|()| fs::write(&kept, &bytes));
+        let copied = folder::refuse_link(&folder)
+            .and_then(|()| fs::create_dir_all(&folder))
+            .and_then(|()| folder::write(&kept, &bytes));
         copied
             .with_context(|| format!("cannot copy {} to {}", file.display(), folder.display()))?;
         Ok(Some(format!(
@@ -103,13 +106,22 @@ impl<'a> Out<'a> {
         }
         let identity =
             |it: &Counterexample| format!("{}\0{}\0{}", it.model, it.variant, it.property);
-        let bytes = fs::read(self.directory.join(format!("{stem}.json"))).unwrap_or_default();
+        let bytes = read_earlier(&self.directory.join(format!("{stem}.json")));
         if Saved::read(&bytes).is_ok_and(|other| identity(&other.counterexample) != identity(found))
         {
             stem = escape::hashed_file_stem(&stem, &format!("{}\0{earlier}", identity(found)));
         }
         stem + ".json"
     }
+}
+
+/// Returns the content that a new counterexample would replace. The target of a link counts only if it is a
+/// counterexample, so that no other file is copied into the folder.
+fn read_earlier(file: &Path) -> Vec<u8> {
+    let bytes = file.is_file().then(|| fs::read(file).ok()).flatten();
+    bytes
+        .filter(|bytes| !file.is_symlink() || Saved::read(bytes).is_ok())
+        .unwrap_or_default()
 }
 
 /// Creates the directory and checks that it is writable, so that a bad path fails before the search.
@@ -174,5 +186,5 @@ pub(crate) fn note(notice: &Notice, out: Option<Out<'_>>) -> String {
 }
 
 pub(crate) fn write(file: &Path, saved: &Saved) -> Result<()> {
-    files::write(file, &(serde_json::to_string_pretty(saved)? + "\n"))
+    files::write_in_folder(file, &(serde_json::to_string_pretty(saved)? + "\n"))
 }

@@ -11,7 +11,9 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use clap::Args;
-use concord_cli::internal::{GREEN, Page, RED, Registry, Which, check_quick, verdict};
+use concord_cli::internal::{
+    GREEN, Page, RED, Registry, Which, check_quick, verdict, write_in_folder,
+};
 use concord_cli::{Console, exit};
 
 use crate::goals::criterion_home;
@@ -122,7 +124,7 @@ impl Report {
 
     fn write(&self, name: &str, text: &str, console: &mut Console<'_>) -> Result<()> {
         let file = self.out.join(name);
-        fs::write(&file, text).with_context(|| format!("cannot write {}", file.display()))?;
+        write_in_folder(&file, text)?;
         Ok(console.print(format_args!("{}\n", file.display()))?)
     }
 

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use concord_checker::checker::ProcessGroup;
+use concord_checker::folder;
 use concord_checker::readable::escape;
 
 use super::lifting::lift;
@@ -110,7 +111,8 @@ impl Solver {
             let stem = escape::file_stem(&format!("{prefix}-{:03}-{topic}", self.queries));
             let file = folder.join(stem + ".smt2");
             let text = format!("(set-info :status {word})\n") + &script::write(assertions, &[]);
-            let written = fs::create_dir_all(folder).and_then(|()| fs::write(&file, text));
+            let written =
+                fs::create_dir_all(folder).and_then(|()| folder::write(&file, text.as_bytes()));
             written.map_err(|error| format!("cannot write {}: {error}", file.display()))?;
         }
         Ok(answer)

@@ -4,6 +4,8 @@
 
 mod bounds;
 mod console;
+#[cfg(unix)]
+mod links;
 mod reports;
 mod rerun;
 mod sampled;

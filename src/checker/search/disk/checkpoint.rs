@@ -201,7 +201,7 @@ impl Checkpoint {
             document[name] = value;
         }
         let draft = directory.join(NAME).with_extension("new");
-        let mut file = File::create(&draft)?;
+        let mut file = super::folder::create(&draft)?;
         file.write_all(format!("{document:#}\n").as_bytes())?;
         file.sync_all()?;
         fs::rename(draft, directory.join(NAME))

@@ -6,6 +6,7 @@
 
 mod checkpoint;
 mod expansion;
+pub mod folder;
 mod journal;
 mod known;
 mod lock;
@@ -30,6 +31,8 @@ pub use store::{SAVE_EVERY, Store};
 #[derive(Clone, Debug)]
 pub struct Disk {
     directory: Option<PathBuf>,
+    /// The number of the directory's last components that concord has added to the user's path.
+    subfolders: usize,
     max_bytes: u64,
     #[doc(hidden)]
     pub max_in_memory: usize,
@@ -45,6 +48,7 @@ impl Disk {
     pub fn temporary() -> Self {
         Disk {
             directory: None,
+            subfolders: 0,
             max_bytes: u64::MAX,
             max_in_memory: usize::MAX,
         }
@@ -99,6 +103,7 @@ impl Disk {
                 .directory
                 .as_ref()
                 .map(|directory| directory.join(name)),
+            subfolders: self.subfolders + 1,
             ..*self
         }
     }

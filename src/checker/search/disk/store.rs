@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::checkpoint::{Checkpoint, Identity, SavedProgress};
+use super::folder::refuse_link;
 use super::journal::{self, Entry};
 use super::lock::CheckpointLock;
 use super::log::{Extent, Log};
@@ -60,6 +61,9 @@ impl<'a> Store<'a> {
             ));
         };
         let directory = directory.join(identity.directory());
+        for folder in directory.ancestors().take(disk.subfolders + 1) {
+            refuse_link(folder).map_err(SearchError::io(folder))?;
+        }
         fs::create_dir_all(&directory).map_err(SearchError::io(&directory))?;
         let paths = [KNOWN, JOURNAL].map(|name| directory.join(name));
         let known = open(&paths[0])?;
@@ -222,6 +226,7 @@ impl<'a> Store<'a> {
 }
 
 fn open(path: &Path) -> Result<File, SearchError> {
+    refuse_link(path).map_err(SearchError::io(path))?;
     let opened = File::options()
         .read(true)
         .write(true)
