@@ -93,7 +93,8 @@ pub fn simulate<M: Checkable>(
     Simulated::run(&plan, &Description::of(model))
 }
 
-/// Replays a counterexample on the model that it was found on.
+/// Replays a counterexample on the model that it was found on. To confirm a fix, use
+/// [`Check::rerun`](crate::Check::rerun), which also seeks other steps.
 pub fn rerun<M: Checkable>(model: &M, recorded: &Counterexample) -> Rerun {
     reproduce(model, recorded, None).into()
 }

@@ -1,30 +1,24 @@
 //! `concord rerun`: replays saved counterexamples.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use clap::{Args, ValueEnum};
 use concord_checker::checker::{
-    Abbreviations, CORRECT, Explanation, Limits, Reproduction, RerunVerdict, Sampling, Saved,
-    Verdict, Walks, run_name,
+    Abbreviations, Explanation, Limits, Reproduction, RerunVerdict, Saved, catch_mistake, run_name,
 };
 use concord_checker::conformance::records::read_document;
 use concord_checker::readable::visible;
-use concord_checker::registry::{Budget, CheckOptions, Subject};
+use concord_checker::registry::{Recheck, Subject, Suspect};
 use serde_json::{Map, Value};
 
 use crate::check::saved::REPLACED;
-use crate::options::{Format, StateFilter, StatesShown, parse_seconds};
+use crate::options::{Format, StateFilter, StatesShown, cores, parse_seconds};
 use crate::registry::Registry;
 use crate::text::{BOLD, GREEN, Layout, RED, YELLOW, counted, explained};
 use crate::{Console, exit, files};
-
-/// The maximum number of states in the search that confirms that a bug is fixed.
-const MAX_STATES: usize = 5_000_000;
-/// The maximum number of the walks that confirm it for a simulated counterexample, and their maximum time.
-const WALKS: u64 = 200;
-const WALK_TIME: Duration = Duration::from_secs(10);
 
 /// The name that release 0.1.2 gave the subfolder [`REPLACED`].
 const VISIBLE_REPLACED: &str = "replaced";
@@ -36,7 +30,8 @@ Examples:
   concord rerun --expect holds repaired             regression test for fixed bugs
 
 Exit codes: 0 if every counterexample still violates its property, 1 if one no longer does, 2 if one
-cannot be used. `--expect holds` swaps 0 and 1. Steps that now violate another invariant give 1.";
+cannot be used. `--expect holds` swaps 0 and 1. Steps that now violate another invariant give 1.
+The exit code is 3 if a limit keeps a fix from being confirmed.";
 
 /// Replay saved counterexamples on the current code.
 ///
@@ -52,7 +47,7 @@ pub struct Rerun {
     #[arg(long, value_enum, default_value_t)]
     expect: Expected,
 
-    /// Maximum time for the searches that confirm the fix of a cycle or deadlock, in seconds.
+    /// Maximum time for the searches and walks that confirm a fix, in seconds.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
     timeout: Option<Duration>,
 
@@ -85,40 +80,45 @@ impl Rerun {
         let is_requested = self.states.is_some() || !self.filter.is_empty();
         let (mut worst, mut is_inconclusive) = (exit::HOLDS, false);
         let (mut all, mut explanations) = (Vec::new(), Vec::new());
-        let started = Instant::now();
+        let mut replays = Vec::new();
         for path in &files {
-            let file = path.to_string_lossy();
             let found = Loaded::read(registry, path);
-            let mut reproduction = match &found {
+            let reproduction = match &found {
                 Ok(found) => found.reproduce(registry)?,
                 Err(why) => Reproduction::unusable(why),
             };
-            if let Some(doubt) = found
-                .as_ref()
-                .ok()
-                .and_then(|it| it.doubt(registry, &reproduction))
-            {
-                console.warning(format_args!("{file}: {doubt}"));
-            }
-            if let (Expected::Holds, Ok(found), RerunVerdict::NotReproduced) =
-                (self.expect, &found, reproduction.verdict())
-            {
-                let time_left = self.timeout.map(|it| it.saturating_sub(started.elapsed()));
-                let verdict = if found.saved.counterexample.is_simulated() {
-                    let sampling = found.walk_again(registry, time_left);
-                    found.judge(sampling, &file, console)
-                } else {
-                    found.recheck(time_left)
-                };
-                match verdict {
-                    Some(Verdict::Violated) => reproduction = Reproduction::OtherPath,
-                    Some(Verdict::Unknown) => {
+            replays.push(Replay {
+                found,
+                reproduction,
+            });
+        }
+        let mut rechecks = self.recheck(&replays)?;
+        for (
+            index,
+            Replay {
+                found,
+                mut reproduction,
+            },
+        ) in replays.into_iter().enumerate()
+        {
+            let file = files[index].to_string_lossy();
+            if let Ok(found) = &found {
+                if let Some(doubt) = found.doubt(registry, &reproduction) {
+                    console.warning(format_args!("{file}: {doubt}"));
+                }
+                let property = &found.saved.counterexample.property;
+                match rechecks.remove(&index) {
+                    Some(Recheck::Violated) => reproduction = Reproduction::OtherPath,
+                    Some(Recheck::NotFound(extent)) => console.note(format_args!(
+                        "{file}: {extent} did not violate `{property}`, which is no proof"
+                    )),
+                    Some(Recheck::Inconclusive(why)) => {
                         is_inconclusive = true;
                         console.note(format_args!(
-                            "{file}: the search for other steps was inconclusive; use `check` or `simulate`"
+                            "{file}: the search for other steps was inconclusive: {why}"
                         ));
                     }
-                    _ => {}
+                    Some(Recheck::Fixed) | None => {}
                 }
             }
             match self.format {
@@ -150,14 +150,6 @@ impl Rerun {
                     }
                 }
             }
-            if let Reproduction::NotPossible { text, .. } = &reproduction
-                && self.expect == Expected::Holds
-                && (text.starts_with("call ") || text.contains(" applies "))
-            {
-                console.warning(format_args!(
-                    "{file}: a client's operation is no longer possible, so this file no longer tests the bug; run `check` or `simulate`"
-                ));
-            }
             worst = worst.max(self.exit_code(&reproduction));
             all.push(reproduction);
         }
@@ -173,6 +165,44 @@ impl Rerun {
             exit::HOLDS if is_inconclusive => exit::INCONCLUSIVE,
             worst => worst,
         })
+    }
+
+    /// Seeks the bugs that seem to be fixed, once for each model. Returns the results by the index of their replays.
+    fn recheck(&self, replays: &[Replay]) -> Result<BTreeMap<usize, Recheck>> {
+        let mut results = BTreeMap::new();
+        if self.expect == Expected::Violated {
+            return Ok(results);
+        }
+        let mut models = BTreeMap::new();
+        for (index, replay) in replays.iter().enumerate() {
+            if let Ok(Loaded {
+                saved,
+                subject: Some(subject),
+            }) = &replay.found
+                && let Some(suspect) = Suspect::of(
+                    &saved.counterexample,
+                    saved.explanation.as_ref(),
+                    &replay.reproduction,
+                )
+            {
+                let (_, members) = models
+                    .entry(subject.name())
+                    .or_insert((subject, Vec::new()));
+                members.push((index, suspect));
+            }
+        }
+        let started = Instant::now();
+        for (subject, members) in models.into_values() {
+            let limits = Limits {
+                threads: cores(),
+                timeout: self.timeout.map(|it| it.saturating_sub(started.elapsed())),
+                ..Limits::default()
+            };
+            let (indices, suspects): (Vec<_>, Vec<_>) = members.into_iter().unzip();
+            let rechecks = catch_mistake(|| subject.recheck_all(&suspects, &limits))?;
+            results.extend(indices.into_iter().zip(rechecks));
+        }
+        Ok(results)
     }
 
     /// Returns the files and folders to replay. `DIR/replaced` also stands for `DIR/.replaced`, but is skipped if it
@@ -275,6 +305,12 @@ fn is_default(scenario: &Map<String, Value>) -> bool {
     scenario
         .get("crashes")
         .is_some_and(|value| value == "default")
+}
+
+/// A file, or the reason why it cannot be read, with the result of its steps.
+struct Replay {
+    found: Result<Loaded, String>,
+    reproduction: Reproduction,
 }
 
 /// A saved counterexample with its model, if that still exists.
@@ -383,56 +419,6 @@ impl Loaded {
             return None;
         }
         self.subject.as_ref()?.doubt(&self.saved.counterexample)
-    }
-
-    fn recheck(&self, timeout: Option<Duration>) -> Option<Verdict> {
-        let limits = Limits {
-            max_states: Some(MAX_STATES),
-            timeout,
-            ..Limits::default()
-        };
-        self.subject
-            .as_ref()?
-            .recheck(&self.saved.counterexample, &limits)
-    }
-
-    /// Seeks the violation with new walks. Any new or longer timer defeats the steps of a walk, but not its bug.
-    fn walk_again(&self, registry: &Registry, timeout: Option<Duration>) -> Option<Sampling> {
-        let recorded = &self.saved.counterexample;
-        let mut subject = registry.find(&recorded.model)?;
-        let mut options = CheckOptions::default();
-        options.only = vec![recorded.property.clone()];
-        subject.set_options(&options).ok()?;
-        let limits = Limits {
-            timeout: Some(timeout.map_or(WALK_TIME, |timeout| timeout.min(WALK_TIME))),
-            ..Limits::default()
-        };
-        let variant = Some(&*recorded.variant).filter(|variant| *variant != CORRECT);
-        let walks = Walks::mixed(1, WALKS);
-        subject
-            .simulate(variant, Budget::Quick, walks, &limits, &())?
-            .sampled
-    }
-
-    /// Returns the verdict of new walks, or says how many have found nothing.
-    fn judge(
-        &self,
-        sampling: Option<Sampling>,
-        file: &str,
-        console: &mut Console<'_>,
-    ) -> Option<Verdict> {
-        let property = &self.saved.counterexample.property;
-        let Some(sampling) = sampling.filter(|it| it.walks > 0) else {
-            return Some(Verdict::Unknown);
-        };
-        if sampling.findings.iter().any(|it| it.property == *property) {
-            return Some(Verdict::Violated);
-        }
-        let walks = counted(sampling.walks as usize, "new walk");
-        console.note(format_args!(
-            "{file}: {walks} did not violate `{property}`, which is no proof"
-        ));
-        None
     }
 
     /// Returns the explanation that the current model computes, or the saved one if it cannot.

@@ -34,7 +34,8 @@ Examples:
   concord rerun found --node ./node --expect holds    regression test for fixed bugs
 
 Exit codes: 0 if every counterexample still violates its property, 1 if one no longer does, 2 if one
-cannot be used. `--expect holds` swaps 0 and 1. Steps that now violate another invariant give 1.";
+cannot be used. `--expect holds` swaps 0 and 1. Steps that now violate another invariant give 1.
+The exit code is 3 if a limit keeps a fix from being confirmed.";
 
 const EXPLORE: &str = "\
 Examples:

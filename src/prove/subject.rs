@@ -1,5 +1,6 @@
 //! Lets the command line run a proof as it runs a model.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 use std::time::Instant;
@@ -11,7 +12,7 @@ use concord_checker::checker::{
     Limits, Notice, Observer, Outcome, Peer, PropertyVerdict, Reference, Reproduction, Rerun, Run,
     Strategy, Trial,
 };
-use concord_checker::registry::{Budget, Claimed, Property, Subject, Variant};
+use concord_checker::registry::{Budget, Claimed, Property, Recheck, Subject, Suspect, Variant};
 use serde_json::Value as Json;
 
 use crate::execution::Execution;
@@ -124,7 +125,32 @@ impl Subject for Registered {
     }
 
     fn rerun(&self, recorded: &Counterexample) -> Rerun {
-        self.reproduce(recorded, None).into()
+        Suspect::rerun(recorded, self.reproduce(recorded, None), &mut |suspects| {
+            self.recheck_all(suspects, &Limits::default())
+        })
+    }
+
+    fn recheck_all(&self, suspects: &[Suspect<'_>], limits: &Limits) -> Vec<Recheck> {
+        let mut reports = BTreeMap::new();
+        let mut results = Vec::new();
+        for suspect in suspects {
+            let recorded = suspect.recorded;
+            let execution = self.execution(recorded).ok();
+            let followed = execution.and_then(|it| it.violation(it.script()));
+            results.push(if suspect.has_replayed {
+                Recheck::Fixed
+            } else if followed.is_some_and(|(found, _)| found.property == recorded.property) {
+                Recheck::Violated
+            } else {
+                let prove =
+                    || prover::run(&self.proof(Some(&recorded.variant)).expect(LISTED), limits);
+                recheck(
+                    reports.entry(&recorded.variant).or_insert_with(prove),
+                    &recorded.property,
+                )
+            });
+        }
+        results
     }
 
     fn reproduce(
@@ -174,6 +200,30 @@ impl Subject for Registered {
 
     fn peer_depth_first(&self, variant: Option<&str>, budget: Budget) -> Peer {
         self.model(variant).peer_depth_first(None, budget)
+    }
+}
+
+/// Returns the meaning of a new proof for a saved violation of a property.
+fn recheck(report: &Report, property: &str) -> Recheck {
+    let violated = report
+        .violation()
+        .map(|saved| &saved.counterexample.property);
+    match (violated, report.verdict()) {
+        (Some(violated), _) if violated == property => Recheck::Violated,
+        (Some(violated), _) => {
+            Recheck::Inconclusive(format!("a violation of `{violated}` may hide the bug"))
+        }
+        (None, Verdict::Proved) => Recheck::Fixed,
+        // Every method that can find a counterexample has run.
+        (None, Verdict::NotInductive) => {
+            Recheck::NotFound("the executions of a new proof attempt".to_owned())
+        }
+        (None, _) => Recheck::Inconclusive(
+            report
+                .error
+                .clone()
+                .unwrap_or_else(|| "the proof has no verdict".to_owned()),
+        ),
     }
 }
 

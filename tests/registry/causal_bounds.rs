@@ -22,11 +22,17 @@ fn a_counterexample_with_identical_added_calls_still_reruns() {
     let outcome = earlier.check(Some("unfair"), Budget::Quick, &Limits::default(), &());
     let mut saved = outcome.counterexamples[0].clone();
     let current = model("causal/restarts", &[]);
-    assert_ne!(current.rerun(&saved).verdict, RerunVerdict::Confirmed);
+    assert_ne!(
+        current.reproduce(&saved, None).verdict(),
+        RerunVerdict::Confirmed
+    );
     for bound in ["backups", "deaths", "one_way_links", "restarts"] {
         saved.bounds.remove(bound).unwrap();
     }
-    assert_eq!(current.rerun(&saved).verdict, RerunVerdict::Confirmed);
+    assert_eq!(
+        current.reproduce(&saved, None).verdict(),
+        RerunVerdict::Confirmed
+    );
 }
 
 #[test]

@@ -138,7 +138,7 @@ fn a_fault_is_named_exactly_if_it_never_fires() {
 #[test]
 fn seeded_bugs_break_no_assumption() {
     for (checked, found) in counterexamples() {
-        if found.bounds == checked.subject.bounds(Budget::Quick) {
+        if found.shown_bounds() == checked.subject.bounds(Budget::Quick) {
             let line = broken_assumption(&*checked.subject, found);
             assert_eq!(line, None, "{}", found.file_name());
         }

@@ -1,6 +1,6 @@
 //! Tests the sampled models. `reports::check_passes_all_built_in_models` takes their whole samples.
 
-use concord::models::checker::{Counterexample, Judgement, Reproduction, Walks};
+use concord::models::checker::{Counterexample, Judgement, Reproduction, Rerun, Walks};
 use concord::models::registry::{Budget, Subject as _, System};
 use concord::models::{SYSTEMS, counter, walks};
 
@@ -57,7 +57,8 @@ fn findings_of_walks_rerun_only_on_their_variants() {
                 variant: "correct".to_owned(),
                 ..read
             };
-            assert_eq!(model.rerun(&correct).exit_code(), 1, "{variant}");
+            let replay = Rerun::from(model.reproduce(&correct, None));
+            assert_eq!(replay.exit_code(), 1, "{variant}");
         }
     }
 }

@@ -3,7 +3,9 @@
 pub mod abbreviations;
 mod breach;
 mod cause;
+pub mod discovery;
 pub mod explanation;
+pub mod follow;
 pub mod format;
 mod itf;
 mod matching;

@@ -25,12 +25,13 @@ pub(crate) type Explains = fn(&Description<'_>, &State, &Value) -> bool;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RerunVerdict {
-    /// Every step is enabled, and the property is violated as recorded.
+    /// Every step is enabled and the property is violated as recorded, or other steps violate it.
     Confirmed,
     /// The model has changed, and the steps no longer violate the property.
     NotReproduced,
     /// The file cannot be read, or names an unknown model, property or action. Steps that now fail in another way, by a
-    /// panic or by violating another invariant, are unusable too: they show neither the bug nor its repair.
+    /// panic or by violating another invariant, are unusable too: they show neither the bug nor its repair. So are
+    /// those whose search for other steps is inconclusive.
     Unusable,
 }
 

@@ -139,6 +139,15 @@ pub fn explain_found(model: &Description<'_>, found: &Counterexample) -> Option<
     })
 }
 
+/// Returns whether the model can take all steps of a counterexample, and gives each its saved text.
+pub fn has_saved_texts(model: &Description<'_>, found: &Counterexample) -> bool {
+    let result = with_path(model, found, |matcher, path| {
+        let mut steps = path.actions.iter().enumerate();
+        Some(steps.all(|(at, action)| matcher.new_text(action, at).is_none()))
+    });
+    result == Some(true)
+}
+
 /// Returns why a counterexample may be no execution of the real system. Earlier releases have saved such paths.
 pub fn doubt(model: &Description<'_>, found: &Counterexample) -> Option<String> {
     with_path(model, found, |matcher, path| {

@@ -392,9 +392,10 @@ impl<R: Replicated + 'static> Convergence<R> {
     }
 
     /// Replays a saved counterexample with the bounds and the delivery order that it records.
+    /// If a step can no longer be taken, it seeks other steps, as [`Check::rerun`](crate::Check::rerun) does.
     #[must_use]
     pub fn rerun(&self, recorded: &Counterexample) -> Rerun {
-        self.model().rerun(recorded)
+        self.model().rerun(recorded, &self.settings.limits)
     }
 
     /// Returns the check as a model with the configured bounds, by default 3 operations. Limits and walks do not apply

@@ -7,6 +7,7 @@ use concord_counterexample::format::Counterexample;
 use concord_counterexample::rerun::Rerun;
 use concord_search::audit;
 use concord_search::invalid::refuse;
+use concord_search::limits::Limits;
 use concord_search::model::{self, Bound, Checkable, Claim, Goal, Lane, Mark, MarkKind, probe};
 use concord_search::readable;
 use concord_search::simulator::Execution as _;
@@ -100,13 +101,13 @@ impl ConvergenceModel {
         self.reactions.load(Ordering::Relaxed)
     }
 
-    pub(super) fn rerun(mut self, recorded: &Counterexample) -> Rerun {
+    pub(super) fn rerun(mut self, recorded: &Counterexample, limits: &Limits) -> Rerun {
         // A simulated counterexample is replayed within its own bounds.
         if !recorded.is_simulated() {
             self.bounds = self.bounds.with(&recorded.bounds);
         }
         match self.validate() {
-            Ok(()) => self.check().rerun(recorded),
+            Ok(()) => self.check().rerun_within(recorded, limits),
             Err(why) => Rerun::unusable(why),
         }
     }

@@ -9,7 +9,7 @@ use concord_counterexample::format::Counterexample;
 use concord_counterexample::rerun::Rerun;
 #[cfg(feature = "distributed")]
 use concord_distributed::Process;
-use concord_search::diagnostics::{Diagnosis, Diagnostics};
+use concord_search::diagnostics::Diagnostics;
 use concord_search::disk::Disk;
 use concord_search::error::SearchError;
 use concord_search::fairness::Strength;
@@ -25,10 +25,9 @@ use stateright::{Model, Representative};
 use super::backend::Backend;
 use super::checked::Checked;
 use super::findings::Job;
-use super::plan::stages::OpenBound;
 use super::plan::{Change, OpenCheck, Plan};
 use super::run::Search;
-use super::simulation::{Walks, recording};
+use super::simulation::Walks;
 #[cfg(feature = "logs")]
 use crate::conformance::{Log, LogError, LogLine, Specification, Validated};
 
@@ -973,31 +972,18 @@ impl<M: Searchable> Check<M> {
     }
 
     /// Replays a recorded counterexample on this model, and reports whether it still violates its property.
+    ///
+    /// A step that can no longer be taken does not show a fix. The model is then checked again, with the saved bounds,
+    /// depth and seed. If a limit of this check ends that too early, the counterexample is unusable.
     #[must_use]
     pub fn rerun(self, recorded: &Counterexample) -> Rerun {
-        let (mut model, options) = self.erase();
-        let deepenings = model.declared().map(|declared| declared.deepening());
-        let names = deepenings.into_iter().flatten().map(|it| it.bound);
-        let open = OpenBound::of(&Description::new(Arc::clone(&model), options));
-        let bounds = names.chain(open.map(|it| it.name)).filter_map(|name| {
-            let value = recorded.bounds.get(name)?;
-            let is_changed = model.schema().bounds.get(name) != Some(value);
-            Some((name, value.as_u64().filter(|_| is_changed)?))
-        });
-        let bounds = Vec::from_iter(bounds);
-        let mut model = describe(&mut model, options, &bounds);
-        if recorded.is_simulated() {
-            model = match recording::replayed(&model, recorded) {
-                Ok(replayed) => replayed,
-                Err(why) => return Rerun::unusable(why),
-            };
-        }
-        let reproduction = super::reproduce(&model.guarded(), recorded, None);
-        let audit = Diagnosis::of([&model]).audit(&Limits::default());
-        audit.map_or_else(
-            |error| Rerun::unusable(error.to_string()),
-            |_| reproduction.into(),
-        )
+        let limits = self.limits.clone();
+        self.rerun_within(recorded, &limits)
+    }
+
+    pub(crate) fn rerun_within(self, recorded: &Counterexample, limits: &Limits) -> Rerun {
+        let (model, options) = self.erase();
+        crate::engine::simulation::recheck::check::rerun(model, options, recorded, limits)
     }
 
     /// Returns the type-erased model and its options, and drops the limits.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use concord_counterexample::discovery::Discovery;
 use concord_counterexample::explanation::Saved;
 use concord_counterexample::format::{CORRECT, Counterexample, Origin};
 use concord_counterexample::path::Path;
@@ -109,6 +110,8 @@ pub(crate) struct Finding {
     /// The path that decides the property, or shows why it is undecided.
     pub(super) path: Option<Path>,
     pub(super) cycle_start: Option<usize>,
+    /// The walks that have found the path, unless a search has.
+    pub(super) discovery: Option<Discovery>,
     /// Whether the path exists only because of a restriction of the search.
     pub(super) is_spurious: bool,
     /// Why the property is undecided, or how the model's code failed.
@@ -123,6 +126,7 @@ impl Finding {
             checked_by: Vec::new(),
             path: None,
             cycle_start: None,
+            discovery: None,
             is_spurious: false,
             why: None,
         }
@@ -151,10 +155,13 @@ impl Finding {
 
     /// Returns the property's path in the saved counterexample format, or `None` if it has no path.
     pub(crate) fn record(&self, model: &Description<'_>, job: Job<'_>) -> Option<Counterexample> {
-        let record = |path| {
-            Counterexample::new(model, &job.origin(), &self.property, path, self.cycle_start)
-        };
-        self.path.as_ref().map(record)
+        let path = self.path.as_ref()?;
+        let mut found =
+            Counterexample::new(model, &job.origin(), &self.property, path, self.cycle_start);
+        if let Some(discovery) = self.discovery {
+            discovery.record(&mut found);
+        }
+        Some(found)
     }
 }
 

@@ -5,6 +5,7 @@ mod list;
 pub(crate) mod named;
 mod names;
 mod precompiled;
+mod recheck;
 pub(crate) mod subject;
 #[cfg(test)]
 mod tests;
@@ -37,6 +38,8 @@ use crate::graph::picture::Picture;
 
 #[expect(deprecated, reason = "keeps the public path")]
 pub use crate::compat::registry::{Family, family};
+#[doc(hidden)]
+pub use crate::engine::simulation::recheck::{Recheck, Suspect};
 pub use concord_search::model::Property;
 pub use list::{ListedModel, ListedProperty, ListedSystem, Listing};
 pub use names::{Target, names, resolve, targets};
@@ -281,9 +284,9 @@ pub trait Subject: Send + Sync {
         None
     }
     /// Replays a counterexample on the variant that it names, under the budget whose bounds it records.
+    /// If its steps no longer violate the property, [`Subject::recheck`] decides.
     fn rerun(&self, recorded: &Counterexample) -> Rerun;
-    /// Replays a counterexample like [`Subject::rerun`], but returns a detailed result. The saved explanation shows how
-    /// states have changed.
+    /// Only replays a counterexample, and returns a detailed result. The saved explanation shows how states have changed.
     fn reproduce(
         &self,
         recorded: &Counterexample,
@@ -302,10 +305,21 @@ pub trait Subject: Send + Sync {
     }
     /// Checks the property of a counterexample on the whole model, if a replay cannot show that the bug is fixed.
     ///
-    /// This applies to liveness and deadlocks, where any new action, however unrelated, leads out of the saved cycle or
-    /// terminal state. Returns `None` for other properties.
+    /// This applies if a step cannot be taken. It also applies to liveness and deadlocks, where any new action, however
+    /// unrelated, leads out of the saved cycle or terminal state. Returns `None` if the counterexample is unusable, or
+    /// the model does not support this.
     fn recheck(&self, _recorded: &Counterexample, _limits: &Limits) -> Option<Verdict> {
         None
+    }
+    /// Rechecks several counterexamples like [`Subject::recheck`]. Those of one run share their search or their walks.
+    #[doc(hidden)]
+    fn recheck_all(&self, suspects: &[Suspect<'_>], limits: &Limits) -> Vec<Recheck> {
+        let recheck = |suspect: &Suspect<'_>| match self.recheck(suspect.recorded, limits) {
+            Some(Verdict::Violated) => Recheck::Violated,
+            Some(Verdict::Unknown) => Recheck::Inconclusive("the check has no verdict".to_owned()),
+            _ => Recheck::Fixed,
+        };
+        suspects.iter().map(recheck).collect()
     }
     /// Returns the state changes and the diagram of a counterexample that was found on this model.
     fn explain(&self, _found: &Counterexample) -> Option<Explanation> {

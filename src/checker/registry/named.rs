@@ -4,15 +4,15 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use concord_counterexample::explanation::Explanation;
 use concord_counterexample::format::{CORRECT, Counterexample};
-use concord_counterexample::rerun::{Reproduction, RerunVerdict, decode};
+use concord_counterexample::rerun::{Reproduction, RerunVerdict};
 use concord_counterexample::walk::{doubt, explain_found, state_values};
 use concord_search::diagnostics::Diagnosis;
 use concord_search::error::SearchError;
-use concord_search::invalid::{in_model, refuse};
+use concord_search::invalid::in_model;
 use concord_search::limits::{Limits, Observer};
 use concord_search::model::{
     Description, DynModel, NO_DEADLOCK, Options, Property, SYMMETRY_WITH_LIVENESS, SearchCode,
-    Searchable, Settings, Verdict,
+    Searchable, Settings,
 };
 use concord_search::readable;
 use serde_json::Value;
@@ -22,7 +22,7 @@ use crate::conformance::logged_state;
 use crate::engine::backend::Backend;
 use crate::engine::check::Check;
 use crate::engine::findings::{Job, Outcome};
-use crate::engine::plan::{OpenCheck, Plan, stages};
+use crate::engine::plan::{OpenCheck, Plan};
 use crate::engine::reproduce;
 use crate::engine::run::Search;
 use crate::engine::simulation::{Walks, recording, sample};
@@ -365,58 +365,6 @@ impl Named {
         }
     }
 
-    /// Returns the verdict under the first budget that has the counterexample's bounds, preferring one that can take its steps.
-    pub(super) fn check_again(
-        &self,
-        recorded: &Counterexample,
-        limits: &Limits,
-    ) -> Option<Verdict> {
-        if let Some(walks) = self.sample {
-            let limits = Limits {
-                max_states: None,
-                ..limits.clone()
-            };
-            let search = Search::new(self.job(None), &limits, &());
-            return Some(sample::recheck(
-                self.simulation(search, walks),
-                self.candidates(recorded).ok()?.first()?,
-                recorded,
-            ));
-        }
-        if !recorded.kind.is_liveness() && recorded.property != NO_DEADLOCK {
-            return None;
-        }
-        let models = self.candidates(recorded).ok()?;
-        let replaying = models
-            .iter()
-            .find(|model| explain_found(model, recorded).is_some());
-        // A renamed timer rules out the steps, but not the bug. The bounds of a walk are too large to search.
-        let fallback = models.first().filter(|_| !recorded.is_simulated());
-        let (model, _) = decode(replaying.or(fallback)?, &recorded.actions(), false).ok()?;
-        let model = model.with(|options| options.fails_fast = false);
-        let plan = Plan {
-            may_prove: true,
-            deepens: false,
-            ..Plan::new(Search::new(self.job(None), limits, &()))
-        };
-        let findings = plan.in_memory(&stages::decision(), &mut |_| model.with(|_| ()));
-        let outcome = findings.outcome(&model, self.job(None), &());
-        if let Err(error) = Diagnosis::of([&model]).audit(limits) {
-            refuse(error);
-        }
-        let verdict = |name: &str| {
-            let mut properties = outcome.run.properties.iter();
-            Some(properties.find(|it| it.name == name)?.verdict)
-        };
-        // The property holds only on the condition of the required ones.
-        let mut required = model.properties.iter().filter(|it| it.is_required);
-        let is_vacuous = required.any(|it| verdict(it.doc.name) == Some(Verdict::Violated));
-        match verdict(&recorded.property)? {
-            Verdict::Holds if is_vacuous => Some(Verdict::Unknown),
-            verdict => Some(verdict),
-        }
-    }
-
     pub(super) fn explanation(&self, found: &Counterexample) -> Option<Explanation> {
         self.candidates(found).ok()?.iter().find_map(|model| {
             let mut explanation = match found.is_failure() {
@@ -453,7 +401,10 @@ impl Named {
 
     /// Returns the model of each budget that accepts a counterexample's bounds. Bounds that only the model or only the
     /// counterexample has are ignored.
-    fn candidates(&self, found: &Counterexample) -> Result<Vec<Description<'static>>, String> {
+    pub(super) fn candidates(
+        &self,
+        found: &Counterexample,
+    ) -> Result<Vec<Description<'static>>, String> {
         let is_former = self.former.is_some() && !found.bounds.contains_key("network");
         let sources = match self.variants.iter().position(|v| v.name == found.variant) {
             _ if found.variant == CORRECT && is_former => [self.former.as_ref(), None],

@@ -5,7 +5,7 @@ use std::io;
 
 use concord_counterexample::explanation::Explanation;
 use concord_counterexample::format::Counterexample;
-use concord_counterexample::rerun::{Reproduction, Rerun, Trial};
+use concord_counterexample::rerun::{Reproduction, Rerun, RerunVerdict, Trial};
 use concord_counterexample::walk::Walk;
 use concord_counterexample::{rerun, walk};
 use concord_search::disk::Disk;
@@ -24,6 +24,7 @@ use crate::engine::findings::Outcome;
 use crate::engine::plan::{OpenCheck, stages};
 use crate::engine::run::Search;
 use crate::engine::shape;
+use crate::engine::simulation::recheck::{Recheck, Suspect};
 use crate::engine::simulation::{Simulated, Walks, sample};
 use crate::graph::drawing::Drawing;
 use crate::graph::picture::Picture;
@@ -166,7 +167,9 @@ impl<T: Registered> Subject for T {
     }
 
     fn rerun(&self, recorded: &Counterexample) -> Rerun {
-        self.reproduce(recorded, None).into()
+        Suspect::rerun(recorded, self.reproduce(recorded, None), &mut |suspects| {
+            self.recheck_all(suspects, &Limits::default())
+        })
     }
 
     fn reproduce(&self, recorded: &Counterexample, saved: Option<&Explanation>) -> Reproduction {
@@ -183,7 +186,16 @@ impl<T: Registered> Subject for T {
     }
 
     fn recheck(&self, recorded: &Counterexample, limits: &Limits) -> Option<Verdict> {
-        self.named().check_again(recorded, limits)
+        let replay = self.reproduce(recorded, None);
+        if replay.verdict() == RerunVerdict::Confirmed {
+            return Some(Verdict::Violated);
+        }
+        let suspect = Suspect::of(recorded, None, &replay)?;
+        Some(self.recheck_all(&[suspect], limits)[0].verdict())
+    }
+
+    fn recheck_all(&self, suspects: &[Suspect<'_>], limits: &Limits) -> Vec<Recheck> {
+        self.named().check_again(suspects, limits)
     }
 
     fn explain(&self, found: &Counterexample) -> Option<Explanation> {

@@ -99,8 +99,8 @@ impl Renderer<'_> {
         let first = unexpected(done).into_iter().next();
         // A walk may exceed the bounds of the search.
         let simulated = first.filter(|found| found.is_simulated());
-        let bounds = simulated.map_or(&run.bounds, |found| &found.bounds);
-        out.push_str(&text::bounds_below(bounds, width));
+        let bounds = simulated.map_or_else(|| run.bounds.clone(), Counterexample::shown_bounds);
+        out.push_str(&text::bounds_below(&bounds, width));
         let mut whys = why(done);
         if let Some(first) = first {
             self.write_counterexample(out, done, first)?;

@@ -63,8 +63,9 @@ fn violation(
     let Trial::Executed { violated } = subject.trial(variant, budget, &path.actions()) else {
         return None;
     };
-    let is_confirmed =
-        |found: &Counterexample| subject.rerun(found).verdict == RerunVerdict::Confirmed;
+    let is_confirmed = |found: &Counterexample| {
+        subject.reproduce(found, None).verdict() == RerunVerdict::Confirmed
+    };
     let holds_now = |name: &str| walk.violated.iter().all(|it| it != name);
     let mut properties = subject.claims(variant, budget);
     properties.retain(|property| violated.contains(&property.name));

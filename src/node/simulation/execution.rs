@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use concord_checker::checker::abort_check;
 use concord_checker::simulator::{
-    Candidate, Effect, Event, EventKind, Execution, Frame, Log, Matching, Purpose, Random,
+    Candidate, Effect, Event, EventKind, Execution, Frame, Log, Matching, Pending, Purpose, Random,
     Scheduler, Setup, find_operation,
 };
 use foldhash::{HashMap, HashSet};
@@ -696,6 +696,10 @@ impl Execution for Cluster {
             }
         }
         None
+    }
+
+    fn pending(&self) -> Vec<Pending> {
+        self.pending_events()
     }
 
     fn backlog(&self) -> usize {

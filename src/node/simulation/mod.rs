@@ -8,6 +8,7 @@ mod connections;
 mod execution;
 mod instance;
 mod network;
+mod pending;
 mod report;
 mod schedule;
 mod transcript;

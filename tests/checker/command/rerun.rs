@@ -75,6 +75,51 @@ fn deadlock_whose_steps_are_ruled_out_is_searched_for() {
 }
 
 #[test]
+fn invariant_whose_steps_are_ruled_out_is_checked_again() {
+    let check =
+        |stride, bad| Check::new(Stride(stride)).always("good", move |_, count| *count != bad);
+    for subcommand in ["check", "simulate"] {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().display();
+        command(
+            &[model("s", check(3, 6))],
+            &format!("{subcommand} s --out {path}"),
+            1,
+        );
+        let rerun = format!("rerun {path} --expect holds");
+        assert_contains(
+            &command(&[model("s", check(1, 6))], &rerun, 1),
+            "by other steps",
+        );
+        let fixed = [model("s", check(1, 7))];
+        command(&fixed, &rerun, 0);
+        command(&fixed, &format!("{rerun} --timeout 1e-9"), 3);
+    }
+}
+
+#[test]
+fn fix_of_a_large_model_needs_a_search_only_to_the_saved_depth() {
+    let checked = limited(9, 5).run();
+    let found = checked.counterexample("limited").unwrap();
+    let rerun = |max_states| {
+        let endless = Check::new(Queue {
+            items: u32::MAX,
+            capacity: 0,
+        });
+        let mut found = found.clone();
+        // No state and no action is the saved one.
+        found.steps.iter_mut().for_each(|step| step.state.clear());
+        endless
+            .always("limited", |_, _| true)
+            .max_states(max_states)
+            .rerun(&found)
+            .verdict
+    };
+    assert_eq!(rerun(100), RerunVerdict::NotReproduced);
+    assert_eq!(rerun(2), RerunVerdict::Unusable);
+}
+
+#[test]
 fn violation_of_an_action_property_before_a_disabled_step_is_no_fix() {
     let (_directory, rerun) = saved(limited(3, 3));
     let short = || {

@@ -14,6 +14,7 @@ mod handlers;
 mod lease;
 mod pairs;
 mod reduction;
+mod rerun;
 mod restrictions;
 mod simulate;
 mod sources;

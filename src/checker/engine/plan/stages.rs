@@ -71,7 +71,6 @@ impl Task {
 }
 
 /// Returns the stage that decides the properties under the model's own bounds.
-#[cfg(feature = "registry")]
 pub(crate) fn decision() -> Vec<Stage> {
     vec![Task::Decide(None).until(None)]
 }

@@ -101,7 +101,7 @@ pub(crate) fn isolated<T: Send>(work: impl FnOnce() -> T + Send) -> T {
     thread::scope(|threads| join(spawn(threads, work)))
 }
 
-pub(super) fn spawn<'s, T: Send + 's>(
+pub(crate) fn spawn<'s, T: Send + 's>(
     threads: &'s ThreadScope<'s, '_>,
     work: impl FnOnce() -> T + Send + 's,
 ) -> ScopedJoinHandle<'s, T> {
@@ -110,7 +110,7 @@ pub(super) fn spawn<'s, T: Send + 's>(
     thread.unwrap_or_else(|error| refuse(format_args!("cannot start a thread: {error}")))
 }
 
-pub(super) fn join<T>(thread: ScopedJoinHandle<'_, T>) -> T {
+pub(crate) fn join<T>(thread: ScopedJoinHandle<'_, T>) -> T {
     thread.join().unwrap_or_else(|panic| resume_unwind(panic))
 }
 
@@ -202,7 +202,13 @@ impl Campaign<'_> {
                 best: Mutex::default(),
             };
             match catch_mistake(|| shrinking.run(observer)) {
-                Ok(saved) => sample.findings.push(saved),
+                Ok(mut saved) => {
+                    let count = sample.sampling.findings[index].first_walk;
+                    plan.walks
+                        .discovery(count)
+                        .record(&mut saved.counterexample);
+                    sample.findings.push(saved);
+                }
                 Err(_) if is_interrupted() => break,
                 Err(error) => refuse(format_args!(
                     "{error}\n  so this violation of `{property}` is not confirmed: {}",

@@ -6,16 +6,18 @@
 pub(crate) mod campaign;
 mod model_walks;
 mod random_walk;
+pub(crate) mod recheck;
 pub(crate) mod recording;
 #[cfg(feature = "registry")]
 pub(crate) mod sample;
-mod settle;
+pub(super) mod settle;
 pub(crate) mod shrink;
 mod shrinking;
 pub(super) mod witnesses;
 
 use std::collections::BTreeMap;
 
+use concord_counterexample::discovery::Discovery;
 use concord_counterexample::explanation::Saved;
 use concord_search::limits::{Clock, Notice};
 use concord_search::model::{Description, Verdict};
@@ -91,6 +93,15 @@ impl Walks {
     pub fn weighted(mut self, weights: &'static [(&'static str, u32)]) -> Self {
         self.weights = Some(weights);
         self
+    }
+
+    /// Returns the record of the first `count` walks, for a counterexample that the last of them has found.
+    fn discovery(self, count: u64) -> Discovery {
+        Discovery {
+            seed: self.seed,
+            count,
+            depth: (!self.has_mixed_depths).then_some(self.depth),
+        }
     }
 }
 

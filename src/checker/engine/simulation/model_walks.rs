@@ -47,6 +47,7 @@ pub(super) fn run(simulation: &Simulation<'_>, model: &Description<'_>) -> Findi
         clock,
         covered: WalkCoverage::new(model.compiled.kinds),
         deciding: vec![None; model.properties.len()],
+        needed: vec![0; model.properties.len()],
     };
     let stop = walks.run(plan.search.limits.threads, plan.search.observer);
     let properties = (0..model.properties.len()).filter_map(|index| walks.finding(index));
@@ -77,6 +78,8 @@ struct ModelWalks<'a> {
     covered: WalkCoverage,
     /// For each property, the [`RandomWalk::choices`] of the first walk that decided it, up to the deciding state.
     deciding: Vec<Option<Vec<u32>>>,
+    /// For each decided property, the number of walks up to that one.
+    needed: Vec<u64>,
 }
 
 impl ModelWalks<'_> {
@@ -202,6 +205,7 @@ impl ModelWalks<'_> {
         for (index, found) in found.iter_mut().enumerate() {
             if let (None, Some(steps)) = (*found, walk.found[index]) {
                 *found = Some(steps);
+                self.needed[index] = self.covered.walks;
                 self.deciding[index] = Some(walk.choices[..=steps as usize].to_vec());
             }
         }
@@ -242,6 +246,7 @@ impl ModelWalks<'_> {
             Some(choices) => match shrinker.shrink(choices) {
                 Some(found) => Finding {
                     cycle_start: found.cycle_start,
+                    discovery: Some(self.walks.discovery(self.needed[index])),
                     ..finding(Verdict::Violated)
                         .with_path(model, Some(found.path.completed(model, index)))
                 },

@@ -3,18 +3,13 @@
 //! A sample passes if it checks every property, violates none, takes every action kind, reaches every `sometimes`
 //! property, and settles in nearly all walks. Its other verdicts stay unknown.
 
-use concord_counterexample::format::Counterexample;
-use concord_counterexample::path::Path;
-use concord_counterexample::rerun::decode;
 use concord_search::assurance::{Assurance, Comparison};
-use concord_search::limits::Clock;
 use concord_search::model::{Description, Kind, PropertyInfo, Verdict};
 
 use super::Walks;
-use super::settle::{self, Ending};
 use crate::engine::findings::{Finding, Findings, Outcome};
 use crate::engine::plan::Plan;
-use crate::engine::report::{Judgement, Strategy};
+use crate::engine::report::Strategy;
 use crate::engine::vacuity;
 
 /// The pseudo-property that is violated if too many walks end undecided.
@@ -120,71 +115,4 @@ fn warnings(model: &Description<'_>, findings: &Findings) -> Vec<String> {
     }
     warnings.extend(vacuity::unwitnessed(model, &findings.run, &|_| false));
     warnings
-}
-
-/// Checks the property of a counterexample that no longer replays: first along its steps, then by the whole sample.
-pub(crate) fn recheck(
-    plan: Plan<'_>,
-    model: &Description<'_>,
-    recorded: &Counterexample,
-) -> Verdict {
-    let settle_steps = settle::max_steps(plan.walks.depth.max(recorded.steps.len()));
-    if recurs(
-        &model.guarded(),
-        recorded,
-        settle_steps,
-        &Clock::start(plan.search.limits),
-    ) {
-        return Verdict::Violated;
-    }
-    let outcome = check(plan, model);
-    if outcome
-        .counterexamples
-        .iter()
-        .any(|found| found.property == recorded.property)
-    {
-        Verdict::Violated
-    } else if outcome.run.judgement() == Judgement::Pass {
-        Verdict::Holds
-    } else {
-        // A sample that misses a witness or an action may have missed the bug too.
-        Verdict::Unknown
-    }
-}
-
-/// Returns whether the saved steps that are still enabled, followed by fair steps, violate the saved property.
-fn recurs(
-    model: &Description<'_>,
-    recorded: &Counterexample,
-    settle_steps: usize,
-    clock: &Clock<'_>,
-) -> bool {
-    let property = recorded.property_in(model);
-    let decoded = decode(model, &recorded.actions(), recorded.is_failure());
-    let (Some(property), Ok((model, actions))) = (property, decoded) else {
-        return false;
-    };
-    // A change of the code can change the digest of the saved initial state.
-    for initial in model.initial() {
-        let mut path = Path::new(initial);
-        for saved in &actions {
-            if let Some(action) = model
-                .listed(path.last())
-                .into_iter()
-                .find(|action| saved.matches(action))
-            {
-                path.take(&model, action);
-            }
-        }
-        let ending = settle::settle(&model, &mut path, settle_steps, clock, &mut |_| ());
-        if matches!(ending, Ending::Violated { properties, .. } if properties.contains(&property))
-            || path
-                .states
-                .iter()
-                .any(|state| model.violates(property, state))
-        {
-            return true;
-        }
-    }
-    false
 }

@@ -11,6 +11,7 @@ mod event;
 pub mod run;
 mod scheduler;
 pub mod shrink;
+mod similarity;
 
 use std::ops::RangeInclusive;
 
@@ -19,6 +20,7 @@ use serde_json::{Map, Value};
 pub use activity::{Activity, Fact};
 pub use event::{Event, EventKind, MessageId, Shape};
 pub use scheduler::{Candidate, Random, Scheduler};
+pub use similarity::similarity;
 
 /// The bound that marks a counterexample as simulated, and holds [`Setup::seed`].
 pub const SEED: &str = "simulation_seed";
@@ -144,6 +146,11 @@ pub trait Execution {
         None
     }
 
+    /// Returns the timers that are set and the messages in flight, oldest first, whether or not they are enabled.
+    fn pending(&self) -> Vec<Pending> {
+        Vec::new()
+    }
+
     /// Returns the number of events that a fair schedule needs to deliver the pending messages.
     fn backlog(&self) -> usize;
 
@@ -171,6 +178,15 @@ pub trait Execution {
     }
 }
 
+/// A timer or a message that waits for its event.
+pub struct Pending {
+    pub event: Event,
+    /// The text of the message, if it is known.
+    pub text: String,
+    /// The virtual time by which the event must happen.
+    pub deadline: Option<u64>,
+}
+
 /// The way in which an event's operation is looked up among the offered ones.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Matching {
@@ -179,6 +195,8 @@ pub enum Matching {
     /// The operation of the same [`Shape`] with the nearest numbers, and then this many places further in the list. A
     /// timer that is not set stands for the next one whose name begins with the same word.
     Nearest(i8),
+    /// The operation with the most similar text. The number selects among equally similar ones.
+    Similar(u32),
 }
 
 /// The result of taking an event.
@@ -298,8 +316,10 @@ pub fn find_operation(
     count: usize,
     text: &dyn Fn(usize) -> String,
 ) -> Option<usize> {
-    let Matching::Nearest(shift) = matching else {
-        return (0..count).find(|index| text(*index) == wanted);
+    let shift = match matching {
+        Matching::Exact => return (0..count).find(|index| text(*index) == wanted),
+        Matching::Similar(choice) => return similarity::most_similar(wanted, choice, count, text),
+        Matching::Nearest(shift) => shift,
     };
     let numbers = |text: &str| {
         let runs = text.split(|char: char| !char.is_ascii_digit());

@@ -1,0 +1,188 @@
+//! Rechecks the counterexamples of a simulation of live replicas.
+
+use std::ops::Range;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, PoisonError};
+use std::thread;
+use std::time::Duration;
+
+use concord_counterexample::discovery::Discovery;
+use concord_counterexample::follow::events;
+use concord_search::invalid::refuse;
+use concord_search::limits::{Clock, Limits};
+use concord_search::model::Description;
+use concord_search::simulator::run::{Script, System, Walker};
+use concord_search::simulator::{Log, Simulator};
+
+use super::{ATTEMPTS, Case, MIN_WALKS, Recheck, Rechecker, WALK_FACTOR, with_guesses};
+use crate::engine::plan::DEFAULT_WALKS;
+use crate::engine::simulation::campaign::{isolated, join, scope, spawn};
+use crate::engine::simulation::recording;
+
+/// The walks that stand in for those of an earlier release, which did not save them.
+const UNKNOWN_WALKS: Discovery = Discovery {
+    seed: 1,
+    count: MIN_WALKS,
+    depth: None,
+};
+
+pub(super) fn recheck(
+    rechecker: &Rechecker<'_>,
+    model: &Description<'_>,
+    simulator: &dyn Simulator,
+    cases: &mut [Case<'_>],
+) {
+    let read = |case: &Case<'_>| {
+        recording::read(scope(model, simulator), case.suspect.recorded)
+            .unwrap_or_else(|why| refuse(why))
+    };
+    let discovery = |case: &Case<'_>| Discovery::of(case.suspect.recorded).unwrap_or(UNKNOWN_WALKS);
+    let system = &System::new(simulator, read(&cases[0]).0);
+    let mut saved = discovery(&cases[0]);
+    let mut required = Vec::new();
+    let parts = cases.len();
+    for case in cases.iter_mut() {
+        let count = discovery(case).count;
+        let (_, script) = read(case);
+        let mut has_all_inputs = false;
+        isolated(|| {
+            has_all_inputs = follow(system, &script, case, 0..1, &rechecker.required());
+            let attempts = 1..count.saturating_mul(WALK_FACTOR).max(ATTEMPTS);
+            has_all_inputs |= follow(system, &script, case, attempts, &rechecker.optional(parts));
+        });
+        saved.count = saved.count.max(count);
+        // An execution with all saved inputs stands for the walks that were needed to find them. A quick test need not
+        // repeat those of a whole night.
+        required.push(
+            if case.suspect.has_replayed || has_all_inputs && rechecker.limits.timeout.is_some() {
+                0
+            } else if has_all_inputs {
+                count.min(DEFAULT_WALKS)
+            } else {
+                count
+            },
+        );
+    }
+    let first = required.iter().copied().max().unwrap_or(0);
+    let end = saved.count.saturating_mul(WALK_FACTOR).max(MIN_WALKS);
+    // The walk that has found the bug comes first, because it is the most likely one to find it again.
+    let last = saved.count.saturating_sub(1)..saved.count;
+    walk(system, saved, cases, last, &rechecker.optional(1));
+    let mut walks = walk(system, saved, cases, 0..first, &rechecker.required());
+    walks += walk(system, saved, cases, first..end, &rechecker.optional(1));
+    for (case, required) in cases.iter_mut().zip(required) {
+        case.update(if walks < required {
+            Recheck::too_few_walks(walks, required)
+        } else {
+            Recheck::after_walks(walks)
+        });
+    }
+}
+
+/// Follows a script once for each attempt, of which only number 0 is required. Returns whether an attempt has taken all
+/// saved inputs, and has decided the property.
+fn follow(
+    system: &System<'_>,
+    script: &Script,
+    case: &mut Case<'_>,
+    attempts: Range<u64>,
+    limits: &Limits,
+) -> bool {
+    let clock = &Clock::start(limits);
+    let recorded = case.suspect.recorded;
+    let mut has_all_inputs = false;
+    for attempt in attempts {
+        if !case.is_open() {
+            break;
+        }
+        let followed = with_guesses(attempt, |guesses| {
+            events::follow(system, script, recorded, guesses, clock)
+        });
+        let log = followed.run.execution.log().clone();
+        // The confirmation starts new nodes.
+        drop(followed.run.execution);
+        observe(system, case, &followed.run.script, &log);
+        let is_stopped = clock.stop().is_some();
+        if attempt == 0 && !log.has_ended {
+            if let Some(time) = followed.missed_time.map(Duration::from_nanos) {
+                case.update(Recheck::Inconclusive(format!(
+                    "it has not reached the saved virtual time of {time:.1?}"
+                )));
+            } else if is_stopped {
+                case.update(Recheck::Inconclusive(
+                    "a limit has ended it within the saved steps".to_owned(),
+                ));
+            }
+        }
+        if is_stopped {
+            break;
+        }
+        has_all_inputs |= followed.has_all_inputs && !log.undecided.contains(&&*recorded.property);
+    }
+    has_all_inputs
+}
+
+/// Takes the walks with these numbers on all threads, and returns how many have ended.
+fn walk(
+    system: &System<'_>,
+    saved: Discovery,
+    cases: &mut [Case<'_>],
+    numbers: Range<u64>,
+    limits: &Limits,
+) -> u64 {
+    if numbers.is_empty() || !cases.iter().any(Case::is_open) {
+        return 0;
+    }
+    let clock = Clock::start(limits);
+    let walker = Walker {
+        seed: saved.seed,
+        steps: saved.depth,
+        settle_steps: system.profile.settle_steps,
+        keeps_going: true,
+        is_cancelled: &|| clock.stop().is_some(),
+    };
+    let next = AtomicU64::new(numbers.start);
+    let ended = AtomicU64::new(0);
+    let cases = Mutex::new(cases);
+    let work = || {
+        while clock.stop().is_none() {
+            let number = next.fetch_add(1, Ordering::Relaxed);
+            if number >= numbers.end {
+                return;
+            }
+            let Some(walk) = system.walk(walker, number) else {
+                return;
+            };
+            if let Some(error) = walk.error {
+                refuse(error);
+            }
+            ended.fetch_add(1, Ordering::Relaxed);
+            let mut cases = cases.lock().unwrap_or_else(PoisonError::into_inner);
+            for case in cases.iter_mut().filter(|case| case.is_open()) {
+                observe(system, case, &walk.script, &walk.log);
+            }
+            if !cases.iter().any(Case::is_open) {
+                clock.expire();
+            }
+        }
+    };
+    thread::scope(|threads| {
+        let workers = Vec::from_iter((0..limits.threads.max(1)).map(|_| spawn(threads, work)));
+        workers.into_iter().for_each(join);
+    });
+    ended.into_inner()
+}
+
+/// Records the failures of an execution.
+fn observe(system: &System<'_>, case: &mut Case<'_>, script: &Script, log: &Log) {
+    if log.violates(&case.suspect.recorded.property) {
+        system.confirm(script);
+        case.update(Recheck::Violated);
+    } else if let Some(failure) = log
+        .failures
+        .last()
+        .filter(|_| log.has_ended && !case.suspect.has_replayed)
+    {
+        case.update(Recheck::hidden_by(failure.cause.property));
+    }
+}
