@@ -20,6 +20,7 @@ mod simulate;
 mod sources;
 mod ticks;
 mod twin;
+mod values;
 mod walks;
 
 use concord_checker::check::Named;
