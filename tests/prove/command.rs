@@ -170,3 +170,39 @@ fn second_solver_confirms_the_saved_queries() {
         "{answers:?}"
     );
 }
+
+#[concord_prove::provable]
+#[variant(shifted, "The saved value is ruled out, but another one fails.", { *value < 8 } => { *value > 7 })]
+#[variant(guarded, "Every value that fails is ruled out.", { *value < 8 } => { *value < 7 })]
+mod gauge {
+    use concord_prove::prelude::*;
+
+    #[derive(Clone, Default, PartialEq)]
+    pub struct Gauge(u64);
+
+    impl StateMachine for Gauge {
+        type Op = u64;
+
+        fn update(&mut self, value: &u64) {
+            assert!(*value != 7 && *value != 77_777, "unlucky");
+            self.0 = *value;
+        }
+
+        fn precondition(&self, value: &u64) -> bool {
+            *value < 8
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs z3"]
+fn counterexample_whose_operation_is_ruled_out_needs_a_new_proof() {
+    let folder = tempfile::tempdir().unwrap();
+    let found = folder.path().display();
+    let broken = Proof::new::<gauge::Gauge>("gauge");
+    command(broken, &format!("prove gauge@correct --out {found}"), 1);
+    let rerun = format!("rerun {found} --expect holds");
+    let shifted = Proof::new::<gauge::shifted::Gauge>("gauge");
+    assert_contains(&command(shifted, &rerun, 1), "by other steps");
+    command(Proof::new::<gauge::guarded::Gauge>("gauge"), &rerun, 0);
+}

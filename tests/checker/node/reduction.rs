@@ -113,9 +113,9 @@ impl Diagnostics for NoDiagnostics {
         })
     }
 
-    fn audit_early(&self) {}
+    fn audit_early(&self, _: &(dyn Fn() -> bool + Sync)) {}
 
-    fn growth(&self, _: &Bounds) -> Option<String> {
+    fn growth(&self, _: &Bounds, _: Option<Duration>) -> Option<String> {
         None
     }
 
