@@ -4,7 +4,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use concord_checker::checker::{abort_check, catch_panic};
+use concord_checker::checker::{DropGuard, abort_check, catch_panic};
 
 use crate::context::TimerValues;
 use crate::executor::{Evaluation, Runtime, conclude, handle, observe};
@@ -68,7 +68,7 @@ pub trait LiveRuntime: Send + Sync {
 
 /// A live node in this process.
 pub(crate) struct Local<N: Node> {
-    node: Option<N>,
+    node: Option<DropGuard<N>>,
     /// The node's timers, durable value and opened connections.
     status: Status,
     place: [u8; 2],
@@ -121,9 +121,10 @@ impl<N: Node> Instance for Local<N> {
             if let Some(event) = event {
                 let input = event.into();
                 context.begin(&input, false);
-                self.node = Some(handle(self.node.take(), &input.event, &mut context));
+                let node = self.node.take().map(DropGuard::into_inner);
+                self.node = Some(DropGuard::new(handle(node, &input.event, &mut context)));
             }
-            if let Some(node) = self.node.as_ref().filter(|_| context.answer.is_done()) {
+            if let Some(node) = self.node.as_deref().filter(|_| context.answer.is_done()) {
                 observe(node, wanted, &mut context);
                 context.answer.status.state =
                     self.show.filter(|_| wanted.state).map(|show| show(node));

@@ -43,6 +43,10 @@ const STACK_BYTES: usize = 16 << 20;
 const DEFAULT_SHRINK_TIME: Duration = Duration::from_secs(30);
 /// The share of the user's timeout after which the walks leave the rest to the shrinking of their findings.
 const WALK_SHARE: f64 = 0.75;
+/// The share of the user's timeout that the audit of the walks may take.
+const AUDIT_SHARE: f64 = 0.25;
+/// The number of whole replays after the last attempt to shrink: one confirms the script, and one records it.
+const FINAL_REPLAYS: u32 = 2;
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A simulation of live replicas.
@@ -152,7 +156,7 @@ impl Campaign<'_> {
                 let failed = tally.failures.iter().filter(|it| it.walk.error.is_none());
                 let failed = failed.map(|it| it.walk.until(&it.witness));
                 let walks: Vec<_> = tally.passed.drain(..).chain(failed).collect();
-                tally.sample.audit = Some(isolated(|| audit(system, &walks)));
+                tally.sample.audit = Some(isolated(|| audit(system, walks, limits.timeout)));
             }
         });
         // An interrupt also ends the wait for a child process, which then looks like an error.
@@ -191,6 +195,18 @@ impl Campaign<'_> {
                 .findings
                 .iter()
                 .filter(|saved| saved.counterexample.property == property);
+            let mut deadline = end.part(1.0 / remaining as f64);
+            if limits.timeout.is_some() && failure.walk.is_slow() {
+                // One counterexample decides the check, unless it awaits certain properties.
+                let is_optional =
+                    index > 0 && plan.search.job.variant.is_none() && plan.selected.is_empty();
+                if is_optional && end.has_passed() {
+                    break;
+                }
+                deadline.time = deadline
+                    .time
+                    .saturating_sub(failure.walk.duration * FINAL_REPLAYS);
+            }
             let shrinking = Shrinking {
                 model: self.model,
                 job: plan.search.job,
@@ -198,7 +214,7 @@ impl Campaign<'_> {
                 failure,
                 earlier: earlier.count(),
                 clock,
-                deadline: end.part(1.0 / remaining as f64),
+                deadline,
                 best: Mutex::default(),
             };
             match catch_mistake(|| shrinking.run(observer)) {
@@ -219,10 +235,14 @@ impl Campaign<'_> {
         if is_interrupted() {
             sample.stop = Some(Stop::Interrupt);
         }
+        let limit = if is_interrupted() {
+            "interrupt"
+        } else {
+            "timeout"
+        };
         for group in sample.sampling.findings.drain(sample.findings.len()..) {
-            let hint = format!(
-                "{group}, but its counterexample could not be recorded after the interrupt"
-            );
+            let hint =
+                format!("{group}, but its counterexample could not be recorded after the {limit}");
             observer.notice(&Notice::Hint(hint));
         }
         sample
@@ -464,25 +484,32 @@ impl Tally {
 }
 
 /// Replays walks, and unwinds if one differs. The report has the fields of a search's audit.
-fn audit(system: &System<'_>, walks: &[Walk]) -> AuditReport {
-    for walk in walks {
+fn audit(system: &System<'_>, mut walks: Vec<Walk>, timeout: Option<Duration>) -> AuditReport {
+    let count_steps =
+        |walks: &[Walk]| -> usize { walks.iter().map(|walk| walk.script.events.len()).sum() };
+    let steps = count_steps(&walks);
+    let mut time = timeout.map_or(Duration::MAX, |timeout| timeout.mul_f64(AUDIT_SHARE));
+    for walk in &mut walks {
+        walk.truncate(time);
+        time = time.saturating_sub(walk.duration);
         if let Some(difference) = recording::difference(system, walk) {
             refuse(format_args!(
                 "no verdict: the code is not deterministic: {difference}"
             ));
         }
     }
-    let steps: usize = walks.iter().map(|walk| walk.script.events.len()).sum();
+    let repeated = count_steps(&walks);
+    let extent = if repeated < steps { ", cut short" } else { "" };
     let walks = counted(walks.len(), "walk");
     AuditReport {
-        text: format!("audit: {walks} repeated on new nodes"),
+        text: format!("audit{extent}: {walks} repeated on new nodes"),
         json: json!({
             "steps": steps,
-            "repeated": steps,
+            "repeated": repeated,
             "after_other_histories": 0,
             "evaluations": 0,
             "repeated_evaluations": 0,
-            "cut_short": false,
+            "cut_short": repeated < steps,
         }),
     }
 }

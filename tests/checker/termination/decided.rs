@@ -1,0 +1,83 @@
+//! A large search ends once every property is decided.
+
+use concord_checker::{Check, Checked, Verdict};
+use fuzzer::soak;
+
+use crate::{ENDLESS, Tree};
+
+/// The number of states at the end of the first layer that exceeds an ordinary search.
+const EARLY_END: usize = (1 << 20) - 1;
+/// A state in the layer after that.
+const LATE: u64 = 1 << 20;
+
+#[track_caller]
+fn assert_ended_early(checked: &Checked<Tree>) {
+    let text = checked.to_string();
+    assert!(
+        text.contains("every property was decided") && !text.contains("limit"),
+        "{text}"
+    );
+    assert!(!checked.is_complete());
+}
+
+#[test]
+fn decided_search_of_ordinary_size_visits_every_state() {
+    let check = || Check::new(Tree(20_000));
+    for check in [
+        check().always("small", |_, state| *state < 9),
+        check().sometimes("large", |_, state| *state > 9),
+        check()
+            .may_stop()
+            .eventually("large", |_, state| *state > 9),
+    ] {
+        let checked = check.run();
+        assert!(
+            checked.is_complete() && checked.states() == 20_000,
+            "{checked}"
+        );
+    }
+}
+
+#[test]
+#[ignore = "long"]
+fn search_ends_after_all_properties_are_violated() {
+    let checked = Check::new(ENDLESS)
+        .may_stop()
+        .always("small", |_, state| *state < 9)
+        .eventually("large", |_, state| *state > 9)
+        .max_states(2 * EARLY_END)
+        .run();
+    assert_ended_early(&checked);
+    assert_eq!(checked.states(), EARLY_END);
+    assert_eq!(checked.steps("small"), Some(3));
+    assert_eq!(checked.verdict("large"), Verdict::Violated);
+}
+
+#[test]
+#[ignore = "long"]
+fn search_passes_after_all_examples_are_found() {
+    let checked = Check::new(Tree(LATE))
+        .sometimes("large", |_, state| *state > 9)
+        .run();
+    assert_ended_early(&checked);
+    checked.assert_holds();
+}
+
+#[test]
+#[ignore = "long"]
+fn open_property_keeps_a_large_search_going() {
+    let check = || Check::new(Tree(LATE)).sometimes("large", |_, state| *state > 9);
+    let mut checks = vec![check().always("early", |_, state| *state < LATE)];
+    if soak(false, true) {
+        checks.extend([
+            Check::new(Tree(LATE)),
+            check().eventually("grows", |_, state| *state > 1),
+            check()
+                .strict()
+                .warn_unless("no late state", |_, state| *state == LATE),
+        ]);
+    }
+    for check in checks {
+        assert_eq!(check.run().states() as u64, LATE);
+    }
+}
