@@ -9,6 +9,7 @@ use std::rc::Rc;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use concord_checker::checker::abort_check;
+use concord_checker::simulator::Work;
 use concord_node::internal::{
     Answer, Evaluation, Event, Input, Instance, Json, LiveRuntime, MAX_CHOICES, Moment, Step,
     Wanted, inputs,
@@ -209,6 +210,15 @@ impl LiveRuntime for Sessions {
         let line = session.process.ask(protocol::invariant_request(evaluation));
         let result = line.and_then(|line| protocol::parse_violation(&line).map_err(Error::Invalid));
         result.unwrap_or_else(|error| session.abort(&error, &evaluation.context()))
+    }
+
+    fn work(&self) -> Work {
+        Work {
+            // A search memoizes the steps, so the process hardly slows it down.
+            states: Work::IN_PROCESS.states,
+            proof_iterations: 80_000,
+            walk_steps: if self.replays() { 5_000 } else { 50_000 },
+        }
     }
 
     fn replays(&self) -> bool {

@@ -11,6 +11,7 @@ use super::action::Kind;
 use super::bounds::{Bounds, Delivery};
 use super::history::{Histories, HistoryId, Input};
 use super::model::ConvergenceModel;
+use super::overtaking;
 use super::properties::{CONVERGES, comparable};
 use super::reduction::{are_deliverable, reaches};
 use super::spec::SpecificationInfo;
@@ -53,7 +54,7 @@ pub(super) fn network_restrictions(
         (bounds.duplicates == 0, "no duplicates"),
         (
             !allows(Kind::Duplicate) && delivery != Delivery::Never && bounds.has_sync(),
-            "no operation arrives after a sync has carried it",
+            overtaking::RESTRICTION,
         ),
         (!allows(Kind::Reload), "no restarts"),
         (allows(Kind::Session), "atomic sessions"),

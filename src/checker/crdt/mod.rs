@@ -51,6 +51,7 @@ mod history;
 mod live;
 mod model;
 mod networks;
+mod overtaking;
 mod properties;
 mod reduction;
 mod report;

@@ -6,8 +6,9 @@ use concord_search::invalid::catch_mistake;
 use concord_search::limits::{Limits, Stop};
 use concord_search::model::{Description, Verdict};
 use concord_search::readable::counted;
+use concord_search::simulator::Simulator as _;
 
-use super::bounds::{Bounds, OPERATIONS};
+use super::bounds::{Bounds, OPERATIONS, OVERTAKEN};
 use super::live::Reach;
 use super::model::ConvergenceModel;
 use super::properties::COMPARED;
@@ -72,7 +73,10 @@ impl Settings {
         };
         let mut search = Search::new(job(model), &limits, &());
         search.stops_at_once = true;
+        let counts_work = self.is_strict && budget.is_some() && limits.timeout.is_none();
+        let work = model.simulator(Reach::Unlimited).work();
         let plan = Plan {
+            work: counts_work.then(|| work.share(1.0 / f64::from(runs))),
             walks: Walks::mixed(self.seed, self.walk_count()).keep_going(self.keeps_going),
             ..Plan::new(search)
         };
@@ -157,12 +161,7 @@ fn violations(
     reach: Reach,
     findings: &Findings,
 ) -> Result<Vec<Violation>, String> {
-    // Only a failure of the model's own code has a reason.
-    let mut reasons = findings
-        .properties
-        .iter()
-        .filter_map(|it| it.why.as_deref());
-    if let Some(why) = findings.error().or_else(|| reasons.next()) {
+    if let Some(why) = findings.failure() {
         return Err(why.to_owned());
     }
     let searched = with_changes(model, &findings.changes);
@@ -197,11 +196,15 @@ fn job(model: &ConvergenceModel) -> Job<'_> {
     }
 }
 
-/// Returns the model with the number of operations that a stage has set, and with no reactions.
+/// Returns the model with the bounds that a stage has set, and with no reactions.
 fn with_changes(model: &ConvergenceModel, changes: &[Change]) -> ConvergenceModel {
     let mut model = model.clone();
-    if let Some((_, operations)) = changes.first() {
-        model.bounds.operations = *operations as usize;
+    for (name, value) in changes {
+        if *name == OVERTAKEN {
+            model.bounds.overtaken = *value as usize;
+        } else {
+            model.bounds.operations = *value as usize;
+        }
     }
     model.reactions = Arc::default();
     model

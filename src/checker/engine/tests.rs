@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use concord_search::limits::{Clock, Limits, Notice, Observer, Progress, Stop};
 use concord_search::model::{Description, Settings, Verdict};
+use concord_search::simulator::Work;
 use concord_search::time::Stopwatch;
 
 use crate::Check;
@@ -93,6 +94,14 @@ impl Ran {
 }
 
 fn run(capacity: usize, stages: impl FnOnce(&Description<'_>) -> Vec<Stage>) -> Ran {
+    run_within(None, capacity, stages)
+}
+
+fn run_within(
+    work: Option<Work>,
+    capacity: usize,
+    stages: impl FnOnce(&Description<'_>) -> Vec<Stage>,
+) -> Ran {
     let stopwatch = Arc::new(Receipts::default());
     let describe = &mut |changes: &[Change]| {
         let mut model = describe_set(capacity, Arc::clone(&stopwatch));
@@ -106,7 +115,10 @@ fn run(capacity: usize, stages: impl FnOnce(&Description<'_>) -> Vec<Stage>) -> 
     };
     let stages = stages(&describe(&[]));
     let limits = Limits::default();
-    let plan = Plan::new(Search::new(JOB, &limits, &()));
+    let plan = Plan {
+        work,
+        ..Plan::new(Search::new(JOB, &limits, &()))
+    };
     let (_, findings) = plan
         .run(&stages, Models::new(describe), &*stopwatch)
         .unwrap();
@@ -152,6 +164,40 @@ fn check_finishes_its_required_search_after_the_walks() {
     let ran = check(usize::MAX, 20);
     assert_eq!((ran.operations(), ran.findings.stop), (Some(3), None));
     assert!(ran.findings.sampled.is_some());
+}
+
+#[test]
+fn check_says_when_the_time_has_cut_it_short() {
+    let required = run(usize::MAX, |model| stages::check(model, None, None));
+    let findings = check(usize::MAX, 3 * required.millis as u64).findings;
+    let searched = findings.assurance.unwrap().restrictions.join("; ");
+    assert!(
+        searched.contains("not enough time to search operations=4"),
+        "{searched}"
+    );
+    let walked = findings.sampled.unwrap().restrictions.join("; ");
+    assert!(walked.contains("not enough time for all"), "{walked}");
+}
+
+#[test]
+fn extent_of_a_check_that_counts_work_does_not_depend_on_the_time() {
+    let extent = |states, millis| {
+        let work = Work {
+            states,
+            walk_steps: 2_000,
+            ..Work::IN_PROCESS
+        };
+        let ran = run_within(Some(work), usize::MAX, |model| {
+            stages::check(model, Some(Duration::from_millis(millis)), None)
+        });
+        assert!(ran.findings.run.complete && ran.walks() > 0);
+        (ran.operations(), ran.walks())
+    };
+    let (operations, walks) = extent(4_000, 0);
+    assert_eq!(operations, Some(4));
+    assert_eq!(extent(4_000, 1_000_000), (operations, walks));
+    // The required search finishes even if it exceeds the work.
+    assert_eq!(extent(10, 0), (Some(3), walks));
 }
 
 #[test]

@@ -236,13 +236,18 @@ impl Named {
         self.description(self.source(variant, budget).configured(&settings))
     }
 
+    /// Returns the names of the bounds that the command line has set.
+    fn fixed_bounds(&self) -> Vec<String> {
+        let bounds = self.settings.bounds.iter();
+        bounds.map(|(name, _)| name.clone()).collect()
+    }
+
     /// Returns the plan of walks that respect the selected properties and the fixed bounds.
     pub(super) fn simulation<'a>(&'a self, search: Search<'a>, walks: Walks) -> Plan<'a> {
-        let bounds = self.settings.bounds.iter();
         Plan {
             walks,
             selected: &self.settings.only,
-            fixed: bounds.map(|(name, _)| name.clone()).collect(),
+            fixed: self.fixed_bounds(),
             ..Plan::new(search)
         }
     }
@@ -275,6 +280,7 @@ impl Named {
             // An open check has a state limit only for one of its rounds.
             may_prove: is_in_memory && (self.open.is_some() || limits.max_states.is_none()),
             has_rounds: true,
+            fixed: self.fixed_bounds(),
             ..Plan::new(search)
         };
         let open = self

@@ -124,8 +124,15 @@ pub enum Attempt {
 /// Proves properties of one model under its current bounds.
 #[doc(hidden)]
 pub trait Prover: Send + Sync {
-    /// Continues the attempt to prove these properties, until it is decided or has taken `total` time.
-    fn advance(&self, properties: &[&'static str], total: Duration, limits: &Limits) -> Attempt;
+    /// Continues the attempt to prove these properties, until it is decided or has taken `total` time. The attempt
+    /// fails after `max_iterations`, which do not depend on the machine.
+    fn advance(
+        &self,
+        properties: &[&'static str],
+        total: Duration,
+        max_iterations: u64,
+        limits: &Limits,
+    ) -> Attempt;
 
     /// Returns the facts of the steps that the latest proof covers.
     fn activity(&self) -> Activity {

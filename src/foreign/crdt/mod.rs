@@ -12,7 +12,9 @@ use concord_checker::checker::{Checkable as _, Limits, abort_check};
 use concord_checker::cluster::letter;
 use concord_checker::crdt::{self, Convergence, ConvergenceModel};
 use concord_checker::registry::{Budget, Subject as _};
-use concord_checker::simulator::{Activity, Execution, Fact, Profile, Scope, Setup, Simulator};
+use concord_checker::simulator::{
+    Activity, Execution, Fact, Probe, Profile, Scope, Setup, Simulator, Work,
+};
 use concord_checker::{Check, model};
 use concord_node::internal::{
     CrdtOptions, Delivery, Evaluation, Features, Json, LiveRuntime as _, Table, update_warning,
@@ -45,10 +47,18 @@ pub(crate) fn check(
     calls.dedup();
     let fixed_ops: Option<Arc<[Json]>> = (!features.has_ops).then(|| calls.into());
     let side_messages = Arc::new(SideMessages::new(Arc::clone(table)));
-    let steps = Arc::clone(table);
     let is_causal = delivery(options) == crdt::Delivery::Causal;
-    let start = move |node, nodes| Memoized::start(&steps, &side_messages, is_causal, node, nodes);
-    let searched = convergence(start, table, scenario, options, fixed_ops.clone());
+    let memoized = |side_messages: Option<Arc<SideMessages>>| {
+        let steps = Arc::clone(table);
+        let start = move |node, nodes| {
+            Memoized::start(&steps, side_messages.clone(), is_causal, node, nodes)
+        };
+        convergence(start, table, scenario, options, fixed_ops.clone())
+    };
+    let searched = memoized(Some(side_messages));
+    // The user has not asked for overtaken operations, so a response to one is no reason to refuse the node.
+    let searched_model = searched.model().overtaken_as(memoized(None).model());
+    let memoized = searched.simulator();
     let processes = Arc::clone(sessions);
     let start = move |node, nodes| Live::start(&processes, node, nodes);
     let live = convergence(start, table, scenario, options, fixed_ops);
@@ -77,14 +87,18 @@ pub(crate) fn check(
             .map(|_| "a merge leaves its sender unchanged"),
     );
     restrictions.push(timers);
-    let mut check = with_invariants(searched.model(), table, features);
+    let mut check = with_invariants(searched_model, table, features);
     for restriction in &restrictions {
         check = check.restriction(*restriction);
     }
     for steps in live.walk_only_steps() {
         check = check.restriction(steps);
     }
-    let small = searched.operations(VALIDATED_OPERATIONS).model();
+    let duplicates = options.duplicates.unwrap_or(0);
+    let small = searched
+        .operations(VALIDATED_OPERATIONS)
+        .duplicates(duplicates)
+        .model();
     let validated = Arc::clone(table);
     let validate = move || {
         let limits = Limits {
@@ -100,6 +114,7 @@ pub(crate) fn check(
     check.simulator(Arc::new(Validated {
         simulator: live.simulator(),
         table: Arc::clone(table),
+        memoized,
         sessions: Arc::clone(sessions),
         validate: Box::new(validate),
         restrictions,
@@ -132,14 +147,20 @@ fn convergence<S: Source>(
         Replica::new(source, node as u32, nodes as u32, fixed_ops.clone(), syncs)
     };
     let replicas = scenario.node_count().into();
-    let mut check = Convergence::sized(new)
-        .default_replicas(replicas)
-        .delivery(delivery(options))
-        .duplicates(options.duplicates)
-        .reloads(options.reloads, |mut replica: Replica<S>| {
+    let mut check = Convergence::sized(new).default_replicas(replicas).reloads(
+        options.reloads,
+        |mut replica: Replica<S>| {
             replica.source.restart();
             replica
-        });
+        },
+    );
+    check = match delivery(options) {
+        crdt::Delivery::Never if options.delivery.is_none() => check.default_to_syncs(),
+        delivery => check.delivery(delivery),
+    };
+    if let Some(count) = options.duplicates {
+        check = check.duplicates(count);
+    }
     if !scenario.has_open_nodes() {
         check = check.replicas(replicas);
     }
@@ -223,6 +244,8 @@ fn with_invariants(
 struct Validated {
     simulator: Arc<dyn Simulator>,
     table: Arc<Table>,
+    /// The simulator of the searched replicas, which knows whether their calls have sent messages.
+    memoized: Arc<dyn Simulator>,
     sessions: Arc<Sessions>,
     /// Runs the search, and aborts the check if that does.
     validate: Box<dyn Fn() + Send + Sync>,
@@ -237,6 +260,19 @@ impl Simulator for Validated {
 
     fn open_bound(&self, scope: &Scope) -> Option<(&'static str, u64)> {
         self.simulator.open_bound(scope)
+    }
+
+    fn work(&self) -> Work {
+        Work {
+            // Each input of a replay is a lookup in the table.
+            states: self.simulator.work().states / 2,
+            ..self.sessions.work()
+        }
+    }
+
+    fn probe(&self, scope: &Scope) -> Option<Probe> {
+        let searched = self.memoized.probe(scope).filter(|probe| probe.is_relevant);
+        searched.or_else(|| self.simulator.probe(scope))
     }
 
     fn profile(&self, scope: &Scope) -> Profile {

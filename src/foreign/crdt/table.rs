@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use concord_checker::checker::abort_check;
 use concord_node::internal::{Event, Json, NodeState, Reaction, Step, Table, inputs};
 
 use super::replica::{Source, left_out, required, succeeded};
@@ -11,7 +12,8 @@ use crate::side_messages::{Point, SideMessages};
 pub(super) struct Memoized {
     table: Arc<Table>,
     state: NodeState,
-    side_messages: Arc<SideMessages>,
+    /// `None` if the side messages are lost.
+    side_messages: Option<Arc<SideMessages>>,
     /// Whether the messages of a call arrive before any message that they cause.
     is_causal: bool,
 }
@@ -39,7 +41,7 @@ fn react(table: &Table, step: &Step) -> (NodeState, Vec<(u8, Json)>) {
 impl Memoized {
     pub(super) fn start(
         table: &Arc<Table>,
-        side_messages: &Arc<SideMessages>,
+        side_messages: Option<Arc<SideMessages>>,
         is_causal: bool,
         node: u8,
         nodes: u8,
@@ -47,7 +49,7 @@ impl Memoized {
         Memoized {
             table: Arc::clone(table),
             state: react(table, &Step::start(node, nodes)).0,
-            side_messages: Arc::clone(side_messages),
+            side_messages,
             is_causal,
         }
     }
@@ -58,9 +60,18 @@ impl Memoized {
 
     /// Takes a step, and returns the messages that it sends.
     fn take(&mut self, step: &Step) -> Vec<(u8, Json)> {
+        if self.side_messages.is_none() {
+            let Reaction { answer, after } = &*self.table.react(step);
+            succeeded(answer);
+            // An error of the table would also withdraw the verdict of the main search.
+            if after.is_none() {
+                abort_check("the node makes a random choice; set `duplicates` to 0");
+            }
+        }
         let (after, sends) = react(&self.table, step);
-        self.side_messages
-            .connect(Point::State(self.state.clone()), &after);
+        if let Some(side_messages) = &self.side_messages {
+            side_messages.connect(Point::State(self.state.clone()), &after);
+        }
         self.state = after;
         sends
     }
@@ -71,8 +82,9 @@ impl Memoized {
             sends.extend(self.take(&self.state.step(event)));
         }
         for (_, body) in sends.extract_if(.., |(to, _)| *to == self.node()) {
-            self.side_messages
-                .send(self.node(), &body, Point::State(self.state.clone()));
+            if let Some(side_messages) = &self.side_messages {
+                side_messages.send(self.node(), &body, Point::State(self.state.clone()));
+            }
         }
         Batch {
             sender: self.state.clone(),
@@ -83,15 +95,18 @@ impl Memoized {
 
     /// Sends messages that the model has no steps for, in response to `cause`.
     fn send_aside(&self, sends: &[(u8, Json)], cause: &Batch) {
+        let Some(side_messages) = &self.side_messages else {
+            return;
+        };
         for (to, body) in sends {
             let earliest = if *to == cause.sender.origin().node {
                 Point::State(cause.sender.clone())
             } else if cause.is_call && self.is_causal {
                 Point::Receipt(cause.sender.clone(), *to)
             } else {
-                self.side_messages.start(&self.state, *to)
+                side_messages.start(&self.state, *to)
             };
-            self.side_messages.send(self.node(), body, earliest);
+            side_messages.send(self.node(), body, earliest);
         }
     }
 
@@ -143,8 +158,10 @@ impl Source for Memoized {
 
     fn receive(&mut self, batch: &Batch) {
         let responses = self.deliver(batch);
-        if batch.is_call {
-            self.side_messages.connect(
+        if batch.is_call
+            && let Some(side_messages) = &self.side_messages
+        {
+            side_messages.connect(
                 Point::Receipt(batch.sender.clone(), self.node()),
                 &self.state,
             );

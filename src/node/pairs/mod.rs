@@ -102,6 +102,7 @@ struct Problem {
     bounds: Bounds,
     clients: Vec<(usize, Vec<Call>)>,
     properties: Vec<&'static str>,
+    max_iterations: u64,
 }
 
 struct Current {
@@ -134,7 +135,7 @@ impl Pairs {
     }
 
     /// Starts the thread of an attempt, and waits for the nodes' start, which every execution has.
-    fn spawn(&self, properties: &[&'static str]) -> Result<Worker, Unproved> {
+    fn spawn(&self, properties: &[&'static str], max_iterations: u64) -> Result<Worker, Unproved> {
         let mut bounds = self.named_bounds.iter();
         let unsupported = bounds
             .find(|(name, value)| value.as_u64() > Some(0) && !SUPPORTED.contains(&name.as_str()));
@@ -155,7 +156,7 @@ impl Pairs {
         let (started, signals) = channel();
         let defect = defects::current();
         let work = move || {
-            let pause = Pause::new(granted);
+            let pause = Pause::new(granted, max_iterations);
             let prove = || defects::with(defect, || prove(system, &goals, &pause, &started));
             // The table unwinds after an error of the node.
             let proof = catch_unwind(AssertUnwindSafe(prove)).unwrap_or_else(|panic| {
@@ -197,17 +198,24 @@ impl Pairs {
 }
 
 impl Prover for Pairs {
-    fn advance(&self, properties: &[&'static str], total: Duration, limits: &Limits) -> Attempt {
+    fn advance(
+        &self,
+        properties: &[&'static str],
+        total: Duration,
+        max_iterations: u64,
+        limits: &Limits,
+    ) -> Attempt {
         let clients = self.bounds.clients.iter();
         let problem = Problem {
             bounds: self.named_bounds.clone(),
             clients: Vec::from_iter(clients.map(|client| (client.node, client.calls.clone()))),
             properties: properties.to_vec(),
+            max_iterations,
         };
         let mut current = self.current();
         current.take_if(|current| current.problem != problem);
         let current = current.get_or_insert_with(|| {
-            let (attempt, worker) = match self.spawn(properties) {
+            let (attempt, worker) = match self.spawn(properties, max_iterations) {
                 Ok(worker) => (Attempt::Paused(Duration::ZERO), Some(worker)),
                 Err(why) => (Attempt::Failed(why), None),
             };

@@ -137,7 +137,7 @@ pub struct CrdtOptions {
     pub delivery: Option<Delivery>,
     pub merges: Option<usize>,
     pub requests: Option<usize>,
-    pub duplicates: usize,
+    pub duplicates: Option<usize>,
     pub reloads: usize,
     pub transactions: bool,
     pub batches: bool,

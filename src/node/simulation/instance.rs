@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use concord_checker::checker::{DropGuard, abort_check, catch_panic};
+use concord_checker::simulator::Work;
 
 use crate::context::TimerValues;
 use crate::executor::{Evaluation, Runtime, conclude, handle, observe};
@@ -59,6 +60,11 @@ pub trait LiveRuntime: Send + Sync {
 
     /// Returns an explanation, which may be empty, if a predicate does not hold.
     fn violation(&self, evaluation: &Evaluation) -> Option<String>;
+
+    /// Returns the default extent of a strict check of such nodes.
+    fn work(&self) -> Work {
+        Work::IN_PROCESS
+    }
 
     /// Returns whether each step repeats all earlier inputs of its node.
     fn replays(&self) -> bool {

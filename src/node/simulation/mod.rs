@@ -19,7 +19,7 @@ use concord_checker::checker::Bounds;
 use concord_checker::cluster::{ATOMIC_WRITES, ClientProgram, Faults};
 use concord_checker::readable::counted;
 use concord_checker::simulator::{
-    Activity, EventKind, Execution, Profile, Purpose, Scope, Setup, Simulator,
+    Activity, EventKind, Execution, Profile, Purpose, Scope, Setup, Simulator, Work,
 };
 
 pub(crate) use instance::Local;
@@ -259,6 +259,10 @@ impl Simulator for NodeSimulator {
 
     fn open_bound(&self, scope: &Scope) -> Option<(&'static str, u64)> {
         self.is_open(scope).then_some((CALLS, MAX_CALLS as u64))
+    }
+
+    fn work(&self) -> Work {
+        self.runtime.work()
     }
 
     fn profile(&self, scope: &Scope) -> Profile {

@@ -26,6 +26,14 @@ pub(super) fn answer(request: &Value, variant: &str) -> Value {
             ("timer", _) if variant == "gossips" => {
                 ids.iter().copied().flat_map(broadcast).collect()
             }
+            ("timer", _) if variant.starts_with("syncs") => {
+                let peers = (0..nodes).filter(|peer| *peer != node);
+                peers.map(|peer| json!([peer, ids])).collect()
+            }
+            ("receive", None) if variant.starts_with("syncs") => {
+                ids.extend(body.as_array().unwrap().iter().filter_map(Value::as_u64));
+                Vec::new()
+            }
             ("call", _) => {
                 let id = input["id"].as_u64().unwrap();
                 ids.insert(id);
@@ -33,6 +41,11 @@ pub(super) fn answer(request: &Value, variant: &str) -> Value {
                 broadcast(id).into_iter().chain(own).collect()
             }
             ("receive", Some(id)) => match (variant, ids.insert(id)) {
+                ("syncs_and_recounts", false) => {
+                    ids.insert(id + 100);
+                    Vec::new()
+                }
+                ("syncs_and_responds", _) => vec![json!([from, ids])],
                 ("exits_on_repeats", false) => std::process::exit(7),
                 ("exits_on_repeats", true) if node == 0 => {
                     ids.insert(id + 100);
@@ -69,7 +82,7 @@ pub(super) fn answer(request: &Value, variant: &str) -> Value {
         "state": ids,
         "view": ids.len(),
         "sends": sends,
-        "timer": variant == "timer_writes" || variant == "gossips",
+        "timer": variant == "timer_writes" || variant == "gossips" || variant.starts_with("syncs"),
         "ops": Vec::from_iter((!is_passive).then_some(1)),
         "invariants": Vec::from_iter((variant == "invariant").then_some("at_most_two")),
     })
@@ -154,6 +167,16 @@ fn exit_during_the_healing_of_a_violation_does_not_lose_it() {
         Some("ids-exits_on_repeats"),
     );
     assert_ran(&ran, 1, &["converges is violated"]);
+}
+
+#[test]
+fn state_overtakes_the_message_of_a_call_by_default() {
+    let keys = "operations = 2\nmerges = 2";
+    let flags = "--strict --bound replicas=2";
+    assert_checks("syncs_and_responds", keys, flags, 0, &["overtaken"]);
+    assert_checks("syncs_and_recounts", keys, flags, 1, &["overtakes"]);
+    let explicit = format!("{keys}\nduplicates = 0");
+    assert_checks("syncs_and_recounts", &explicit, flags, 0, &[]);
 }
 
 #[test]

@@ -16,11 +16,13 @@ pub(super) use replicas::{Replicas, TypedReplicas};
 
 use super::bounds::{Bounds, Delivery, OPERATIONS, OVERTAKEN};
 use super::executor::DataType;
+use super::overtaking;
 use super::properties::{COMPARED, CONVERGES, NO_PANIC};
 use super::spec::SpecificationInfo;
 use concord_search::readable::counted;
 use concord_search::simulator::{
-    ASCII_FRESH, Activity, EventKind, Execution, Fact, Profile, REPLICAS, Scope, Setup, Simulator,
+    ASCII_FRESH, Activity, EventKind, Execution, Fact, Probe, Profile, REPLICAS, Scope, Setup,
+    Simulator, Work,
 };
 
 /// The budget of a kind of step that only the length of a walk limits.
@@ -30,6 +32,8 @@ const UNLIMITED: usize = usize::MAX;
 const MIN_SYNCS: usize = 6;
 /// The maximum number of replicas in a walk, if the type takes any number and the user has set none.
 const MAX_DRAWN_REPLICAS: u8 = 4;
+/// The number of states that a strict check searches by default, under causal delivery and without faults.
+const STRICT_STATES: usize = 400_000;
 
 /// The extent of walks, relative to the bounds of the search.
 #[derive(Clone, Copy, PartialEq)]
@@ -132,6 +136,27 @@ impl Simulator for LiveSimulator {
     fn open_bound(&self, scope: &Scope) -> Option<(&'static str, u64)> {
         let max = self.bounds.with(&scope.bounds).max_operations();
         (self.reach(scope) == Reach::Unlimited).then_some((OPERATIONS, max as u64))
+    }
+
+    fn work(&self) -> Work {
+        // Each state includes all orders of the final receipts, and each of these settings multiplies those orders.
+        let bounds = &self.bounds;
+        let is_unordered = matches!(bounds.delivery, Delivery::PerSender | Delivery::Any);
+        let factors = [
+            usize::from(is_unordered),
+            bounds.duplicates,
+            bounds.reloads.unwrap_or(0),
+        ];
+        let cost: usize = factors.iter().map(|count| count + 1).product();
+        Work {
+            states: STRICT_STATES / cost,
+            ..Work::IN_PROCESS
+        }
+    }
+
+    fn probe(&self, scope: &Scope) -> Option<Probe> {
+        let has_messages = self.options.has_messages.get().is_some();
+        overtaking::probe(&self.bounds.with(&scope.bounds), scope, has_messages)
     }
 
     fn profile(&self, scope: &Scope) -> Profile {

@@ -12,6 +12,7 @@ use concord_search::invalid::catch_mistake;
 use concord_search::limits::{Clock, Limits, Notice};
 use concord_search::model::{Description, Verdict};
 use concord_search::proof::{Attempt, Method, Proof};
+use concord_search::simulator::Work;
 use concord_search::time::{Deadline, Stopwatch, share};
 
 use super::pacing::{Pacer, SHARE};
@@ -26,6 +27,8 @@ use crate::engine::vacuity;
 const FIRST_SLICE: Duration = Duration::from_millis(300);
 /// The maximum number of states of the short search.
 const SHORT_SEARCH: usize = 2_000;
+/// The maximum number of walks for finding witnesses, in a check that counts work.
+const WITNESS_WALKS: u64 = 200;
 
 /// The settings for deciding the properties under one value of the open bound.
 pub(super) struct Decision<'a> {
@@ -36,6 +39,8 @@ pub(super) struct Decision<'a> {
     pub(super) change: Option<Change>,
     /// Whether the automatic method may try a proof. The method `pairs` ignores it.
     pub(super) may_prove: bool,
+    /// The remaining work, if that limits the decision instead of the time. The prover then runs before the search.
+    pub(super) work: Option<Work>,
 }
 
 impl Decision<'_> {
@@ -47,7 +52,10 @@ impl Decision<'_> {
         let is_provable = self.search.job.variant.is_none() && model.schema().mistake.is_none();
         let prover = model.schema().prover.clone();
         if let Some(prover) = prover.filter(|_| is_wanted && is_provable) {
-            return self.prove(&Pacer::new(&*prover, model, &self.search), models);
+            return self.prove(
+                &Pacer::new(&*prover, model, &self.search, self.work),
+                models,
+            );
         }
         if is_forced {
             let hint =
@@ -68,7 +76,7 @@ impl Decision<'_> {
         if short.as_ref().is_some_and(is_final) {
             return self.search(None, models);
         }
-        let mut attempt = pacer.advance(if pacer.is_forced {
+        let mut attempt = pacer.advance(if pacer.is_forced || self.work.is_some() {
             Duration::MAX
         } else {
             FIRST_SLICE
@@ -210,9 +218,10 @@ impl Decision<'_> {
             stopwatch: self.stopwatch,
             time: self.stopwatch.elapsed() + share(pacer.clock.elapsed(), SHARE).max(FIRST_SLICE),
         };
-        let clock = Clock::until(self.search.limits, Some(deadline));
+        let clock = Clock::until(self.search.limits, self.work.is_none().then_some(deadline));
+        let max_walks = self.work.map_or(u64::MAX, |_| WITNESS_WALKS);
         let seed = self.plan.walks.seed;
-        match catch_mistake(|| witnesses::find(model, findings, seed, &clock)) {
+        match catch_mistake(|| witnesses::find(model, findings, seed, max_walks, &clock)) {
             Ok(missing) => {
                 findings.run.complete = missing.is_none();
                 // The state limit of the short search does not restrict the proof.

@@ -2,6 +2,7 @@
 
 mod decision;
 pub(super) mod pacing;
+mod probing;
 pub(crate) mod stages;
 
 use std::time::{Duration, Instant};
@@ -11,9 +12,11 @@ use concord_search::error::SearchError;
 use concord_search::invalid::catch_mistake;
 use concord_search::limits::{Limits, Stop};
 use concord_search::model::Description;
+use concord_search::simulator::Work;
 use concord_search::time::{self, Deadline, Stopwatch, Workers};
 
 use self::decision::Decision;
+use self::probing::Probed;
 use self::stages::{OpenBound, Stage, Task};
 use super::backend::Backend;
 use super::diagnostics::apply_diagnosis;
@@ -23,6 +26,8 @@ use super::simulation::{Simulation, Walks};
 
 pub(crate) const DEFAULT_MEMORY: usize = 4 << 30;
 pub(crate) const DEFAULT_WALKS: u64 = 10_000;
+/// The typical number of a prover's iterations for each distinct step of the nodes.
+const ITERATIONS_PER_STEP: f64 = 4.0;
 
 /// The name and the new value of a bound.
 pub(crate) type Change = (&'static str, u64);
@@ -56,6 +61,8 @@ pub(crate) struct Plan<'a> {
     pub(crate) selected: &'a [String],
     /// The names of the bounds that the command line has set.
     pub(crate) fixed: Vec<String>,
+    /// The budget that replaces the times of the stages, so that the verdict does not depend on the machine.
+    pub(crate) work: Option<Work>,
 }
 
 impl<'a> Plan<'a> {
@@ -69,6 +76,7 @@ impl<'a> Plan<'a> {
             walks: Walks::mixed(0, DEFAULT_WALKS),
             selected: &[],
             fixed: Vec::new(),
+            work: None,
         }
     }
 
@@ -84,7 +92,12 @@ impl<'a> Plan<'a> {
         let mut models = Models::new(describe);
         self.walks.seed = open.map_or(0, |open| open.seed);
         let budget = open.map(|open| open.budget.unwrap_or(stages::DEFAULT_TIME));
-        let stages = stages::check(models.with(&[]), budget, timeout);
+        let model = models.with(&[]);
+        let stages = stages::check(model, budget, timeout);
+        let has_budget = stages.iter().any(|stage| stage.end.is_some());
+        if model.options.denies_warnings && has_budget && timeout.is_none() {
+            self.work = model.schema().simulator.as_ref().map(|it| it.work());
+        }
         self.run(&stages, models, &*stopwatch)
     }
 
@@ -118,9 +131,13 @@ impl<'a> Plan<'a> {
             walked: None,
             estimate: Duration::ZERO,
             is_cut_off: false,
+            remaining_work: 1.0,
+            estimated_work: 0.0,
+            probed: Probed::default(),
         };
+        let resumes = stages.iter().any(|it| matches!(it.task, Task::Resume));
         for stage in stages {
-            execution.run(stage)?;
+            execution.run(stage, resumes)?;
         }
         let mut findings = execution.take_findings();
         let model = execution.models.take(&findings.changes);
@@ -158,12 +175,29 @@ impl<'f, 'm> Models<'f, 'm> {
         &self.current.insert((changes.to_vec(), model)).1
     }
 
+    /// Returns the model under whichever bounds it has, which saves building it again.
+    fn any(&mut self) -> &Description<'m> {
+        &self
+            .current
+            .get_or_insert_with(|| (Vec::new(), (self.describe)(&[])))
+            .1
+    }
+
     /// Returns a model that the audit must cover.
     fn audited(&mut self, changes: &[Change]) -> &Description<'m> {
         let model = self.take(changes);
         self.diagnosis.add(&model);
         &self.current.insert((changes.to_vec(), model)).1
     }
+}
+
+/// Returns the share of the work that a search or a proof has taken.
+fn spent_share(total: Work, findings: &Findings) -> f64 {
+    let partial = findings.assurance.as_ref().and_then(|it| it.partial_states);
+    let states = findings.run.states + partial.unwrap_or(0);
+    let steps = findings.proof().map_or(0, |proof| proof.steps);
+    states as f64 / total.states as f64
+        + steps as f64 * ITERATIONS_PER_STEP / total.proof_iterations as f64
 }
 
 /// The state of a plan between its stages.
@@ -182,11 +216,17 @@ struct Execution<'a, 'f, 'm> {
     estimate: Duration,
     /// Whether the end of its stage has cut off a required search.
     is_cut_off: bool,
+    /// The share of the plan's work that the searches and proofs have left.
+    remaining_work: f64,
+    /// The share of that work that the next value of the open bound is expected to take.
+    estimated_work: f64,
+    probed: Probed,
 }
 
 impl<'a> Execution<'a, '_, '_> {
-    /// Runs a stage, unless the findings so far make it unnecessary.
-    fn run(&mut self, stage: &Stage) -> Result<(), SearchError> {
+    /// Runs a stage, unless the findings so far make it unnecessary. `resumes` says whether a later stage repeats a
+    /// required search that is cut off.
+    fn run(&mut self, stage: &Stage, resumes: bool) -> Result<(), SearchError> {
         let limits = self.plan.search.limits;
         let all = || self.searched.iter().chain(&self.walked);
         let has_ended = all().any(|findings| self.has_ended(findings, limits));
@@ -196,8 +236,11 @@ impl<'a> Execution<'a, '_, '_> {
         let may_walk = !has_ended && (!has_violation || self.plan.walks.keeps_going);
         let deadline = self.deadline(stage.end);
         match stage.task {
-            Task::Decide(change) if may_widen => self.require(change, deadline)?,
-            Task::Resume if may_search && self.is_cut_off => self.require(None, deadline)?,
+            Task::Decide(change) if may_widen => {
+                self.require(change, deadline, self.plan.work.filter(|_| resumes))?;
+            }
+            Task::Resume if may_search && self.is_cut_off => self.require(None, deadline, None)?,
+            Task::Probe => self.probe_by_search(may_search, deadline)?,
             Task::Enlarge { bound, is_thorough } if may_widen => {
                 self.enlarge(bound, is_thorough, deadline)?;
             }
@@ -210,7 +253,16 @@ impl<'a> Execution<'a, '_, '_> {
                 let end = stage
                     .end
                     .map(|end| end.max(self.stopwatch.elapsed() + min_time));
-                self.walk(self.deadline(end), |it, model| it.walk_live(model));
+                let deadline = self.deadline(end);
+                // Walks that the user has counted after a search keep all of the time.
+                let is_counted = stage.end.is_none() && self.searched.is_some();
+                let own = if is_counted {
+                    deadline
+                } else {
+                    self.before_probe(deadline)
+                };
+                self.walk(own, |it, model| it.walk_live(model));
+                self.probe_by_walks(deadline);
             }
             Task::Audit => self.audit()?,
             _ => {}
@@ -221,6 +273,7 @@ impl<'a> Execution<'a, '_, '_> {
     /// Returns the earlier of a stage's end and the user's timeout.
     fn deadline(&self, end: Option<Duration>) -> Option<Deadline<'a>> {
         let time = end
+            .filter(|_| self.plan.work.is_none())
             .into_iter()
             .chain(self.plan.search.limits.timeout)
             .min()?;
@@ -237,7 +290,7 @@ impl<'a> Execution<'a, '_, '_> {
             || partial
                 .zip(limits.max_states)
                 .is_some_and(|(states, max)| states >= max);
-        findings.is_aborted() || self.plan.has_rounds && is_limited
+        findings.is_aborted() || self.plan.has_rounds && limits.max_states.is_some() && is_limited
     }
 
     /// Runs a search whose result counts even if it does not finish.
@@ -245,11 +298,27 @@ impl<'a> Execution<'a, '_, '_> {
         &mut self,
         change: Option<Change>,
         deadline: Option<Deadline<'a>>,
+        work: Option<Work>,
     ) -> Result<(), SearchError> {
-        let findings = self.decide(change, self.plan.search.limits, deadline)?;
-        self.is_cut_off = deadline.is_some_and(Deadline::has_passed);
+        let findings = self.decide(change, self.plan.search.limits, deadline, work)?;
+        self.is_cut_off = deadline.is_some_and(Deadline::has_passed)
+            || work.is_some() && findings.stop == Some(Stop::States);
         self.accept(findings);
         Ok(())
+    }
+
+    /// Returns the limits of a search that a pass does not need.
+    fn optional_limits(&self) -> Limits {
+        let limits = self.plan.search.limits;
+        Limits {
+            // Reaching the limit of a round makes the caller repeat the check, which an optional search must not cause.
+            max_states: limits.max_states.filter(|_| !self.plan.has_rounds),
+            // The user has not asked for these searches, so they have a memory limit in any case.
+            memory: limits
+                .memory
+                .or_else(|| Some(Limits::default_memory(DEFAULT_MEMORY))),
+            ..limits.clone()
+        }
     }
 
     /// Runs [`Task::Enlarge`].
@@ -259,25 +328,22 @@ impl<'a> Execution<'a, '_, '_> {
         is_thorough: bool,
         deadline: Option<Deadline<'a>>,
     ) -> Result<(), SearchError> {
-        let limits = self.plan.search.limits;
-        let limits = Limits {
-            // Reaching the limit of a round makes the caller repeat the check, which an optional search must not cause.
-            max_states: limits.max_states.filter(|_| !self.plan.has_rounds),
-            // The user has not asked for these searches, so they have a memory limit in any case.
-            memory: limits
-                .memory
-                .or_else(|| Some(Limits::default_memory(DEFAULT_MEMORY))),
-            ..limits.clone()
-        };
+        let limits = self.optional_limits();
         for value in bound.required + 1..=bound.max {
             if deadline.is_some_and(|deadline| deadline.remaining() <= self.estimate) {
+                self.report_shortage(Some(Stop::Time), (bound.name, value));
                 break;
             }
-            let larger = self.decide(Some((bound.name, value)), &limits, deadline)?;
+            if self.remaining_work <= self.estimated_work {
+                break;
+            }
+            let work = self.plan.work.map(|work| work.share(self.remaining_work));
+            let larger = self.decide(Some((bound.name, value)), &limits, deadline, work)?;
             let is_final = larger.has_violation() || self.has_ended(&larger, &limits);
             let is_saturated = self.searched.as_ref().map(Findings::size) == Some(larger.size());
             // An unfinished search is discarded, so that the check still passes under the smaller bound.
             if !is_final && (!larger.run.complete || is_saturated && !is_thorough) {
+                self.report_shortage(larger.stop, (bound.name, value));
                 break;
             }
             self.accept(larger);
@@ -288,13 +354,33 @@ impl<'a> Execution<'a, '_, '_> {
         Ok(())
     }
 
-    /// Runs a [`Decision`], and estimates the duration of the one with the next value of the open bound.
+    /// Adds a restriction if a limit that depends on the machine has prevented a larger search.
+    fn report_shortage(&mut self, stop: Option<Stop>, (name, value): Change) {
+        let resource = match stop {
+            Some(Stop::Time) => "time",
+            Some(Stop::Memory) => "memory",
+            _ => return,
+        };
+        if let Some(assurance) = self.searched.as_mut().and_then(|it| it.assurance.as_mut()) {
+            assurance
+                .restrictions
+                .push(format!("not enough {resource} to search {name}={value}"));
+        }
+    }
+
+    /// Runs a [`Decision`], and estimates the cost of the one with the next value of the open bound.
     fn decide(
         &mut self,
         change: Option<Change>,
         limits: &Limits,
         deadline: Option<Deadline<'_>>,
+        work: Option<Work>,
     ) -> Result<Findings, SearchError> {
+        let max_states = work.map(|work| work.states.min(limits.state_limit()));
+        let limits = &Limits {
+            max_states: max_states.or(limits.max_states),
+            ..limits.clone()
+        };
         // Only a plan with deadlines needs estimates, and reading the CPU time costs more than a small search.
         let now = || deadline.map_or(Duration::ZERO, |_| self.stopwatch.elapsed());
         let started = now();
@@ -309,12 +395,18 @@ impl<'a> Execution<'a, '_, '_> {
             },
             stopwatch: self.stopwatch,
             change,
+            work,
             may_prove: self.plan.may_prove && previous.is_none_or(|it| it.proof().is_some()),
         };
         let findings = decision.run(&mut self.models)?;
         // Half the expected time: a search that may just finish is worth starting.
         let growth = previous.map_or(1.0, |it| findings.size() as f64 / it.size() as f64 / 2.0);
         self.estimate = time::share(now().saturating_sub(started), growth);
+        if let Some(total) = self.plan.work {
+            let spent = spent_share(total, &findings);
+            self.remaining_work -= spent;
+            self.estimated_work = spent * growth;
+        }
         Ok(findings)
     }
 
@@ -336,6 +428,7 @@ impl<'a> Execution<'a, '_, '_> {
             stopwatch: self.stopwatch,
             deadline,
             is_alone: self.searched.is_none(),
+            change: None,
         };
         let model = self.models.with(&[]);
         let mut findings = catch_mistake(|| walker(&simulation, model))
@@ -362,13 +455,26 @@ impl<'a> Execution<'a, '_, '_> {
         Ok(())
     }
 
-    /// Joins the findings of the searches and the walks.
+    /// Returns the findings of all stages so far.
     fn take_findings(&mut self) -> Findings {
+        let mut findings = self.join_findings();
+        self.report_probe(&mut findings);
+        findings
+    }
+
+    /// Joins the findings of the searches and the walks.
+    fn join_findings(&mut self) -> Findings {
         let Some(mut walked) = self.walked.take() else {
             return self.searched.take().expect("a plan has a search or walks");
         };
         let mut findings = match self.searched.take() {
             Some(mut searched) if walked.error().is_none() => {
+                if let (Some(Stop::Time), Some(sampled)) = (walked.stop, &mut walked.sampled) {
+                    let count = self.plan.walks.count;
+                    sampled
+                        .restrictions
+                        .push(format!("not enough time for all {count} walks"));
+                }
                 // The walks are meant to use up the time, which does not make the search incomplete.
                 walked.stop.take_if(|stop| *stop != Stop::Interrupt);
                 searched.merge(walked);

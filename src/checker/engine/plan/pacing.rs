@@ -9,6 +9,7 @@ use concord_search::limits::{Clock, Limits, Notice, Observer, Progress, Stop};
 use concord_search::model::{Description, Kind};
 use concord_search::progress::Estimate;
 use concord_search::proof::{Attempt, Method, Prover};
+use concord_search::simulator::Work;
 use concord_search::time::{Deadline, share};
 
 use crate::engine::report::Run;
@@ -30,6 +31,7 @@ pub(in crate::engine) struct Pacer<'a> {
     pub(super) clock: Clock<'a>,
     /// The prover's maximum time. Unless it is the only method, it leaves half of each limit to the search.
     max_time: Option<Duration>,
+    max_iterations: u64,
     pub(super) is_forced: bool,
     /// Whether a violation ends the search, so that its size says nothing about its duration.
     ends_early: bool,
@@ -41,6 +43,7 @@ impl<'a> Pacer<'a> {
         prover: &'a dyn Prover,
         model: &Description<'_>,
         search: &Search<'a>,
+        work: Option<Work>,
     ) -> Self {
         let is_forced = model.options.method == Method::Pairs;
         let properties = model.properties.iter();
@@ -55,6 +58,7 @@ impl<'a> Pacer<'a> {
             limits: search.limits,
             clock: Clock::until(search.limits, search.deadline).for_search(),
             max_time: time.map(|time| time / 2),
+            max_iterations: work.map_or(u64::MAX, |work| work.proof_iterations),
             is_forced,
             ends_early: model.options.fails_fast,
             has_violation: AtomicBool::new(false),
@@ -62,8 +66,12 @@ impl<'a> Pacer<'a> {
     }
 
     pub(super) fn status(&self) -> Attempt {
-        self.prover
-            .advance(&self.properties, Duration::ZERO, self.limits)
+        self.prover.advance(
+            &self.properties,
+            Duration::ZERO,
+            self.max_iterations,
+            self.limits,
+        )
     }
 
     /// Runs the prover until it is decided, has taken `total` time, or reaches a limit.
@@ -81,9 +89,12 @@ impl<'a> Pacer<'a> {
             if is_short {
                 self.prover.abandon(&self.shortage("memory"));
             }
-            attempt = self
-                .prover
-                .advance(&self.properties, total.min(spent + POLL), self.limits);
+            attempt = self.prover.advance(
+                &self.properties,
+                total.min(spent + POLL),
+                self.max_iterations,
+                self.limits,
+            );
         }
         attempt
     }

@@ -13,13 +13,16 @@ use crate::engine::simulation::campaign::scope;
 pub(crate) const DEFAULT_TIME: Duration = Duration::from_secs(10);
 /// The share of the time that searches may take. Walks get the rest.
 const SEARCH_SHARE: f64 = 0.5;
+/// The share of the time after which a probe leaves the rest to the walks.
+const PROBE_END: f64 = 0.65;
 /// The share of the time that walks get even if a required search does not finish.
 const MIN_WALK_SHARE: f64 = 0.1;
 
 /// One step of a [`Plan`](super::Plan).
 pub(crate) struct Stage {
     pub(super) task: Task,
-    /// The time at which the stage ends. The user's timeout ends it in any case.
+    /// The time at which the stage ends. The user's timeout ends it in any case. A plan that counts work ends the
+    /// stage by that instead.
     pub(super) end: Option<Duration>,
 }
 
@@ -30,6 +33,8 @@ pub(super) enum Task {
     /// Decides the properties with each larger value of the open bound that is expected to finish in time. Unless
     /// `is_thorough`, it ends at a value that adds no state.
     Enlarge { bound: OpenBound, is_thorough: bool },
+    /// Searches with the further steps of the model's [probe](super::probing).
+    Probe,
     /// Takes random walks through the model's states.
     WalkStates,
     /// Takes random walks on live replicas, for at least this time.
@@ -87,7 +92,11 @@ pub(crate) fn check(
     let open = budget.filter(|_| !only_proves);
     let Some((budget, bound)) = open.and_then(|budget| Some((budget, OpenBound::of(model)?)))
     else {
-        return vec![Task::Decide(None).until(None), Task::Audit.until(None)];
+        return vec![
+            Task::Decide(None).until(None),
+            Task::Probe.until(None),
+            Task::Audit.until(None),
+        ];
     };
     // Without a timeout, the required search yields to the walks, and `Resume` repeats it afterwards. With one, there
     // is no time to repeat it, so it may take all but the minimum share of the walks.
@@ -110,7 +119,10 @@ pub(crate) fn convergence(bound: OpenBound, budget: Option<Duration>) -> Vec<Sta
         .collect();
     match budget {
         Some(budget) => stages.extend(beyond(bound, true, budget)),
-        None => stages.extend(live_walks()),
+        None => {
+            stages.push(Task::Probe.until(None));
+            stages.extend(live_walks());
+        }
     }
     stages
 }
@@ -137,10 +149,11 @@ pub(crate) fn needs_state_walks(model: &Description<'_>) -> bool {
 
 /// Returns the stages that follow the required search. They can find a violation or extend a pass to a larger bound,
 /// but a pass does not need them to finish.
-fn beyond(bound: OpenBound, is_thorough: bool, budget: Duration) -> [Stage; 2] {
+fn beyond(bound: OpenBound, is_thorough: bool, budget: Duration) -> [Stage; 3] {
     let min_time = share(budget, MIN_WALK_SHARE);
     [
         Task::Enlarge { bound, is_thorough }.until(share(budget, SEARCH_SHARE)),
+        Task::Probe.until(share(budget, PROBE_END)),
         Task::WalkLive { min_time }.until(budget),
     ]
 }

@@ -127,6 +127,9 @@ impl Campaign<'_> {
         let observer = plan.search.observer;
         let mut scope = scope(self.model, self.simulator);
         scope.fixed.clone_from(&plan.fixed);
+        if let Some((name, value)) = self.simulation.change {
+            scope.bounds.insert(name.to_owned(), value.into());
+        }
         // The goals decide when the fair steps end, so a sample pursues the skipped ones too.
         let skipped = self.model.skipped_goals.iter().map(|goal| goal.doc.name);
         scope
@@ -364,14 +367,19 @@ impl Campaign<'_> {
         }
     }
 
-    /// Returns whether the awaited violations are found: all that a variant expects, or else any selected one.
+    /// Returns whether the work is used up, or the awaited violations are found: all that a variant expects, or else
+    /// any selected one.
     fn is_enough(&self, tally: &Tally) -> bool {
         let Plan {
             search,
             walks,
             selected,
+            work,
             ..
         } = self.simulation.plan;
+        if work.is_some_and(|work| tally.sample.sampling.steps >= work.walk_steps) {
+            return true;
+        }
         let found = &tally.sample.sampling.findings;
         let is_found = |name: &str| found.iter().any(|group| group.property == name);
         let properties = self.model.properties.iter();

@@ -27,7 +27,7 @@ use concord_search::walk::WalkCoverage;
 use serde::Serialize;
 
 use super::findings::{Finding, Findings, Outcome};
-use super::plan::Plan;
+use super::plan::{Change, Plan};
 use super::report::{Run, Strategy};
 use super::vacuity;
 use campaign::Campaign;
@@ -169,6 +169,8 @@ pub(super) struct Simulation<'a> {
     pub(super) deadline: Option<Deadline<'a>>,
     /// Whether no search has preceded the walks.
     pub(super) is_alone: bool,
+    /// The bound in which the walks on live replicas differ from the model.
+    pub(super) change: Option<Change>,
 }
 
 impl Simulation<'_> {

@@ -15,11 +15,12 @@ const DEPTH: usize = 200;
 const MIN_WALKS: u64 = 8;
 
 /// Walks until the findings have a witness of every `sometimes` property, premise, requested fault and action kind. If
-/// the time ends first, returns one that is missing.
+/// the time or the walks end first, returns one that is missing.
 pub(in crate::engine) fn find(
     model: &Description<'_>,
     findings: &mut Findings,
     seed: u64,
+    max_walks: u64,
     clock: &Clock<'_>,
 ) -> Option<String> {
     let model = &model.with(|options| options.is_search = true);
@@ -39,7 +40,7 @@ pub(in crate::engine) fn find(
             Some(index) => format!("`{}`", model.properties[*index].doc.name),
             None => format!("the opposite of \"{}\"", warning()?),
         };
-        if number >= MIN_WALKS && clock.stop().is_some() {
+        if number >= max_walks || number >= MIN_WALKS && clock.stop().is_some() {
             return Some(missing);
         }
         let masks = open

@@ -8,6 +8,7 @@
 
 mod activity;
 mod event;
+mod extent;
 pub mod run;
 mod scheduler;
 pub mod shrink;
@@ -19,6 +20,7 @@ use serde_json::{Map, Value};
 
 pub use activity::{Activity, Fact};
 pub use event::{Event, EventKind, MessageId, Shape};
+pub use extent::{Probe, Work};
 pub use scheduler::{Candidate, Random, Scheduler};
 pub use similarity::similarity;
 
@@ -102,6 +104,14 @@ pub trait Simulator: Send + Sync {
 
     /// Returns the name and the maximum of the bound on the workload, unless the user has set it.
     fn open_bound(&self, scope: &Scope) -> Option<(&'static str, u64)>;
+
+    /// Returns the default extent of a strict check whose workload has no bound.
+    fn work(&self) -> Work;
+
+    /// Returns the steps that a check explores beyond a scope, if there are any.
+    fn probe(&self, _scope: &Scope) -> Option<Probe> {
+        None
+    }
 
     /// Describes the executions within a scope.
     fn profile(&self, scope: &Scope) -> Profile;

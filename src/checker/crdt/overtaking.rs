@@ -1,0 +1,35 @@
+//! Operations that arrive after a sync has carried them.
+//!
+//! A network causes this without any fault. But a layer below the type may discard such operations, so a default check
+//! explores them in a [`Probe`], whose violation is only a warning.
+
+use concord_search::simulator::{Probe, Scope};
+
+use super::bounds::{Bounds, DUPLICATES, OPERATIONS, OVERTAKEN};
+
+pub(super) const RESTRICTION: &str = "no operation arrives after a sync has carried it";
+
+/// Returns the probe of a check, unless its bounds rule out overtaken operations or already allow them.
+pub(super) fn probe(bounds: &Bounds, scope: &Scope, has_messages: bool) -> Option<Probe> {
+    let is_chosen = scope.is_fixed(DUPLICATES) || scope.is_fixed(OVERTAKEN);
+    (bounds.may_overtake() && bounds.has_sync() && !is_chosen).then_some(Probe {
+        bound: OVERTAKEN,
+        workload: OPERATIONS,
+        step: "overtaken operation",
+        restriction: RESTRICTION,
+        is_relevant: has_messages,
+        warning,
+    })
+}
+
+fn warning(property: &str, steps: &str) -> String {
+    // The steps show an overtaken operation as a duplicate, although its message arrives for the first time.
+    let late = steps.replace(" again", " late");
+    if late == steps {
+        return format!("`{property}` is violated in a further walk: {steps}");
+    }
+    format!(
+        "`{property}` is violated if a sync overtakes an operation: {late}; ignore operations that the replica \
+         already has, or set `duplicates` to 0 if a lower layer discards them"
+    )
+}

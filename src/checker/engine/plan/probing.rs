@@ -1,0 +1,217 @@
+//! Runs the searches and the walks of a model's [`Probe`], and adds their results to a pass as caveats.
+
+use concord_counterexample::format::Counterexample;
+use concord_search::error::SearchError;
+use concord_search::invalid::catch_mistake;
+use concord_search::limits::{Limits, Stop};
+use concord_search::model::Verdict;
+use concord_search::simulator::Probe;
+use concord_search::time::Deadline;
+
+use super::{Execution, Plan};
+use crate::engine::findings::Findings;
+use crate::engine::run::Search;
+use crate::engine::simulation::Simulation;
+use crate::engine::simulation::campaign::scope;
+
+/// The workload up to which only the user's timeout limits the time of a probe. Two operations can be concurrent.
+const MIN_WORKLOAD: u64 = 2;
+/// The maximum number of states of a probe's search, unless the model's own search has had more.
+const MAX_STATES: usize = 200_000;
+/// The number of the model's own walks for each walk of the probe.
+const WALK_RATIO: u64 = 4;
+/// The share of the time that the model's own walks get if those of a probe follow.
+const OWN_SHARE: f64 = 0.8;
+
+/// The results of a probe so far.
+#[derive(Default)]
+pub(super) struct Probed {
+    /// The restriction that remains after the largest search that has finished.
+    restriction: Option<String>,
+    has_walked: bool,
+    warning: Option<String>,
+    is_interrupted: bool,
+}
+
+impl<'a> Execution<'a, '_, '_> {
+    /// Returns the model's probe, unless it has ended. A variant has none, because it gets no warnings.
+    fn probe(&mut self) -> Option<Probe> {
+        let has_ended = self.probed.warning.is_some() || self.probed.is_interrupted;
+        if has_ended || self.plan.search.job.variant.is_some() {
+            return None;
+        }
+        let model = self.models.any();
+        let simulator = model.schema().simulator.as_deref()?;
+        let mut scope = scope(model, simulator);
+        scope.fixed.clone_from(&self.plan.fixed);
+        simulator.probe(&scope)
+    }
+
+    /// Searches with each workload up to that of the model's own search, so that a warning has few steps.
+    pub(super) fn probe_by_search(
+        &mut self,
+        may_search: bool,
+        deadline: Option<Deadline<'a>>,
+    ) -> Result<(), SearchError> {
+        let (Some(probe), Some(searched)) = (self.probe(), &self.searched) else {
+            return Ok(());
+        };
+        // After a limit of the user, the check is inconclusive in any case.
+        let may_pass = may_search && (searched.run.complete || self.is_cut_off);
+        let max = searched.run.bounds[probe.workload].as_u64().unwrap_or(0);
+        let limits = Limits {
+            max_states: Some(MAX_STATES.max(searched.run.states)),
+            ..self.optional_limits()
+        };
+        if self.agree(!may_pass)? || !self.agree(probe.is_relevant)? {
+            return Ok(());
+        }
+        for workload in 1..=max {
+            let is_required = workload <= MIN_WORKLOAD;
+            let search = Search {
+                limits: &limits,
+                observer: &(),
+                deadline: if is_required {
+                    self.deadline(None)
+                } else {
+                    deadline
+                },
+                ..self.plan.search
+            };
+            let findings = self.search_probe(&probe, workload, search);
+            if is_required && findings.stop == Some(Stop::Time) {
+                let warning = format!("the timeout ended the search with 1 {}", probe.step);
+                self.probed.warning.get_or_insert(warning);
+            }
+            if self.agree(self.probed.warning.is_some() || !findings.run.complete)? {
+                break;
+            }
+            self.probed.restriction = Some(if workload == max {
+                format!("at most 1 {}", probe.step)
+            } else {
+                format!(
+                    "at most 1 {}, and only up to {}={workload}",
+                    probe.step, probe.workload
+                )
+            });
+        }
+        Ok(())
+    }
+
+    /// Returns whether a condition holds in any process of the search. Local workers share one model, so each releases
+    /// it here, before any of them changes its bounds.
+    fn agree(&mut self, condition: bool) -> Result<bool, SearchError> {
+        self.models.current = None;
+        self.plan.backend.any(condition)
+    }
+
+    fn search_probe(&mut self, probe: &Probe, workload: u64, search: Search<'_>) -> Findings {
+        let model = self
+            .models
+            .audited(&[(probe.workload, workload), (probe.bound, 1)]);
+        // A smaller workload may not reach the goal of a liveness property that the user has added.
+        let model = &model.with(|options| options.safety_only = true);
+        let findings = search.run_in_memory(model);
+        let violated = findings
+            .properties
+            .iter()
+            .filter(|it| it.verdict == Verdict::Violated);
+        let paths = violated.filter_map(|it| it.record(model, search.job));
+        let shortest = paths.min_by_key(|found| found.steps.len());
+        self.probed.add(probe, &findings, shortest.as_ref());
+        findings
+    }
+
+    /// Returns the end of the model's own walks, which leaves time for those of its probe.
+    pub(super) fn before_probe(&mut self, end: Option<Deadline<'a>>) -> Option<Deadline<'a>> {
+        // Without a search, only the walks show whether the probe is relevant.
+        let is_due = self
+            .probe()
+            .is_some_and(|it| it.is_relevant || self.searched.is_none());
+        end.map(|end| if is_due { end.part(OWN_SHARE) } else { end })
+    }
+
+    /// Takes the walks of the probe, if the model's own have found nothing.
+    pub(super) fn probe_by_walks(&mut self, deadline: Option<Deadline<'a>>) {
+        let probe = self.probe().filter(|probe| probe.is_relevant);
+        let passed = self
+            .walked
+            .as_ref()
+            .filter(|it| !it.has_violation() && !it.is_aborted());
+        let (Some(probe), Some(sampled)) = (probe, passed.and_then(|it| it.sampled.as_ref()))
+        else {
+            return;
+        };
+        let mut walks = self.plan.walks.keep_going(false);
+        walks.count = sampled.walks.div_ceil(WALK_RATIO);
+        let plan = Plan {
+            search: Search {
+                observer: &(),
+                ..self.plan.search
+            },
+            walks,
+            fixed: self.plan.fixed.clone(),
+            ..*self.plan
+        };
+        let simulation = Simulation {
+            plan: &plan,
+            stopwatch: self.stopwatch,
+            deadline,
+            is_alone: false,
+            change: Some((probe.bound, 1)),
+        };
+        let model = self.models.with(&[]);
+        let findings = catch_mistake(|| simulation.walk_live(model))
+            .unwrap_or_else(|error| Findings::invalid(model, plan.search.job, &error));
+        let found = findings
+            .simulated
+            .first()
+            .map(|saved| &saved.counterexample);
+        self.probed.add(&probe, &findings, found);
+        self.probed.has_walked = findings.sampled.is_some_and(|it| it.walks > 0);
+    }
+
+    /// Moves the results of the probe into the findings of the check.
+    pub(super) fn report_probe(&mut self, findings: &mut Findings) {
+        let probed = std::mem::take(&mut self.probed);
+        let Some(probe) = self.probe().filter(|_| !findings.has_violation()) else {
+            return;
+        };
+        if probed.is_interrupted {
+            findings.stop = Some(Stop::Interrupt);
+        }
+        if let Some(warning) = probed.warning {
+            if let Some(warnings) = findings.warnings_mut() {
+                warnings.push(warning);
+            }
+            return;
+        }
+        if let Some((assurance, remaining)) = findings.assurance.as_mut().zip(probed.restriction) {
+            assurance.restrictions.retain(|it| it != probe.restriction);
+            assurance.restrictions.push(remaining);
+        }
+        if let Some(sampled) = findings.sampled.as_mut().filter(|_| probed.has_walked) {
+            sampled.restrictions.retain(|it| it != probe.restriction);
+        }
+    }
+}
+
+impl Probed {
+    fn add(&mut self, probe: &Probe, findings: &Findings, found: Option<&Counterexample>) {
+        self.is_interrupted = findings.stop == Some(Stop::Interrupt);
+        if let Some(found) = found {
+            let steps = Vec::from_iter(found.steps.iter().map(|step| &*step.text));
+            self.warning = Some((probe.warning)(&found.property, &steps.join(", ")));
+        } else if let Some(why) = findings.failure() {
+            self.warning = Some(format!("the check fails with 1 {}: {why}", probe.step));
+        }
+    }
+}
+
+impl Findings {
+    /// Returns why a model without liveness properties is invalid, or how its own code has failed.
+    pub(crate) fn failure(&self) -> Option<&str> {
+        let mut reasons = self.properties.iter().filter_map(|it| it.why.as_deref());
+        self.error().or_else(|| reasons.next())
+    }
+}
