@@ -446,6 +446,10 @@ impl Named {
             if is_earlier && changes.contains_key("calls") {
                 settings.bounds.push(("identical_calls".to_owned(), 1));
             }
+            // A data type lists this bound only if it is positive, so it is not among the differences.
+            if let Some(count) = found.bounds.get("overtaken").and_then(|it| it.as_u64()) {
+                settings.bounds.push(("overtaken".to_owned(), count));
+            }
             let changes = changes.into_iter();
             let changes = changes.filter_map(|(name, to)| Some((name, to.as_u64()?)));
             settings.bounds.extend(changes);
