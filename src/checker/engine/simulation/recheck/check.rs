@@ -22,6 +22,8 @@ pub(crate) fn rerun(
     // A check changes these bounds by itself.
     let mut automatic = Vec::from_iter(model.deepening().iter().map(|it| it.bound));
     automatic.extend(OpenBound::of(&model).map(|it| it.name));
+    // The probe of a data type sets this one, which the model lists only if it is positive.
+    automatic.push("overtaken");
     let mut settings = Settings::default();
     let mut larger = Vec::new();
     for (name, saved) in &recorded.bounds {
