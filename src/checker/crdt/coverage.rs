@@ -98,6 +98,11 @@ pub(super) fn duplicate(bounds: &Bounds) -> Option<(String, Predicate<Convergenc
     (budget > 0).then(|| (format!("fault never injected: duplicates={budget}"), occurs))
 }
 
+/// Returns the warning for a specification that could not have refused any value.
+pub(super) fn unconstrained(specification: &str) -> String {
+    format!("`{specification}` never met a case that it constrains")
+}
+
 /// Returns the cases that the search must meet: concurrent updates, and one for each specification.
 pub(super) fn premises(model: &ConvergenceModel) -> Vec<Premise<ConvergenceModel>> {
     let mut premises = vec![Premise {
@@ -108,10 +113,7 @@ pub(super) fn premises(model: &ConvergenceModel) -> Vec<Premise<ConvergenceModel
     for (index, specification) in model.specifications.iter().enumerate() {
         premises.push(Premise {
             property: Some(specification.name),
-            warning: format!(
-                "`{}` never met a case that it constrains",
-                specification.name
-            ),
+            warning: unconstrained(specification.name),
             condition: Condition::Added(Arc::new(move |model, state| {
                 constrains(model, state, index)
             })),

@@ -10,7 +10,7 @@ const UPDATES: &str =
     "add append broadcast cas decrement delete incr increment insert put remove set update write";
 /// The operations that change no data.
 const READS: &str = "contains echo get init list lookup ping poll query read scan topology";
-const FAILURES: &str = "denied err error fail failed failure refused rejected timeout unavailable";
+const FAILURES: &str = "aborted busy denied err error fail failed failure nack redirect refused rejected timeout unavailable";
 
 /// The effect that the name of an operation suggests.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -72,9 +72,14 @@ pub(super) fn is_failure(reply: &Value) -> bool {
         // Go writes the zero value if there is no error.
         return !(error.is_null() || *error == "" || *error == false || *error == 0);
     }
+    let name = name(reply);
     reply["ok"] == false
         || reply["success"] == false
-        || name(reply).split('_').any(|word| is_among(word, FAILURES))
+        || is_among(
+            &name,
+            "no_leader no_quorum not_leader not_primary not_ready",
+        )
+        || name.split('_').any(|word| is_among(word, FAILURES))
 }
 
 /// Returns whether a failure says that a key is missing, which is a result if the call is a read.

@@ -44,7 +44,7 @@ pub(super) fn with_properties(
     let may_have_view = features.has_view || features.has_failed;
     for property in Property::all(scenario, features) {
         check = with_property(check, &property, has_free_calls);
-        check = with_premises(check, &property, scenario.converges && may_have_view);
+        check = with_premises(check, &property, scenario, may_have_view);
     }
     if scenario.converges && !may_have_view {
         let warning = "`converges` is not checked: the node has no `view` at its start; give it one, or set `converges = false`";
@@ -78,33 +78,22 @@ fn with_property(check: Check<Model>, property: &Property, has_free_calls: bool)
 fn with_premises(
     mut check: Check<Model>,
     property: &Property,
-    has_final_view: bool,
+    scenario: &Scenario,
+    may_have_view: bool,
 ) -> Check<Model> {
-    for (warning, premise) in property.premises() {
+    for (warning, premise) in property.premises(scenario) {
         check = check.premise(warning, move |model, state| {
             premise.holds(&Searched { model, state })
         });
     }
-    match property {
-        Property::Consistent(consistency) => {
-            let Some(name) = consistency
-                .level
-                .final_property()
-                .filter(|_| !has_final_view)
-            else {
-                return check;
-            };
-            let warning =
-                format!("`{name}` is not checked: it needs a `view`, and `converges = true`");
-            check.warn(Some(property.name()), &warning)
-        }
-        Property::Converges => check.premise(
-            "`converges` is vacuous: no two replicas were compared; use at least 2",
-            // A scenario that is written for one node asks for no comparison.
-            |model, _| model.protocol.count > 1 || model.protocol.scenario.node_count() == 1,
-        ),
-        _ => check,
+    if let Property::Consistent(consistency) = property
+        && let Some(name) = consistency.level.final_property()
+        && !(scenario.converges && may_have_view)
+    {
+        let warning = format!("`{name}` is not checked: it needs a `view`, and `converges = true`");
+        return check.warn(Some(property.name()), &warning);
     }
+    check
 }
 
 /// Explains the failure of a handler that violates the property with this name, if there is one.

@@ -69,10 +69,12 @@ pub(crate) enum Premise {
     Reply,
     Message,
     SuccessfulCalls(CallsPredicate),
+    /// The cluster has at least this number of nodes.
+    Nodes(u8),
 }
 
 impl Premise {
-    /// Returns whether the premise is about the calls so far, so that the end of a walk is enough to check it.
+    /// Returns whether the premise stays true once it holds, so that the end of a walk is enough to check it.
     pub(crate) fn is_lasting(&self) -> bool {
         !matches!(self, Premise::Message)
     }
@@ -81,6 +83,7 @@ impl Premise {
         match self {
             Premise::Call => cluster.has_made_call(),
             Premise::Reply => cluster.operations().replies().next().is_some(),
+            Premise::Nodes(min) => cluster.nodes() >= min,
             Premise::Message => !cluster.is_quiet(),
             Premise::SuccessfulCalls(holds) => holds(&successful(cluster.operations())),
         }
@@ -145,7 +148,7 @@ impl Property {
     }
 
     /// Returns the premises, each after the warning that applies if it never holds.
-    pub(crate) fn premises(&self) -> Vec<(String, Premise)> {
+    pub(crate) fn premises(&self, scenario: &Scenario) -> Vec<(String, Premise)> {
         let vacuous = |why| format!("`{}` is vacuous: {why}", self.name());
         match self {
             Property::Predicate(it) if it.reads_calls && it.kind == Kind::Always => {
@@ -155,6 +158,11 @@ impl Property {
                 .map(|(warning, holds)| (warning.to_owned(), Premise::SuccessfulCalls(holds)))
                 .collect(),
             Property::Quiesces => vec![(vacuous("no message is sent"), Premise::Message)],
+            // A scenario that is written for one node asks for no comparison.
+            Property::Converges => vec![(
+                vacuous("no two replicas were compared; use at least 2"),
+                Premise::Nodes(scenario.node_count().min(2)),
+            )],
             _ => Vec::new(),
         }
     }

@@ -175,7 +175,7 @@ impl NodeSimulator {
         let properties = Property::all(scenario, features);
         let mut premises = Vec::new();
         for property in &properties {
-            for (warning, premise) in property.premises() {
+            for (warning, premise) in property.premises(scenario) {
                 premises.push(Required {
                     property: Some(property.name()),
                     warning: warning.leak(),

@@ -63,11 +63,23 @@ impl<const VALUE: bool> concord::crdt::Replicated for Flag<VALUE> {
 }
 
 #[test]
-fn walks_warn_if_no_value_changes_or_none_is_compared() {
+fn walks_warn_unless_values_change_and_are_compared_and_constrained() {
     let working = || Convergence::new(|_| Flag::<true>(false));
     let stuck = Convergence::new(|_| Flag::<false>(false));
     for (check, warning) in [
         (Check::from(working()), None),
+        (
+            working()
+                .satisfies(Specification::new("any", |_, _| Ok(())))
+                .into(),
+            None,
+        ),
+        (
+            working()
+                .satisfies(spec::counter().project(|_| None, |_| 0))
+                .into(),
+            Some("`counter` never met a case that it constrains"),
+        ),
         (
             stuck.into(),
             Some("no update ever succeeds: no operation changes a value"),

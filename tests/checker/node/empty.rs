@@ -140,6 +140,7 @@ fn updates_that_all_fail_give_a_warning() {
         json!([["deposit", { "ok": false }, 1]]),
         json!([["GetAndSet", { "error": "not found" }, 0]]),
         json!([["cas", false, 0]]),
+        json!([["write", { "NotLeader": 1 }, 0]]),
     ] {
         assert_calls(&calls, NO_UPDATE);
     }
@@ -246,6 +247,15 @@ fn property_that_no_walk_decides_is_unchecked_and_fails_a_strict_simulation() {
     ] {
         let check = Nodes::<Scripted>::cloned(bounded()).config(script).check();
         let arguments = format!("simulate gossip --walks 3 {flag}");
+        command(vec![model("gossip", check)], &arguments, code);
+    }
+}
+
+#[test]
+fn strict_simulation_fails_if_a_bound_leaves_one_node() {
+    for (replicas, code) in [(1, 1), (2, 3)] {
+        let check = strict(scenario("nodes = 2\ncalls = 0"), gossips);
+        let arguments = format!("simulate gossip --walks 3 --strict --bound replicas={replicas}");
         command(vec![model("gossip", check)], &arguments, code);
     }
 }

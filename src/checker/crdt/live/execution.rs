@@ -267,16 +267,20 @@ impl LiveExecution {
         };
         for (index, specification) in self.specifications.iter().enumerate() {
             let name = specification.name;
-            let violation = || {
-                let specification = (index, specification);
-                (self.observer).violation(
-                    &*self.replicas,
-                    specification,
-                    &reading,
-                    &member.knowledge,
-                )
-            };
-            if let Some(why) = self.is_open(name).then(violation).flatten() {
+            if !self.is_open(name) {
+                continue;
+            }
+            let result = self.observer.evaluate(
+                &*self.replicas,
+                (index, specification),
+                &reading,
+                &member.knowledge,
+            );
+            self.log.activity.add(Fact::Specified(name));
+            if result == Ok(true) {
+                self.log.activity.add(Fact::Constrained(name));
+            }
+            if let Err(why) = result {
                 let value = format!("{:?}", reading.value);
                 if let Some(record) = &mut self.record {
                     record.mismatched(name, &reading, &why);

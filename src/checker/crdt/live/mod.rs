@@ -227,7 +227,16 @@ impl Simulator for LiveSimulator {
         } else if !activity.has(&Fact::Compared) {
             vec!["no two replicas were compared after an exchange".to_owned()]
         } else {
-            Vec::new()
+            let names = self
+                .specifications
+                .iter()
+                .map(|specification| specification.name);
+            names
+                .filter(|name| {
+                    activity.has(&Fact::Specified(name)) && !activity.has(&Fact::Constrained(name))
+                })
+                .map(super::coverage::unconstrained)
+                .collect()
         }
     }
 

@@ -71,17 +71,17 @@ impl Observer {
         counterpart
     }
 
-    /// Returns why a comparable reading violates the specification with this index, if it does.
-    pub(super) fn violation(
+    /// Returns why a comparable reading violates the specification with this index, or else whether that constrains it.
+    pub(super) fn evaluate(
         &self,
         replicas: &dyn Replicas,
         (index, specification): (usize, &SpecificationInfo),
         reading: &Reading,
         knowledge: &Knowledge,
-    ) -> Option<String> {
+    ) -> Result<bool, String> {
         // An author with a gap may have buffered an operation, so its visibility is unknown.
         if specification.uses_visibility && !knowledge.is_causal {
-            return None;
+            return Ok(false);
         }
         let operations = self.operations.iter();
         let operations = Vec::from_iter(operations.filter(|op| reading.seen.contains(op.index)));
@@ -91,7 +91,7 @@ impl Observer {
             let all = of_authors.chain(&self.readings[usize::from(reading.replica)]);
             readings.extend(all.filter(|it| !it.seen.is_empty()).map(Rc::as_ref));
         }
-        let check = || replicas.violation(index, &operations, &readings, &*reading.value);
+        let check = || replicas.evaluate(index, &operations, &readings, &*reading.value);
         catch_panic(check).unwrap_or_else(|panic| {
             let name = specification.name;
             refuse(format_args!("the specification `{name}` panicked: {panic}"))

@@ -77,14 +77,14 @@ pub(in crate::crdt) trait Replicas {
     /// Forgets a replica that has panicked, because its destructor could panic again.
     fn leak(&mut self, replica: u8);
 
-    /// Evaluates a specification on a value. Returns why it is violated, if it is.
-    fn violation(
+    /// Evaluates a specification on a value. Returns why it is violated, or else whether it constrains the value.
+    fn evaluate(
         &self,
         specification: usize,
         operations: &[&Operation],
         readings: &[&Reading],
         value: &dyn Value,
-    ) -> Option<String>;
+    ) -> Result<bool, String>;
 
     /// Evaluates an invariant on the values of all replicas. Returns why it is violated, if it is.
     fn invariant(&self, index: usize, values: &[&dyn Value]) -> Option<String>;
@@ -226,13 +226,13 @@ impl<R: Replicated + 'static> Replicas for TypedReplicas<R> {
         );
     }
 
-    fn violation(
+    fn evaluate(
         &self,
         specification: usize,
         operations: &[&Operation],
         readings: &[&Reading],
         value: &dyn Value,
-    ) -> Option<String> {
+    ) -> Result<bool, String> {
         let events = operations.iter().map(|operation| Event {
             replica: operation.before.replica.into(),
             op: get::<R::Op>(&*operation.op),
@@ -247,7 +247,7 @@ impl<R: Replicated + 'static> Replicas for TypedReplicas<R> {
             value: get::<R::Value>(&*reading.value),
         });
         let check = &self.callbacks.specifications[specification].check;
-        check(&Vec::from_iter(events), &Vec::from_iter(reads), get(value)).err()
+        check(&Vec::from_iter(events), &Vec::from_iter(reads), get(value))
     }
 
     fn invariant(&self, index: usize, values: &[&dyn Value]) -> Option<String> {

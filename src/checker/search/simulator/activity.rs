@@ -17,6 +17,10 @@ pub enum Fact {
     Changed,
     /// Two replicas were compared after an exchange.
     Compared,
+    /// The specification with this name was asked about a value.
+    Specified(&'static str),
+    /// That specification could have refused a value.
+    Constrained(&'static str),
     /// A node has tried to open a connection.
     Connecting,
     /// A node has accepted a connection.
