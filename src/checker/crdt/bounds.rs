@@ -5,11 +5,11 @@ use std::fmt::{self, Display};
 use concord_search::readable::counted;
 use serde_json::{Map, Value};
 
+pub(super) use crate::engine::plan::OVERTAKEN;
+
 /// The name of the bound on the number of operations.
 pub(super) const OPERATIONS: &str = "operations";
 pub(super) const DUPLICATES: &str = "duplicates";
-/// The name of the bound [`Bounds::overtaken`]. Reports list it only if it is positive.
-pub(super) const OVERTAKEN: &str = "overtaken";
 
 pub(super) const MAX_REPLICAS: usize = 8;
 /// The maximum of `replicas * operations`. Each possible operation needs a bit in a `u64` and a unique character.
@@ -185,14 +185,19 @@ impl Bounds {
 
     /// Returns whether the user's settings leave open that a sync overtakes an operation.
     pub(super) fn may_overtake(&self) -> bool {
-        self.has_default_duplicates
+        (self.has_default_duplicates || self.only_repeats_syncs())
             && self.has_sync_callback()
             && (self.delivery != Delivery::Never || self.has_default_delivery)
     }
 
+    /// Returns whether there are duplicates, but none of an operation's message, so that they include no overtaken operation.
+    pub(super) fn only_repeats_syncs(&self) -> bool {
+        self.duplicates > 0 && self.delivery == Delivery::Never
+    }
+
     /// Returns whether overtaken operations can arrive, but no message arrives twice.
     pub(super) fn only_overtakes(&self) -> bool {
-        self.overtaken > 0 && self.duplicates == 0
+        self.overtaken > 0 && (self.duplicates == 0 || self.only_repeats_syncs())
     }
 
     /// Returns the bit index in an `OpSet` of a replica's operation with this number, counted from 1.

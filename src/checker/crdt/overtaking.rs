@@ -11,7 +11,8 @@ pub(super) const RESTRICTION: &str = "no operation arrives after a sync has carr
 
 /// Returns the probe of a check, unless its bounds rule out overtaken operations or already allow them.
 pub(super) fn probe(bounds: &Bounds, scope: &Scope, has_messages: bool) -> Option<Probe> {
-    let is_chosen = scope.is_fixed(DUPLICATES) || scope.is_fixed(OVERTAKEN);
+    let is_chosen =
+        scope.is_fixed(DUPLICATES) && !bounds.only_repeats_syncs() || scope.is_fixed(OVERTAKEN);
     (bounds.may_overtake() && bounds.has_sync() && !is_chosen).then_some(Probe {
         bound: OVERTAKEN,
         workload: OPERATIONS,

@@ -22,7 +22,7 @@ use crate::conformance::logged_state;
 use crate::engine::backend::Backend;
 use crate::engine::check::Check;
 use crate::engine::findings::{Job, Outcome};
-use crate::engine::plan::{OpenCheck, Plan};
+use crate::engine::plan::{OVERTAKEN, OpenCheck, Plan};
 use crate::engine::reproduce;
 use crate::engine::run::Search;
 use crate::engine::simulation::{Walks, recording, sample};
@@ -447,8 +447,8 @@ impl Named {
                 settings.bounds.push(("identical_calls".to_owned(), 1));
             }
             // A data type lists this bound only if it is positive, so it is not among the differences.
-            if let Some(count) = found.bounds.get("overtaken").and_then(|it| it.as_u64()) {
-                settings.bounds.push(("overtaken".to_owned(), count));
+            if let Some(count) = found.bounds.get(OVERTAKEN).and_then(|it| it.as_u64()) {
+                settings.bounds.push((OVERTAKEN.to_owned(), count));
             }
             let changes = changes.into_iter();
             let changes = changes.filter_map(|(name, to)| Some((name, to.as_u64()?)));

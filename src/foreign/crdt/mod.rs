@@ -94,10 +94,11 @@ pub(crate) fn check(
     for steps in live.walk_only_steps() {
         check = check.restriction(steps);
     }
-    let duplicates = options.duplicates.unwrap_or(0);
+    // Explicit settings keep overtaken operations out of the validation.
     let small = searched
         .operations(VALIDATED_OPERATIONS)
-        .duplicates(duplicates)
+        .delivery(delivery(options))
+        .duplicates(options.duplicates.unwrap_or(0))
         .model();
     let validated = Arc::clone(table);
     let validate = move || {

@@ -177,6 +177,10 @@ fn state_overtakes_the_message_of_a_call_by_default() {
     assert_checks("syncs_and_recounts", keys, flags, 1, &["overtakes"]);
     let explicit = format!("{keys}\nduplicates = 0");
     assert_checks("syncs_and_recounts", &explicit, flags, 0, &[]);
+    // Without `delivery`, only syncs are duplicated.
+    let repeating = format!("{keys}\nduplicates = 1");
+    assert_checks("syncs_and_responds", &repeating, flags, 0, &["overtaken"]);
+    assert_checks("syncs_and_recounts", &repeating, flags, 1, &["overtakes"]);
 }
 
 #[test]

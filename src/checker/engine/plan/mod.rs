@@ -26,6 +26,8 @@ use super::simulation::{Simulation, Walks};
 
 pub(crate) const DEFAULT_MEMORY: usize = 4 << 30;
 pub(crate) const DEFAULT_WALKS: u64 = 10_000;
+/// The name of a data type's bound on operations that a sync overtakes. A model lists it only if it is positive.
+pub(crate) const OVERTAKEN: &str = "overtaken";
 /// The typical number of a prover's iterations for each distinct step of the nodes.
 const ITERATIONS_PER_STEP: f64 = 4.0;
 

@@ -9,6 +9,7 @@ use concord_search::limits::Limits;
 use concord_search::model::{Description, DynModel, Options, Settings};
 
 use super::{Rechecker, Suspect};
+use crate::engine::plan::OVERTAKEN;
 use crate::engine::plan::stages::OpenBound;
 use crate::engine::simulation::recording;
 
@@ -22,8 +23,7 @@ pub(crate) fn rerun(
     // A check changes these bounds by itself.
     let mut automatic = Vec::from_iter(model.deepening().iter().map(|it| it.bound));
     automatic.extend(OpenBound::of(&model).map(|it| it.name));
-    // The probe of a data type sets this one, which the model lists only if it is positive.
-    automatic.push("overtaken");
+    automatic.push(OVERTAKEN);
     let mut settings = Settings::default();
     let mut larger = Vec::new();
     for (name, saved) in &recorded.bounds {
