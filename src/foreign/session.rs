@@ -214,10 +214,10 @@ impl LiveRuntime for Sessions {
 
     fn work(&self) -> Work {
         Work {
-            // A search memoizes the steps, so the process hardly slows it down.
-            states: Work::IN_PROCESS.states,
-            proof_iterations: 80_000,
-            walk_steps: if self.replays() { 5_000 } else { 50_000 },
+            // A search memoizes the steps, so the process slows it down less than a walk.
+            states: 400_000,
+            proof_iterations: 40_000,
+            walk_steps: if self.replays() { 1_500 } else { 15_000 },
         }
     }
 

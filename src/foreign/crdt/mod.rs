@@ -266,7 +266,7 @@ impl Simulator for Validated {
     fn work(&self) -> Work {
         Work {
             // Each input of a replay is a lookup in the table.
-            states: self.simulator.work().states / 2,
+            states: self.simulator.work().states / 10,
             ..self.sessions.work()
         }
     }
