@@ -1,6 +1,6 @@
 //! Classifies calls and replies by the conventions of Maelstrom, of serde's enums and of common JSON interfaces.
 
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use crate::operations::KEY_DOES_NOT_EXIST;
 
@@ -69,8 +69,16 @@ pub(super) fn name(value: &Value) -> String {
 /// Returns whether a reply says that its call has failed, or may have.
 pub(super) fn is_failure(reply: &Value) -> bool {
     if let Some(error) = reply.get("error").or(reply.get("err")) {
-        // Go writes the zero value if there is no error.
-        return !(error.is_null() || *error == "" || *error == false || *error == 0);
+        // Go writes the zero value if there is no error, and a status of gRPC has the code 0.
+        let code = error.get("code").unwrap_or(error);
+        let is_empty = code.as_object().is_some_and(Map::is_empty)
+            || code.as_array().is_some_and(Vec::is_empty);
+        return !(code.is_null()
+            || is_empty
+            || *code == ""
+            || *code == false
+            || *code == 0
+            || name(code) == "ok");
     }
     let name = name(reply);
     reply["ok"] == false

@@ -156,6 +156,9 @@ fn reads_and_occasional_failures_give_no_warning() {
         json!([["withdraw", error, 0], ["deposit", { "error": null }, 1]]),
         json!([["cas", error, 0], ["write", "ok", 0]]),
         json!([["set", false, 1]]),
+        json!([["write", { "error": { "code": 0, "message": "OK" } }, 1]]),
+        json!([["write", { "err": "OK" }, 1]]),
+        json!([["write", { "error": {} }, 1]]),
     ] {
         assert_calls(&calls, None);
     }
