@@ -26,7 +26,9 @@ fn assert_violated(check: &(dyn Fn() -> Check<Plane> + Sync), name: &str, steps:
         assert_eq!(found.steps.len(), steps);
         assert_eq!(check().rerun(&found).verdict, RerunVerdict::Confirmed);
         if found.steps.pop().is_some() {
-            assert_eq!(check().rerun(&found).verdict, RerunVerdict::NotReproduced);
+            // `rerun` would go on to seek a deadlock by other steps.
+            let replay = concord_checker::model("m", check()).reproduce(&found, None);
+            assert_eq!(replay.verdict(), RerunVerdict::NotReproduced);
         }
     }
 }
