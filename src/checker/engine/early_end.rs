@@ -20,7 +20,8 @@ use super::vacuity;
 /// The number of states up to which a search runs to its end.
 const ORDINARY_STATES: usize = 1_024_000;
 /// The time after which a failed search ends with fewer states, because its steps are slow or its states grow.
-const ORDINARY_TIME: Duration = Duration::from_secs(10);
+/// It is long enough that a busy machine does not change the counts of a small search.
+const ORDINARY_TIME: Duration = Duration::from_secs(60);
 /// The factor by which a search grows between two attempts to end it. Each may look for cycles in the whole graph.
 const BACKOFF: u32 = 4;
 
