@@ -19,9 +19,9 @@ use super::vacuity;
 
 /// The number of states up to which a search runs to its end.
 const ORDINARY_STATES: usize = 1_024_000;
-/// The time after which a failed search ends with fewer states, because its steps are slow or its states grow.
-/// It is long enough that a busy machine does not change the counts of a small search.
-const ORDINARY_TIME: Duration = Duration::from_secs(60);
+/// The time for which a failed search with fewer states goes on once no safety property is open. Its steps may be slow, or its
+/// states may grow.
+const GRACE_PERIOD: Duration = Duration::from_secs(60);
 /// The factor by which a search grows between two attempts to end it. Each may look for cycles in the whole graph.
 const BACKOFF: u32 = 4;
 
@@ -31,7 +31,8 @@ pub(super) struct EarlyEnd<'a> {
     clock: &'a Clock<'a>,
     /// A report without counts, if a missing premise, fault or action would fail the pass.
     strict_run: Option<Run>,
-    /// The number of states and the time of the next attempt.
+    heeds_time: bool,
+    /// The number of states and the time of the next attempt. The time is unknown while a safety property is open.
     next_states: Cell<usize>,
     next_time: Cell<Option<Duration>>,
 }
@@ -62,8 +63,9 @@ impl<'a> EarlyEnd<'a> {
             model,
             clock,
             strict_run: is_strict.then(blank_run),
+            heeds_time,
             next_states: Cell::new(ORDINARY_STATES),
-            next_time: Cell::new(heeds_time.then_some(ORDINARY_TIME)),
+            next_time: Cell::new(None),
         })
     }
 
@@ -76,6 +78,10 @@ impl<'a> EarlyEnd<'a> {
         };
         if self.model.properties.iter().enumerate().any(is_open) {
             return false;
+        }
+        if self.heeds_time && self.next_time.get().is_none() {
+            self.next_time
+                .set(Some(self.clock.elapsed() + GRACE_PERIOD));
         }
         let states = explored.states() + explored.ahead.states;
         // An end between layers does not depend on the number of threads, but one layer can be huge.
