@@ -25,6 +25,8 @@ pub use crate::engine::plan::OpenCheck;
 #[doc(hidden)]
 pub use crate::engine::report::Strategy;
 pub use crate::engine::report::{Judgement, PropertyVerdict, Reference, Report, Run};
+#[doc(hidden)]
+pub use crate::engine::simulation::recheck::{Recheck, Suspect};
 pub use crate::engine::simulation::{Coverage, Simulated, Walks};
 #[cfg(feature = "graphs")]
 pub use crate::graph::drawing::{Drawing, Edge, Node};

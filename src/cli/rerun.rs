@@ -7,11 +7,12 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use clap::{Args, ValueEnum};
 use concord_checker::checker::{
-    Abbreviations, Explanation, Limits, Reproduction, RerunVerdict, Saved, catch_mistake, run_name,
+    Abbreviations, Explanation, Limits, Recheck, Reproduction, RerunVerdict, Saved, Suspect,
+    catch_mistake, run_name,
 };
 use concord_checker::conformance::records::read_document;
 use concord_checker::readable::visible;
-use concord_checker::registry::{Recheck, Subject, Suspect};
+use concord_checker::registry::Subject;
 use serde_json::{Map, Value};
 
 use crate::check::saved::REPLACED;

@@ -9,10 +9,10 @@ use concord_checker::Check;
 use concord_checker::check::{Named, erased_model_with};
 use concord_checker::checker::{
     self, Assurance, Bounds, CORRECT, Comparison, Counterexample, Drawing, Explanation, Kind,
-    Limits, Notice, Observer, Outcome, Peer, PropertyVerdict, Reference, Reproduction, Rerun, Run,
-    Strategy, Trial,
+    Limits, Notice, Observer, Outcome, Peer, PropertyVerdict, Recheck, Reference, Reproduction,
+    Rerun, Run, Strategy, Suspect, Trial,
 };
-use concord_checker::registry::{Budget, Claimed, Property, Recheck, Subject, Suspect, Variant};
+use concord_checker::registry::{Budget, Claimed, Property, Subject, Variant};
 use serde_json::Value as Json;
 
 use crate::execution::Execution;

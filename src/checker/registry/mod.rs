@@ -38,8 +38,7 @@ use crate::graph::picture::Picture;
 
 #[expect(deprecated, reason = "keeps the public path")]
 pub use crate::compat::registry::{Family, family};
-#[doc(hidden)]
-pub use crate::engine::simulation::recheck::{Recheck, Suspect};
+use crate::engine::simulation::recheck::{Recheck, Suspect};
 pub use concord_search::model::Property;
 pub use list::{ListedModel, ListedProperty, ListedSystem, Listing};
 pub use names::{Target, names, resolve, targets};
