@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::model::Label;
-use super::pattern::{entries, text};
+use super::pattern::{entries, matches_anything, text};
 use super::records::parse_json;
 use super::{spelling, value};
 
@@ -189,7 +189,7 @@ impl Constraint {
             .into_iter()
             .flatten();
         (self.kinds.is_empty() || self.kinds.iter().any(|kind| kind == ANY_KIND))
-            && patterns.all(|pattern| pattern.as_object().is_some_and(Map::is_empty))
+            && patterns.all(matches_anything)
             && self.fields.is_none()
     }
 

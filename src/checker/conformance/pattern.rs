@@ -99,6 +99,14 @@ pub(super) fn matches(pattern: &Value, value: &Value) -> bool {
     Matcher(None).matches(pattern, value, &Path::ROOT)
 }
 
+/// Returns whether every value matches a pattern. A missing field matches `{}` too, but `has` requires an element.
+pub(super) fn matches_anything(pattern: &Value) -> bool {
+    let Value::Object(fields) = pattern else {
+        return false;
+    };
+    (fields.iter()).all(|(name, part)| name != "has" && matches_anything(part))
+}
+
 #[derive(Clone, Copy)]
 struct Matcher<'a>(Option<&'a View>);
 

@@ -123,3 +123,42 @@ fn strict_fails_if_equal_times_leave_the_lines_unordered() {
         assert_strict(&mapping, &log.to_string(), warning);
     }
 }
+
+#[test]
+fn strict_fails_if_patterns_only_nest_empty_objects() {
+    struct Constant;
+
+    #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+    struct Lists {
+        a: Vec<u32>,
+    }
+
+    impl Model for Constant {
+        type State = Lists;
+        type Action = ();
+
+        fn init_states(&self) -> Vec<Lists> {
+            vec![Lists { a: vec![7] }]
+        }
+
+        fn actions(&self, _: &Lists, _: &mut Vec<()>) {}
+
+        fn next_state(&self, _: &Lists, (): ()) -> Option<Lists> {
+            None
+        }
+    }
+
+    for (pattern, expected) in [
+        (json!({}), Conformance::Inconclusive),
+        (json!({ "0": {}, "len": {} }), Conformance::Inconclusive),
+        (json!({ "#optional": {} }), Conformance::Inconclusive),
+        (json!({ "0": {}, "len": 1 }), Conformance::Conforms),
+        (json!({ "has": {} }), Conformance::Conforms),
+        (json!([{}]), Conformance::Conforms),
+    ] {
+        let line = json!({ "state": { "a": pattern } });
+        let log = Log::default().text("log", format!("{line}\n")).strict();
+        let validated = Check::new(Constant).observed_by(log).unwrap();
+        assert_eq!(validated.verdict, expected, "{line}: {validated}");
+    }
+}
