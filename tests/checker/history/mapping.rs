@@ -338,6 +338,25 @@ fn etcd_example_checks_the_values_and_the_omissions_of_scans() {
 }
 
 #[test]
+fn etcd_example_rejects_a_scan_with_more_entries_than_its_limit() {
+    let mapping = include_str!("../../../examples/etcd.toml");
+    for end in ["c", "\0"] {
+        let range = json!({"Start": "a", "End": end, "Limit": 1, "Revision": 0});
+        let entries = ["a", "b"].map(|key| json!({"Key": key, "Value": "1"}));
+        let mut etcd = EtcdReport::default();
+        etcd.push(
+            json!({"Type": "range", "Range": range}),
+            json!({"Range": {"KVs": entries}}),
+        );
+        let error = read(mapping, &etcd.0.concat()).unwrap_err().to_string();
+        assert!(
+            error.contains("2, expected at most its limit of 1"),
+            "{error}"
+        );
+    }
+}
+
+#[test]
 fn scan_has_the_verdict_of_a_read_of_every_key() {
     let mapping = "line = [{ when.f = 'scan', f = 'get', scan = { start = 0, entries = '$found', key = 0, value = 1 } }]";
     let cases = sized(200, 1_000, 100_000);

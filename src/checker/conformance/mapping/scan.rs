@@ -76,6 +76,14 @@ pub(super) fn reads(scan: &Value) -> Result<(Vec<[Value; 2]>, ScannedRange), Str
         Value::Array(entries) => entries,
         other => return Err(invalid("entries", other, "a list")),
     };
+    if limit > 0 && entries.len() as u64 > limit {
+        let expected = format!("at most its limit of {limit}");
+        return Err(invalid(
+            "number of entries",
+            &entries.len().into(),
+            &expected,
+        ));
+    }
     let is_in_range = |key: &OrderedKey| start <= *key && end.as_ref().is_none_or(|end| key < end);
     let mut reads = Vec::new();
     let mut keys: Vec<OrderedKey> = Vec::new();
@@ -97,7 +105,7 @@ pub(super) fn reads(scan: &Value) -> Result<(Vec<[Value; 2]>, ScannedRange), Str
         // The reads of absent keys copy their process and times from another read, so there must be one.
         keys.push(start.clone());
         reads.push([scan["start"].clone(), Value::Null]);
-    } else if limit > 0 && entries.len() as u64 >= limit {
+    } else if limit > 0 && entries.len() as u64 == limit {
         // A full page says nothing about the keys after its last one.
         end = keys.last().cloned();
     }
