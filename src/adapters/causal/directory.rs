@@ -131,12 +131,7 @@ impl Folder {
             move |source| StoreError::unchanged(file, task, source)
         };
         fs::create_dir_all(&path).map_err(failed("created"))?;
-        let lock = File::options()
-            .create(true)
-            .truncate(false)
-            .write(true)
-            .open(path.join(LOCK))
-            .map_err(failed("locked"))?;
+        let lock = open_lock(&path.join(LOCK)).map_err(failed("locked"))?;
         let lock = lock_directory(&path, lock, File::try_lock)?;
         if let Some(parent) = path.parent() {
             // The parent of a single-component path is the current directory.
@@ -193,6 +188,25 @@ impl Folder {
     }
 }
 
+/// Opens or creates the lock file, which is never written.
+fn open_lock(path: &Path) -> io::Result<File> {
+    // A link must stay, because another process may hold the lock of its target.
+    if path.is_symlink() && !path.exists() {
+        let why = format!("`{LOCK}` is a symbolic link to a missing file; remove it");
+        return Err(io::Error::other(why));
+    }
+    let mut options = File::options();
+    options.create(true).truncate(false).write(true).open(path)
+}
+
+/// Removes a symbolic link, if the path is one, so that a new file of that name leaves the link's target unchanged.
+pub(super) fn remove_link(path: &Path) -> io::Result<()> {
+    if path.is_symlink() {
+        fs::remove_file(path)?;
+    }
+    Ok(())
+}
+
 fn lock_directory(path: &Path, file: File, try_lock: TryLock) -> Result<LockedFile, StoreError> {
     let directory = path.display().to_string();
     LockedFile::new(file, try_lock).map_err(|error| match error {
@@ -224,7 +238,9 @@ impl Directory for Folder {
 
     fn create(&mut self, file: &str, content: &[u8]) -> io::Result<()> {
         self.open.remove(file);
-        File::create(self.path.join(file))?;
+        let path = self.path.join(file);
+        remove_link(&path)?;
+        File::create(path)?;
         self.append(file, content)
     }
 

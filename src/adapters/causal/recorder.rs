@@ -9,7 +9,7 @@
 //! that time. The step is appended when the operation is done, before its result is revealed.
 
 use std::collections::BTreeMap;
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
 use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
@@ -19,6 +19,7 @@ use concord_systems::replay::Answer;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::directory::remove_link;
 use super::error::StoreError;
 use crate::lines::after_last_line;
 
@@ -112,7 +113,7 @@ impl Recorder {
             node: settings.group.name(settings.me).to_string(),
             path: path.to_owned(),
             trace: open(path).map_err(failed)?,
-            intent: open(&beside(path)).map_err(failed)?,
+            intent: open_intent(&beside(path)).map_err(failed)?,
             len: 0,
             running: None,
         };
@@ -473,6 +474,14 @@ fn open(path: &Path) -> io::Result<File> {
     let mut options = File::options();
     options.read(true).write(true).create(true).truncate(false);
     options.open(path)
+}
+
+/// Opens the intent file. It follows a symbolic link only to an intent, which the recovery needs.
+fn open_intent(path: &Path) -> io::Result<File> {
+    if !path.is_file() || read_intent(&fs::read(path)?).is_none() {
+        remove_link(path)?;
+    }
+    open(path)
 }
 
 fn read_intent(file: &[u8]) -> Option<Intent> {

@@ -12,6 +12,7 @@ use std::path::{self, Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
 use clap::{Args, ValueEnum};
+use concord_checker::folder::refuse_link;
 use concord_cli::internal::quote;
 use concord_cli::{Console, exit};
 
@@ -82,7 +83,7 @@ impl Init {
         if self.ci {
             files.push(workflow::for_starter(&starter, &folder, &source, console)?);
         }
-        write_new(&files, console)?;
+        write_new(&files, &self.directory, console)?;
         self.print_commands(program, &starter, console)?;
         Ok(exit::HOLDS)
     }
@@ -131,14 +132,22 @@ fn resolved(folder: &Path) -> Result<PathBuf> {
     Ok(folder)
 }
 
-/// Writes files, unless one of them exists.
-fn write_new(files: &[(PathBuf, String)], console: &mut Console<'_>) -> Result<()> {
+/// Writes files, unless one of them exists or has a symbolic link as a folder. The user has named `directory`, so that
+/// path may have links.
+fn write_new(
+    files: &[(PathBuf, String)],
+    directory: &Path,
+    console: &mut Console<'_>,
+) -> Result<()> {
     for (path, _) in files {
         ensure!(
             path.symlink_metadata().is_err(),
             "{} exists, so nothing was written; name a new folder, and copy what you need from it",
             path.display()
         );
+        for folder in path.ancestors().take_while(|it| *it != directory) {
+            refuse_link(folder).context("nothing was written")?;
+        }
     }
     for (path, text) in files {
         let write = || {

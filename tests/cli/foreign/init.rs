@@ -29,6 +29,23 @@ impl Project {
     }
 }
 
+#[cfg(unix)]
+#[test]
+fn init_follows_only_the_link_that_the_user_names() {
+    for name in ["a/src", ".github", ".github/workflows"] {
+        let project = Project::new("");
+        project.write(".git/HEAD", "");
+        let outside = tempfile::tempdir().unwrap();
+        let link = project.0.path().join(name);
+        fs::create_dir_all(link.parent().unwrap()).unwrap();
+        std::os::unix::fs::symlink(&outside, link).unwrap();
+        project.init("rust --ci a", 2, &["is a symbolic link"]);
+        assert!(!project.has("a/Cargo.toml"), "{name}");
+        assert_eq!(fs::read_dir(&outside).unwrap().count(), 0, "{name}");
+        project.init(&format!("python {name}"), 0, &["wrote"]);
+    }
+}
+
 #[test]
 fn init_overwrites_nothing() {
     let project = Project::new("");

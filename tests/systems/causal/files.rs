@@ -671,3 +671,37 @@ fn a_step_returns_its_answer_even_if_writes_follow_it() {
     let answer = node.step(flush).expect("no write fails");
     assert!(matches!(answer, Output::Flushed(Ok(_))), "{answer:?}");
 }
+
+#[cfg(unix)]
+#[test]
+fn new_files_are_not_written_through_links() -> Result<(), Box<dyn std::error::Error>> {
+    use std::os::unix::fs::symlink;
+
+    let home = tempfile::tempdir()?;
+    let path = |name: &str| home.path().join(name);
+    fs::create_dir(path("node"))?;
+    symlink(path("missing"), path("node/lock"))?;
+    assert!(Folder::open(path("node")).is_err() && !path("missing").exists());
+    fs::remove_file(path("node/lock"))?;
+
+    fs::write(path("notes"), "keep")?;
+    symlink(path("notes"), path("node/new"))?;
+    Folder::open(path("node"))?.create("new", b"text")?;
+    symlink(path("notes"), path("trace.intent"))?;
+    Durable::open(Sim::default(), settings("a"), Some(&path("trace")))?.step(create("M", "t1"))?;
+    assert_eq!(fs::read_to_string(path("notes"))?, "keep");
+    Ok(())
+}
+
+#[cfg(unix)]
+#[test]
+fn log_that_was_moved_behind_a_link_still_grows() -> Result<(), Box<dyn std::error::Error>> {
+    let home = tempfile::tempdir()?;
+    let moved = home.path().join("moved");
+    let mut folder = Folder::open(home.path().join("node"))?;
+    fs::write(&moved, "a")?;
+    std::os::unix::fs::symlink(&moved, folder.path().join("log"))?;
+    folder.append("log", b"b")?;
+    assert_eq!(fs::read_to_string(moved)?, "ab");
+    Ok(())
+}
