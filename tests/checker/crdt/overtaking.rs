@@ -191,3 +191,27 @@ fn walks_overtake_operations_beyond_the_bounds_of_the_search() {
         "{simulated}"
     );
 }
+
+#[test]
+fn warning_names_a_command_that_finds_a_counterexample() {
+    for (recounts_from, subcommand, flags) in [
+        (2, "check", "counter"),
+        (4, "simulate", "counter --walks 100"),
+    ] {
+        let check = || {
+            counter(recounts_from)
+                .merges(1, Counter::state)
+                .walk_operations(12)
+        };
+        let report = check().walks(100).run();
+        let warning = &report.warnings()[0];
+        assert!(warning.contains("`duplicates(1)`"), "{warning}");
+        let prefix = format!("{subcommand} --bound overtaken=1");
+        let command = warning
+            .split('`')
+            .find(|part| part.starts_with(&prefix))
+            .expect(warning);
+        let (code, text) = command_for("counter", check(), &format!("{command} {flags}"));
+        assert_eq!(code, 1, "{command}\n{text}");
+    }
+}

@@ -201,7 +201,11 @@ impl Probed {
         self.is_interrupted = findings.stop == Some(Stop::Interrupt);
         if let Some(found) = found {
             let steps = Vec::from_iter(found.steps.iter().map(|step| &*step.text));
-            self.warning = Some((probe.warning)(&found.property, &steps.join(", ")));
+            self.warning = Some((probe.warning)(
+                &found.property,
+                &steps.join(", "),
+                &found.bounds,
+            ));
         } else if let Some(why) = findings.failure() {
             self.warning = Some(format!("the check fails with 1 {}: {why}", probe.step));
         }

@@ -1,5 +1,7 @@
 //! The parts of a check that go beyond the model's own bounds.
 
+use serde_json::{Map, Value};
+
 /// The default extent of a strict check, in units that do not depend on the machine. Each amount takes an optimized
 /// build about as long as its stage has in a check that counts time.
 #[derive(Clone, Copy)]
@@ -45,6 +47,6 @@ pub struct Probe {
     pub restriction: &'static str,
     /// Whether the executions so far show that such a step may be possible.
     pub is_relevant: bool,
-    /// Returns the warning for a property and the steps that violate it.
-    pub warning: fn(&str, &str) -> String,
+    /// Returns the warning for a property, the steps that violate it, and their bounds.
+    pub warning: fn(&str, &str, &Map<String, Value>) -> String,
 }
