@@ -118,6 +118,22 @@ impl Diagnostics {
 }
 
 impl checker::Diagnostics for Diagnostics {
+    fn export_facts(&self) -> String {
+        let activity = self.table.activity();
+        json!([activity, self.table.memo().timer_coverage]).to_string()
+    }
+
+    fn import_facts(&self, facts: &str) {
+        let (activity, timers) = serde_json::from_str(facts).unwrap_or_else(|error| {
+            checker::abort_check(format_args!(
+                "invalid facts of a checkpoint or a process: {error}"
+            ))
+        });
+        let mut memo = self.table.memo();
+        memo.activity.merge(&activity);
+        memo.timer_coverage.merge(&timers);
+    }
+
     fn trace(&self, replay: &dyn Fn()) {
         let steps = Table::trace(replay);
         let mut audits = self.audits.lock().unwrap_or_else(PoisonError::into_inner);

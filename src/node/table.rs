@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use concord_checker::checker::abort_check;
 use concord_checker::cluster::letter;
+use concord_checker::simulator::Activity;
 use foldhash::HashMap;
 use foldhash::fast::RandomState;
 use indexmap::IndexMap;
@@ -17,6 +18,7 @@ use serde::{Serialize, Serializer};
 use crate::executor::{Driver, Evaluation, Executor, Runtime};
 use crate::json::{Json, excerpt, stable_hash};
 use crate::step::{Answer, Event, Input, MAX_CHOICES, Status};
+use crate::timer_coverage::TimerCoverage;
 use crate::{Error, Node};
 
 /// The maximum number of inputs in an error message.
@@ -70,6 +72,11 @@ pub(crate) struct Memo {
     pub(crate) reactions: IndexMap<Step, Arc<Reaction>, RandomState>,
     /// The memoized evaluations of predicates: the explanation of a violation, or `None` if the predicate holds.
     pub(crate) evaluations: IndexMap<Evaluation, Option<String>, RandomState>,
+    /// The facts of the first `recorded_reactions` reactions, and those of other processes.
+    pub(crate) activity: Activity,
+    pub(crate) recorded_reactions: usize,
+    /// The timers of the searched model, which checkpoints and other processes get with the facts.
+    pub(crate) timer_coverage: Arc<TimerCoverage>,
 }
 
 impl Table {
@@ -83,6 +90,9 @@ impl Table {
             states: HashMap::default(),
             reactions: IndexMap::default(),
             evaluations: IndexMap::default(),
+            activity: Activity::default(),
+            recorded_reactions: 0,
+            timer_coverage: Arc::default(),
         })))
     }
 

@@ -3,16 +3,18 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use serde::{Deserialize, Serialize};
+
 use crate::Scenario;
 use crate::json::excerpt;
 use crate::scenario::stem;
 use crate::step::Timer;
 
 /// The timers in the transitions of a search so far.
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub(crate) struct TimerCoverage(Mutex<Timers>);
 
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 struct Timers {
     /// The timers that were set and allowed to fire, by the stem of their names.
     usage: BTreeMap<String, Usage>,
@@ -20,7 +22,7 @@ struct Timers {
     has_stopped_time: bool,
 }
 
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 struct Usage {
     has_duration: bool,
     has_fired: bool,
@@ -53,6 +55,17 @@ impl TimerCoverage {
             .has_fired = true;
     }
 
+    /// Adds the timers of another process of the search.
+    pub(crate) fn merge(&self, other: &TimerCoverage) {
+        let (mut timers, other) = (self.timers(), other.timers());
+        timers.has_stopped_time |= other.has_stopped_time;
+        for (name, theirs) in &other.usage {
+            let usage = timers.usage.entry(name.clone()).or_default();
+            usage.has_duration |= theirs.has_duration;
+            usage.has_fired |= theirs.has_fired;
+        }
+    }
+
     /// Returns a warning for each timer that a bound has kept from firing.
     pub(crate) fn warnings(&self, scenario: &Scenario) -> Vec<String> {
         let timers = self.timers();
@@ -72,5 +85,24 @@ impl TimerCoverage {
             ));
         }
         warnings
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn timer_that_fires_in_another_process_gives_no_warning() {
+        let [own, waiting, fired] = <[TimerCoverage; 3]>::default();
+        waiting
+            .timers()
+            .usage
+            .insert("flush".to_owned(), Usage::default());
+        fired.fire(&Some("flush".to_owned()));
+        for (other, warnings) in [(&waiting, 1), (&fired, 0), (&waiting, 0)] {
+            own.merge(other);
+            assert_eq!(own.warnings(&Scenario::without_faults()).len(), warnings);
+        }
     }
 }

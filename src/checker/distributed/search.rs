@@ -229,6 +229,10 @@ impl Search<'_> {
         if self.explored.complete {
             self.agree_on_signature(Some(self.setting.clock))?;
         }
+        // Each process has taken only some of the steps, but all must report the same warnings.
+        for facts in self.process.gather(&self.setting.notes.export_facts())? {
+            self.setting.notes.import_facts(facts);
+        }
         expanded.map_err(EarlyExit::Limit)
     }
 
@@ -569,7 +573,7 @@ impl Search<'_> {
         }
         let signature = self.agree_on_signature(None)?;
         let instances = self.instances.iter().cloned().collect();
-        let notes = self.setting.notes.lock().clone();
+        let notes = self.setting.notes;
         let standing = SavedProgress::of(&self.explored, instances, self.sums, signature, notes);
         let save =
             |store: &mut Store<'_>| store.written().and_then(|()| store.save(standing)).err();

@@ -33,6 +33,14 @@ pub trait Diagnostics: Send + Sync {
 
     /// Returns a hint if a running search has become large and seems endless.
     fn early_growth(&self, bounds: &Bounds, progress: &Progress) -> Option<String>;
+
+    /// Serializes the facts about the steps so far from which warnings follow, for a checkpoint or another process.
+    fn export_facts(&self) -> String {
+        String::new()
+    }
+
+    /// Adds the facts that an earlier or another process of the search has exported.
+    fn import_facts(&self, _facts: &str) {}
 }
 
 /// The coverage of a passed audit.

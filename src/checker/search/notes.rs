@@ -1,9 +1,11 @@
-//! The names of a model's action kinds, collected during a search.
+//! The names of a model's action kinds and the facts about its steps, collected during a search.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde::{Deserialize, Serialize};
+
+use crate::diagnostics::Diagnostics;
 
 /// The name of an action kind whose actions have different names.
 pub(crate) const UNNAMED: &str = "action";
@@ -32,12 +34,31 @@ impl Notes {
 }
 
 /// The collected model metadata, shared by all threads of a search.
-#[derive(Default)]
-pub struct SharedNotes(Mutex<Notes>);
+pub struct SharedNotes {
+    notes: Mutex<Notes>,
+    diagnostics: Option<Arc<dyn Diagnostics>>,
+}
 
 impl SharedNotes {
+    pub(crate) fn new(diagnostics: Option<Arc<dyn Diagnostics>>) -> Self {
+        let notes = Mutex::default();
+        SharedNotes { notes, diagnostics }
+    }
+
+    /// Returns the [facts](Diagnostics::export_facts) of the model, if it records any.
+    pub fn export_facts(&self) -> Option<String> {
+        Some(self.diagnostics.as_ref()?.export_facts())
+    }
+
+    /// Adds the facts of an earlier or another process.
+    pub fn import_facts(&self, facts: Option<String>) {
+        if let (Some(diagnostics), Some(facts)) = (&self.diagnostics, facts) {
+            diagnostics.import_facts(&facts);
+        }
+    }
+
     /// Locks the notes.
     pub fn lock(&self) -> MutexGuard<'_, Notes> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.notes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

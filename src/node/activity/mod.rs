@@ -6,6 +6,7 @@ pub(crate) mod replies;
 mod vocabulary;
 
 use std::iter::successors;
+use std::mem::replace;
 
 use concord_checker::simulator::{Activity, Fact};
 use strsim::osa_distance;
@@ -84,18 +85,21 @@ pub(crate) fn record_reply(activity: &mut Activity, call: &Json, reply: &Json, i
 }
 
 impl Table {
-    /// Returns the facts of all memoized steps.
+    /// Returns the facts of all memoized steps, including those of the other processes of a search.
     pub fn activity(&self) -> Activity {
-        let mut activity = Activity::default();
-        for (step, reaction) in &self.memo().reactions {
+        let memo = &mut *self.memo();
+        let activity = &mut memo.activity;
+        // Every save of a checkpoint asks, so each step is read only once.
+        let first = replace(&mut memo.recorded_reactions, memo.reactions.len());
+        for (step, reaction) in &memo.reactions[first..] {
             let Some(after) = &reaction.after else {
                 continue;
             };
             let answer = &reaction.answer;
-            record_step(&mut activity, &step.input.event, answer);
-            record_timers(&mut activity, &after.timers);
+            record_step(activity, &step.input.event, answer);
+            record_timers(activity, &after.timers);
             let before = step.before.as_ref().unwrap_or(after);
-            record_view(&mut activity, before.view.as_ref(), after.view.as_ref());
+            record_view(activity, before.view.as_ref(), after.view.as_ref());
             if before.durable != after.durable {
                 activity.add(Fact::Changed);
             }
@@ -103,7 +107,7 @@ impl Table {
             let is_pure =
                 is_call && before == after && answer.output_count() <= 1 && answer.sends.is_empty();
             if let (None, Event::Call { body, .. }) = (&answer.replies, &step.input.event) {
-                record_reply(&mut activity, body, &Json::new(()), is_pure);
+                record_reply(activity, body, &Json::new(()), is_pure);
             }
             for (id, reply) in answer.replies.iter().flatten() {
                 let Some(call) = find_call(step, *id) else {
@@ -113,14 +117,14 @@ impl Table {
                     }
                     continue;
                 };
-                record_reply(&mut activity, call, reply, is_pure);
+                record_reply(activity, call, reply, is_pure);
                 // The view may omit the data that the call has changed.
                 if is_call && before != after && after.is_identified() && !is_failure(reply) {
                     activity.add(Fact::Changed);
                 }
             }
         }
-        activity
+        activity.clone()
     }
 }
 

@@ -106,7 +106,9 @@ pub fn check(table: &Arc<Table>, scenario: &Scenario, features: &Features) -> Ch
     let is_explicit = scenario.clock_drift.is_some();
     let drift = |model: &Model| model.protocol.scenario.timing().drift_ppm;
     let unmerged = |model: &Model| u64::from(!model.protocol.merges);
-    check_of(model(table, scenario, features), features)
+    let mut model = model(table, scenario, features);
+    model.protocol.timer_coverage = Arc::clone(&table.memo().timer_coverage);
+    check_of(model, features)
         // Another node's random choice disables these for a moment.
         .strongly_fair(|action| matches!(action, ActionOf::Start { .. } | ActionOf::Heal { .. }))
         .parameter_fn(CLOCK_DRIFT, drift, move |model, ppm| {

@@ -1,7 +1,9 @@
 //! Every method warns of a pass that has exercised nothing, and of no harmless program that resembles one.
 
+use std::thread;
 use std::time::Duration;
 
+use concord_checker::checker::{Disk, Process};
 use concord_checker::{Check, Checked, Verdict, model};
 use concord_node::{
     Connection, ConnectionEvent, Context, Method, Model, Node, Nodes, Scenario, Walks,
@@ -296,5 +298,46 @@ fn timer_that_stops_sending_or_is_bounded_satisfies_quiesces_in_walks() {
         let checked = strict(scenario(&format!("{QUIESCES}\n{bound}")), script).simulate(walks());
         assert_warning(&checked, None);
         assert_eq!(checked.checked_by("quiesces"), ["simulation"]);
+    }
+}
+
+/// Returns a check whose states do not show whether its update succeeds. Two of them stand for processes that have taken
+/// different steps, which otherwise needs more than the 10,000 states that every process recomputes.
+fn updates(succeeds: bool) -> Check<Model> {
+    fn replies<const OK: bool>(_: &mut u32, input: Input, context: &mut Context<Scripted>) {
+        if let Input::Call(id, _) = input {
+            context.reply(id, json!({ "ok": OK }));
+        }
+    }
+    let script = if succeeds {
+        replies::<true>
+    } else {
+        replies::<false>
+    };
+    strict(scenario("nodes = 1\ncalls = 1"), script)
+}
+
+#[test]
+fn resumed_search_counts_an_update_of_an_earlier_process() {
+    for (first_succeeds, warning) in [(true, None), (false, NO_UPDATE)] {
+        let folder = tempfile::tempdir().unwrap();
+        for succeeds in [first_succeeds, false, false] {
+            let checked = updates(succeeds).run_on_disk(&Disk::checkpoint(folder.path()));
+            assert_warning(&checked.unwrap(), warning);
+        }
+    }
+}
+
+#[test]
+fn distributed_search_counts_an_update_of_another_process() {
+    for (successes, warning) in [([false, true], None), ([false, false], NO_UPDATE)] {
+        thread::scope(|scope| {
+            for (process, succeeds) in Process::workers(2).into_iter().zip(successes) {
+                scope.spawn(move || {
+                    let checked = updates(succeeds).run_distributed(&process);
+                    assert_warning(&checked.unwrap(), warning);
+                });
+            }
+        });
     }
 }

@@ -276,9 +276,9 @@ impl LiveExecution {
                 &reading,
                 &member.knowledge,
             );
-            self.log.activity.add(Fact::Specified(name));
+            self.log.activity.add(Fact::Specified(name.into()));
             if result == Ok(true) {
-                self.log.activity.add(Fact::Constrained(name));
+                self.log.activity.add(Fact::Constrained(name.into()));
             }
             if let Err(why) = result {
                 let value = format!("{:?}", reading.value);

@@ -232,8 +232,9 @@ impl Simulator for LiveSimulator {
                 .iter()
                 .map(|specification| specification.name);
             names
-                .filter(|name| {
-                    activity.has(&Fact::Specified(name)) && !activity.has(&Fact::Constrained(name))
+                .filter(|&name| {
+                    activity.has(&Fact::Specified(name.into()))
+                        && !activity.has(&Fact::Constrained(name.into()))
                 })
                 .map(super::coverage::unconstrained)
                 .collect()

@@ -50,6 +50,8 @@ pub struct SavedProgress {
     #[serde(rename = "notes")]
     cut: u64,
     kinds: BTreeMap<u16, String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    facts: Option<String>,
 }
 
 /// Checksums over state fingerprints, which verify that recomputed states equal the ones originally found.
@@ -79,7 +81,7 @@ impl SavedProgress {
         instances: Vec<Option<Instance>>,
         sums: Sums,
         signature: Signature,
-        notes: Notes,
+        notes: &SharedNotes,
     ) -> Self {
         SavedProgress {
             actions: explored.actions.clone(),
@@ -88,13 +90,15 @@ impl SavedProgress {
             sums,
             signature,
             cut: explored.cut,
-            kinds: notes.kinds,
+            facts: notes.export_facts(),
+            kinds: notes.lock().kinds.clone(),
         }
     }
 
     /// Copies the saved counts and findings into a resumed search.
     pub fn restore(self, explored: &mut Explored, notes: &SharedNotes) {
         notes.lock().merge(&Notes { kinds: self.kinds });
+        notes.import_facts(self.facts);
         explored.cut = self.cut;
         explored.transitions = self.actions.iter().sum();
         explored.actions = self.actions;
@@ -233,6 +237,7 @@ mod tests {
                 sums: Sums::default(),
                 signature: Signature::default(),
                 cut: 0,
+                facts: None,
                 kinds: [(1, "send".to_owned())].into(),
             },
             saves: 1,

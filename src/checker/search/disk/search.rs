@@ -287,7 +287,7 @@ impl Search<'_> {
             self.signer
                 .sign(&self.explored, None)
                 .map_err(EarlyExit::Limit)?,
-            self.setting.notes.lock().clone(),
+            self.setting.notes,
         ))?;
         self.saved = Some(Instant::now());
         Ok(())

@@ -169,6 +169,7 @@ impl<'a> Description<'a> {
         Description {
             has_liveness: compiled.has_liveness() || !skipped_goals.is_empty(),
             skipped_goals,
+            notes: SharedNotes::new(schema.diagnostics.clone()),
             search: Some(Arc::clone(&model).into_search()),
             model,
             options,
@@ -177,7 +178,6 @@ impl<'a> Description<'a> {
             premises,
             guard,
             kinds,
-            notes: SharedNotes::default(),
             states: Identifier::new(options.hashing, options.is_exact, options.is_shared),
             rows: Identifier::new(options.hashing, options.is_exact, options.is_shared),
             keys: Identifier::new(Hashing::default(), true, options.is_shared),

@@ -1,7 +1,11 @@
 //! The attempts and the successes of a system, which show whether a pass is empty.
 
+use std::borrow::Cow;
+
+use serde::{Deserialize, Serialize};
+
 /// Something that has happened in at least one execution. A call is identified by the name of its operation.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Fact {
     /// A call that may be an update was made.
     Called(String),
@@ -18,9 +22,9 @@ pub enum Fact {
     /// Two replicas were compared after an exchange.
     Compared,
     /// The specification with this name was asked about a value.
-    Specified(&'static str),
+    Specified(Cow<'static, str>),
     /// That specification could have refused a value.
-    Constrained(&'static str),
+    Constrained(Cow<'static, str>),
     /// A node has tried to open a connection.
     Connecting,
     /// A node has accepted a connection.
@@ -32,7 +36,7 @@ pub enum Fact {
 }
 
 /// A small set of facts, in the order of their discovery.
-#[derive(Clone, Default)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Activity(Vec<Fact>);
 
 impl Activity {
