@@ -52,7 +52,7 @@ pub use concord_search::diagnostics::{AuditReport, Diagnosis, Diagnostics};
 pub use concord_search::digest::digest;
 pub use concord_search::disk::Disk;
 #[doc(hidden)]
-pub use concord_search::drops::{DropGuard, GuardedCache};
+pub use concord_search::drops::{DropGuard, GuardedCache, is_fatal_drop};
 pub use concord_search::error::SearchError;
 pub use concord_search::invalid::abort_check;
 pub use concord_search::limits::{Limits, Notice, Observer, Progress, Stop};

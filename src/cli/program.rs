@@ -2,14 +2,16 @@
 
 use std::env::consts::EXE_SUFFIX;
 use std::ffi::OsString;
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::io::{self, Write as _};
+use std::panic::{self, AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::process;
+use std::sync::{Arc, Once};
 
 use clap::builder::Styles;
 use clap::{Command, FromArgMatches};
 use concord_checker::check::Named;
-use concord_checker::checker::SearchError;
+use concord_checker::checker::{SearchError, is_fatal_drop};
 use concord_checker::registry::System;
 
 use crate::check::{junit, resume};
@@ -78,6 +80,9 @@ pub fn execute<C: FromArgMatches>(
     if let Some(file) = &junit {
         junit::begin_early(file);
     }
+    if console.owns_process && !registry.named.is_empty() {
+        report_fatal_drops(junit.clone());
+    }
     // After a panic, only the streams are used, to report it.
     let result = catch_unwind(AssertUnwindSafe(|| {
         check_names(registry.named.iter().map(|model| model as _))?;
@@ -105,6 +110,27 @@ pub fn execute<C: FromArgMatches>(
         junit::finish(file, code, message.as_deref());
     }
     code
+}
+
+/// Turns the abort after a destructor's panic during unwinding into an error. No guard can prevent it within a user's
+/// handler or state, and only a panic hook still runs.
+fn report_fatal_drops(junit: Option<PathBuf>) {
+    const MESSAGE: &str = "a destructor panicked during another panic\n  a check drops values in any state, so `Drop` must not panic";
+    static EXIT: Once = Once::new();
+    let previous = panic::take_hook();
+    panic::set_hook(Box::new(move |panic| {
+        if is_fatal_drop(panic) {
+            // Other threads that fail wait here, so that they cannot cut the report short.
+            EXIT.call_once(|| {
+                let _ = writeln!(io::stderr(), "error: {MESSAGE}");
+                if let Some(file) = &junit {
+                    junit::finish(file, exit::USAGE, Some(MESSAGE));
+                }
+                process::exit(exit::USAGE.into());
+            });
+        }
+        previous(panic);
+    }));
 }
 
 /// Returns the subcommand and its JUnit file. Otherwise prints the help or the error, and returns the exit code.

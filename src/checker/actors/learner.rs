@@ -150,8 +150,7 @@ impl<A: SearchableActor, C, H: SearchableHistory> ActorLearner<'_, A, C, H> {
             action,
             parts.is_ordered(),
         )?;
-        let sent = reaction.sent.into_iter();
-        let sent: Rc<[u32]> = sent.map(|it| parts.envelopes.intern(it)).collect();
+        let (next, sent) = parts.intern_reaction(actor, reaction);
         let sent_to = |part| {
             sent.iter()
                 .copied()
@@ -159,10 +158,6 @@ impl<A: SearchableActor, C, H: SearchableHistory> ActorLearner<'_, A, C, H> {
                 .collect::<Vec<_>>()
         };
         let inboxes = Vec::from_iter((0..=parts.actors()).map(sent_to));
-        let next = Node {
-            state: parts.states[actor].intern(reaction.state),
-            runtime: parts.runtimes[actor].intern(reaction.runtime),
-        };
         let mut changes = vec![(
             actor as u8,
             NewValue::Value(parts.node(actor, next, machine)),

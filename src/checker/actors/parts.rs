@@ -5,12 +5,14 @@
 
 use std::any::Any;
 use std::hash::Hash;
+use std::rc::Rc;
 use std::sync::Arc;
 
+use concord_search::drops::{DropGuard, try_drop};
 use concord_search::memo::{Contents, Decoder, Interner, Machine};
 use stateright::actor::{ActorModelState, Envelope, Network};
 
-use super::reaction::{RuntimeOf, runtime_of};
+use super::reaction::{Reaction, RuntimeOf, runtime_of};
 use super::scratch::Scratch;
 use super::{SearchableActor, SearchableHistory};
 
@@ -92,6 +94,33 @@ impl<A: SearchableActor, H: SearchableHistory> Parts<A, H> {
         let (number, is_new) = self.nodes[part].insert(node);
         machine.tables.classes[part].extend(is_new.then_some(node.state));
         number
+    }
+
+    /// Interns the result of a handler, and returns the actor's local state and the ids of the sent envelopes.
+    pub(super) fn intern_reaction(
+        &mut self,
+        actor: usize,
+        reaction: Reaction<A>,
+    ) -> (Node, Rc<[u32]>) {
+        // All values are guarded or interned before the destructor of any is tried.
+        let mut envelopes = DropGuard::new(reaction.sent.into_iter());
+        let (state, is_new_state) = self.states[actor].insert(reaction.state);
+        let (runtime, is_new_runtime) = self.runtimes[actor].insert(reaction.runtime);
+        if is_new_state {
+            try_drop::<A::State>(&self.states[actor][state]);
+        }
+        if is_new_runtime {
+            try_drop(&self.runtimes[actor][runtime]);
+        }
+        let mut sent = Vec::new();
+        for envelope in &mut *envelopes {
+            let (number, is_new) = self.envelopes.insert(envelope);
+            if is_new {
+                try_drop(&self.envelopes[number]);
+            }
+            sent.push(number);
+        }
+        (Node { state, runtime }, sent.into())
     }
 
     /// Inserts the `sent` envelopes into an inbox in sorted order, and returns the id of the resulting inbox.

@@ -7,7 +7,7 @@ use std::fmt::{self, Debug};
 use std::hash::{Hash, Hasher};
 use std::mem::{forget, needs_drop, take};
 use std::ops::{Deref, DerefMut};
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::{AssertUnwindSafe, PanicHookInfo, catch_unwind};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
@@ -44,6 +44,24 @@ fn release<S: Default>(slot: &mut S, clear: impl FnOnce(&mut S)) {
         forget(take(slot));
         report(panic);
     }
+}
+
+/// Drops a copy of a new value on its own. If its destructor panics, the check thus ends before any state has two such
+/// values, which no guard could drop.
+pub fn try_drop<T: Clone>(value: &T) {
+    #[inline(never)]
+    fn guard(drop_copy: &dyn Fn()) {
+        catch_unwind(AssertUnwindSafe(drop_copy)).unwrap_or_else(report);
+    }
+    if const { needs_drop::<T>() } {
+        guard(&|| drop(value.clone()));
+    }
+}
+
+/// Returns whether Rust aborts the process after this panic, because a destructor has panicked during unwinding.
+pub fn is_fatal_drop(panic: &PanicHookInfo<'_>) -> bool {
+    // `PanicHookInfo::can_unwind` is unstable.
+    panic.payload_as_str() == Some("panic in a destructor during cleanup")
 }
 
 #[cold]

@@ -4,6 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::Once;
 
+use super::drops::is_fatal_drop;
 use super::invalid::{panic_message, refusal};
 
 thread_local! {
@@ -36,9 +37,11 @@ fn install_hook() {
     static INSTALLED: Once = Once::new();
     INSTALLED.call_once(|| {
         let previous = panic::take_hook();
-        panic::set_hook(Box::new(move |info| match IS_CATCHING.get() {
-            true => LOCATION.set(info.location().map(|location| format!(" (at {location})"))),
-            false => previous(info),
+        panic::set_hook(Box::new(move |info| {
+            match IS_CATCHING.get() && !is_fatal_drop(info) {
+                true => LOCATION.set(info.location().map(|location| format!(" (at {location})"))),
+                false => previous(info),
+            }
         }));
     });
 }

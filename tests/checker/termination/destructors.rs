@@ -1,16 +1,26 @@
 //! A panic in a destructor of the checked code fails the check, and a destructor that does not panic changes nothing.
 
-use concord_checker::Check;
+use std::borrow::Cow;
+use std::process::Command;
+use std::{env, fs};
+
 use concord_checker::checker::{Disk, Walks};
+use concord_checker::cluster::{ClientProgram, ClusterBounds, Outbox, Replica, replicas};
 use concord_checker::crdt::{Convergence, Replicated};
+use concord_checker::processes::{Part, Parts, Processes};
+use concord_checker::{Check, model};
+use concord_cli::command_with;
+use concord_cli::internal::with_process_console;
 use concord_node::{Context, Node, Nodes, Scenario};
+use serde::{Deserialize, Serialize};
 use stateright::Model;
+use stateright::actor::{Actor, ActorModel, Id, Out};
 
 const MESSAGE: &str = "dropped before a flush";
 const SEED: u64 = 1;
 
 /// A number whose destructor may insist that it is zero.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Buffer {
     pending: u32,
     insists: bool,
@@ -192,4 +202,134 @@ fn panicking_destructor_of_a_node_is_reported() {
             culprit.assert_reported(&nodes().simulate(Walks::new(SEED, 4, 20)).to_string());
         }
     }
+}
+
+impl Actor for Culprit {
+    type Msg = Buffer;
+    type State = Buffer;
+    type Timer = ();
+    type Storage = Buffer;
+    type Random = ();
+
+    fn on_start(&self, id: Id, _: &Option<Buffer>, out: &mut Out<Self>) -> Buffer {
+        out.send(id, self.buffer(Culprit::Message, 0));
+        self.buffer(Culprit::State, 0)
+    }
+
+    fn on_msg(&self, _: Id, state: &mut Cow<'_, Buffer>, _: Id, _: Buffer, out: &mut Out<Self>) {
+        if state.pending == 0 {
+            state.to_mut().pending = 1;
+            out.save(self.buffer(Culprit::Value, 1));
+            for peer in [0, 0, 1] {
+                out.send(Id::from(peer), self.buffer(Culprit::Message, 1));
+            }
+        }
+    }
+}
+
+#[test]
+fn panicking_destructor_of_a_memoized_actor_is_reported() {
+    use Culprit::{Message, Nothing, State, Value};
+    for culprit in [Nothing, State, Message, Value] {
+        for threads in [1, 2] {
+            let check = Check::actors(ActorModel::new((), ()).actors([culprit; 2]));
+            let checked = check.always("true", |_, _| true).threads(threads).run();
+            culprit.assert_reported(&checked.to_string());
+        }
+    }
+}
+
+/// Two processes, each of which fills its own buffer and the next one.
+struct Writers(Culprit);
+
+impl Model for Writers {
+    type State = Vec<Part<Buffer>>;
+    type Action = usize;
+
+    fn init_states(&self) -> Vec<Self::State> {
+        vec![vec![Part::new(self.0.buffer(Culprit::State, 0)); 3]]
+    }
+
+    fn actions(&self, state: &Self::State, actions: &mut Vec<usize>) {
+        self.all_actions(state, actions);
+    }
+
+    fn next_state(&self, state: &Self::State, process: usize) -> Option<Self::State> {
+        let mut next = state.clone();
+        next[process].pending = 1;
+        next[process + 1].pending = 1;
+        Some(next)
+    }
+}
+
+impl Processes for Writers {
+    fn processes(&self) -> usize {
+        2
+    }
+
+    fn process_actions(&self, _: &Self::State, process: usize, actions: &mut Vec<usize>) {
+        actions.push(process);
+    }
+
+    fn parts(state: &mut Self::State, parts: &mut Parts<'_>) {
+        parts.add_all(state);
+    }
+}
+
+#[test]
+fn panicking_destructor_of_a_memoized_part_is_reported() {
+    for culprit in [Culprit::Nothing, Culprit::State] {
+        for threads in [1, 2] {
+            let check = Check::new(Writers(culprit)).memoize();
+            let checked = check.always("true", |_, _| true).threads(threads).run();
+            culprit.assert_reported(&checked.to_string());
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
+struct Sender(Buffer);
+
+impl Replica for Sender {
+    type Call = ();
+    type Message = Buffer;
+
+    fn new(_: usize) -> Self {
+        Sender(Culprit::State.buffer(Culprit::State, 0))
+    }
+
+    fn call(&mut self, (): (), outbox: &mut Outbox<Buffer>) {
+        self.0.pending += 1;
+        outbox.broadcast(self.0.clone());
+    }
+
+    fn receive(&mut self, _: usize, _: Buffer, _: &mut Outbox<Buffer>) {}
+}
+
+#[test]
+fn command_reports_a_destructor_that_panics_during_unwinding() {
+    /// The variable that marks the process of the command, and names its report.
+    const JUNIT: &str = "CONCORD_TEST_JUNIT";
+    if let Some(file) = env::var_os(JUNIT) {
+        let cluster = replicas::<Sender>(ClusterBounds {
+            replicas: 2,
+            clients: ClientProgram::of(&[(0, &[()])]),
+            ..ClusterBounds::default()
+        });
+        let models = [model("senders", Check::new(cluster))];
+        let words = ["test".into(), "check".into(), "--junit".into(), file];
+        with_process_console(|console| command_with(models, words, console));
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("junit.xml");
+    let output = Command::new(env::current_exe().unwrap())
+        .args(["destructors::command_reports", "--nocapture"])
+        .env(JUNIT, &file)
+        .output()
+        .unwrap();
+    assert_eq!(output.status.code(), Some(2), "{output:?}");
+    Culprit::State.assert_reported(&String::from_utf8_lossy(&output.stderr));
+    let report = fs::read_to_string(file).unwrap();
+    assert!(report.contains("a destructor panicked"), "{report}");
 }
