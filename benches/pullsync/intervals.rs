@@ -1,8 +1,11 @@
 //! Benchmarks interval sets against sets of other crates, and against upstream's linear scan of a vector. Results are
 //! compared before anything is timed.
 //!
-//! There are two inputs. Scattered: N ranges of length up to 16 that start anywhere below 16 N. Nearly in order, as
-//! synchronization is assumed to add them: consecutive ranges of length 8, shuffled within groups of sixteen.
+//! There are three inputs. Scattered: N ranges of length up to 16 that start anywhere below 16 N. In order: consecutive
+//! ranges of length 8. Nearly in order, as synchronization is assumed to add them: these ranges, shuffled within groups
+//! of sixteen.
+//!
+//! The linear scan does less: it has no start limit, accepts inverted ranges, and overflows at 0 and `u64::MAX`.
 
 use std::hint::black_box;
 use std::ops::RangeInclusive;
@@ -43,11 +46,15 @@ fn scattered(count: usize, seed: u64) -> Vec<Range> {
     (0..count).map(|_| range()).collect()
 }
 
+fn in_order(count: usize) -> Vec<Range> {
+    (0..count as u64)
+        .map(|at| (8 * at + 1, 8 * at + 8))
+        .collect()
+}
+
 fn nearly_in_order(count: usize) -> Vec<Range> {
     let mut random = ChaCha8Rng::seed_from_u64(3);
-    let mut ranges: Vec<Range> = (0..count as u64)
-        .map(|at| (8 * at + 1, 8 * at + 8))
-        .collect();
+    let mut ranges = in_order(count);
     ranges
         .chunks_mut(16)
         .for_each(|group| group.shuffle(&mut random));
@@ -196,9 +203,10 @@ pub(super) fn goals(goals: &mut Goals) {
         additions(goals, count);
         gaps(goals, count);
     }
-    for count in [1_000, MILLION] {
-        additions_in_order(goals, count);
+    for count in [100, 1_000, 10_000, MILLION] {
+        consecutive_additions(goals, "nearly in order", &nearly_in_order(count));
     }
+    consecutive_additions(goals, "in order", &in_order(1_000));
     for count in [1_400, 131_000] {
         merges(goals, count);
     }
@@ -251,8 +259,8 @@ fn additions(goals: &mut Goals, count: usize) {
     }
 }
 
-fn additions_in_order(goals: &mut Goals, count: usize) {
-    let added = &nearly_in_order(count);
+fn consecutive_additions(goals: &mut Goals, order: &str, added: &[Range]) {
+    let count = added.len();
     assert_eq!(Ours::of(added).listed(), [(1, 8 * count as u64)]);
     assert_eq!(Linear::of(added).listed(), [(1, 8 * count as u64)]);
     assert_eq!(RangeSetBlaze::of(added).listed(), [(1, 8 * count as u64)]);
@@ -262,11 +270,11 @@ fn additions_in_order(goals: &mut Goals, count: usize) {
     built::<Linear>(&mut rounds, LINEAR, added);
     built::<RangeSetBlaze<u64>>(&mut rounds, BLAZE, added);
     let group = rounds.measure();
-    let what = format!("{count} additions, nearly in order");
+    let what = format!("{count} additions, {order}");
     let mut record = |least, peer| {
         goals.record("I4", &what, AtLeast(least), [CONCORD, peer], &group);
     };
-    record(0.5, LINEAR);
+    record(0.9, LINEAR);
     record(1.8, BLAZE);
 }
 
@@ -371,6 +379,7 @@ pub(super) fn added(criterion: &mut Criterion) {
         ("1 000 scattered", scattered(1_000, 1)),
         ("20 000 scattered", scattered(20_000, 1)),
         ("1 000 nearly in order", nearly_in_order(1_000)),
+        ("1 000 in order", in_order(1_000)),
     ] {
         let added = &added[..];
         group.throughput(Throughput::Elements(added.len() as u64));

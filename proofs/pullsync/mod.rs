@@ -49,7 +49,7 @@ concord_systems::pullsync_add!(
         { to.saturating_add(1) } => { to.wrapping_add(1) })]
     #[variant(neighbours_stay_apart, "A range is not merged with one that ends just before it.",
         { from.saturating_sub(1) } => { from })]
-    #[variant(search_misses_neighbour, "The binary search, which runs only in long lists, misses an adjacent range.",
+    #[variant(search_misses_neighbour, "The binary search, which the usual addition skips, misses an adjacent range.",
         { range.0 <= number } => { range.0 < number })]
     pub mod addition {
         use concord_prove::prelude::*;

@@ -18,16 +18,49 @@ provable!(
         const NEAR: usize = 8;
 
         /// Adds `from..=to`. O(log n), plus the ranges merged and a shift of the later ones.
-        #[inline]
+        ///
+        /// The usual range is near the end and closes at most one gap. Its cases are inlined, because a call would cost
+        /// half as much again.
+        #[inline(always)]
         pub(super) fn add(ranges: &mut Vec<Range>, from: u64, to: u64) {
-            let (below, above) = (from.saturating_sub(1), to.saturating_add(1));
-            let mut behind = match ranges.len().checked_sub(NEAR) {
-                Some(near) if ranges[near].0 > above => started(&ranges[..near], above),
-                _ => ranges.len(),
-            };
-            while behind > 0 && ranges[behind - 1].0 > above {
-                behind -= 1;
+            let (below, above) = neighbours(from, to);
+            if ranges.len() > NEAR && ranges[ranges.len() - NEAR].0 > above {
+                return add_anywhere(ranges, from, to);
             }
+            // Skip the ranges that lie beyond the new one. Shrinking a slice needs no bounds checks.
+            let mut prefix = &mut ranges[..];
+            while prefix.last().is_some_and(|last| last.0 > above) {
+                let shorter = prefix.len() - 1;
+                prefix = &mut prefix[..shorter];
+            }
+            let behind = prefix.len();
+            match prefix {
+                // The new range touches no other.
+                [] => ranges.insert(0, (from, to)),
+                [.., last] if last.1 < below => ranges.insert(behind, (from, to)),
+                // It touches two, and perhaps more if it starts before both.
+                [.., previous, last] if previous.1 >= below => {
+                    if from < previous.0 {
+                        return add_anywhere(ranges, from, to);
+                    }
+                    previous.1 = last.1.max(to);
+                    // `remove` calls `memmove` even for the last element.
+                    if behind == ranges.len() {
+                        ranges.pop();
+                    } else {
+                        ranges.remove(behind - 1);
+                    }
+                }
+                // It touches one.
+                [.., last] => *last = (last.0.min(from), last.1.max(to)),
+            }
+        }
+
+        /// The general case of `add`: replaces the ranges that touch `from..=to` by their union with it.
+        #[inline(never)]
+        fn add_anywhere(ranges: &mut Vec<Range>, from: u64, to: u64) {
+            let (below, above) = neighbours(from, to);
+            let behind = started(ranges, above);
             let mut first = behind;
             while first > 0 && ranges[first - 1].1 >= below {
                 first -= 1;
@@ -37,6 +70,12 @@ provable!(
             }
             ranges[first] = (ranges[first].0.min(from), ranges[behind - 1].1.max(to));
             ranges.drain(first + 1..behind);
+        }
+
+        /// Returns the numbers just below and just above a range, saturating.
+        #[inline]
+        fn neighbours(from: u64, to: u64) -> (u64, u64) {
+            (from.saturating_sub(1), to.saturating_add(1))
         }
     }
 );

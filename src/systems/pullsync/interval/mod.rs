@@ -79,6 +79,7 @@ impl IntervalSet {
     ///
     /// # Errors
     /// If the range is inverted; the set is unchanged.
+    #[inline]
     pub fn add(&mut self, from: u64, to: u64) -> Result<(), InvalidRange> {
         if from > to {
             return Err(InvalidRange { from, to });
@@ -271,7 +272,7 @@ provable!(
             }
 
             /// Adds a range that is not inverted, ignoring numbers below the start limit.
-            #[inline]
+            #[inline(always)]
             fn insert(&mut self, from: u64, to: u64) {
                 if to < self.start {
                     return;

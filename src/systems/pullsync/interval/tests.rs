@@ -53,6 +53,29 @@ proptest! {
     }
 }
 
+#[test]
+fn every_addition_to_a_short_list_matches_a_bitmap() {
+    const WIDTH: u64 = 7;
+    // Each bit of `later` is a further range. They move the addition across the limit of the linear search.
+    for (base, later) in [(0, 0), (u64::MAX - (WIDTH - 1), 0), (0, 0x555), (0, 0x5555)] {
+        let ranges_of = |bits: u32| {
+            let numbers = |bits: u32| {
+                let ones = (0..32).filter(move |bit| bits >> bit & 1 == 1);
+                ones.map(|bit: u64| base + bit)
+            };
+            Vec::from_iter(numbers(bits & !(bits << 1)).zip(numbers(bits & !(bits >> 1))))
+        };
+        for bits in (0..1 << WIDTH).map(|bits| bits | later << WIDTH) {
+            for (from, to) in (0..WIDTH).flat_map(|to| (0..=to).map(move |from| (from, to))) {
+                let mut ranges = ranges_of(bits);
+                add(&mut ranges, base + from, base + to);
+                let expected = ranges_of(bits | ((2 << to) - (1 << from)));
+                assert_eq!(ranges, expected, "bits {from}..={to} into {bits:#b}");
+            }
+        }
+    }
+}
+
 /// Returns a set of 1,000 single-number ranges, `step` apart.
 fn every(step: u64) -> IntervalSet {
     let mut set = IntervalSet::new(0);
