@@ -16,13 +16,14 @@ use std::time::Duration;
 
 use concord_goals::Bound::AtMost;
 use concord_systems::broadcast::Inbox;
-use criterion::criterion_group;
+use criterion::{BenchmarkGroup, BenchmarkId, criterion_group};
 use crossbeam_queue::ArrayQueue;
 use rustix::time::ClockId;
 use tokio::sync::broadcast;
 
 use peers::{Channel, LockFree, Locked, ParkingLot, Std};
 use support::cpu::CpuTime;
+use support::groups::group;
 use support::pairs::{Pairs, TOGETHER, Threads};
 use support::rounds::{Rounds, timed};
 use support::{Goals, Group};
@@ -33,6 +34,9 @@ type Criterion = criterion::Criterion<CpuTime>;
 type Message = [u64; 3];
 
 const CAPACITY: usize = 128;
+
+/// The number of messages that one thread sends to another in a sample.
+const BURST: u64 = 4_000;
 
 const CONCORD: &str = "concord";
 const STD: &str = "std::sync::Mutex<VecDeque>";
@@ -84,7 +88,7 @@ fn message(number: u64) -> Message {
 criterion_group! {
     name = benches;
     config = criterion::Criterion::default().with_measurement(CpuTime(ClockId::ThreadCPUTime));
-    targets = growth::grown
+    targets = growth::grown, one_thread
 }
 
 fn main() {
@@ -95,7 +99,9 @@ fn main() {
     support::measure("broadcast", |goals| {
         with_room(goals);
         when_full(goals);
-        beside_next(goals);
+        sent_and_received(goals);
+        between_threads(goals, "with overflow", CAPACITY);
+        between_threads(goals, "without overflow", BURST as usize);
         hand_off(goals);
     });
     support::groups::run(benches);
@@ -114,6 +120,11 @@ fn answers<C: Channel>() {
     }
     assert_eq!(channel.try_next(), None);
     assert_eq!(channel.next(), None);
+
+    // A consumer that gets no turn during a burst is credited only with the messages that remain.
+    let starved = C::of(CAPACITY);
+    (0..BURST).for_each(|number| starved.receive(message(number)));
+    assert_eq!(consume_burst(&starved), CAPACITY as u64);
 }
 
 /// Times sending to a channel that has room. Draining it is not timed.
@@ -175,13 +186,39 @@ fn with_room(goals: &mut Goals) {
     );
 }
 
+/// Returns a closure that sends a message to a full channel.
+fn into_full<C: Channel>() -> impl FnMut() {
+    let channel = C::of(CAPACITY);
+    (0..CAPACITY as u64).for_each(|number| channel.receive(message(number)));
+    move || channel.receive(black_box(message(1)))
+}
+
+/// Returns a closure that sends a message to an empty channel, and takes it with the blocking call that nodes use.
+fn in_and_out<C: Channel>() -> impl FnMut() -> Option<Message> {
+    let channel = C::of(CAPACITY);
+    move || {
+        channel.receive(black_box(message(1)));
+        channel.next()
+    }
+}
+
+/// Times every channel without contention.
+fn one_thread(criterion: &mut Criterion) {
+    fn time<C: Channel>(group: &mut BenchmarkGroup<'_, CpuTime>, name: &str) {
+        let id = |work| BenchmarkId::new(name, work);
+        group.bench_function(id("into a full channel"), |b| b.iter(into_full::<C>()));
+        group.bench_function(id("in and out"), |b| b.iter(in_and_out::<C>()));
+    }
+    let mut group = group(criterion, "broadcast/message");
+    time::<Concord>(&mut group, CONCORD);
+    time::<Locked<Std>>(&mut group, STD);
+    time::<Locked<ParkingLot>>(&mut group, PARKING_LOT);
+    time::<LockFree>(&mut group, LOCK_FREE);
+    group.finish();
+}
+
 /// Times sending to a channel that stays full.
 fn when_full(goals: &mut Goals) {
-    fn into_full<C: Channel>() -> impl FnMut() {
-        let channel = C::of(CAPACITY);
-        (0..CAPACITY as u64).for_each(|number| channel.receive(message(number)));
-        move || channel.receive(black_box(message(1)))
-    }
     let array = ArrayQueue::new(CAPACITY);
     let (tokio, _lags) = broadcast::channel(CAPACITY);
     let (flume, _full) = flume::bounded(CAPACITY);
@@ -201,33 +238,53 @@ fn when_full(goals: &mut Goals) {
     );
 }
 
-/// Times one thread that sends as fast as it can while another receives, up to the last message, which is never
-/// dropped.
-fn beside_next(goals: &mut Goals) {
-    const MESSAGES: u64 = 4_000;
-    fn both<C: Channel>() -> impl Fn(usize) + Sync {
-        let channel = C::of(CAPACITY);
-        move |thread| match thread {
-            0 => (0..MESSAGES).for_each(|number| channel.receive(message(number))),
-            _ => while channel.try_next() != Some(message(MESSAGES - 1)) {},
-        }
-    }
-    let mut pairs = Pairs::new(TOGETHER);
-    pairs.add(CONCORD, Threads::Two, MESSAGES, both::<Concord>());
-    pairs.add(STD, Threads::Two, MESSAGES, both::<Locked<Std>>());
-    pairs.add(
-        PARKING_LOT,
-        Threads::Two,
-        MESSAGES,
-        both::<Locked<ParkingLot>>(),
-    );
-    pairs.add(LOCK_FREE, Threads::Two, MESSAGES, both::<LockFree>());
+/// Times a message that one thread both sends and receives.
+fn sent_and_received(goals: &mut Goals) {
+    let mut rounds = Rounds::default();
+    rounds.add(CONCORD, in_and_out::<Concord>());
+    rounds.add(STD, in_and_out::<Locked<Std>>());
+    rounds.add(PARKING_LOT, in_and_out::<Locked<ParkingLot>>());
+    rounds.add(LOCK_FREE, in_and_out::<LockFree>());
     record(
         goals,
-        "B3",
-        "messages from one thread to another",
-        &pairs.measure(),
+        "B5",
+        "a message in and out, one thread",
+        &rounds.measure(),
     );
+}
+
+/// Times one thread that sends as fast as it can while another receives. Only delivered messages count, because a lock
+/// that starves the consumer speeds up the producer.
+fn between_threads(goals: &mut Goals, case: &str, capacity: usize) {
+    fn add<C: Channel>(pairs: &mut Pairs<'_>, name: &'static str, capacity: usize) {
+        let channel = C::of(capacity);
+        pairs.add_counted(name, Threads::Two, move |thread| {
+            if thread == 1 {
+                return consume_burst(&channel);
+            }
+            (0..BURST).for_each(|number| channel.receive(message(number)));
+            0
+        });
+    }
+    let mut pairs = Pairs::new(TOGETHER);
+    add::<Concord>(&mut pairs, CONCORD, capacity);
+    add::<Locked<Std>>(&mut pairs, STD, capacity);
+    add::<Locked<ParkingLot>>(&mut pairs, PARKING_LOT, capacity);
+    add::<LockFree>(&mut pairs, LOCK_FREE, capacity);
+    let what = format!("a message delivered to another thread, {case}");
+    record(goals, "B3", &what, &pairs.measure());
+}
+
+/// Polls until the last message of a burst, which is never dropped. Returns the number of delivered messages.
+fn consume_burst(channel: &impl Channel) -> u64 {
+    let mut delivered = 0;
+    loop {
+        let next = channel.try_next();
+        delivered += u64::from(next.is_some());
+        if next == Some(message(BURST - 1)) {
+            return delivered;
+        }
+    }
 }
 
 /// Times a ping-pong between two threads, which mostly measures waking a thread. The threads need not run

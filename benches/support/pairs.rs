@@ -39,10 +39,8 @@ pub struct Pairs<'a> {
 struct Variant<'a> {
     name: &'static str,
     threads: Threads,
-    /// The total number of operations of all threads in one sample.
-    operations: u64,
-    /// The work of one thread, given its index.
-    part: Box<dyn Fn(usize) + Sync + 'a>,
+    /// Does the work of one thread, given its index, and returns its share of the sample's operations.
+    part: Box<dyn Fn(usize) -> u64 + Sync + 'a>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -59,11 +57,12 @@ struct Paired {
     tries: usize,
 }
 
-/// The interval in which a thread did its work, and the CPU time that it got.
+/// The interval in which a thread did its work, the CPU time that it got, and the operations that it counted.
 struct Span {
     start: Instant,
     end: Instant,
     cpu: Duration,
+    operations: u64,
 }
 
 impl<'a> Pairs<'a> {
@@ -84,10 +83,22 @@ impl<'a> Pairs<'a> {
         operations: u64,
         part: impl Fn(usize) + Sync + 'a,
     ) {
+        self.add_counted(name, threads, move |thread| {
+            part(thread);
+            if thread == 0 { operations } else { 0 }
+        });
+    }
+
+    /// Adds an implementation whose number of operations varies. A sample has the sum of the results of `part`.
+    pub fn add_counted(
+        &mut self,
+        name: &'static str,
+        threads: Threads,
+        part: impl Fn(usize) -> u64 + Sync + 'a,
+    ) {
         self.variants.push(Variant {
             name,
             threads,
-            operations,
             part: Box::new(part),
         });
     }
@@ -134,7 +145,7 @@ impl<'a> Pairs<'a> {
                 order.shuffle(&mut random);
                 for &at in &order {
                     if start.elapsed() < LONGEST && paired[at].valid.len() < ENOUGH {
-                        paired[at].take(&sample(at), variants[at].operations, self.together);
+                        paired[at].take(&sample(at), self.together);
                     }
                 }
             }
@@ -150,7 +161,7 @@ impl<'a> Pairs<'a> {
 }
 
 impl Paired {
-    fn take(&mut self, spans: &[Span], operations: u64, together: f64) {
+    fn take(&mut self, spans: &[Span], together: f64) {
         self.tries += 1;
         let start = spans.iter().map(|span| span.start).min();
         let end = spans.iter().map(|span| span.end).max();
@@ -158,6 +169,7 @@ impl Paired {
         let cpu: Duration = spans.iter().map(|span| span.cpu).sum();
         let least = wall.mul_f64(together * spans.len() as f64);
         if cpu >= least {
+            let operations: u64 = spans.iter().map(|span| span.operations).sum();
             let nanoseconds = wall.as_nanos() as f64;
             self.valid.push(nanoseconds / operations as f64);
         }
@@ -176,13 +188,14 @@ impl Paired {
 }
 
 impl Span {
-    fn of(work: impl FnOnce()) -> Self {
+    fn of(work: impl FnOnce() -> u64) -> Self {
         let (start, cpu) = (Instant::now(), thread_time());
-        work();
+        let operations = work();
         Self {
             cpu: thread_time() - cpu,
             end: Instant::now(),
             start,
+            operations,
         }
     }
 }
