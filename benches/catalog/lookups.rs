@@ -69,7 +69,11 @@ fn looked_up<'a, K>(
     look(asked, |key| table.owner(key).unwrap_or_default())
 }
 
-fn lookups<K: Shape>(goals: &mut Goals, count: usize) {
+/// The name of a table, and a closure that looks up a batch of keys in it.
+type Lookups<'a> = (&'static str, &'a mut dyn FnMut() -> u64);
+
+/// Builds every table with `count` routes, and passes their lookups to `measure`.
+fn with_tables<K: Shape, R>(count: usize, measure: impl FnOnce([Lookups<'_>; 7]) -> R) -> R {
     let table = routes::<K>(count);
     let asked: &[K] = &asked(&table, ASKED);
     let all = Bytes::from(
@@ -92,18 +96,47 @@ fn lookups<K: Shape>(goals: &mut Goals, count: usize) {
     let numbers = numbers(ASKED);
     let expected = answers::<K>(&locked, asked);
 
-    let mut rounds = Rounds::default();
-    rounds.add(CONCORD, looked_up(&ours, asked, &expected));
-    rounds.add(SHARED, looked_up(&shared, asked, &expected));
-    rounds.add(LOCKED, looked_up(&locked, asked, &expected));
-    rounds.add(BTREE, looked_up(&tree, asked, &expected));
-    rounds.add(RANGEMAP, looked_up(&ranges, &slices, &expected));
-    rounds.add(BLART, looked_up(&blart, asked, &expected));
-    rounds.add(
-        NUMBERS,
-        look(&numbers, |number| limit.search(*number) as u64),
-    );
-    let group = rounds.measure();
+    measure([
+        (CONCORD, &mut looked_up(&ours, asked, &expected)),
+        (SHARED, &mut looked_up(&shared, asked, &expected)),
+        (LOCKED, &mut looked_up(&locked, asked, &expected)),
+        (BTREE, &mut looked_up(&tree, asked, &expected)),
+        (RANGEMAP, &mut looked_up(&ranges, &slices, &expected)),
+        (BLART, &mut looked_up(&blart, asked, &expected)),
+        (
+            NUMBERS,
+            &mut look(&numbers, |number| limit.search(*number) as u64),
+        ),
+    ])
+}
+
+/// Times the lookups in every table.
+pub(super) fn compared(criterion: &mut Criterion) {
+    fn time<K: Shape>(group: &mut BenchmarkGroup<'_, CpuTime>, count: usize) {
+        with_tables::<K, _>(count, |tables| {
+            for (name, lookups) in tables {
+                let id = BenchmarkId::new(name, format!("{count} routes, {}", K::NAME));
+                group.bench_function(id, |b| b.iter(&mut *lookups));
+            }
+        });
+    }
+    let mut group = group(criterion, "catalog/lookup");
+    group.throughput(Throughput::Elements(AT_ONCE as u64));
+    for count in [1_000, 100_000] {
+        time::<[u8; 16]>(&mut group, count);
+        time::<[u8; 28]>(&mut group, count);
+    }
+    group.finish();
+}
+
+fn lookups<K: Shape>(goals: &mut Goals, count: usize) {
+    let group = with_tables::<K, _>(count, |tables| {
+        let mut rounds = Rounds::default();
+        for (name, lookups) in tables {
+            rounds.add(name, lookups);
+        }
+        rounds.measure()
+    });
 
     let what = format!("{AT_ONCE} lookups, {count} routes, {}", K::NAME);
     let [locked, blart, rangemap, limit] = match count {
@@ -119,9 +152,9 @@ fn lookups<K: Shape>(goals: &mut Goals, count: usize) {
     ] {
         goals.record(id, &what, bound, [CONCORD, peer], &group);
     }
-    for name in [SHARED, BTREE] {
-        println!("     {name}: {}", group[name]);
-    }
+    let what = format!("{what}, without a `Reader`");
+    goals.record("R2", &what, AtLeast(1.0), [SHARED, BLART], &group);
+    println!("     {BTREE}: {}", group[BTREE]);
 }
 
 /// Measures the cost of making a route list replaceable, by comparing a published list with an unshared one.

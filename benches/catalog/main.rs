@@ -1,4 +1,6 @@
 //! Benchmarks the catalog: lookups, reads concurrent with a writer, access counting, snapshots, saves and deltas.
+//!
+//! The argument `threads` measures only the goals with two threads, which need an idle machine.
 
 mod accesses;
 mod durable;
@@ -19,6 +21,10 @@ const CONCORD: &str = "concord";
 
 fn goals(goals: &mut Goals) {
     lookups::goals(goals);
+    two_threads(goals);
+}
+
+fn two_threads(goals: &mut Goals) {
     readers::goals(goals);
     accesses::goals(goals);
 }
@@ -26,10 +32,14 @@ fn goals(goals: &mut Goals) {
 criterion_group! {
     name = benches;
     config = criterion::Criterion::default().with_measurement(CpuTime(ClockId::ThreadCPUTime));
-    targets = growth::grown, lookups::built, durable::saved, durable::synced
+    targets = growth::grown, lookups::compared, lookups::built, durable::saved, durable::synced
 }
 
 fn main() {
+    if support::arguments() == ["threads"] {
+        support::repeat("catalog", two_threads);
+        return;
+    }
     support::measure("catalog", goals);
     support::groups::run(benches);
 }
