@@ -13,10 +13,10 @@ use super::replica::{Node, key};
 use support::cpu::CpuTime;
 use support::groups::group;
 
-const SIZES: [usize; 2] = [1_000, 1_000_000];
+pub(crate) const SIZES: [usize; 2] = [1_000, 1_000_000];
 
 /// The number of requests between two commits, and of entries in a message.
-const BATCH: usize = 1_000;
+pub(crate) const BATCH: usize = 1_000;
 
 /// The number of keys in which two replicas differ before a catch-up.
 const DIFFERING: usize = 10;
@@ -67,7 +67,7 @@ impl Counted {
 }
 
 /// Permutes the numbers below a power of ten.
-fn scattered(number: usize, size: usize) -> usize {
+pub(crate) fn scattered(number: usize, size: usize) -> usize {
     number * 618_033 % size
 }
 
@@ -146,7 +146,7 @@ pub(crate) fn commits(criterion: &mut Criterion) {
 }
 
 /// Returns a batch of scattered entries of another node.
-fn entries(size: usize, total: u64) -> Entries {
+pub(crate) fn entries(size: usize, total: u64) -> Entries {
     let version = Version {
         priority: total,
         total,
