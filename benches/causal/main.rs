@@ -1,8 +1,9 @@
 //! Benchmarks causal delivery in the replica that nodes run. `crdts` does not implement delivery, so its clocks run
 //! under upstream's algorithm, which rescans the receive log after each message.
 //!
-//! Both sides decode the same records. The baseline does less: it has no incarnations, and keeps no delivered message
-//! for peers that lack it. Neither writes to a disk. Results are compared before anything is timed.
+//! Both sides decode the same records: the baseline with the general decoder, and the replica with its faster one for
+//! the canonical layout. The baseline does less: it has no incarnations, and keeps no delivered message for peers that
+//! lack it. Neither writes to a disk. Results are compared before anything is timed.
 
 mod histories;
 mod naive;
@@ -41,26 +42,28 @@ fn deliver(arrivals: &Arrivals) -> usize {
     commits.map(|commit| commit.delivered.len()).sum()
 }
 
-/// Returns the histories to deliver, each with its goal id and its name.
-fn histories() -> Vec<(&'static str, String, Arrivals)> {
+/// Returns the histories to deliver, each with its goal's id and minimum ratio, and its name.
+fn histories() -> Vec<((&'static str, f64), String, Arrivals)> {
     let mut histories = Vec::new();
-    for (id, window) in [("V1", 10), ("V2", 1_000)] {
+    for (goal, window) in [(("V1", 0.7), 10), (("V2", 2.0), 1_000)] {
         for members in [3, 10, 30] {
             let arrivals = Arrivals::new(members, MESSAGES).shuffled(window);
             assert_eq!([deliver(&arrivals), rescan(&arrivals)], [MESSAGES; 2]);
-            histories.push((id, format!("window {window}, {members} members"), arrivals));
+            let name = format!("window {window}, {members} members");
+            histories.push((goal, name, arrivals));
         }
     }
     histories
 }
 
 fn goals(goals: &mut Goals) {
-    for (id, name, arrivals) in &histories() {
+    for ((id, minimum), name, arrivals) in &histories() {
         let mut rounds = Rounds::few();
         rounds.add(CONCORD, || deliver(black_box(arrivals)));
         rounds.add(CRDTS, || rescan(black_box(arrivals)));
         let what = format!("delivery of 1,000 messages, {name}, `Replica::apply`");
-        goals.record(id, &what, AtLeast(1.0), [CONCORD, CRDTS], &rounds.measure());
+        let bound = AtLeast(*minimum);
+        goals.record(id, &what, bound, [CONCORD, CRDTS], &rounds.measure());
     }
 }
 

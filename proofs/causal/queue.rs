@@ -6,10 +6,11 @@ pub(super) fn proof() -> Proof {
     Proof::new::<waiting::Updates>("causal/queue")
         .with_summary("Each waiting message is delivered and logged once, as soon as its causes and its predecessors are.")
         .restriction("3 messages with fixed numbers arrive, with any causes, at a replica with any history")
-        .restriction("retyped: a set stands for `History` (see `causal/order`), and vectors for the sorted collections; `Message::satisfied_past` and `Snapshot::deliver` only use that set; the log is not trimmed")
+        .restriction("retyped: a set stands for `History` (see `causal/order`), and vectors for the sorted collections; `Message::satisfied_past` and `Snapshot::deliver` only use that set; `Message::still_waits` lists the causes in two groups; the log is not trimmed")
 }
 
 concord_systems::causal_queue!(
+    causal_cursor;
     #[variant(single_pass, "A message whose cause is delivered later in the same pass keeps waiting.",
         { delivered.len() == before } => { delivered.len() >= before })]
     mod waiting {
@@ -29,7 +30,10 @@ concord_systems::causal_queue!(
             plain: Plain,
             /// One item, which stands for the encoded message.
             record: Vec<MessageId>,
+            cursor: Cursor,
         }
+
+        struct Cursor(Option<usize>);
 
         struct Plain {
             operation: Option<()>,
@@ -113,12 +117,14 @@ concord_systems::causal_queue!(
                 &mut self.0.0[place].1
             }
 
-            fn get(&self) -> &V {
-                &self.0.0[self.0.place(self.1).expect("the entry is occupied")].1
+            fn get_mut(&mut self) -> &mut V {
+                let place = self.0.place(self.1).expect("the entry is occupied");
+                &mut self.0.0[place].1
             }
 
-            fn remove(self) {
-                self.0.retain(|key, _| *key != self.1);
+            fn remove(self) -> V {
+                let place = self.0.place(self.1).expect("the entry is occupied");
+                self.0.0.remove(place).1
             }
         }
 
@@ -141,7 +147,16 @@ concord_systems::causal_queue!(
                     past: past.clone(),
                     plain: Plain { operation: None },
                     record: vec![id],
+                    cursor: Cursor(None),
                 }
+            }
+
+            /// The cursor moves over two items: the causes of the first member, and all others.
+            fn still_waits(&mut self, history: &Set<MessageId>) -> bool {
+                self.cursor.advance(&[true, false], |is_first| {
+                    self.past
+                        .all(|cause| (cause.member == 0) != *is_first || history.contains(cause))
+                })
             }
 
             fn satisfied_past(&self, history: &Set<MessageId>) -> Option<Set<MessageId>> {

@@ -99,7 +99,7 @@ impl Store {
             let last = ids.filter(|id| id.member == peer).max();
             let report = &mut store.peers[peer.index()];
             if report.legacy.unwrap_or(0) == 0 {
-                report.heads.extend(last);
+                report.heads = [&report.heads, last.as_slice()].concat().into();
             }
         }
         Ok(store)

@@ -8,6 +8,7 @@ use std::iter;
 
 use serde::Serialize;
 
+use super::id_list;
 use crate::causal::orset::AnyDot;
 use crate::causal::{Clock, Node};
 use crate::map::SortedMap;
@@ -197,6 +198,10 @@ impl History {
         &self.heads
     }
 
+    pub(super) fn heads_of(&self, member: Node) -> &[MessageId] {
+        id_list::of_member(&self.heads, member)
+    }
+
     pub(super) const fn counts(&self) -> &Clock {
         &self.counts
     }
@@ -275,6 +280,49 @@ impl History {
             MessageId::new(first.origin(), next.max(first.seq))
         });
         missing.filter(|id| self.contains(*id)).collect()
+    }
+
+    /// Returns the number of messages of one incarnation that [`Self::missing`] reports, or `None` if only its walk can
+    /// determine that number. `theirs` must have only the messages of the incarnation's member.
+    pub(super) fn count_missing(
+        &self,
+        origin: Origin,
+        theirs: impl Iterator<Item = MessageId>,
+    ) -> Option<u64> {
+        let span = self.spans.get(&origin)?;
+        let mut next = span.first;
+        for id in theirs {
+            if id.origin() == origin {
+                next = next.max(id.seq + 1);
+            } else if self.follows(id, origin, span)? {
+                next = span.last + 1;
+            }
+        }
+        Some((span.last + 1).saturating_sub(next))
+    }
+
+    /// Returns `true` if all messages of the incarnation `origin` precede the message `id` of another incarnation of its
+    /// member, and `false` if none is known to. Returns `None` if neither is evident.
+    fn follows(&self, id: MessageId, origin: Origin, span: &Span) -> Option<bool> {
+        // Parents have lower numbers than their children, so only an incarnation that began later can follow.
+        let other = self.spans.get(&id.origin());
+        let Some(later) = other.filter(|other| other.first > span.first) else {
+            return Some(false);
+        };
+        match self.heads_of(id.member) {
+            // The report contradicts this history.
+            _ if id.seq < later.first => None,
+            // All incarnations lead to a single head. Without a merge, they also form a chain.
+            [head] if head.origin() == id.origin() || !self.has_merge => Some(true),
+            // The branches of a fork stay heads until their member restarts, which may take long.
+            heads if heads.contains(&MessageId::new(origin, span.last)) => {
+                let mut ancestors = self.numbered(&[id], id.member, span.first);
+                ancestors
+                    .all(|other| other.origin() != origin)
+                    .then_some(false)
+            }
+            _ => None,
+        }
     }
 }
 

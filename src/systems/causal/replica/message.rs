@@ -1,24 +1,41 @@
 //! A `Msg` of the framed profile with its identity and dependencies.
 
 use std::borrow::Cow;
+use std::fmt;
 
 use bytes::Bytes;
 use prost::Message as _;
 use serde::Serialize;
 
+use super::canonical;
+use super::cursor::Cursor;
 use super::history::{History, MessageId};
 use super::wire::{self, UpdateError};
 use crate::causal::{self, Clock, Operation, Settings, framed};
 
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Serialize)]
 pub(super) struct Message {
     pub(super) id: MessageId,
     /// The message's direct dependencies, or `None` if it comes from an earlier release, which sends only a vector
     /// clock.
     pub(super) past: Option<Vec<MessageId>>,
-    /// The message without incarnations, as earlier releases read it.
-    pub(super) plain: causal::Message,
+    /// The message without incarnations, as earlier releases read it. It is large, and queues move their messages.
+    pub(super) plain: Box<causal::Message>,
     pub(super) record: Bytes,
+    #[serde(skip)]
+    pub(super) cursor: Cursor,
+}
+
+// Omits `cursor`, because equal states must have equal `Debug` texts.
+impl fmt::Debug for Message {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Message")
+            .field("id", &self.id)
+            .field("past", &self.past)
+            .field("plain", &self.plain)
+            .field("record", &self.record)
+            .finish()
+    }
 }
 
 impl Message {
@@ -48,19 +65,28 @@ impl Message {
         Self {
             id,
             past: Some(past.to_vec()),
-            plain: causal::Message {
+            plain: Box::new(causal::Message {
                 sender: id.member,
                 stamp,
                 operation: payload.operation().map(Operation::Framed),
-            },
+            }),
             record: record.into(),
+            cursor: Cursor::default(),
         }
     }
 
+    /// Decodes a record and copies it, because a slice would keep the whole update in memory.
     pub(super) fn decode(settings: &Settings, record: &[u8]) -> Result<Self, UpdateError> {
-        // A slice would keep the whole update in memory.
+        match canonical::decode(settings, record) {
+            Some(message) => Ok(message),
+            None => Self::decode_any(settings, record),
+        }
+    }
+
+    /// Decodes a record in any layout that protobuf allows.
+    pub(super) fn decode_any(settings: &Settings, record: &[u8]) -> Result<Self, UpdateError> {
         let record = Bytes::copy_from_slice(record);
-        let plain = settings.message_of(&record)?;
+        let plain = Box::new(settings.message_of(&record)?);
         let (incarnation, past) = match wire::decode::<wire::Extension>(&record)?.identity {
             Some(identity) => {
                 let past = wire::Id::read_all(&settings.group, &identity.past)?;
@@ -73,7 +99,14 @@ impl Message {
             past,
             plain,
             record,
+            cursor: Cursor::default(),
         })
+    }
+
+    /// Returns whether the message has had to wait before, and one of its listed dependencies is still undelivered.
+    pub(super) fn still_waits(&mut self, history: &History) -> bool {
+        let past = self.past.as_deref().unwrap_or_default();
+        self.cursor.advance(past, |cause| history.contains(*cause))
     }
 
     /// Returns the message's dependencies if it can be delivered after `history`, and otherwise `None`.
@@ -90,7 +123,11 @@ impl Message {
         let entries = (0..).map(causal::Node).zip(self.plain.stamp.entries());
         let past = entries.filter_map(|(member, &seq)| match member == self.id.member {
             true => (seq > 1).then(|| Some(MessageId::new(self.id.origin(), seq - 1))),
-            false => (seq > 0).then(|| history.numbered(history.heads(), member, seq).next()),
+            false => (seq > 0).then(|| {
+                history
+                    .numbered(history.heads_of(member), member, seq)
+                    .next()
+            }),
         });
         past.collect()
     }

@@ -10,9 +10,12 @@
 //! Models: `causal/backups`, `causal/damage`, `causal/lost_disks`, `causal/network`, `causal/relay`, `causal/restarts`,
 //! `causal/writers`, `causal/conflicts`, `causal/walks`.
 
+mod canonical;
+mod cursor;
 mod defect;
 mod faulty;
 mod history;
+mod id_list;
 #[doc(hidden)]
 pub mod journal;
 mod message;
@@ -147,7 +150,7 @@ impl Replica {
 
     /// Returns the message that [`Self::submit`] would deliver, without its incarnations.
     pub(super) fn preview(&self, request: &FramedRequest) -> Option<super::Message> {
-        self.draft(request).ok().map(|message| message.plain)
+        self.draft(request).ok().map(|message| *message.plain)
     }
 
     /// Returns a request for `peer` that names this replica's latest messages (its heads), but carries no messages.

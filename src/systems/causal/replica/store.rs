@@ -8,6 +8,7 @@ use prost::Message as _;
 use serde::Serialize;
 
 use super::history::{History, MessageId, Origin};
+use super::id_list::IdList;
 use super::message::Message;
 use super::snapshot::Snapshot;
 use super::wire::{self, Kind, Update, UpdateError};
@@ -48,9 +49,9 @@ impl fmt::Debug for Store {
 /// peer restored from a backup goes backwards.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(crate) struct Peer {
-    pub(crate) heads: Vec<MessageId>,
+    pub(crate) heads: IdList,
     /// The latest messages of this replica that the peer has confirmed, and that its `heads` may not reveal.
-    confirmed: Vec<MessageId>,
+    confirmed: IdList,
     /// For a peer of an earlier release, its last known incarnation, or 0.
     pub(crate) legacy: Option<u64>,
     /// The peer's incarnation that sent the report, or 0 for an earlier release.
@@ -100,24 +101,30 @@ provable!(
                 loop {
                     let before = delivered.len();
                     self.waiting.retain(|origin, queue| {
-                        while let Some(entry) = queue.first_entry() {
-                            let message = entry.get();
+                        while let Some(mut entry) = queue.first_entry() {
+                            let message = entry.get_mut();
                             // A snapshot may have included the message while it waited.
-                            if !self.snapshot.history.contains(message.id) {
-                                let Some(past) = message.satisfied_past(&self.snapshot.history)
-                                else {
-                                    return true;
-                                };
-                                self.snapshot.deliver(message, &past);
-                                self.log_bytes += message.record.len();
-                                (self.log.or_default(*origin)).push_back(message.record.clone());
-                                delivered.push(Delivery {
-                                    sender: message.id.member,
-                                    seq: message.id.seq,
-                                    opaque: message.plain.operation.is_none(),
-                                });
+                            if self.snapshot.history.contains(message.id) {
+                                entry.remove();
+                                continue;
                             }
-                            entry.remove();
+                            // Every pass visits every queue, so a full check of each would take quadratic time.
+                            if message.still_waits(&self.snapshot.history) {
+                                return true;
+                            }
+                            let Some(past) = message.satisfied_past(&self.snapshot.history) else {
+                                message.cursor.start();
+                                return true;
+                            };
+                            self.snapshot.deliver(message, &past);
+                            delivered.push(Delivery {
+                                sender: message.id.member,
+                                seq: message.id.seq,
+                                opaque: message.plain.operation.is_none(),
+                            });
+                            let record = entry.remove().record;
+                            self.log_bytes += record.len();
+                            self.log.or_default(*origin).push_back(record);
                         }
                         false
                     });
@@ -235,6 +242,54 @@ impl Store {
     /// Drops the messages that no peer can use, and the oldest ones beyond [`BACKLOG`]. Returns the peers that need a
     /// snapshot because of this.
     fn trim(&mut self, settings: &Settings) -> Vec<Node> {
+        if self.log_bytes <= self.backlog && self.trim_by_incarnation(settings) {
+            return Vec::new();
+        }
+        self.trim_by_peer(settings)
+    }
+
+    /// Drops the messages that no peer can use. Returns `false` if it had to leave an incarnation to
+    /// [`Self::trim_by_peer`].
+    ///
+    /// One peer that needs an incarnation's whole log ends the search. The slowest peer usually needs all logs, so the
+    /// next search starts with the same peer, and only a log that shrinks costs a visit to every peer.
+    fn trim_by_incarnation(&mut self, settings: &Settings) -> bool {
+        let mut slowest = 0;
+        let mut is_complete = true;
+        self.log.retain(|origin, records| {
+            let (member, logged) = (origin.0, records.len() as u64);
+            let (mut needed, mut is_exact) = (0, true);
+            for index in (slowest..self.peers.len()).chain(0..slowest) {
+                let peer = &self.peers[index];
+                if index == settings.me.index() || !peer.accepts(settings, member) {
+                    continue;
+                }
+                let theirs = (peer.heads.of_member(member)).chain(peer.confirmed.of_member(member));
+                match self.snapshot.history.count_missing(*origin, theirs) {
+                    Some(count) if count == logged => {
+                        slowest = index;
+                        return true;
+                    }
+                    Some(count) if count < logged => needed = needed.max(count),
+                    // The peer gets a snapshot, because its first missing message is gone.
+                    Some(_) => {}
+                    None => is_exact = false,
+                }
+            }
+            is_complete &= is_exact;
+            while is_exact
+                && records.len() as u64 > needed
+                && let Some(record) = records.pop_front()
+            {
+                self.log_bytes -= record.len();
+            }
+            !records.is_empty()
+        });
+        is_complete
+    }
+
+    /// Implements [`Self::trim`] for any store, by one walk of the history for each peer.
+    fn trim_by_peer(&mut self, settings: &Settings) -> Vec<Node> {
         let mut needed = BTreeMap::new();
         let mut timely = Vec::new();
         for peer in settings.group.peers(settings.me) {
@@ -265,13 +320,12 @@ impl Store {
         timely.into_iter().map(|(peer, _)| peer).collect()
     }
 
-    /// Returns the first message of each incarnation that `peer` lacks. For a peer of an earlier release, which accepts
-    /// no relayed messages, only this node's incarnations count.
+    /// Returns the first message of each incarnation that `peer` lacks and accepts.
     fn missing(&self, settings: &Settings, peer: Node) -> Vec<MessageId> {
         let peer = &self.peers[peer.index()];
-        let theirs = peer.heads.iter().chain(&peer.confirmed).copied();
+        let theirs = peer.heads.iter().chain(&*peer.confirmed).copied();
         let mut missing = self.snapshot.history.missing(theirs);
-        missing.retain(|id| peer.legacy.is_none() || id.member == settings.me);
+        missing.retain(|id| peer.accepts(settings, id.member));
         missing
     }
 
@@ -324,14 +378,14 @@ impl Store {
         let history = &self.snapshot.history;
         // The peer may not know a later incarnation among this replica's heads. It could then not tell which of its own
         // heads this replica has, so these are named too.
-        let mut confirmed = self.peers[peer.index()].heads.clone();
+        let mut confirmed = self.peers[peer.index()].heads.to_vec();
         confirmed.retain(|id| {
-            let mut heads = history.heads().iter();
+            let mut heads = history.heads_of(id.member).iter();
             history.contains(*id) && heads.all(|head| head.origin() != id.origin())
         });
         let sender = Peer {
-            heads: history.heads().to_vec(),
-            confirmed,
+            heads: history.heads().to_vec().into(),
+            confirmed: confirmed.into(),
             legacy: None,
             incarnation,
             delivered: history.counts().entries().iter().sum(),
@@ -487,6 +541,11 @@ impl Store {
 }
 
 impl Peer {
+    /// Returns whether this node can send the peer messages of `member`. An earlier release accepts no relayed ones.
+    fn accepts(&self, settings: &Settings, member: Node) -> bool {
+        self.legacy.is_none() || member == settings.me
+    }
+
     /// Replaces the peer's report, unless the new one is stale or names the same messages.
     fn replace(&mut self, new: Self) -> Progress {
         // Two connections join each pair, so reports overtake each other. A stale one would cost a snapshot.
@@ -517,8 +576,8 @@ impl Peer {
 
     fn decode(settings: &Settings, wire: &wire::Peer) -> Result<(Node, Self), UpdateError> {
         let peer = Self {
-            heads: wire::Id::read_all(&settings.group, &wire.heads)?,
-            confirmed: wire::Id::read_all(&settings.group, &wire.confirmed)?,
+            heads: wire::Id::read_all(&settings.group, &wire.heads)?.into(),
+            confirmed: wire::Id::read_all(&settings.group, &wire.confirmed)?.into(),
             legacy: wire.legacy,
             incarnation: wire.incarnation,
             delivered: wire.delivered,
@@ -528,6 +587,12 @@ impl Peer {
 }
 
 fn decode_messages(settings: &Settings, records: &[Bytes]) -> Result<Vec<Message>, UpdateError> {
-    let records = records.iter();
-    records.map(|it| Message::decode(settings, it)).collect()
+    let mut messages = Vec::new();
+    for record in records {
+        messages.push(Message::decode(settings, record)?);
+    }
+    Ok(messages)
 }
+
+#[cfg(test)]
+mod tests;
