@@ -131,7 +131,12 @@ impl Folder {
             move |source| StoreError::unchanged(file, task, source)
         };
         fs::create_dir_all(&path).map_err(failed("created"))?;
-        let lock = open_lock(&path.join(LOCK)).map_err(failed("locked"))?;
+        let lock = File::options()
+            .create(true)
+            .truncate(false)
+            .write(true)
+            .open(path.join(LOCK))
+            .map_err(failed("locked"))?;
         let lock = lock_directory(&path, lock, File::try_lock)?;
         if let Some(parent) = path.parent() {
             // The parent of a single-component path is the current directory.
@@ -186,17 +191,6 @@ impl Folder {
             }
         }
     }
-}
-
-/// Opens or creates the lock file, which is never written.
-fn open_lock(path: &Path) -> io::Result<File> {
-    // A link must stay, because another process may hold the lock of its target.
-    if path.is_symlink() && !path.exists() {
-        let why = format!("`{LOCK}` is a symbolic link to a missing file; remove it");
-        return Err(io::Error::other(why));
-    }
-    let mut options = File::options();
-    options.create(true).truncate(false).write(true).open(path)
 }
 
 /// Removes a symbolic link, if the path is one, so that a new file of that name leaves the link's target unchanged.
