@@ -552,7 +552,21 @@ impl<M: Model + 'static> Check<M> {
         self
     }
 
-    /// Lets a safety check of an unmemoized model run depth first without recording its graph, which saves memory.
+    /// Finds the depth and the shortest examples during the check, which takes more time and memory.
+    ///
+    /// By default, a safety check of an unmemoized model may discard its graph after 100,000 states. If it then finds a
+    /// violation or exceeds [`Check::max_states`], it starts again. If it passes, its text omits the depth, and the
+    /// result keeps the model so that [`Checked::depth`] and [`Checked::path`] can search again. This option avoids
+    /// each of these second searches, and changes no verdict, count or path.
+    #[must_use]
+    pub fn breadth_first(mut self) -> Self {
+        self.options.is_breadth_first = true;
+        self.options.is_depth_first = false;
+        self
+    }
+
+    /// Lets a safety check of an unmemoized model run purely depth first. It then records no graph even under a time or
+    /// memory limit, but may never reach a shallow violation in an unbounded model.
     ///
     /// Counts and verdicts are unchanged, and a violation still gets a shortest counterexample from a second search.
     /// In a pass, `sometimes` properties have no example, and the depth is that of the longest path taken. A search
@@ -904,6 +918,7 @@ impl<M: Searchable> Check<M> {
         let mut search = Search::new(job, &self.limits, &*self.observer);
         search.max_depth = self.max_depth;
         search.wants_examples = true;
+        search.may_defer_depth = !self.options.is_breadth_first;
         search.prints_hint = true;
         let is_bounded = self.limits.max_states.or(self.max_depth).is_some();
         let plan = Plan {

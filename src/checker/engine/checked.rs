@@ -1,31 +1,47 @@
 //! The result of running a `Check`, and its formatting as text.
 
 use std::fmt::{self, Debug, Display};
+use std::panic::AssertUnwindSafe;
+use std::sync::{Arc, OnceLock};
 
 use concord_counterexample::explanation::{Explanation, Saved};
 use concord_counterexample::format::Counterexample;
 use concord_counterexample::text::{States, tell_path};
 use concord_counterexample::walk::explain_violation;
 use concord_search::assurance::Assurance;
-use concord_search::limits::{Notice, Stop};
-use concord_search::model::{COMPUTABLE, Description, Options, Property, Searchable, Verdict};
+use concord_search::limits::{Limits, Notice, Stop};
+use concord_search::model::{
+    COMPUTABLE, Description, DynModel, Options, Property, Searchable, Verdict,
+};
 use concord_search::readable::{MAX_COLUMNS, wrap_list};
 use concord_search::sampling::Sampling;
 use stateright::Model;
 
-use super::findings::{Findings, Job};
+use super::findings::{Depth, Findings, Job};
 use super::report::{Run, Strategy};
+use super::run::Search;
 
 /// The result of running a [`Check`](crate::Check): state counts, and each property's verdict and path.
 pub struct Checked<M: Model> {
     summary: Summary,
     /// The counterexample or example path of each property, in the order of the summary.
-    paths: Vec<Option<Path<M>>>,
+    paths: Paths<M>,
+    second_search: Option<SecondSearch<M>>,
+}
+
+type Paths<M> = Vec<Option<Path<M>>>;
+
+/// The search that finds the depth and the examples of a pass that has kept no graph. It runs on first use.
+struct SecondSearch<M: Model> {
+    model: AssertUnwindSafe<Arc<dyn DynModel>>,
+    typed_paths: fn(&Findings) -> Paths<M>,
+    depth_and_paths: OnceLock<(usize, Paths<M>)>,
 }
 
 /// The non-generic part of a check's result: counts, verdicts and counterexamples as text.
 struct Summary {
     run: Run,
+    depth: Depth,
     error: Option<String>,
     stop: Option<Stop>,
     notices: Vec<Notice>,
@@ -70,9 +86,20 @@ impl<M: Model> Checked<M> {
     }
 
     /// Returns the maximum distance of a state from the initial states, in steps.
+    ///
+    /// After a large pass, the first call may [search again](crate::Check::breadth_first).
     #[must_use]
     pub fn depth(&self) -> usize {
-        self.summary.run.depth
+        self.search_again()
+            .map_or(self.summary.run.depth, |(depth, _)| *depth)
+    }
+
+    fn search_again(&self) -> Option<&(usize, Paths<M>)> {
+        let search = self.second_search.as_ref()?;
+        Some(search.depth_and_paths.get_or_init(|| {
+            let findings = self.summary.search_with_graph(&search.model);
+            (findings.run.depth, (search.typed_paths)(&findings))
+        }))
     }
 
     /// Returns whether the search explored every reachable state, or a pair invariant covers them.
@@ -131,7 +158,8 @@ impl<M: Model> Checked<M> {
 
     /// Returns a property's counterexample, or the example of a reached `sometimes`. A path without a cycle is a
     /// shortest one, except for an example that a random walk has found after a
-    /// [pair invariant](Assurance::proof) has verified the properties.
+    /// [pair invariant](Assurance::proof) has verified the properties. After a large pass, the first call for an
+    /// example may [search again](crate::Check::breadth_first).
     ///
     /// # Panics
     ///
@@ -139,7 +167,13 @@ impl<M: Model> Checked<M> {
     #[must_use]
     #[track_caller]
     pub fn path(&self, name: &str) -> Option<&Path<M>> {
-        self.paths[self.summary.index(name)].as_ref()
+        let index = self.summary.index(name);
+        if self.paths[index].is_none() && self.summary.properties[index].verdict == Verdict::Reached
+        {
+            let (_, paths) = self.search_again()?;
+            return paths.get(index)?.as_ref();
+        }
+        self.paths[index].as_ref()
     }
 
     /// Returns the number of steps in [`Checked::path`], or in the counterexample of a walk.
@@ -194,7 +228,19 @@ impl<M: Model> Checked<M> {
 }
 
 impl<M: Searchable> Checked<M> {
-    pub(super) fn new(model: &Description<'_>, job: Job<'_>, findings: Findings) -> Self {
+    pub(super) fn new(model: &Description<'static>, job: Job<'_>, findings: Findings) -> Self {
+        Checked {
+            paths: Self::typed_paths(&findings),
+            second_search: (findings.depth == Depth::Deferred).then(|| SecondSearch {
+                model: AssertUnwindSafe(Arc::clone(&model.model)),
+                typed_paths: Self::typed_paths,
+                depth_and_paths: OnceLock::new(),
+            }),
+            summary: Summary::new(model, job, findings),
+        }
+    }
+
+    fn typed_paths(findings: &Findings) -> Paths<M> {
         let paths = findings.properties.iter().map(|finding| {
             let path = finding.path.as_ref()?;
             let state = |at: usize| Some(path.states[at].value()?.get::<M::State>().clone());
@@ -207,10 +253,7 @@ impl<M: Searchable> Checked<M> {
                 steps,
             })
         });
-        Checked {
-            paths: paths.collect(),
-            summary: Summary::new(model, job, findings),
-        }
+        paths.collect()
     }
 }
 
@@ -249,6 +292,7 @@ impl Summary {
             && declared.all(|fair| fair.weak.is_empty() && fair.strong.is_empty());
         Summary {
             run: findings.run,
+            depth: findings.depth,
             error,
             stop: findings.stop,
             notices: findings.notices,
@@ -262,6 +306,26 @@ impl Summary {
                 false => "no fairness is assumed, but a path continues while an action is enabled",
             }),
         }
+    }
+
+    /// Repeats a search that has visited every state without a violation, and so needs none of its limits.
+    fn search_with_graph(&self, model: &Arc<dyn DynModel>) -> Findings {
+        let options = Options {
+            fails_fast: false,
+            is_depth_first: false,
+            ..self.options
+        };
+        let job = Job {
+            model: &self.run.model,
+            variant: None,
+        };
+        let limits = Limits {
+            threads: self.run.threads,
+            ..Limits::default()
+        };
+        let mut search = Search::new(job, &limits, &());
+        search.wants_examples = true;
+        search.run_in_memory(&Description::new(Arc::clone(model), options))
     }
 
     fn has(&self, verdict: Verdict) -> bool {
@@ -295,10 +359,11 @@ impl Display for Summary {
         if let Some(why) = &self.error {
             return writeln!(f, "{model}: error: {why}");
         }
-        writeln!(
-            f,
-            "{model}: {states} states, {transitions} transitions, depth {depth}"
-        )?;
+        write!(f, "{model}: {states} states, {transitions} transitions")?;
+        if self.depth == Depth::Shown {
+            write!(f, ", depth {depth}")?;
+        }
+        writeln!(f)?;
         let write_notices = |f: &mut fmt::Formatter<'_>, is_selected: fn(&Notice) -> bool| {
             let mut selected = self.notices.iter().filter(|notice| is_selected(notice));
             selected.try_for_each(|notice| writeln!(f, "{notice}"))

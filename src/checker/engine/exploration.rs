@@ -1,5 +1,6 @@
 //! Chooses the search strategy for a model (memoized, depth-first lookahead or plain), and runs it on a backend.
 
+use std::panic::resume_unwind;
 use std::time::Instant;
 
 #[cfg(feature = "distributed")]
@@ -11,7 +12,7 @@ use concord_search::error::SearchError;
 use concord_search::frontier::Detail;
 use concord_search::limits::{Notice, Stop};
 use concord_search::liveness::Answer;
-use concord_search::lookahead::Speculation;
+use concord_search::lookahead::{self, Attempt, Speculation};
 use concord_search::memo::ReloadedRows;
 use concord_search::model::Description;
 use concord_search::{bfs, disk, liveness};
@@ -48,17 +49,8 @@ pub(super) fn explore(
     let (answers, mut explored) = match (rows.map(ReloadedRows::new), backend) {
         (Some(rows), Backend::Memory) => exploration.run(Box::new(rows), true, backend),
         (Some(rows), _) => exploration.while_tables_fit(rows, backend),
-        (None, Backend::Memory)
-            if speculation.suits(setting)
-                && let Some(mut frontier) = model.lookahead(setting.pool, speculation) =>
-        {
-            Ok((Vec::new(), bfs::explore(&mut *frontier, setting, None)))
-        }
-        (None, _) => {
-            // A withdrawn lookahead has sampled the same states under other fingerprints.
-            model.states.clear();
-            exploration.unmemoized(backend)
-        }
+        (None, Backend::Memory) => exploration.looking_ahead(speculation),
+        (None, _) => exploration.unmemoized(backend),
     }?;
     if let Backend::Memory = backend
         && let Some(hint) =
@@ -78,8 +70,25 @@ struct Exploration<'a> {
 
 impl Exploration<'_> {
     fn unmemoized(&self, backend: &Backend) -> Searched {
+        // A withdrawn lookahead has sampled the same states under other fingerprints.
+        self.model.states.clear();
         let states = self.model.values(self.setting.pool, self.detail);
         self.run(states, false, backend)
+    }
+
+    /// Searches in memory with the lookahead or, failing that, without it.
+    fn looking_ahead(&self, speculation: &Speculation) -> Searched {
+        let panic = match lookahead::attempt(self.model, self.setting, speculation) {
+            Attempt::Finished(explored) => return Ok((Vec::new(), *explored)),
+            Attempt::Declined => None,
+            Attempt::Panicked(panic) => Some(panic),
+        };
+        let (answers, explored) = self.unmemoized(&Backend::Memory)?;
+        match panic {
+            // No state lies beyond a complete search, so the failure counts although it has not recurred.
+            Some(panic) if explored.complete => resume_unwind(panic),
+            _ => Ok((answers, explored)),
+        }
     }
 
     /// Runs the memoized search. Its tables cannot spill to disk, so if they outgrow the memory, restarts without them.

@@ -61,6 +61,7 @@ impl<'a> Job<'a> {
 pub(crate) struct Findings {
     /// The run's report, with counts but without property verdicts yet.
     pub(super) run: Run,
+    pub(super) depth: Depth,
     /// The bounds in which the model of the paths differs from the user's.
     pub(crate) changes: Vec<Change>,
     pub(crate) stop: Option<Stop>,
@@ -77,6 +78,16 @@ pub(crate) struct Findings {
     pub(crate) simulated: Vec<Saved>,
     /// The attempts and the successes of the walks and of the proof.
     pub(super) activity: Activity,
+}
+
+/// The availability of a search's depth.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Depth {
+    Shown,
+    /// It is known, but the text omits it, because it might be deferred with another number of threads.
+    Hidden,
+    /// The search has kept no graph, so only a second one can find its depth and all examples.
+    Deferred,
 }
 
 /// The size of a search that has finished without a violation.
@@ -169,6 +180,7 @@ impl Findings {
     pub(super) fn new(run: Run, properties: Vec<Finding>) -> Self {
         Findings {
             run,
+            depth: Depth::Shown,
             changes: Vec::new(),
             stop: None,
             notices: Vec::new(),

@@ -15,7 +15,7 @@ use concord_search::identifier::{SMALL_SPACE, restarting};
 use concord_search::invalid::{panic_message, refusal};
 use concord_search::limits::{Clock, Limits, Notice, Observer, Stop};
 use concord_search::liveness::{Answer, Lasso};
-use concord_search::lookahead::Speculation;
+use concord_search::lookahead::{LookaheadMode, Speculation};
 use concord_search::model::{
     BoundaryPolicy, Description, Kind, Mode, PropertyInfo, State, Verdict,
 };
@@ -27,7 +27,7 @@ use super::backend::Backend;
 use super::diagnostics::LongSearchWatch;
 use super::early_end::{EarlyEnd, only_seeks_examples};
 use super::exploration::explore;
-use super::findings::{Finding, Findings, Job, Outcome};
+use super::findings::{Depth, Finding, Findings, Job, Outcome};
 use super::plan::pacing::{Paced, Pacer};
 use super::report::{Run, Strategy};
 use super::{symmetry, vacuity};
@@ -58,6 +58,8 @@ pub(crate) struct Search<'a> {
     pub(crate) stops_at_once: bool,
     /// Whether to compute an example path for each `sometimes` property that is reached.
     pub(crate) wants_examples: bool,
+    /// Whether the caller can compute the depth and the examples of a pass later.
+    pub(super) may_defer_depth: bool,
     /// Whether a search that has no limit and takes long says so on standard error.
     pub(super) prints_hint: bool,
     /// The end of the stage that the search belongs to.
@@ -76,6 +78,7 @@ impl<'a> Search<'a> {
             stops_early: true,
             stops_at_once: false,
             wants_examples: false,
+            may_defer_depth: false,
             prints_hint: false,
             deadline: None,
             pacer: None,
@@ -129,7 +132,7 @@ impl<'a> Search<'a> {
                 ..*self
             },
             clock,
-            speculation: Speculation::new(model.options.is_depth_first),
+            speculation: Speculation::new(self.lookahead_mode(model, clock)),
             backend,
         };
         let hint = model
@@ -156,6 +159,24 @@ impl<'a> Search<'a> {
         }
         findings.deny_warnings(model, Strategy::Search);
         Ok(findings)
+    }
+
+    fn lookahead_mode(&self, model: &Description<'_>, clock: &Clock<'_>) -> LookaheadMode {
+        let may_stop = !self.awaited(model).0.is_empty() || self.limits.max_states.is_some();
+        if model.options.is_depth_first && !may_stop {
+            return LookaheadMode::DepthFirst;
+        }
+        // Such a search ends at its last example in breadth-first order.
+        let ends_early = only_seeks_examples(model) && !model.properties.is_empty();
+        // A limit could end the second search that a violation needs. The checks of data types and nodes count their
+        // work, so they must not repeat it.
+        let may_repeat =
+            !clock.is_limited() && model.schema().simulator.is_none() && self.pacer.is_none();
+        if self.may_defer_depth && may_repeat && !ends_early {
+            LookaheadMode::Optimistic
+        } else {
+            LookaheadMode::Recording
+        }
     }
 
     /// Returns the indices of the invariants whose violation ends the search, and whether violating one of them
@@ -346,6 +367,14 @@ impl Phases<'_> {
             assurance: Some(assurance),
             ..Findings::new(run, properties)
         };
+        if explored.ahead.has_discarded_graph && explored.complete {
+            findings.depth = Depth::Deferred;
+        } else if self.speculation.may_lack_graph(states)
+            && explored.complete
+            && !findings.has_violation()
+        {
+            findings.depth = Depth::Hidden;
+        }
         if has_diverged && model.guard.is_none() {
             findings.fail(DIVERGED.to_owned());
         }

@@ -1,4 +1,6 @@
-//! Chooses the transitions that are computed again to detect nondeterminism.
+//! Chooses the transitions that are computed again to detect nondeterminism, and describes a failure.
+
+use std::fmt::Debug;
 
 /// The number of calls into the model, at the start of a search, that are each repeated `EARLY_REPEATS` times. A small
 /// model makes no further calls, and a single repeat often matches by chance.
@@ -23,4 +25,14 @@ pub(crate) fn initial_repeats(calls: usize) -> usize {
 #[inline]
 pub fn repeats(calls: usize, sample: usize) -> usize {
     initial_repeats(calls).max(sample.is_multiple_of(INTERVAL).into())
+}
+
+pub(crate) fn different_actions(state: &dyn Debug) -> String {
+    let why = "`actions` is nondeterministic: a second call returned different actions, or a different order";
+    format!("{why} in {state:?}")
+}
+
+pub(crate) fn different_successor(state: &dyn Debug, action: &dyn Debug) -> String {
+    let why = "`next_state` is nondeterministic: a second call returned a different state";
+    format!("{why} for {action:?} in {state:?}")
 }

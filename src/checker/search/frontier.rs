@@ -33,6 +33,23 @@ pub trait StateSpace: Copy + Send + Sync {
         each: impl FnMut(Listed<'_, Self::Action>, Self::State),
     ) -> u64;
 
+    /// Audits and expands a state like [`StateSpace::audit`] and [`StateSpace::steps`], for a caller that needs only
+    /// the kind of each action.
+    fn audited_steps(
+        self,
+        state: &Self::State,
+        buffer: &mut Vec<Self::Action>,
+        repeats: usize,
+        mut each: impl FnMut(u16, Self::State),
+    ) -> u64 {
+        if repeats > 0 {
+            self.audit(state, repeats);
+        }
+        self.steps(state, buffer, |action, next| {
+            each(self.classify(state, action).0, next)
+        })
+    }
+
     /// Returns the successor by the action at index `position` of the state's [action list](Listed).
     fn successor(
         self,
@@ -106,10 +123,12 @@ pub trait Frontier {
 #[derive(Clone, Copy, Default)]
 pub struct LookaheadResults {
     pub states: usize,
-    /// The maximum depth of the lookahead, set only if it records no graph. `reached` then has the bits of the
-    /// satisfied `sometimes` properties.
+    /// The maximum depth of a purely depth-first search.
     pub(crate) depth: usize,
+    /// The bits of the satisfied `sometimes` properties, if there is no graph that leads to their states.
     pub reached: u64,
+    /// Whether an optimistic search has discarded its graph, so that its depth is unknown.
+    pub has_discarded_graph: bool,
 }
 
 /// The transitions out of a chunk of states, as parallel arrays ordered by source state and then by action.

@@ -181,12 +181,15 @@ impl Identifier {
         if count > SMALL_SPACE && !self.is_exact() {
             // The mask only gains bits, so a fingerprint that is in the sample has been in it from the start.
             let mask = (FIRST_INTERVAL << ((count - SMALL_SPACE) / SAMPLES)) - 1;
-            if self.mask.swap(mask, Ordering::Relaxed) != mask {
+            let earlier = self.mask.swap(mask, Ordering::Relaxed);
+            if earlier == 0 {
                 // Left in place, the remaining values would keep the allocator from reusing the pages of the others.
                 let sample = table.iter().filter(|(it, _)| it.low & mask == 0);
                 *table = sample
                     .map(|(it, value)| (*it, DropGuard::new((***value).copy())))
                     .collect();
+            } else if earlier != mask {
+                table.retain(|it, _| it.low & mask == 0);
             }
         }
         true

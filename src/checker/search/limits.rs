@@ -271,6 +271,15 @@ impl<'a> Clock<'a> {
         self.has_expired.store(true, Ordering::Relaxed);
     }
 
+    /// Returns whether a deadline, an interrupt or a memory limit can end the run.
+    pub fn is_limited(&self) -> bool {
+        self.deadline.is_some()
+            || self.stage.is_some()
+            || self.interrupt.is_some()
+            || self.memory().is_limited()
+            || has_address_space_limit()
+    }
+
     /// Returns whether half of the time limit or half of the memory limit is used.
     pub(crate) fn is_half_spent(&self) -> bool {
         let is_late = |deadline: Instant| self.elapsed() * 2 >= deadline - self.started;

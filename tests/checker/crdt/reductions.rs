@@ -153,7 +153,10 @@ fn check(seed: u64, rarity: u64, bounds: Bounds) -> Convergence<Trapped> {
 fn rarity(seed: u64, bounds: Bounds) -> u64 {
     let harmless = model(seed, u64::MAX, bounds);
     // A limit keeps the search breadth first, so the count does not depend on how far it looks ahead.
-    _ = Check::new(harmless.clone()).max_states(usize::MAX).run();
+    _ = Check::new(harmless.clone())
+        .breadth_first()
+        .max_states(usize::MAX)
+        .run();
     harmless.reactions() as u64 / 2 + 1
 }
 

@@ -1,8 +1,10 @@
 //! Tests that the depth-first lookahead agrees with the plain breadth-first search.
 
+use std::collections::BTreeSet;
 use std::hash::{Hash, Hasher};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use concord_search::defects::start_lookahead_early;
 use concord_search::fingerprint::hash;
@@ -87,7 +89,7 @@ fn check(seed: u64, is_shuffled: bool) -> Check<Maze> {
 
 /// Runs a check without the depth-first lookahead, by setting a state limit.
 fn breadth_first(check: Check<Maze>) -> Checked<Maze> {
-    check.max_states(usize::MAX).run()
+    check.breadth_first().max_states(usize::MAX).run()
 }
 
 #[test]
@@ -97,6 +99,7 @@ fn lookahead_matches_breadth_first_counts_depth_and_paths() {
         println!("seed {seed}");
         let expected = breadth_first(check(seed, seed % 4 == 0));
         let checked = check(seed, seed % 4 == 0)
+            .breadth_first()
             .threads(1 + seed as usize % 3)
             .run();
         if seed % 4 != 0 {
@@ -117,6 +120,68 @@ fn lookahead_matches_breadth_first_counts_depth_and_paths() {
         };
         assert_eq!(summary(&checked), summary(&expected));
     }
+}
+
+#[test]
+fn search_without_a_graph_matches_breadth_first_under_each_limit() {
+    start_lookahead_early();
+    let mut outcomes = BTreeSet::new();
+    for seed in 0..sized(12, 24, 2000) {
+        println!("seed {seed}");
+        let states = breadth_first(check(seed, false)).states();
+        for (fails_fast, max_states) in [
+            (false, None),
+            (true, None),
+            (false, Some(states)),
+            (false, Some(states - 1)),
+        ] {
+            let check = || {
+                let check = max_states
+                    .into_iter()
+                    .fold(check(seed, false), Check::max_states);
+                if fails_fast { check.fail_fast() } else { check }
+            };
+            let expected = check().breadth_first().run();
+            let checked = check().threads(1 + seed as usize % 3).run();
+            let mut text = expected.to_string();
+            if expected.verdict("safe") == Verdict::Holds && states > 100 {
+                text = text.replace(&format!(", depth {}", expected.depth()), "");
+            }
+            assert_eq!(checked.to_string(), text);
+            assert_eq!(checked.depth(), expected.depth());
+            let example = |checked: &Checked<Maze>| format!("{:?}", checked.path("far"));
+            assert_eq!(example(&checked), example(&expected));
+            outcomes.insert(format!("{:?}", checked.verdict("safe")));
+        }
+    }
+    assert_eq!(Vec::from_iter(outcomes), ["Holds", "Unknown", "Violated"]);
+}
+
+#[test]
+fn depth_takes_a_second_search_only_after_a_pass_without_a_graph() {
+    start_lookahead_early();
+    let searches_again = |configure: fn(Check<Maze>) -> Check<Maze>| {
+        let maze = Maze {
+            rooms: 1500,
+            ..Maze::default()
+        };
+        let expansions = || maze.expanded.lock().unwrap().len();
+        let checked = configure(Check::new(maze.clone()).always("safe", |_, _| true)).run();
+        let before = expansions();
+        assert!(checked.to_string().contains("safe: holds") && checked.path("safe").is_none());
+        assert_eq!(expansions(), before);
+        let depth = checked.depth();
+        let after = expansions();
+        assert_eq!((checked.depth(), expansions()), (depth, after));
+        after > before
+    };
+    assert!(searches_again(|check| check));
+    assert!(searches_again(Check::fail_fast));
+    assert!(searches_again(|check| check.max_states(1500)));
+    assert!(!searches_again(Check::breadth_first));
+    assert!(!searches_again(
+        |check| check.timeout(Duration::from_secs(3600))
+    ));
 }
 
 #[test]
@@ -156,7 +221,7 @@ fn deep_states_are_expanded_early() {
             rooms: 1500,
             ..Maze::default()
         };
-        let check = Check::new(maze.clone());
+        let check = Check::new(maze.clone()).breadth_first();
         let checked = max_states.into_iter().fold(check, Check::max_states).run();
         assert!(checked.states() > 1000);
         maze.expanded.lock().unwrap().clone()

@@ -20,6 +20,7 @@ mod limits;
 mod line;
 #[cfg(debug_assertions)]
 mod lookahead;
+mod optimism;
 mod oracle;
 mod random;
 mod records;

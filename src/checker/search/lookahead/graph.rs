@@ -51,6 +51,12 @@ impl Graph {
         rows
     }
 
+    /// Frees the transitions. The counts stay.
+    pub(super) fn discard_rows(&mut self) {
+        self.addresses = Pages::default();
+        self.chunks = Vec::new();
+    }
+
     fn push(&mut self, node: u32, row: &[u8]) {
         let has_room = |chunk: &Vec<u8>| chunk.len() + row.len() <= CHUNK;
         if !self.chunks.last().is_some_and(has_room) {

@@ -6,8 +6,10 @@
 //! frontier. When it reaches an unexpanded state, that state is expanded on demand, followed by a bounded number of
 //! depth-first expansions. One round of expansions on all threads is a *turn*.
 //!
-//! In pure depth-first mode no graph is recorded, and the breadth-first search sees only the initial states.
+//! A pass needs no graph. In [two modes](LookaheadMode) the lookahead discards it, and finishes the search alone while
+//! the breadth-first search waits. A violation then restarts the search.
 
+mod attempt;
 mod graph;
 mod leaves;
 mod nodes;
@@ -15,6 +17,7 @@ mod pages;
 mod recorder;
 mod row;
 mod speculation;
+mod sweep;
 mod turn;
 
 use std::iter::Flatten;
@@ -28,11 +31,12 @@ use super::numbers::NONE;
 use super::pool::ThreadPool;
 use super::properties::CompiledProperties;
 use super::visited::Visited;
+pub use attempt::{Attempt, attempt};
 use graph::Graph;
 use leaves::{Leaf, Leaves, Stack};
 use nodes::Nodes;
 use recorder::Recorder;
-pub use speculation::Speculation;
+pub use speculation::{LookaheadMode, Speculation};
 use turn::Turn;
 
 /// The number of speculative depth-first expansions allowed for each state that the breadth-first search needs. It
@@ -52,6 +56,8 @@ pub(crate) struct Lookahead<'a, M: StateSpace> {
     speculation: &'a Speculation,
     nodes: Nodes,
     graph: Graph,
+    /// Whether the graph has the transitions, and not only counts.
+    is_recording: bool,
     leaves: Leaves<M::State>,
     recorders: Vec<Recorder>,
     layer: Flatten<vec::IntoIter<Vec<u32>>>,
@@ -70,7 +76,7 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
         pool: ThreadPool,
         speculation: &'a Speculation,
     ) -> Self {
-        let recorder = |_| Recorder::new(compiled.kinds, !speculation.is_depth_first());
+        let recorder = |_| Recorder::new(compiled.kinds);
         Lookahead {
             space,
             compiled,
@@ -78,6 +84,7 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
             speculation,
             nodes: Nodes::default(),
             graph: Graph::default(),
+            is_recording: true,
             leaves: Leaves::new(),
             recorders: (0..pool.threads()).map(recorder).collect(),
             layer: Vec::new().into_iter().flatten(),
@@ -127,6 +134,7 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
             budget: (budget as isize).into(),
             invariants: self.compiled.invariants,
             open: self.open,
+            is_optimistic: budget > 0 && self.speculation.mode() == LookaheadMode::Optimistic,
         };
         // A few expansions are not worth distributing among threads.
         let is_few = roots.len() + budget < 8 * self.pool.threads();
@@ -158,13 +166,32 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
         Steps { stop, ..steps }
     }
 
-    /// Runs one round of the pure depth-first search, which records no graph. The initial states are reported as
-    /// expanded only after the last round.
+    /// Discards the graph, if the mode allows that at its size.
+    fn discard_unneeded_graph(&mut self) {
+        let is_unneeded = match self.speculation.mode() {
+            LookaheadMode::DepthFirst => true,
+            LookaheadMode::Optimistic => {
+                self.speculation.is_large(self.graph.len()) && !self.leaves.is_empty()
+            }
+            LookaheadMode::Recording | LookaheadMode::Off => false,
+        };
+        if is_unneeded && self.is_recording {
+            self.is_recording = false;
+            self.graph.discard_rows();
+            self.nodes.forget_ids();
+            for recorder in &mut self.recorders {
+                recorder.keeps_rows = false;
+            }
+        }
+    }
+
+    /// Runs one turn without a graph. The states that the breadth-first search waits for are reported as expanded only
+    /// after the last turn.
     fn descend(&mut self, clock: &Clock<'_>) -> Steps {
         let stop = self.explore(Vec::new(), self.pool.threads() * TURN, clock);
         let mut steps = self.adopt(stop);
-        if self.is_violated() {
-            self.speculation.need_graph();
+        if self.is_violated() || self.speculation.mode() == LookaheadMode::Recording {
+            self.speculation.restart_with_graph();
         }
         if self.leaves.is_empty() && steps.stop.is_none() {
             steps.counts = self.layer.by_ref().map(|_| 0).collect();
@@ -183,6 +210,8 @@ impl<M: StateSpace> Frontier for Lookahead<'_, M> {
         let recorder = &mut self.recorders[0];
         let mut initial = self.space.initial();
         initial.retain(|state| recorder.push(self.space.transient_fingerprint(state)));
+        // The audit counts only the calls of expansions.
+        recorder.calls = 0;
         let mut new = Vec::new();
         recorder.look_up(&self.nodes, &mut new);
         for (state, node) in initial
@@ -215,7 +244,8 @@ impl<M: StateSpace> Frontier for Lookahead<'_, M> {
     }
 
     fn expand(&mut self, _: &Visited, clock: &Clock<'_>) -> Vec<Steps> {
-        if self.speculation.is_depth_first() {
+        self.discard_unneeded_graph();
+        if !self.is_recording {
             return vec![self.descend(clock)];
         }
         let (budget, mut roots, mut states) = (self.budget(clock), Vec::new(), Vec::new());
@@ -248,8 +278,8 @@ impl<M: StateSpace> Frontier for Lookahead<'_, M> {
     }
 
     fn keep(&mut self, _: &[Vec<bool>], open: u64) -> Vec<Vec<u64>> {
-        let is_depth_first = self.speculation.is_depth_first();
-        self.open = if is_depth_first {
+        // In the other modes, a predicate stays open for as long as the breadth-first search could panic in it.
+        self.open = if self.speculation.mode() == LookaheadMode::DepthFirst {
             open & !self.graph.settled()
         } else {
             open
@@ -270,13 +300,23 @@ impl<M: StateSpace> Frontier for Lookahead<'_, M> {
         vec![bits]
     }
 
+    fn narrow(&mut self, open: u64) {
+        let violated = (self.graph.settled() | !open) & self.compiled.invariants;
+        if violated != 0 && self.speculation.mode() == LookaheadMode::Optimistic {
+            self.speculation.keep_graph();
+        }
+    }
+
     fn ahead(&self) -> LookaheadResults {
         let mut ahead = LookaheadResults {
             states: self.graph.ahead(),
             ..LookaheadResults::default()
         };
-        if self.speculation.is_depth_first() {
+        if !self.is_recording {
             ahead.reached = self.graph.settled();
+            ahead.has_discarded_graph = self.speculation.mode() == LookaheadMode::Optimistic;
+        }
+        if self.speculation.mode() == LookaheadMode::DepthFirst {
             ahead.depth = self
                 .recorders
                 .iter()

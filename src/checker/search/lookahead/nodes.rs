@@ -1,24 +1,24 @@
 //! The concurrent visited set of the depth-first lookahead.
 //!
-//! Fingerprints are stored by node id, and a linearly probed index of 32-bit slots finds them. A slot has an id and, in
-//! the bits that ids do not need yet, a part of the fingerprint. So a lookup rarely reads another state's fingerprint,
-//! and the index grows in place, because the fingerprints suffice to rebuild it.
+//! A fingerprint's high bits select a page, and its low bits the slot at which linear probing within that page starts.
+//! Pages are in the order of their fingerprints, so the table grows page by page and never exists twice.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::{PoisonError, RwLock};
+use std::thread;
 
-use super::pages::{PAGE, Pages};
-use crate::numbers::prefetch;
+use super::pages::new_page;
+use crate::numbers::{NONE, prefetch};
 
+/// The number of slots in a page. mimalloc adds to a large request, so a power of two would get the next size class.
+const SLOTS: usize = 63 * 64;
+/// The maximum average number of fingerprints in a page. A full page would exceed it by 10 standard deviations.
+const MAX_LOAD: usize = SLOTS * 85 / 100;
 /// The number of node ids that a thread reserves at once.
-const RESERVED: u32 = PAGE as u32;
-/// The maximum load of the index, in percent.
-const MAX_LOAD: usize = 85;
-/// The number of fingerprints whose cache misses overlap while the index is rebuilt.
-const REBUILD_BATCH: usize = 256;
+const RESERVED: u32 = 1 << 11;
 
-/// A concurrent map from state fingerprints to node ids of the lookahead's graph.
+/// A concurrent set of state fingerprints. While the lookahead records a graph, it also maps them to node ids.
 ///
 /// Threads insert under the read lock. They take the write lock to reserve ids, which also makes room for them.
 #[derive(Default)]
@@ -26,18 +26,22 @@ pub(super) struct Nodes(RwLock<Table>);
 
 #[derive(Default)]
 struct Table {
-    /// The fingerprint of each node, or zero for an unused id.
-    fingerprints: Pages<AtomicU64>,
-    /// The index. A slot is zero if it is free, and otherwise has its node's id plus one in the bits of `id_mask`.
-    slots: Pages<AtomicU32>,
-    id_mask: u32,
+    pages: Vec<Page>,
+    omits_ids: bool,
     /// The number of reserved ids.
     end: u32,
 }
 
+struct Page {
+    /// Zero marks a free slot.
+    fingerprints: Box<[AtomicU64; SLOTS]>,
+    /// The node id of each slot plus one, or zero until the inserting thread has stored it.
+    ids: Option<Box<[AtomicU32; SLOTS]>>,
+}
+
 impl Nodes {
     /// Inserts the fingerprints that are absent, and calls `found` with the index and the node id of each fingerprint,
-    /// and with whether it is new. New ids come from the thread's `reserved` range.
+    /// and with whether it is new. New ids come from the thread's `reserved` range. A forgotten id is [`NONE`].
     #[inline]
     pub(super) fn insert_all(
         &self,
@@ -54,13 +58,12 @@ impl Nodes {
             let batch = first..fingerprints.len().min(first + reserved.len());
             first = batch.end;
             let table = self.0.read().unwrap_or_else(PoisonError::into_inner);
-            prefetch(
-                fingerprints[batch.clone()]
-                    .iter()
-                    .map(|it| table.touch(*it)),
-            );
+            let page = |fingerprint| &table.pages[page_index(fingerprint, table.pages.len())];
+            let touch = |fingerprint: &u64| page(*fingerprint).touch(*fingerprint);
+            prefetch(fingerprints[batch.clone()].iter().map(touch));
             for index in batch {
-                let node = table.get_or_insert(fingerprints[index].max(1), reserved.start);
+                let fingerprint = fingerprints[index].max(1);
+                let node = page(fingerprint).get_or_insert(fingerprint, reserved.start);
                 let is_new = node == reserved.start;
                 reserved.start += u32::from(is_new);
                 found(index, node, is_new);
@@ -72,106 +75,153 @@ impl Nodes {
     pub(super) fn end(&self) -> usize {
         self.0.read().unwrap_or_else(PoisonError::into_inner).end as usize
     }
-}
 
-impl Table {
-    #[inline]
-    fn home(&self, fingerprint: u64) -> usize {
-        ((u128::from(fingerprint) * self.slots.len() as u128) >> 64) as usize
-    }
-
-    #[inline]
-    fn after(&self, position: usize) -> usize {
-        if position + 1 < self.slots.len() {
-            position + 1
-        } else {
-            0
+    /// Keeps only fingerprints from now on.
+    pub(super) fn forget_ids(&mut self) {
+        let table = self.0.get_mut().unwrap_or_else(PoisonError::into_inner);
+        table.omits_ids = true;
+        for page in &mut table.pages {
+            page.ids = None;
         }
     }
+}
 
+#[inline]
+fn page_index(fingerprint: u64, pages: usize) -> usize {
+    ((u128::from(fingerprint) * pages as u128) >> 64) as usize
+}
+
+/// Returns the slot at which the probe for a fingerprint starts.
+#[inline]
+fn home(fingerprint: u64) -> usize {
+    ((u64::from(fingerprint as u32) * SLOTS as u64) >> 32) as usize
+}
+
+impl Page {
+    /// Loads the cache lines that most probes for this fingerprint read.
     #[inline]
     fn touch(&self, fingerprint: u64) -> u32 {
-        self.slots[self.home(fingerprint)].load(Ordering::Relaxed)
-    }
-
-    #[inline]
-    fn slot(&self, fingerprint: u64, node: u32) -> u32 {
-        fingerprint as u32 & !self.id_mask | (node + 1)
+        let home = home(fingerprint);
+        let load =
+            |slot: usize| self.fingerprints[slot.min(SLOTS - 1)].load(Ordering::Relaxed) as u32;
+        let ids = self.ids.as_ref();
+        load(home) ^ load(home + 7) ^ ids.map_or(0, |ids| ids[home].load(Ordering::Relaxed))
     }
 
     /// Returns the node id of a nonzero fingerprint, after inserting it with the id `unused` if it is absent.
     #[inline]
     fn get_or_insert(&self, fingerprint: u64, unused: u32) -> u32 {
-        let own = self.slot(fingerprint, unused);
-        let mut position = self.home(fingerprint);
+        for start in [home(fingerprint), 0] {
+            for (position, slot) in (start..).zip(&self.fingerprints[start..]) {
+                let mut other = slot.load(Ordering::Relaxed);
+                if other == 0 {
+                    let order = Ordering::Relaxed;
+                    let Err(winner) = slot.compare_exchange(0, fingerprint, order, order) else {
+                        self.set_id(position, unused);
+                        return unused;
+                    };
+                    other = winner;
+                }
+                if other == fingerprint {
+                    return self.id(position);
+                }
+            }
+        }
+        unreachable!("fingerprints are uniform, so no page is full")
+    }
+
+    #[inline]
+    fn set_id(&self, slot: usize, node: u32) {
+        if let Some(ids) = &self.ids {
+            ids[slot].store(node + 1, Ordering::Relaxed);
+        }
+    }
+
+    #[inline]
+    fn id(&self, slot: usize) -> u32 {
+        let Some(ids) = &self.ids else {
+            return NONE;
+        };
         loop {
-            let slot = &self.slots[position];
-            let mut other = slot.load(Ordering::Acquire);
-            if other == 0 {
-                // A thread that sees the slot must also see the fingerprint.
-                let stored = &self.fingerprints[unused as usize];
-                stored.store(fingerprint, Ordering::Relaxed);
-                match slot.compare_exchange(0, own, Ordering::Release, Ordering::Acquire) {
-                    Ok(_) => return unused,
-                    Err(winner) => other = winner,
-                }
-                stored.store(0, Ordering::Relaxed);
-            }
-            if (other ^ own) & !self.id_mask == 0 {
-                let node = (other & self.id_mask) - 1;
-                if self.fingerprints[node as usize].load(Ordering::Relaxed) == fingerprint {
-                    return node;
-                }
-            }
-            position = self.after(position);
-        }
-    }
-
-    #[cold]
-    fn reserve(&mut self) -> Range<u32> {
-        let first = self.end;
-        let end = first.checked_add(RESERVED);
-        self.end = end.expect("a search in memory has fewer than 2^32 states");
-        self.fingerprints.grow(self.end as usize);
-        let min_slots = (self.end as usize).div_ceil(MAX_LOAD) * 100;
-        if self.slots.len() < min_slots {
-            self.rebuild(min_slots.next_power_of_two(), first);
-        }
-        first..self.end
-    }
-
-    /// Grows the index to `len` slots, and fills it with the nodes below `end`.
-    fn rebuild(&mut self, len: usize, end: u32) {
-        self.slots.reset();
-        self.slots.grow(len);
-        self.id_mask = u32::try_from(len - 1).unwrap_or(u32::MAX);
-        for first in (0..end).step_by(REBUILD_BATCH) {
-            let nodes = (first..end).take(REBUILD_BATCH);
-            let fingerprint = |node| self.fingerprints[node as usize].load(Ordering::Relaxed);
-            prefetch(nodes.clone().map(|node| self.touch(fingerprint(node))));
-            for node in nodes.filter(|node| fingerprint(*node) != 0) {
-                let mut position = self.home(fingerprint(node));
-                while self.slots[position].load(Ordering::Relaxed) != 0 {
-                    position = self.after(position);
-                }
-                self.slots[position].store(self.slot(fingerprint(node), node), Ordering::Relaxed);
+            match ids[slot].load(Ordering::Relaxed) {
+                0 => thread::yield_now(),
+                stored => return stored - 1,
             }
         }
     }
 }
 
+impl Table {
+    #[cold]
+    fn reserve(&mut self) -> Range<u32> {
+        let first = self.end;
+        let end = first.checked_add(RESERVED);
+        self.end = end.expect("a search in memory has fewer than 2^32 states");
+        let min_pages = (self.end as usize).div_ceil(MAX_LOAD);
+        if self.pages.len() < min_pages {
+            self.grow(min_pages + min_pages / 4);
+        }
+        first..self.end
+    }
+
+    /// Distributes the fingerprints over `len` new pages.
+    fn grow(&mut self, len: usize) {
+        let old_pages = std::mem::take(&mut self.pages);
+        let old_len = old_pages.len();
+        let empty = || Page {
+            fingerprints: new_page(),
+            ids: (!self.omits_ids).then(new_page),
+        };
+        // A branch on whether a slot is free would often be mispredicted, so bit sets find free and used slots.
+        let mut used = vec![[0_u64; SLOTS / 64]; len];
+        for (index, old) in old_pages.into_iter().enumerate() {
+            // Each new page is allocated as late as possible, so that it takes the place of an old one.
+            let needed = ((index as u64 + 1) * len as u64).div_ceil(old_len as u64);
+            self.pages.resize_with(needed as usize, empty);
+            for first in (0..SLOTS).step_by(64) {
+                let load = |slot: usize| old.fingerprints[slot].load(Ordering::Relaxed);
+                let bits = (0..64).map(|bit| u64::from(load(first + bit) != 0) << bit);
+                let mut remaining: u64 = bits.sum();
+                while remaining != 0 {
+                    let source = first + remaining.trailing_zeros() as usize;
+                    remaining &= remaining - 1;
+                    let fingerprint = load(source);
+                    let target = page_index(fingerprint, len);
+                    let slot = take_free_slot(&mut used[target], home(fingerprint));
+                    let page = &self.pages[target];
+                    page.fingerprints[slot].store(fingerprint, Ordering::Relaxed);
+                    page.set_id(slot, old.id(source));
+                }
+            }
+        }
+        self.pages.resize_with(len, empty);
+    }
+}
+
+/// Adds the first free slot from `start` on to the set of a page's used slots, and returns it.
+#[inline]
+fn take_free_slot(used: &mut [u64; SLOTS / 64], start: usize) -> usize {
+    let mut word = start / 64;
+    let mut free = !used[word] & u64::MAX << (start % 64);
+    while free == 0 {
+        word = (word + 1) % used.len();
+        free = !used[word];
+    }
+    used[word] |= free & free.wrapping_neg();
+    word * 64 + free.trailing_zeros() as usize
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
-    use std::thread;
 
     use super::*;
     use crate::fingerprint::hash;
 
     #[test]
-    fn concurrent_insertions_agree_on_ids_while_the_index_grows() {
-        // Each pair has one home and one tag, so only the stored fingerprint distinguishes it.
-        let pairs = (0..8 * PAGE).flat_map(|n| [hash(&n), hash(&n) ^ 1]);
+    fn concurrent_insertions_agree_on_ids_while_the_table_grows() {
+        // The fingerprints of a pair compete for one slot.
+        let pairs = (0..2 * SLOTS).flat_map(|n| [hash(&n), hash(&n) ^ (1 << 32)]);
         let fingerprints = Vec::from_iter(pairs.chain([0]));
         let nodes = Nodes::default();
         let insert = || {
@@ -191,5 +241,22 @@ mod tests {
         assert_eq!(first.1 + second.1, fingerprints.len());
         assert_eq!(BTreeSet::from_iter(&first.0).len(), fingerprints.len());
         assert_eq!(insert(), (first.0, 0));
+    }
+
+    #[test]
+    fn table_without_ids_keeps_its_fingerprints_while_it_grows() {
+        let mut nodes = Nodes::default();
+        let count_new = |nodes: &Nodes, len: usize| {
+            let fingerprints = Vec::from_iter((0..len).map(|n| hash(&n)));
+            let mut new = 0;
+            nodes.insert_all(&fingerprints, &mut (0..0), |_, _, is_new| {
+                new += usize::from(is_new);
+            });
+            new
+        };
+        assert_eq!(count_new(&nodes, SLOTS), SLOTS);
+        nodes.forget_ids();
+        assert_eq!(count_new(&nodes, 10 * SLOTS), 9 * SLOTS);
+        assert_eq!(count_new(&nodes, 10 * SLOTS), 0);
     }
 }

@@ -3,29 +3,22 @@
 use std::ops::{Index, IndexMut};
 
 /// The number of elements in a page.
-pub(super) const PAGE: usize = if cfg!(test) { 1 << 6 } else { 1 << 12 };
+const PAGE: usize = if cfg!(test) { 1 << 6 } else { 1 << 12 };
 
 #[derive(Default)]
 pub(super) struct Pages<T>(Vec<Box<[T; PAGE]>>);
 
-impl<T: Default> Pages<T> {
-    #[inline]
-    pub(super) fn len(&self) -> usize {
-        self.0.len() * PAGE
-    }
+/// Allocates an array of default values, without building it on the stack.
+pub(super) fn new_page<T: Default, const LEN: usize>() -> Box<[T; LEN]> {
+    let page = Box::from_iter((0..LEN).map(|_| T::default()));
+    page.try_into().ok().expect("the lengths agree")
+}
 
+impl<T: Default> Pages<T> {
     /// Appends pages of default values until there are at least `len` elements.
     pub(super) fn grow(&mut self, len: usize) {
-        while self.len() < len {
-            let page = Box::from_iter((0..PAGE).map(|_| T::default()));
-            self.0.extend(page.try_into().ok());
-        }
-    }
-
-    /// Sets every element to its default value.
-    pub(super) fn reset(&mut self) {
-        for page in &mut self.0 {
-            page.fill_with(T::default);
+        while self.0.len() * PAGE < len {
+            self.0.push(new_page());
         }
     }
 }

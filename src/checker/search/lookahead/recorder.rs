@@ -3,17 +3,18 @@
 use std::ops::Range;
 
 use super::nodes::Nodes;
+use super::pages::new_page;
 use super::row;
 use crate::numbers::NONE;
 
 /// The number of slots in a thread's cache of recent successors. Most transitions lead to a recently reached state.
-const RECENT: usize = 1 << 10;
+const RECENT: usize = 1 << 12;
 
 /// One thread's buffer of expanded states and their transitions, not yet merged into the lookahead's graph.
 #[derive(Default)]
 #[repr(align(128))]
 pub(super) struct Recorder {
-    keeps_rows: bool,
+    pub(super) keeps_rows: bool,
     /// The expanded nodes, each with the length of its [row] in `bytes`.
     pub(super) rows: Vec<(u32, u32)>,
     pub(super) bytes: Vec<u8>,
@@ -24,6 +25,8 @@ pub(super) struct Recorder {
     pub(super) cut: u64,
     /// The greatest depth of an expanded state.
     pub(super) depth: u32,
+    /// The depth at which an optimistic search next tests whether its descent runs away.
+    pub(super) next_test_depth: u32,
     /// The number of states that this thread has expanded. With `calls`, it selects the states to check for
     /// determinism.
     pub(super) expanded: usize,
@@ -35,7 +38,22 @@ pub(super) struct Recorder {
     fingerprints: Vec<u64>,
     unknown: Vec<usize>,
     reserved: Range<u32>,
-    recent: Vec<(u64, u32)>,
+    recent: Recent,
+}
+
+/// A direct-mapped cache of the visited set. Zero marks a free slot.
+struct Recent {
+    fingerprints: Box<[u64; RECENT]>,
+    nodes: Box<[u32; RECENT]>,
+}
+
+impl Default for Recent {
+    fn default() -> Self {
+        Recent {
+            fingerprints: new_page(),
+            nodes: new_page(),
+        }
+    }
 }
 
 #[inline]
@@ -44,11 +62,10 @@ fn slot(fingerprint: u64) -> usize {
 }
 
 impl Recorder {
-    pub(super) fn new(kinds: usize, keeps_rows: bool) -> Self {
+    pub(super) fn new(kinds: usize) -> Self {
         Recorder {
-            keeps_rows,
+            keeps_rows: true,
             tally: vec![0; kinds],
-            recent: vec![(0, NONE); RECENT],
             ..Recorder::default()
         }
     }
@@ -56,13 +73,21 @@ impl Recorder {
     /// Adds a successor to the batch. Returns whether it may be new, and so awaits [`Recorder::look_up`].
     #[inline]
     pub(super) fn push(&mut self, fingerprint: u64) -> bool {
-        let (recent, node) = self.recent[slot(fingerprint)];
-        let is_unknown = recent != fingerprint || node == NONE;
+        self.calls += 1;
+        let recent = &mut self.recent.fingerprints[slot(fingerprint)];
+        let is_unknown = *recent != fingerprint || fingerprint == 0;
         if is_unknown {
             self.fingerprints.push(fingerprint);
-            self.unknown.push(self.targets.len());
         }
-        self.targets.push(node);
+        if self.keeps_rows {
+            if is_unknown {
+                self.unknown.push(self.targets.len());
+            }
+            self.targets.push(self.recent.nodes[slot(fingerprint)]);
+        } else {
+            // No id is needed, so the cache can already catch a duplicate within this batch.
+            *recent = fingerprint;
+        }
         is_unknown
     }
 
@@ -70,10 +95,11 @@ impl Recorder {
     #[inline]
     pub(super) fn end_state(&mut self, node: u32, settles: u64, depth: u32) {
         self.depth = self.depth.max(depth);
-        let start = self.states.last().map_or(0, |(_, _, end)| *end);
-        self.states.push((node, settles, self.targets.len()));
         self.expanded += 1;
-        self.calls += 1 + self.targets.len() - start;
+        self.calls += 1;
+        if self.keeps_rows {
+            self.states.push((node, settles, self.targets.len()));
+        }
     }
 
     /// Looks up or inserts the successors that may be new. Writes to `new` the node id of each new one, and [`NONE`] for
@@ -82,8 +108,11 @@ impl Recorder {
         new.clear();
         let fingerprints = &self.fingerprints;
         nodes.insert_all(fingerprints, &mut self.reserved, |index, node, is_new| {
-            self.recent[slot(fingerprints[index])] = (fingerprints[index], node);
-            self.targets[self.unknown[index]] = node;
+            if self.keeps_rows {
+                self.recent.fingerprints[slot(fingerprints[index])] = fingerprints[index];
+                self.recent.nodes[slot(fingerprints[index])] = node;
+                self.targets[self.unknown[index]] = node;
+            }
             self.found += usize::from(is_new);
             new.push(if is_new { node } else { NONE });
         });
@@ -94,7 +123,7 @@ impl Recorder {
     /// Encodes the adjacency lists of the batch's states, after their successors were looked up, and clears the batch.
     pub(super) fn end_batch(&mut self) {
         let mut start = 0;
-        for (node, settles, end) in self.states.drain(..).filter(|_| self.keeps_rows) {
+        for (node, settles, end) in self.states.drain(..) {
             let before = self.bytes.len();
             row::encode(&mut self.bytes, node, settles, &self.targets[start..end]);
             let len = u32::try_from(self.bytes.len() - before);

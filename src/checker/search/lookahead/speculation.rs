@@ -1,50 +1,85 @@
-//! Controls whether the searches of one check may depart from breadth-first order.
+//! Controls how far the searches of one check may depart from breadth-first order.
 
 use std::any::Any;
 use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use crate::bfs::SearchContext;
 use crate::defects;
 use crate::identifier::Restart;
 
-/// Tracks whether a search may use the depth-first lookahead, and whether it has.
-#[derive(Default)]
+/// The number of states up to which an optimistic search records its graph. So a smaller search is not repeated.
+const MAX_RECORDED_STATES: usize = 100_000;
+
+/// The way in which a search uses the lookahead.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum LookaheadMode {
+    /// It does not use it.
+    Off,
+    /// The lookahead records the graph for the breadth-first search.
+    Recording,
+    /// The lookahead expects a pass, and discards the graph once it is large.
+    Optimistic,
+    /// The lookahead records no graph, and nothing is searched breadth first.
+    DepthFirst,
+}
+
+/// Tracks how a search may use the depth-first lookahead, and whether it has.
 pub struct Speculation {
-    /// Whether to search purely depth first, without recording the graph. Cleared when a violation needs a
-    /// counterexample.
-    is_depth_first: AtomicBool,
+    mode: Mutex<LookaheadMode>,
     has_begun: AtomicBool,
-    is_withdrawn: AtomicBool,
+    was_optimistic: AtomicBool,
     /// Whether a test has asked for the lookahead in a small model.
     pub(super) is_early: bool,
 }
 
 impl Speculation {
-    /// Allows the lookahead. With `is_depth_first`, it records no graph.
-    pub fn new(is_depth_first: bool) -> Self {
+    /// Allows the lookahead in this mode.
+    pub fn new(mode: LookaheadMode) -> Self {
         Speculation {
-            is_depth_first: is_depth_first.into(),
+            mode: Mutex::new(mode),
+            has_begun: AtomicBool::new(false),
+            was_optimistic: AtomicBool::new(false),
             is_early: defects::is_lookahead_early(),
-            ..Speculation::default()
         }
     }
 
-    /// Returns whether the depth-first lookahead may be used and wastes no work: the search checks only safety, and
-    /// will explore the whole state space.
-    pub fn suits(&self, setting: &SearchContext<'_>) -> bool {
-        let is_limited = setting.max_depth.or(setting.limits.max_states).is_some();
-        let is_whole = setting.enough.is_empty() && !is_limited;
-        is_whole && !setting.compiled.has_liveness() && !self.is_withdrawn.load(Ordering::Relaxed)
+    fn lock(&self) -> MutexGuard<'_, LookaheadMode> {
+        self.mode.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn is_depth_first(&self) -> bool {
-        self.is_depth_first.load(Ordering::Relaxed)
+    pub(super) fn mode(&self) -> LookaheadMode {
+        *self.lock()
     }
 
-    /// Restarts the search with graph recording on, so that it can construct a counterexample.
-    pub(super) fn need_graph(&self) -> ! {
-        self.is_depth_first.store(false, Ordering::Relaxed);
+    /// Returns whether an optimistic search discards a graph of this size.
+    pub(super) fn is_large(&self, states: usize) -> bool {
+        let divisor = if self.is_early { 1000 } else { 1 };
+        states > MAX_RECORDED_STATES / divisor
+    }
+
+    /// Returns whether a pass of this size may have ended without its graph. Whether it has can depend on the order in
+    /// which threads ran, but this result does not.
+    pub fn may_lack_graph(&self, states: usize) -> bool {
+        self.was_optimistic.load(Ordering::Relaxed) && self.is_large(states)
+    }
+
+    pub(super) fn begin_optimistically(&self) {
+        self.was_optimistic.store(true, Ordering::Relaxed);
+    }
+
+    /// Makes the lookahead keep its graph from now on.
+    pub(super) fn keep_graph(&self) {
+        let mut mode = self.lock();
+        // Another thread may have withdrawn the lookahead.
+        if *mode != LookaheadMode::Off {
+            *mode = LookaheadMode::Recording;
+        }
+    }
+
+    /// Restarts a search that has no graph and needs one.
+    pub(super) fn restart_with_graph(&self) -> ! {
+        self.keep_graph();
         resume_unwind(Box::new(Restart))
     }
 
@@ -60,7 +95,8 @@ impl Speculation {
     /// Disables the depth-first lookahead, after a failure that may be due to the order of expansions. Returns whether
     /// the lookahead had run, in which case the search should be repeated.
     pub fn withdraw(&self) -> bool {
-        !self.is_withdrawn.swap(true, Ordering::Relaxed) && self.has_begun()
+        let earlier = std::mem::replace(&mut *self.lock(), LookaheadMode::Off);
+        earlier != LookaheadMode::Off && self.has_begun()
     }
 
     /// Handles a predicate's panic: restarts the search breadth first if the lookahead has run, or else resumes the

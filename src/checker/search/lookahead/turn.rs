@@ -1,5 +1,6 @@
 //! One round (*turn*) of parallel depth-first expansions, between two batches of the breadth-first search.
 
+use std::fmt::Debug;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicIsize, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -14,10 +15,18 @@ use crate::frontier::StateSpace;
 use crate::limits::{Clock, Stop};
 use crate::numbers::NONE;
 
-/// The number of successors that are looked up together, so that their cache misses overlap.
-const BATCH: usize = 12;
+/// The number of successors that are looked up together, so that their cache misses overlap. Large states come in
+/// smaller batches, which stay in the first-level cache with their heap memory.
+const fn batch<S>() -> usize {
+    if size_of::<S>() > 128 { 4 } else { 12 }
+}
+
 /// The number of state expansions between two checks of the run's limits and of the shared expansion budget.
 const STRIDE: usize = 32;
+/// The depth from which a descent is taken to be endless.
+const MAX_DEPTH: u32 = 1 << 14;
+/// The maximum size of the unexpanded states of an optimistic search, in bytes of their `Debug` text.
+const MAX_TEXT: usize = 32 << 20;
 
 /// The data that the threads share during one round of depth-first expansions.
 pub(super) struct Turn<'a, M: StateSpace> {
@@ -30,6 +39,7 @@ pub(super) struct Turn<'a, M: StateSpace> {
     pub(super) budget: AtomicIsize,
     pub(super) invariants: u64,
     pub(super) open: u64,
+    pub(super) is_optimistic: bool,
 }
 
 impl<M: StateSpace> Turn<'_, M> {
@@ -45,7 +55,7 @@ impl<M: StateSpace> Turn<'_, M> {
         let (mut credit, mut checked) = (0, recorder.expanded);
         loop {
             let first = recorder.expanded;
-            while successors.len() < BATCH && recorder.expanded < first + STRIDE {
+            while successors.len() < batch::<M::State>() && recorder.expanded < first + STRIDE {
                 let source = if roots.is_empty() {
                     if credit == 0 {
                         if self.budget.fetch_sub(STRIDE as isize, Ordering::Relaxed) <= 0 {
@@ -56,7 +66,7 @@ impl<M: StateSpace> Turn<'_, M> {
                     credit -= 1;
                     if stack.is_empty() && successors.is_empty() {
                         let mut leaves = self.leaves.lock().unwrap_or_else(PoisonError::into_inner);
-                        stack.extend(leaves.pop());
+                        stack.extend(leaves.pop(self.is_optimistic));
                     }
                     &mut stack
                 } else {
@@ -72,16 +82,30 @@ impl<M: StateSpace> Turn<'_, M> {
             }
             recorder.look_up(self.nodes, &mut new);
             recorder.end_batch();
-            let mut ids = new.iter();
-            successors.retain_mut(|(node, leaf)| {
-                *node = *ids.next().unwrap_or(&NONE);
-                if *node != NONE {
+            // Going backwards, a removal moves only a successor that is done.
+            for (index, node) in new.iter().enumerate().rev() {
+                if *node == NONE {
+                    successors.swap_remove(index);
+                } else {
+                    let (id, leaf) = &mut successors[index];
+                    *id = *node;
                     leaf.settles = self.evaluate(&leaf.state);
                     recorder.settled |= leaf.settles;
                 }
-                *node != NONE
-            });
-            stack.append(&mut successors);
+            }
+            stack.extend(successors.drain(..).rev());
+            if self.is_optimistic
+                && roots.is_empty()
+                && let Some((_, leaf)) = stack.last()
+                && leaf.depth >= recorder.next_test_depth
+            {
+                recorder.next_test_depth = leaf.depth + leaf.depth / 8 + 1;
+                let others = self.leaves.lock().map_or(0, |leaves| leaves.len());
+                if runs_away(&leaf.state, leaf.depth, stack.len() + others) {
+                    self.speculation.keep_graph();
+                    return (stack, None);
+                }
+            }
             if recorder.expanded == first {
                 return (stack, None);
             }
@@ -103,26 +127,28 @@ impl<M: StateSpace> Turn<'_, M> {
         actions: &mut Vec<M::Action>,
         successors: &mut Stack<M::State>,
     ) {
-        if let repeats @ 1.. = audit::repeats(recorder.calls, recorder.expanded) {
-            self.space.audit(state, repeats);
-        }
-        let before = recorder.targets.len();
-        recorder.cut += self.space.steps(state, actions, |action, next| {
-            if recorder.targets.len() > before + 1 && has(Defect::SkippedSuccessor) {
-                return;
-            }
-            recorder.tally[usize::from(self.space.classify(state, action).0)] += 1;
-            if recorder.push(self.space.transient_fingerprint(&next)) {
-                successors.push((
-                    NONE,
-                    Leaf {
+        let repeats = audit::repeats(recorder.calls, recorder.expanded);
+        let before = recorder.calls;
+        recorder.cut += self.space.audited_steps(
+            state,
+            actions,
+            repeats,
+            #[inline(always)]
+            |kind, next| {
+                if recorder.calls > before + 1 && has(Defect::SkippedSuccessor) {
+                    return;
+                }
+                recorder.tally[usize::from(kind)] += 1;
+                if recorder.push(self.space.transient_fingerprint(&next)) {
+                    let leaf = Leaf {
                         state: next,
                         settles: 0,
                         depth: depth + 1,
-                    },
-                ));
-            }
-        });
+                    };
+                    successors.push((NONE, leaf));
+                }
+            },
+        );
     }
 
     /// Returns the bit mask of the undecided properties that this state decides.
@@ -132,4 +158,13 @@ impl<M: StateSpace> Turn<'_, M> {
         let bits = bits.unwrap_or_else(|panic| self.speculation.fail(panic));
         (bits ^ self.invariants) & self.open
     }
+}
+
+/// Returns whether a descent that has reached `state` and left this many leaves may never end, or exhaust the memory.
+#[cold]
+fn runs_away(state: &dyn Debug, depth: u32, leaves: usize) -> bool {
+    // Nothing else in a passing search formats a state, so a panic here must not fail it.
+    let text = catch_unwind(AssertUnwindSafe(|| format!("{state:?}").len()));
+    let bytes = text.unwrap_or(usize::MAX).saturating_mul(leaves + STRIDE);
+    depth >= MAX_DEPTH || bytes > MAX_TEXT
 }

@@ -69,6 +69,8 @@ pub struct Options {
     pub fails_fast: bool,
     /// Whether the search may run purely depth first, so that a pass reports neither the exact depth nor example paths.
     pub is_depth_first: bool,
+    /// Whether a pass must find its depth and its examples in its first search.
+    pub is_breadth_first: bool,
     /// Whether a warning fails the check.
     pub denies_warnings: bool,
 }

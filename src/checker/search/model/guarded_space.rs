@@ -35,6 +35,23 @@ impl<M: StateSpace> StateSpace for GuardedSpace<M> {
         cut
     }
 
+    #[inline(always)]
+    fn audited_steps(
+        self,
+        state: &Self::State,
+        buffer: &mut Vec<M::Action>,
+        repeats: usize,
+        mut each: impl FnMut(u16, Self::State),
+    ) -> u64 {
+        self.0.audited_steps(
+            state,
+            buffer,
+            repeats,
+            #[inline(always)]
+            |kind, next| each(kind, DropGuard::new(next)),
+        )
+    }
+
     fn successor(
         self,
         state: &Self::State,

@@ -180,8 +180,7 @@ impl Description<'_> {
     fn repeat_actions(&self, state: &dyn AnyValue, repeats: usize) -> Result<Vec<Action>, String> {
         let actions = self.search().actions(self, state);
         if (0..repeats).any(|_| self.search().actions(self, state) != actions) {
-            let why = "`actions` is nondeterministic: a second call returned different actions, or a different order";
-            return Err(format!("{why} in {state:?}"));
+            return Err(audit::different_actions(state));
         }
         Ok(actions)
     }
@@ -194,14 +193,19 @@ impl Description<'_> {
     ) -> Result<Option<State>, String> {
         let next = self.search().successor(state, action);
         if (0..repeats).any(|_| self.search().successor(state, action) != next) {
-            let why = "`next_state` is nondeterministic: a second call returned a different state";
-            return Err(format!("{why} for {action:?} in {state:?}"));
+            return Err(audit::different_successor(state, action));
         }
-        // One discriminant can hide several names, as in a boxed enum.
-        if repeats > 0 && self.model.declared().is_none() {
-            self.name_kind(self.search().kind(self, action), action);
+        if repeats > 0 {
+            self.confirm_kind(action);
         }
         Ok(next)
+    }
+
+    /// Names an inferred kind again, because one discriminant can hide several names, as in a boxed enum.
+    pub(super) fn confirm_kind(&self, action: &dyn AnyValue) {
+        if self.model.declared().is_none() {
+            self.name_kind(self.search().kind(self, action), action);
+        }
     }
 
     /// Runs `call` with the number of determinism repeats that the mode requires. In guarded modes, a panic becomes an

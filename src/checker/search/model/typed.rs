@@ -1,7 +1,8 @@
 //! The code that is monomorphized for each model: its interface to the search loop, and the erasure of its types.
 
 use std::any::Any;
-use std::mem::{discriminant, needs_drop};
+use std::mem::{ManuallyDrop, discriminant, needs_drop};
+use std::panic::resume_unwind;
 use std::rc::Rc;
 use std::sync::{Arc, OnceLock};
 
@@ -19,7 +20,9 @@ use super::{
     NO_DEADLOCK, NO_SYMMETRY, Restore, SYMMETRY_WITH_LIVENESS, Searchable, Settings, State,
     Tabling, Wanted, is_within,
 };
+use crate::audit;
 use crate::disk::{Reloading, Replayed};
+use crate::drops::{DropGuard, GuardedVec};
 use crate::fairness::{Constraint, Instance, Scope, Strength, UNDECLARED};
 use crate::fingerprint::{Fingerprint, Hashing};
 use crate::frontier::{Detail, Frontier, Listed, StateSpace};
@@ -255,6 +258,16 @@ impl<'a, M: Searchable> Typed<'a, M> {
             }
         }
         bits
+    }
+
+    /// Unwinds unless a second call lists the same actions.
+    #[cold]
+    fn confirm_actions(&self, state: &M::State, actions: &[M::Action]) {
+        let mut again = GuardedVec(Vec::with_capacity(actions.len()));
+        self.model.get().actions(state, &mut again.0);
+        if *again != *actions {
+            resume_unwind(Box::new(audit::different_actions(state)));
+        }
     }
 
     fn find_bad_starts(&self) -> Vec<(u32, State)> {
@@ -597,6 +610,39 @@ impl<'a, M: Searchable> Space<'a, M> {
         }
     }
 
+    /// Takes a step whose action is needed afterwards, or stutters. Sets `kind` if the step is enabled.
+    #[inline(never)]
+    fn step_by_copy(
+        self,
+        state: &M::State,
+        action: Option<M::Action>,
+        is_audited: bool,
+        kind: &mut u16,
+    ) -> Option<M::State> {
+        // A panic leaks the action, because it may come from the destructor of its copy.
+        let Some(action) = action.map(ManuallyDrop::new) else {
+            *kind = self.of.kinds.pseudo();
+            return Some(state.clone());
+        };
+        let step = || DropGuard::new(self.model.next_state(state, M::Action::clone(&action)));
+        let is_within = |next: &Option<_>| next.as_ref().map(|next| self.is_within(next));
+        let next = step();
+        if is_audited {
+            let again = step();
+            // States beyond the boundary need not be equal.
+            if again != next && [is_within(&again), is_within(&next)] != [Some(false); 2] {
+                resume_unwind(Box::new(audit::different_successor(state, &*action)));
+            }
+            self.of.confirm_kind(&*action);
+        }
+        // A model need not declare a kind that is never enabled.
+        if is_within(&next) == Some(true) {
+            *kind = self.kind(&action);
+        }
+        drop(ManuallyDrop::into_inner(action));
+        next.into_inner()
+    }
+
     #[inline(always)]
     fn kind_and_instance(
         self,
@@ -723,6 +769,47 @@ impl<M: Searchable> StateSpace for Space<'_, M> {
             // This records an inferred kind, so that reports can say that it was never taken.
             if let (Some(action), None) = (action, &self.typed.definition.hooks) {
                 self.kind(action);
+            }
+        }
+        cut
+    }
+
+    #[inline(always)]
+    fn audited_steps(
+        self,
+        state: &M::State,
+        buffer: &mut Vec<M::Action>,
+        repeats: usize,
+        mut each: impl FnMut(u16, M::State),
+    ) -> u64 {
+        if repeats > 1 {
+            self.audit(state, repeats);
+        }
+        // A comparison with the expansion itself halves the cost of the usual single repeat.
+        let is_audited = repeats == 1 && self.of.options.mode == Mode::Audited;
+        let needs_copy = is_audited || self.typed.definition.hooks.is_some();
+        self.model.actions(state, buffer);
+        let steps = buffer.len() + usize::from(self.of.options.may_stop);
+        // A panic leaks the remaining actions, because it may come from the destructor of one.
+        let mut actions = ManuallyDrop::new(buffer.drain(..));
+        if is_audited {
+            self.typed.confirm_actions(state, actions.as_slice());
+        }
+        let mut cut = 0;
+        for _ in 0..steps {
+            let mut kind = 0;
+            let next = match actions.next() {
+                Some(action) if !needs_copy => {
+                    kind = self
+                        .of
+                        .inferred_kind(variant_index(discriminant(&action)), &action);
+                    self.model.next_state(state, action)
+                }
+                action => self.step_by_copy(state, action, is_audited, &mut kind),
+            };
+            match next {
+                Some(next) if self.is_within(&next) => each(kind, next),
+                next => cut += u64::from(next.is_some()),
             }
         }
         cut

@@ -1,0 +1,110 @@
+//! The breadth-first share of a search that has discarded its graph.
+//!
+//! In a huge space, the lookahead may never return to a shallow violation. The sweep visits the shallowest states
+//! beside it. Whole layers would outweigh the visited set, so it recomputes their states as a search on disk does.
+
+use crate::ancestry::Ancestry;
+use crate::bfs::SearchContext;
+use crate::disk::{Reloading, Tree};
+use crate::frontier::{NO_POSITION, Steps};
+use crate::visited::Visited;
+
+/// The number of states that each thread recomputes at once.
+const BATCH: usize = 64;
+/// The memory limit from which the size of a cached layer is derived.
+const MEMORY: usize = 256 << 20;
+
+pub(super) struct Sweep<'a> {
+    states: Box<dyn Reloading + 'a>,
+    setting: &'a SearchContext<'a>,
+    visited: Visited,
+    /// The parts of the spanning [`Tree`].
+    ancestry: Ancestry,
+    index: Vec<u32>,
+    positions: Vec<u8>,
+    /// The id of the first state after the current layer.
+    layer_end: usize,
+    is_violated: bool,
+}
+
+impl<'a> Sweep<'a> {
+    pub(super) fn new(mut states: Box<dyn Reloading + 'a>, setting: &'a SearchContext<'a>) -> Self {
+        let initial = states.frontier().begin();
+        let mut sweep = Sweep {
+            states,
+            setting,
+            visited: Visited::default(),
+            ancestry: Ancestry::default(),
+            index: Vec::new(),
+            positions: Vec::new(),
+            layer_end: 0,
+            is_violated: false,
+        };
+        sweep.visit(&[initial]);
+        sweep
+    }
+
+    /// Expands at least the first `count` states. Returns false if a successor violates an invariant, or if a state
+    /// cannot be recomputed.
+    pub(super) fn is_safe_up_to(&mut self, count: usize) -> bool {
+        while !self.is_violated && self.expanded() < count.min(self.ancestry.states()) {
+            let first = self.expanded();
+            if first == self.layer_end {
+                self.layer_end = self.ancestry.states();
+                let is_kept = self.states.is_worth_keeping(self.layer_end - first, MEMORY);
+                self.states.enter(first as u32, is_kept);
+            }
+            let end = (first + BATCH * self.setting.pool.threads()).min(self.layer_end);
+            self.ancestry.index(&mut self.index);
+            let tree = Tree {
+                ancestry: &self.ancestry,
+                index: &self.index,
+                positions: &self.positions,
+            };
+            if self.states.load(first as u32..end as u32, &tree).is_none() {
+                return false;
+            }
+            while self.expanded() < end {
+                let frontier = self.states.frontier();
+                let block = frontier.expand(&self.visited, self.setting.clock);
+                if block.iter().any(|steps| steps.stop.is_some()) {
+                    return false;
+                }
+                self.visit(&block);
+            }
+        }
+        !self.is_violated
+    }
+
+    fn expanded(&self) -> usize {
+        // The initial states form a family without a parent.
+        self.ancestry.families() as usize - 1
+    }
+
+    /// Adds the new successors to the spanning tree, and evaluates the invariants on them.
+    fn visit(&mut self, block: &[Steps]) {
+        let mut fresh = vec![Vec::new(); block.len()];
+        for (steps, are_new) in block.iter().zip(&mut fresh) {
+            let mut successors = steps.places.iter().zip(&steps.unknown).peekable();
+            let mut first = 0;
+            for count in &steps.counts {
+                while let Some((place, fingerprint)) =
+                    successors.next_if(|(place, _)| **place < first + count)
+                {
+                    let (_, is_new) = self.visited.insert(*fingerprint);
+                    are_new.push(is_new);
+                    if is_new {
+                        self.ancestry.child(place - first);
+                        let position = steps.positions.get(*place as usize);
+                        self.positions.push(*position.unwrap_or(&NO_POSITION));
+                    }
+                }
+                self.ancestry.end_family();
+                first += count;
+            }
+        }
+        let invariants = self.setting.compiled.invariants;
+        let values = self.states.frontier().keep(&fresh, invariants);
+        self.is_violated |= values.iter().flatten().any(|bits| invariants & !bits != 0);
+    }
+}

@@ -1,0 +1,144 @@
+//! Tests that a search which may discard its graph still ends in huge, unbounded and failing models.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use concord_checker::checker::Verdict;
+use concord_checker::{Check, Checked};
+use concord_search::defects::start_lookahead_early;
+use stateright::Model;
+
+/// The number of steps after which a model ends, so that a search that is lost in it fails its test.
+const MAX_STEPS: usize = 300_000;
+
+/// A tree in which `step` computes the three children of each state.
+#[derive(Clone)]
+struct Tree {
+    step: fn(&str, char) -> Option<String>,
+    steps: Arc<AtomicUsize>,
+}
+
+impl Model for Tree {
+    type State = String;
+    type Action = char;
+
+    fn init_states(&self) -> Vec<String> {
+        vec![String::new()]
+    }
+
+    fn actions(&self, _: &String, letters: &mut Vec<char>) {
+        letters.extend('a'..='c');
+    }
+
+    fn next_state(&self, word: &String, letter: char) -> Option<String> {
+        assert!(self.steps.fetch_add(1, Ordering::Relaxed) < MAX_STEPS);
+        (self.step)(word, letter)
+    }
+}
+
+fn append(word: &str, letter: char, max_len: usize) -> Option<String> {
+    (word.len() < max_len).then(|| format!("{word}{letter}"))
+}
+
+/// Returns the result of a check, after comparing it with that of a breadth-first search.
+fn compared(
+    step: fn(&str, char) -> Option<String>,
+    configure: fn(Check<Tree>) -> Check<Tree>,
+) -> Checked<Tree> {
+    start_lookahead_early();
+    let check = || {
+        let tree = Tree {
+            step,
+            steps: Arc::default(),
+        };
+        configure(Check::new(tree).always("safe", |_, word| word != "bbbbbb"))
+    };
+    let expected = check().breadth_first().run();
+    for threads in [1, 2] {
+        assert_eq!(
+            check().threads(threads).run().to_string(),
+            expected.to_string()
+        );
+    }
+    expected
+}
+
+#[test]
+fn shallow_violation_is_found_in_a_huge_space() {
+    let checked = compared(|word, letter| append(word, letter, 40), Check::fail_fast);
+    assert_eq!(checked.steps("safe"), Some(6));
+}
+
+#[test]
+fn violation_within_the_state_limit_is_found_in_an_unbounded_space() {
+    let checked = compared(
+        |word, letter| append(word, letter, usize::MAX),
+        |check| check.max_states(1000),
+    );
+    assert_eq!((checked.steps("safe"), checked.states()), (Some(6), 1000));
+}
+
+#[test]
+fn descent_ends_before_doubling_states_exhaust_the_memory() {
+    static MAX_LEN: AtomicUsize = AtomicUsize::new(0);
+    const HUGE: usize = 8 << 20;
+    let double = |word: &str, letter| {
+        MAX_LEN.fetch_max(word.len(), Ordering::Relaxed);
+        assert!(word.len() < HUGE);
+        Some(format!("{word}{letter}{word}"))
+    };
+    assert_eq!(
+        compared(double, |check| check.max_states(200)).states(),
+        200
+    );
+    assert!((1 << 10..HUGE).contains(&MAX_LEN.load(Ordering::Relaxed)));
+}
+
+#[test]
+fn panic_beyond_the_end_of_a_search_is_ignored() {
+    let step = |word: &str, letter| Some(append(word, letter, 10).expect("too deep"));
+    assert_eq!(compared(step, Check::fail_fast).steps("safe"), Some(6));
+    let limited = compared(step, |check| check.max_states(200));
+    assert_eq!(limited.verdict("safe"), Verdict::Unknown);
+    assert!(!limited.has_violation());
+}
+
+#[test]
+fn panic_that_does_not_recur_fails_a_complete_search() {
+    static CALLS: AtomicUsize = AtomicUsize::new(0);
+    let tree = Tree {
+        step: |word, letter| {
+            assert_ne!(CALLS.fetch_add(1, Ordering::Relaxed), 50, "flaky");
+            append(word, letter, 3)
+        },
+        steps: Arc::default(),
+    };
+    let checked = Check::new(tree)
+        .always("safe", |_, _| true)
+        .fail_fast()
+        .run();
+    assert!(
+        !checked.holds() && checked.to_string().contains("flaky"),
+        "{checked}"
+    );
+}
+
+#[test]
+fn single_repeat_detects_a_nondeterministic_step() {
+    static CALLS: AtomicUsize = AtomicUsize::new(0);
+    let tree = Tree {
+        step: |word, letter| match word.len() {
+            6 => Some(format!(
+                "{word}{}",
+                CALLS.fetch_add(1, Ordering::Relaxed) % 2
+            )),
+            _ => append(word, letter, 6),
+        },
+        steps: Arc::default(),
+    };
+    let checked = Check::new(tree).always("safe", |_, _| true).run();
+    assert!(
+        !checked.holds() && checked.to_string().contains("nondeterministic"),
+        "{checked}"
+    );
+}
