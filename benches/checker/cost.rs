@@ -3,6 +3,7 @@
 
 use std::process::{Command, Stdio};
 use std::str::FromStr;
+use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 use std::{env, fmt, fs};
 
@@ -21,6 +22,9 @@ use support::pairs::TOGETHER;
 const SEARCH: &str = "--search";
 
 const USAGE: &str = "usage: --search SPACE ENGINE [THREADS [MIB]]";
+
+/// The CPU time of this process at the end of a preparation that is no part of its search.
+static PREPARED: OnceLock<Duration> = OnceLock::new();
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct Cost {
@@ -126,10 +130,16 @@ fn argument<T: FromStr<Err: fmt::Display>>(arguments: &[String], index: usize) -
     Some(text.parse().unwrap_or_else(invalid))
 }
 
+/// Leaves the CPU time so far out of the search's cost.
+pub(crate) fn end_preparation() {
+    PREPARED.get_or_init(own_cpu);
+}
+
 fn measured(cpu: fn() -> Duration, search: impl FnOnce() -> usize) -> Cost {
     let (bytes_before, machine_before) = (peak_bytes(), cpu_of_machine());
     let (cpu_before, start) = (cpu(), Instant::now());
     let states = search();
+    let cpu_before = *PREPARED.get().unwrap_or(&cpu_before);
     let (wall, cpu) = (start.elapsed(), cpu() - cpu_before);
     Cost {
         states,

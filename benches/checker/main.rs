@@ -7,11 +7,12 @@
 //! - `NAME` measures the spaces that have `NAME` in their name, and saves nothing.
 //! - `tenfold`, or a name such as `tenfold/plain`, measures much larger spaces once, in memory and on disk.
 //! - `--search SPACE ENGINE [THREADS [MIB]]` makes one search in this process, as a profiler needs it. `SPACE` is the
-//!   start of a name. `ENGINE` is `concord`, `declared`, `depthfirst`, `checkpoint`, `disk`, `bfs`, `dfs` or `spin`.
-//!   `MIB` is the memory limit of `disk`.
+//!   start of a name. `ENGINE` is `concord`, `declared`, `failfast`, `breadthfirst`, `depthfirst`, `checkpoint`, `disk`,
+//!   `limit`, `bfs`, `dfs` or `spin`. `MIB` is the memory limit of `disk`.
 
 mod cost;
 mod growth;
+mod limit;
 mod models;
 mod search;
 mod spaces;

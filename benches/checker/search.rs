@@ -11,6 +11,8 @@ use serde::de::value::{Error, StrDeserializer};
 use stateright::Checker;
 use tempfile::TempDir;
 
+use super::{cost, limit};
+
 /// The default memory limit of [`Engine::Disk`].
 const DISK_MEBIBYTES: usize = 512;
 
@@ -23,6 +25,12 @@ pub(crate) enum Engine {
     Declared,
     /// Concord in memory, with `Check::depth_first`. Only for plain models.
     DepthFirst,
+    /// Concord in memory, with `Check::breadth_first`, as the command searches. Only for plain models.
+    BreadthFirst,
+    /// Concord in memory, with `Check::fail_fast`. Only for plain models.
+    FailFast,
+    /// A loop that only calls the model. Only its CPU time is meaningful, and only for plain models.
+    Limit,
     /// Concord with a checkpoint in a temporary directory.
     Checkpoint,
     /// Concord on disk, under a small memory limit.
@@ -71,6 +79,9 @@ impl Search {
             Engine::Bfs => covered(model.checker().threads(self.threads).spawn_bfs()),
             Engine::Dfs => covered(model.checker().threads(self.threads).spawn_dfs()),
             Engine::DepthFirst => self.check(check(model).depth_first()),
+            Engine::BreadthFirst => self.check(check(model).breadth_first()),
+            Engine::FailFast => self.check(check(model).fail_fast()),
+            Engine::Limit => limit::replay(&model, cost::end_preparation),
             _ => self.check(check(model)),
         }
     }

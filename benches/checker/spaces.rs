@@ -29,7 +29,9 @@ pub(crate) enum Class {
     Plain,
     /// An actor model under `Check::new`, which does not memoize it.
     UnmemoizedActors,
-    /// Has no speed goal, since stateright's BFS would take too long.
+    /// A model of 0.4 to 4 million states under `Check::new`.
+    Unchanged,
+    /// Has no speed goal, but is measured with checkpoints and threads.
     Large,
     /// The hand-packed two-phase commit with this many managers, which is compared only with Spin.
     Packed(u32),
@@ -57,6 +59,14 @@ macro_rules! unmemoized {
                 search.plain($module::with_properties($module::system($($size),*)))
             })
         }
+    };
+}
+
+macro_rules! unchanged {
+    ($name:literal, $model:expr) => {
+        Space::new(concat!("unchanged ", $name), Class::Unchanged, |search| {
+            search.plain($model)
+        })
     };
 }
 
@@ -116,6 +126,27 @@ pub(crate) static SPACES: &[Space] = &[
         "replicated log as a plain model",
         LOG,
         replicated_log(2, 3, 3)
+    ),
+    unchanged!("two-phase commit", Commit { managers: 8 }),
+    unchanged!(
+        "bakery lock",
+        Bakery {
+            processes: 4,
+            max_ticket: 6
+        }
+    ),
+    unchanged!("Paxos", paxos::with_properties(paxos::system(3))),
+    unchanged!(
+        "quorum register",
+        quorum::with_properties(quorum::system(3, 2, 5))
+    ),
+    unchanged!(
+        "leader election",
+        election::with_properties(election::system(3, 4))
+    ),
+    unchanged!(
+        "replicated log",
+        replicated_log::with_properties(replicated_log::system(2, 3, 4))
     ),
     Space::new(
         "hand-packed two-phase commit, 7 managers",

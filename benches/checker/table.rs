@@ -7,13 +7,16 @@ use concord::goals::Bound::{AtLeast, AtMost};
 use concord::goals::{Bound, Run, median};
 
 use super::cost::{self, Cost, Quantity};
-use super::search::Engine::{self, Bfs, Checkpoint, Concord, Declared, DepthFirst, Dfs, Spin};
+use super::search::Engine::{
+    self, Bfs, Checkpoint, Concord, Declared, DepthFirst, Dfs, FailFast, Spin,
+};
 use super::search::Search;
 use super::spaces::{Class, SPACES, Space};
 use support::Goals;
 
 /// The baseline's label. Runs are merged by label, so it must not depend on which search was faster.
 const FASTER: &str = "stateright 0.31, faster of BFS and DFS";
+const DFS: &str = "stateright 0.31 DFS";
 
 /// The minimum number of states at which states dominate the peak memory.
 const MIN_STATES_FOR_MEMORY: usize = 1_000_000;
@@ -54,8 +57,12 @@ pub(crate) fn measure(goals: &mut Goals, filter: &str) {
             table.goals.push(id, "median", AtLeast(min), FASTER, run);
         }
     }
-    let (packed, others): (Vec<_>, Vec<_>) =
-        spaces.partition(|space| matches!(space.class, Class::Packed(_)));
+    let (unchanged, spaces): (Vec<_>, Vec<_>) =
+        spaces.partition(|space| space.class == Class::Unchanged);
+    table.unchanged(&unchanged);
+    let (packed, others): (Vec<_>, Vec<_>) = spaces
+        .into_iter()
+        .partition(|space| matches!(space.class, Class::Packed(_)));
     for space in &others {
         table.memory(space, Concord);
         if matches!(
@@ -75,6 +82,7 @@ fn label(space: &Space, engine: Engine) -> String {
     match engine {
         Declared => format!("{}, declared reads", space.name),
         DepthFirst => format!("{}, depth first", space.name),
+        FailFast => format!("{}, fail fast", space.name),
         _ => space.name.to_owned(),
     }
 }
@@ -115,20 +123,52 @@ impl Table<'_> {
         self.record(&row, concord, (name, faster))
     }
 
-    fn memory(&mut self, space: &Space, engine: Engine) {
-        let concord = self.cost(space.name, engine);
-        if concord.states < MIN_STATES_FOR_MEMORY {
+    /// Records the speed and the memory of each space, and their geometric means.
+    fn unchanged(&mut self, spaces: &[&Space]) {
+        let mut ratios = Vec::new();
+        for space in spaces {
+            ratios.push([
+                self.speed("S11", space, Concord, 1.0),
+                self.memory_ratio("S12", space, Concord),
+                self.memory_ratio("S12", space, FailFast),
+            ]);
+        }
+        if ratios.is_empty() {
             return;
         }
+        let means = [
+            ("S11", "geometric mean", AtLeast(1.4), FASTER),
+            ("S12", "geometric mean, memory", AtMost(1.0), DFS),
+            ("S12", "geometric mean, fail fast, memory", AtMost(1.0), DFS),
+        ];
+        for (column, (id, what, bound, baseline)) in means.into_iter().enumerate() {
+            let product: f64 = ratios.iter().map(|row| row[column]).product();
+            let run = Run {
+                ratio: Some(product.powf(1.0 / ratios.len() as f64)),
+                samples: None,
+            };
+            println!("{id:4} {what}");
+            self.goals.push(id, what, bound, baseline, run);
+        }
+    }
+
+    fn memory(&mut self, space: &Space, engine: Engine) {
+        if self.cost(space.name, engine).states >= MIN_STATES_FOR_MEMORY {
+            self.memory_ratio("S6", space, engine);
+        }
+    }
+
+    fn memory_ratio(&mut self, id: &str, space: &Space, engine: Engine) -> f64 {
+        let concord = self.cost(space.name, engine);
         let dfs = self.cost(space.baseline, Dfs);
         let row = Row {
-            id: "S6",
+            id,
             what: format!("{}, memory", label(space, engine)),
-            baseline: "stateright 0.31 DFS",
+            baseline: DFS,
             bound: AtMost(2.5),
             quantity: Quantity::Memory,
         };
-        self.record(&row, concord, ("DFS", dfs));
+        self.record(&row, concord, ("DFS", dfs))
     }
 
     fn checkpoint(&mut self, space: &Space) {
