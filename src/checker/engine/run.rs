@@ -132,7 +132,7 @@ impl<'a> Search<'a> {
                 ..*self
             },
             clock,
-            speculation: Speculation::new(self.lookahead_mode(model, clock)),
+            speculation: self.speculation(model, clock),
             backend,
         };
         let hint = model
@@ -161,22 +161,23 @@ impl<'a> Search<'a> {
         Ok(findings)
     }
 
-    fn lookahead_mode(&self, model: &Description<'_>, clock: &Clock<'_>) -> LookaheadMode {
+    /// Decides how the searches may use the lookahead.
+    fn speculation(&self, model: &Description<'_>, clock: &Clock<'_>) -> Speculation {
         let may_stop = !self.awaited(model).0.is_empty() || self.limits.max_states.is_some();
-        if model.options.is_depth_first && !may_stop {
-            return LookaheadMode::DepthFirst;
-        }
         // Such a search ends at its last example in breadth-first order.
         let ends_early = only_seeks_examples(model) && !model.properties.is_empty();
         // A limit could end the second search that a violation needs. The checks of data types and nodes count their
         // work, so they must not repeat it.
         let may_repeat =
             !clock.is_limited() && model.schema().simulator.is_none() && self.pacer.is_none();
-        if self.may_defer_depth && may_repeat && !ends_early {
+        let mode = if model.options.is_depth_first && !may_stop {
+            LookaheadMode::DepthFirst
+        } else if self.may_defer_depth && may_repeat && !ends_early {
             LookaheadMode::Optimistic
         } else {
             LookaheadMode::Recording
-        }
+        };
+        Speculation::new(mode, may_stop)
     }
 
     /// Returns the indices of the invariants whose violation ends the search, and whether violating one of them

@@ -58,6 +58,11 @@ struct Usage {
     mapped: usize,
 }
 
+/// Returns the resident memory of this process, or zero if it is unknown.
+pub(crate) fn resident_bytes() -> usize {
+    Usage::measure().resident
+}
+
 impl Usage {
     fn measure() -> Self {
         memory_stats::memory_stats().map_or_else(Usage::default, |stats| Usage {

@@ -79,22 +79,6 @@ fn violation_within_the_state_limit_is_found_in_an_unbounded_space() {
 }
 
 #[test]
-fn descent_ends_before_doubling_states_exhaust_the_memory() {
-    static MAX_LEN: AtomicUsize = AtomicUsize::new(0);
-    const HUGE: usize = 8 << 20;
-    let double = |word: &str, letter| {
-        MAX_LEN.fetch_max(word.len(), Ordering::Relaxed);
-        assert!(word.len() < HUGE);
-        Some(format!("{word}{letter}{word}"))
-    };
-    assert_eq!(
-        compared(double, |check| check.max_states(200)).states(),
-        200
-    );
-    assert!((1 << 10..HUGE).contains(&MAX_LEN.load(Ordering::Relaxed)));
-}
-
-#[test]
 fn panic_beyond_the_end_of_a_search_is_ignored() {
     let step = |word: &str, letter| Some(append(word, letter, 10).expect("too deep"));
     assert_eq!(compared(step, Check::fail_fast).steps("safe"), Some(6));

@@ -6,6 +6,7 @@
 mod address_space;
 mod decided;
 mod destructors;
+mod runaway;
 mod timeouts;
 
 use stateright::Model;

@@ -32,7 +32,7 @@ pub fn attempt(
 ) -> Attempt {
     let mode = speculation.mode();
     let is_optimistic = mode == LookaheadMode::Optimistic;
-    let may_stop = !setting.enough.is_empty() || setting.limits.max_states.is_some();
+    let may_stop = speculation.may_stop;
     let may_save_memory = is_optimistic && speculation.is_large(setting.limits.state_limit());
     if mode == LookaheadMode::Off
         || setting.compiled.has_liveness()

@@ -51,10 +51,10 @@ impl<S> Leaves<S> {
     }
 
     /// Removes the next state to expand depth first. A descent is finished before another one starts, because each
-    /// unfinished one keeps its stack in memory. An optimistic search abandons none, because it ends at an endless one.
-    pub(super) fn pop(&mut self, is_optimistic: bool) -> Option<(u32, Leaf<S>)> {
+    /// unfinished one keeps its stack in memory.
+    pub(super) fn pop(&mut self) -> Option<(u32, Leaf<S>)> {
         match self.deep.last() {
-            Some((_, leaf)) if is_optimistic || leaf.depth < MAX_RESUMED_DEPTH => self.deep.pop(),
+            Some((_, leaf)) if leaf.depth < MAX_RESUMED_DEPTH => self.deep.pop(),
             _ => self.shallow.pop().or_else(|| self.deep.pop()),
         }
     }

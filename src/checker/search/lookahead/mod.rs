@@ -19,6 +19,7 @@ mod row;
 mod speculation;
 mod sweep;
 mod turn;
+mod watchdog;
 
 use std::iter::Flatten;
 use std::sync::Mutex;
@@ -38,12 +39,14 @@ use nodes::Nodes;
 use recorder::Recorder;
 pub use speculation::{LookaheadMode, Speculation};
 use turn::Turn;
+use watchdog::Watchdog;
 
 /// The number of speculative depth-first expansions allowed for each state that the breadth-first search needs. It
 /// bounds the factor by which the lookahead delays a shallow state.
 const BUDGET: usize = 256;
-/// The number of states that are explored purely breadth first, before the lookahead starts.
-const MIN_STATES: usize = 1024;
+/// The minimum number of states for each leaf at which a graph is discarded. With more leaves, as in most unbounded
+/// models, those outweigh the graph.
+const STATES_PER_LEAF: usize = 8;
 /// The number of states that each thread expands depth first before the breadth-first search continues.
 const TURN: usize = 4096;
 /// The maximum number of states in a batch of the breadth-first search.
@@ -54,6 +57,7 @@ pub(crate) struct Lookahead<'a, M: StateSpace> {
     compiled: &'a CompiledProperties,
     pool: ThreadPool,
     speculation: &'a Speculation,
+    watchdog: Option<Watchdog>,
     nodes: Nodes,
     graph: Graph,
     /// Whether the graph has the transitions, and not only counts.
@@ -82,6 +86,7 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
             compiled,
             pool,
             speculation,
+            watchdog: None,
             nodes: Nodes::default(),
             graph: Graph::default(),
             is_recording: true,
@@ -99,13 +104,8 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
     /// limit is used.
     fn budget(&self, clock: &Clock<'_>) -> usize {
         let is_early = self.speculation.is_early;
-        let min_states = if is_early {
-            MIN_STATES / 64
-        } else {
-            MIN_STATES
-        };
         let is_decided = self.open == 0 && !self.compiled.claims.is_empty();
-        if self.graph.len() <= min_states
+        if self.graph.len() <= self.speculation.breadth_first_states()
             || is_decided
             || self.is_violated()
             || clock.is_half_spent()
@@ -125,6 +125,12 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
         if budget > 0 {
             self.speculation.begin();
         }
+        let is_watched = budget > 0 && self.speculation.mode() == LookaheadMode::Optimistic;
+        if is_watched {
+            let start = || Watchdog::new(self.graph.len(), clock.elapsed());
+            let watchdog = self.watchdog.get_or_insert_with(start);
+            watchdog.begin_turn(self.graph.len(), clock.elapsed());
+        }
         let turn = Turn {
             space: self.space,
             speculation: self.speculation,
@@ -134,7 +140,7 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
             budget: (budget as isize).into(),
             invariants: self.compiled.invariants,
             open: self.open,
-            is_optimistic: budget > 0 && self.speculation.mode() == LookaheadMode::Optimistic,
+            watchdog: self.watchdog.as_ref().filter(|_| is_watched),
         };
         // A few expansions are not worth distributing among threads.
         let is_few = roots.len() + budget < 8 * self.pool.threads();
@@ -171,7 +177,11 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
         let is_unneeded = match self.speculation.mode() {
             LookaheadMode::DepthFirst => true,
             LookaheadMode::Optimistic => {
-                self.speculation.is_large(self.graph.len()) && !self.leaves.is_empty()
+                let has_few_leaves = self.leaves.len() <= self.graph.len() / STATES_PER_LEAF
+                    || self.speculation.is_early;
+                self.speculation.is_large(self.graph.len())
+                    && has_few_leaves
+                    && !self.leaves.is_empty()
             }
             LookaheadMode::Recording | LookaheadMode::Off => false,
         };

@@ -25,8 +25,6 @@ pub(super) struct Recorder {
     pub(super) cut: u64,
     /// The greatest depth of an expanded state.
     pub(super) depth: u32,
-    /// The depth at which an optimistic search next tests whether its descent runs away.
-    pub(super) next_test_depth: u32,
     /// The number of states that this thread has expanded. With `calls`, it selects the states to check for
     /// determinism.
     pub(super) expanded: usize,

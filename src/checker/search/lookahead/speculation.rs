@@ -6,8 +6,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use crate::defects;
-use crate::identifier::Restart;
+use crate::identifier::{Restart, SMALL_SPACE};
 
+/// The number of states that are explored purely breadth first, before the lookahead starts.
+const MIN_STATES: usize = 1024;
 /// The number of states up to which an optimistic search records its graph. So a smaller search is not repeated.
 const MAX_RECORDED_STATES: usize = 100_000;
 
@@ -27,6 +29,8 @@ pub enum LookaheadMode {
 /// Tracks how a search may use the depth-first lookahead, and whether it has.
 pub struct Speculation {
     mode: Mutex<LookaheadMode>,
+    /// Whether a violation or the state limit can end the search.
+    pub(super) may_stop: bool,
     has_begun: AtomicBool,
     was_optimistic: AtomicBool,
     /// Whether a test has asked for the lookahead in a small model.
@@ -34,10 +38,11 @@ pub struct Speculation {
 }
 
 impl Speculation {
-    /// Allows the lookahead in this mode.
-    pub fn new(mode: LookaheadMode) -> Self {
+    /// Allows the lookahead in this mode. `may_stop` says whether a violation or the state limit can end the search.
+    pub fn new(mode: LookaheadMode, may_stop: bool) -> Self {
         Speculation {
             mode: Mutex::new(mode),
+            may_stop,
             has_begun: AtomicBool::new(false),
             was_optimistic: AtomicBool::new(false),
             is_early: defects::is_lookahead_early(),
@@ -50,6 +55,18 @@ impl Speculation {
 
     pub(super) fn mode(&self) -> LookaheadMode {
         *self.lock()
+    }
+
+    /// Returns the number of states after which the lookahead starts.
+    pub(super) fn breadth_first_states(&self) -> usize {
+        if self.is_early {
+            MIN_STATES / 64
+        } else if self.may_stop {
+            // Such a search compares the same states exactly, whether or not it looks ahead.
+            SMALL_SPACE
+        } else {
+            MIN_STATES
+        }
     }
 
     /// Returns whether an optimistic search discards a graph of this size.

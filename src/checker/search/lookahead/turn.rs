@@ -1,6 +1,5 @@
 //! One round (*turn*) of parallel depth-first expansions, between two batches of the breadth-first search.
 
-use std::fmt::Debug;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicIsize, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -9,6 +8,7 @@ use super::Speculation;
 use super::leaves::{Leaf, Leaves, Stack};
 use super::nodes::Nodes;
 use super::recorder::Recorder;
+use super::watchdog::Watchdog;
 use crate::audit;
 use crate::defects::{Defect, has};
 use crate::frontier::StateSpace;
@@ -23,10 +23,6 @@ const fn batch<S>() -> usize {
 
 /// The number of state expansions between two checks of the run's limits and of the shared expansion budget.
 const STRIDE: usize = 32;
-/// The depth from which a descent is taken to be endless.
-const MAX_DEPTH: u32 = 1 << 14;
-/// The maximum size of the unexpanded states of an optimistic search, in bytes of their `Debug` text.
-const MAX_TEXT: usize = 32 << 20;
 
 /// The data that the threads share during one round of depth-first expansions.
 pub(super) struct Turn<'a, M: StateSpace> {
@@ -39,7 +35,8 @@ pub(super) struct Turn<'a, M: StateSpace> {
     pub(super) budget: AtomicIsize,
     pub(super) invariants: u64,
     pub(super) open: u64,
-    pub(super) is_optimistic: bool,
+    /// Present only in the speculative turns of an optimistic search, which have no roots.
+    pub(super) watchdog: Option<&'a Watchdog>,
 }
 
 impl<M: StateSpace> Turn<'_, M> {
@@ -53,6 +50,7 @@ impl<M: StateSpace> Turn<'_, M> {
         let (mut stack, mut actions, mut successors, mut new) =
             (Vec::new(), Vec::new(), Vec::new(), Vec::new());
         let (mut credit, mut checked) = (0, recorder.expanded);
+        let mut max_depth = 0;
         loop {
             let first = recorder.expanded;
             while successors.len() < batch::<M::State>() && recorder.expanded < first + STRIDE {
@@ -66,7 +64,7 @@ impl<M: StateSpace> Turn<'_, M> {
                     credit -= 1;
                     if stack.is_empty() && successors.is_empty() {
                         let mut leaves = self.leaves.lock().unwrap_or_else(PoisonError::into_inner);
-                        stack.extend(leaves.pop(self.is_optimistic));
+                        stack.extend(leaves.pop());
                     }
                     &mut stack
                 } else {
@@ -93,15 +91,15 @@ impl<M: StateSpace> Turn<'_, M> {
                     recorder.settled |= leaf.settles;
                 }
             }
+            // The first successor is expanded first, which was measured to be a little faster.
             stack.extend(successors.drain(..).rev());
-            if self.is_optimistic
-                && roots.is_empty()
+            // A state can double in each step, so a new depth does not wait for the next check.
+            if let Some(watchdog) = self.watchdog
                 && let Some((_, leaf)) = stack.last()
-                && leaf.depth >= recorder.next_test_depth
+                && (leaf.depth > max_depth || recorder.expanded >= checked)
             {
-                recorder.next_test_depth = leaf.depth + leaf.depth / 8 + 1;
-                let others = self.leaves.lock().map_or(0, |leaves| leaves.len());
-                if runs_away(&leaf.state, leaf.depth, stack.len() + others) {
+                max_depth = max_depth.max(leaf.depth);
+                if watchdog.is_runaway(leaf.depth) {
                     self.speculation.keep_graph();
                     return (stack, None);
                 }
@@ -158,13 +156,4 @@ impl<M: StateSpace> Turn<'_, M> {
         let bits = bits.unwrap_or_else(|panic| self.speculation.fail(panic));
         (bits ^ self.invariants) & self.open
     }
-}
-
-/// Returns whether a descent that has reached `state` and left this many leaves may never end, or exhaust the memory.
-#[cold]
-fn runs_away(state: &dyn Debug, depth: u32, leaves: usize) -> bool {
-    // Nothing else in a passing search formats a state, so a panic here must not fail it.
-    let text = catch_unwind(AssertUnwindSafe(|| format!("{state:?}").len()));
-    let bytes = text.unwrap_or(usize::MAX).saturating_mul(leaves + STRIDE);
-    depth >= MAX_DEPTH || bytes > MAX_TEXT
 }
