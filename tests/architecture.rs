@@ -242,7 +242,13 @@ fn checker_folders_import_only_from_lower_layers() {
 #[test]
 fn searches_and_simulator_do_not_import_the_model() {
     // These adapt a model, or take one as an argument.
-    const ABOVE: [&str; 4] = ["model", "walk", "breadth_first.rs", "diagnostics.rs"];
+    const ABOVE: [&str; 5] = [
+        "model",
+        "walk",
+        "breadth_first.rs",
+        "diagnostics.rs",
+        "lookahead/attempt.rs",
+    ];
     let folder = root("src/checker/search");
     for (path, text) in sources(&folder) {
         let file = path.strip_prefix(&folder).expect("it is below");
