@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Debug, Display};
 use std::panic::AssertUnwindSafe;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use concord_counterexample::explanation::{Explanation, Saved};
 use concord_counterexample::format::Counterexample;
@@ -18,6 +18,7 @@ use concord_search::sampling::Sampling;
 use stateright::Model;
 
 use super::findings::{Depth, Findings, Job};
+use super::once::SharedOnce;
 use super::report::{Run, Strategy};
 use super::run::Search;
 
@@ -35,7 +36,7 @@ type Paths<M> = Vec<Option<Path<M>>>;
 struct SecondSearch<M: Model> {
     model: AssertUnwindSafe<Arc<dyn DynModel>>,
     typed_paths: fn(&Findings) -> Paths<M>,
-    depth_and_paths: OnceLock<(usize, Paths<M>)>,
+    depth_and_paths: SharedOnce<(usize, Paths<M>)>,
 }
 
 /// The non-generic part of a check's result: counts, verdicts and counterexamples as text.
@@ -234,7 +235,7 @@ impl<M: Searchable> Checked<M> {
             second_search: (findings.depth == Depth::Deferred).then(|| SecondSearch {
                 model: AssertUnwindSafe(Arc::clone(&model.model)),
                 typed_paths: Self::typed_paths,
-                depth_and_paths: OnceLock::new(),
+                depth_and_paths: SharedOnce::new(),
             }),
             summary: Summary::new(model, job, findings),
         }
