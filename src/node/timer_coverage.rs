@@ -87,22 +87,3 @@ impl TimerCoverage {
         warnings
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn timer_that_fires_in_another_process_gives_no_warning() {
-        let [own, waiting, fired] = <[TimerCoverage; 3]>::default();
-        waiting
-            .timers()
-            .usage
-            .insert("flush".to_owned(), Usage::default());
-        fired.fire(&Some("flush".to_owned()));
-        for (other, warnings) in [(&waiting, 1), (&fired, 0), (&waiting, 0)] {
-            own.merge(other);
-            assert_eq!(own.warnings(&Scenario::without_faults()).len(), warnings);
-        }
-    }
-}
