@@ -57,7 +57,8 @@ impl TimerCoverage {
 
     /// Adds the timers of another process of the search.
     pub(crate) fn merge(&self, other: &TimerCoverage) {
-        let (mut timers, other) = (self.timers(), other.timers());
+        let mut timers = self.timers();
+        let other = other.timers();
         timers.has_stopped_time |= other.has_stopped_time;
         for (name, theirs) in &other.usage {
             let usage = timers.usage.entry(name.clone()).or_default();

@@ -38,9 +38,10 @@ fn install_hook() {
     INSTALLED.call_once(|| {
         let previous = panic::take_hook();
         panic::set_hook(Box::new(move |info| {
-            match IS_CATCHING.get() && !is_fatal_drop(info) {
-                true => LOCATION.set(info.location().map(|location| format!(" (at {location})"))),
-                false => previous(info),
+            if IS_CATCHING.get() && !is_fatal_drop(info) {
+                LOCATION.set(info.location().map(|location| format!(" (at {location})")));
+            } else {
+                previous(info);
             }
         }));
     });

@@ -29,9 +29,10 @@ pub(super) fn of_member(sorted: &[MessageId], member: Node) -> &[MessageId] {
 impl IdList {
     /// Returns the identifiers of `member`.
     pub(super) fn of_member(&self, member: Node) -> impl Iterator<Item = MessageId> {
-        let candidates = match self.is_unsorted {
-            true => &self.ids,
-            false => of_member(&self.ids, member),
+        let candidates = if self.is_unsorted {
+            &self.ids
+        } else {
+            of_member(&self.ids, member)
         };
         let candidates = candidates.iter().copied();
         candidates.filter(move |id| id.member == member)

@@ -257,8 +257,10 @@ impl Store {
         let mut slowest = 0;
         let mut is_complete = true;
         self.log.retain(|origin, records| {
-            let (member, logged) = (origin.0, records.len() as u64);
-            let (mut needed, mut is_exact) = (0, true);
+            let member = origin.0;
+            let logged = records.len() as u64;
+            let mut needed = 0;
+            let mut is_exact = true;
             for index in (slowest..self.peers.len()).chain(0..slowest) {
                 let peer = &self.peers[index];
                 if index == settings.me.index() || !peer.accepts(settings, member) {

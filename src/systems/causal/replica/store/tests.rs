@@ -142,7 +142,8 @@ proptest! {
     fn trimming_by_incarnation_matches_trimming_by_peer(
         steps in vec((0..12_u8, 0..6_u16, vec((0..8_usize, 0..40_u64), 0..4)), 1..40),
     ) {
-        let (settings, seed) = (settings(), fuzzer::seed());
+        let settings = settings();
+        let seed = fuzzer::seed();
         let mut store = Store::new(&settings);
         let mut sent: Vec<MessageId> = Vec::new();
         for (incarnation, (kind, choice, picks)) in (1..).zip(steps) {
