@@ -229,6 +229,10 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         // A transaction may have failed since the first check.
         self.ensure_running()?;
         let has_counts = cache.staged_bytes() > 0;
+        // A transaction may also have been rolled back, which leaves nothing to write.
+        if !has_counts && totals.is_empty() && self.staged_actions.is_empty() {
+            return Ok(());
+        }
         let had_unpublished = cache.unpublished_bytes() > 0;
         let mut record = Record::default();
         cache.commit(self.replica.log_height(), &mut record);

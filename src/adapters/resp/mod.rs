@@ -45,7 +45,7 @@ pub type Perform<'a, S> = dyn FnMut(&mut S, &[&[u8]], &mut Replies) + 'a;
 
 /// The caller's state for one connection.
 pub trait Session: Default {
-    /// Returns the memory that the session holds for requests. It counts towards [`MAX_BUFFERED_BYTES`].
+    /// Returns the size of the requests that the session holds. It counts towards [`MAX_BUFFERED_BYTES`].
     fn buffered_bytes(&self) -> usize;
 
     /// Notes that the replies of this round were [replaced](Server::fail) with errors.

@@ -95,6 +95,11 @@ impl Replies {
         self.bytes.len()
     }
 
+    /// Removes the replies that the current request wrote after [`Self::unsent_bytes`] returned `len`.
+    pub fn truncate(&mut self, len: usize) {
+        self.bytes.truncate(len);
+    }
+
     /// Closes the connection after the replies so far.
     pub fn close(&mut self) {
         self.is_last = true;

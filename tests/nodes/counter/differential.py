@@ -56,6 +56,7 @@ DIFFERENCES = [
     (b"CONFIG GET", b"*0", b"-ERR wrong number"),
     (b"AUTH default x", b"-ERR passwords", b"+OK"),
     (b"WATCH a\nMULTI\nEXEC", b"-EXECABORT", b"*0"),
+    (b"MULTI\nINCR undone\nINCRBY big 1099511627777\nEXEC\nEXISTS undone", b":0", b":1"),
     (b"ECHO a\fb", b"-ERR wrong number", b"$3"),
     (b"ECHO \va", b"$2", b"$1"),
 ]

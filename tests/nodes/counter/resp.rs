@@ -8,11 +8,16 @@ use std::io::{self, Write as _};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::path::Path;
 use std::process::Command;
+use std::thread;
 use std::time::Duration;
 
 use common::resp::{Client, encode};
 use common::served::{Node, scrape, until};
+use concord::adapters::{Database, Ids, MerkleTables};
 use concord::systems::counter::trace::replay;
+use concord::systems::counter::{DataKey, Direction, Generation, Space as _};
+use concord::systems::merkle::driver::Backend as _;
+use concord::systems::merkle::{Entry, Write};
 use concord::systems::replay::Outcome;
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -22,19 +27,23 @@ struct Served {
     ready: Value,
 }
 
-fn command(folder: &Path, address: &str) -> Command {
+fn command(name: &str, folder: &Path, address: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_concord"));
     command.current_dir(folder);
-    command.args(["counter", "node", "--name", "a", "--listen", "127.0.0.1:0"]);
+    command.args(["counter", "node", "--name", name, "--listen", "127.0.0.1:0"]);
     command.args(["--store", "a", "--resp", address]);
     command
 }
 
 impl Served {
     fn start(folder: &TempDir, arguments: &[&str]) -> Self {
-        let mut command = command(folder.path(), "127.0.0.1:0");
+        Self::start_named("a", folder, arguments)
+    }
+
+    fn start_named(name: &'static str, folder: &TempDir, arguments: &[&str]) -> Self {
+        let mut command = command(name, folder.path(), "127.0.0.1:0");
         command.args(arguments);
-        let mut node = Node::start("a", command, folder.path().join("errors"));
+        let mut node = Node::start(name, command, folder.path().join("errors"));
         let ready = node.ready();
         Self { node, ready }
     }
@@ -365,16 +374,203 @@ fn oversized_transaction_is_refused_and_counts_nothing() {
 }
 
 #[test]
-fn exec_with_large_replies_skips_reads_but_not_counts() {
+fn large_replies_abort_a_transaction_unless_only_counts_remain() {
     let folder = TempDir::new().unwrap();
     let served = Served::start(&folder, &[]);
     let mut client = served.client();
-    queue(&mut client, &["ECHO", &"x".repeat(1_000_000)], 6);
-    client.words("INCR a");
-    let replies = client.words("EXEC");
-    assert!(replies[4].is_string());
-    assert_error(&replies[5], "exceed 4 MiB");
-    assert_eq!(replies[6], 1);
+    let echo = format!("ECHO {}", "x".repeat(1_000_000));
+    let start = ["INCR a", &echo, &echo, &echo, &echo, &echo];
+    let reply = exec(&mut client, &[&start[..], &["GET a"]].concat());
+    assert_aborted(&reply, "exceed 4 MiB");
+    assert_eq!(exec(&mut client, &[&start[..], &["INCR a"]].concat())[6], 2);
+}
+
+/// Returns the reply to a transaction of these requests.
+fn exec(client: &mut Client, requests: &[&str]) -> Value {
+    assert_eq!(client.words("MULTI"), "OK");
+    for request in requests {
+        assert_eq!(client.words(request), "QUEUED");
+    }
+    client.words("EXEC")
+}
+
+#[track_caller]
+fn assert_aborted(reply: &Value, reason: &str) {
+    assert_error(reply, "EXECABORT");
+    assert_error(reply, reason);
+}
+
+/// Creates a store in which the key `full` has room for one increment.
+fn create_nearly_full_store(folder: &TempDir) {
+    let key = Ids::full(
+        Direction::Incr,
+        &DataKey::new("full"),
+        &"b".into(),
+        &Generation([1; 16]),
+    );
+    let entry = Entry {
+        priority: 1,
+        value: Ids::encode(u64::MAX - 1),
+    };
+    let mut store = Database::<MerkleTables<Ids>>::open(folder.path().join("a")).unwrap();
+    store.write(&Write::Entry(key, entry)).unwrap();
+    store.close().unwrap();
+}
+
+#[test]
+fn refusal_that_redis_lacks_rolls_the_transaction_back() {
+    let long = "x".repeat(65_537);
+    let refusals = [
+        ("INCR full", "would overflow"),
+        ("DECRBY old 1099511627777", "above the maximum"),
+        (&format!("INCR {long}"), "at most 65536"),
+        (&format!("MGET old {long}"), "at most 65536"),
+        (&format!("SCAN 0 MATCH {long}"), "at most 256"),
+        (&format!("CLIENT SETNAME {long}"), "at most 256"),
+        ("SCAN 12", "expired"),
+        ("AUTH default x", "passwords"),
+        ("HELLO 3 AUTH default x", "passwords"),
+    ];
+    let before = [
+        "INCR new",
+        "DECRBY old 2",
+        "INCRBY old x",
+        "INCRBY none 0",
+        "INCR full",
+        "DECR new",
+        "INCR /escaped/",
+        "INCR new",
+        "DBSIZE",
+        "SCAN 0",
+        "GET old",
+        "HELLO 3 SETNAME name",
+    ];
+    let assert_unchanged = |client: &mut Client| {
+        let values = json!(["5", null, (u64::MAX - 1).to_string()]);
+        assert_eq!(client.words("MGET old new full"), values);
+        assert_eq!(client.words("DBSIZE"), 2);
+        let mut keys = client.scan(&[]);
+        keys.sort();
+        keys.dedup();
+        assert_eq!(keys, ["full", "old"]);
+        assert_eq!(client.words("CLIENT GETNAME"), json!(null));
+        assert_eq!(client.words("HELLO")[5], 2);
+    };
+    for flags in [
+        &["--trace", "trace"][..],
+        &["--cache", "1"],
+        &["--keep-blocks"],
+    ] {
+        let folder = TempDir::new().unwrap();
+        create_nearly_full_store(&folder);
+        let served = Served::start(&folder, flags);
+        let mut client = served.client();
+        client.words("INCRBY old 5");
+        for (refused, reason) in refusals {
+            let requests = [&before[..], &[refused, "INCR later"]].concat();
+            assert_aborted(&exec(&mut client, &requests), reason);
+            assert_unchanged(&mut client);
+        }
+        served.node.kill();
+        let served = Served::start(&folder, flags);
+        assert_unchanged(&mut served.client());
+        served.node.signal("-TERM");
+        if flags[0] == "--trace" {
+            let trace = fs::read(folder.path().join("trace")).unwrap();
+            assert_eq!(
+                replay(io::Cursor::new(trace)).unwrap().outcome,
+                Outcome::Conforms
+            );
+        }
+    }
+}
+
+#[test]
+fn transaction_that_needs_a_lost_key_changes_no_intact_key() {
+    let folder = TempDir::new().unwrap();
+    let served = Served::start(&folder, &[]);
+    // Long keys spread over many chunks, so that the damage leaves some intact.
+    let key = |number: usize| format!("key{number:03}{}", "x".repeat(1000));
+    let counts = Vec::from_iter((0..200).map(|number| format!("INCR {}", key(number))));
+    exec(
+        &mut served.client(),
+        &Vec::from_iter(counts.iter().map(String::as_str)),
+    );
+    served.node.signal("-TERM");
+    let path = folder.path().join("a");
+    let mut bytes = fs::read(&path).unwrap();
+    for offset in 0..bytes.len() {
+        if bytes[offset] == b'1' && bytes[offset..].starts_with(b"100xxx") {
+            bytes[offset] = b'?';
+        }
+    }
+    fs::write(&path, bytes).unwrap();
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let peer = format!("b={}", silent.local_addr().unwrap());
+    let served = Served::start(&folder, &["--peer", &peer]);
+    let mut client = served.client();
+    for refused in [
+        &counts[100],
+        &format!("GET {}", key(100)),
+        "DBSIZE",
+        "SCAN 0",
+    ] {
+        assert_aborted(&exec(&mut client, &[&counts[1], refused]), "REPAIRING");
+    }
+    assert_eq!(exec(&mut client, &[&counts[1]]), json!([2]));
+}
+
+#[test]
+fn rollback_keeps_the_counts_of_other_clients_and_peers() {
+    const ROUNDS: usize = 100;
+    let folders = [(); 2].map(|()| TempDir::new().unwrap());
+    let a = Served::start(&folders[0], &["--durability", "every=1"]);
+    let peer = format!("a={}", a.ready["listen"].as_str().unwrap());
+    let b = Served::start_named(
+        "b",
+        &folders[1],
+        &["--durability", "every=1", "--peer", &peer],
+    );
+    // The first count shares a round with the transaction, so it is still staged at the rollback.
+    let requests = b"INCR k\nMULTI\nINCR never\nINCRBY k 1000\nSCAN 12\nEXEC\n";
+    thread::scope(|scope| {
+        for mut client in [&a, &a, &b].map(Served::client) {
+            scope.spawn(move || {
+                for _ in 0..ROUNDS {
+                    client.send(requests).unwrap();
+                    let [count, .., last] = [(); 6].map(|()| client.reply().unwrap());
+                    assert!(count.as_u64().unwrap() < 1000, "{count}");
+                    assert_aborted(&last, "expired");
+                }
+            });
+        }
+    });
+    let expected = json!([(3 * ROUNDS).to_string(), null]);
+    for served in [&a, &b] {
+        until(|| {
+            let values = served.client().words("MGET k never");
+            (values == expected).then_some(()).ok_or(values.to_string())
+        });
+    }
+}
+
+#[test]
+fn transactions_may_fill_the_bound_on_all_buffers() {
+    let folder = TempDir::new().unwrap();
+    let served = Served::start(&folder, &[]);
+    // Each transaction has a fifth of 24 MiB, less one command for the incomplete request of a client.
+    let request = ["INCR", &"k".repeat(4092)];
+    let clients = [(); 5].map(|()| {
+        let mut client = served.client();
+        assert_eq!(
+            queue(&mut client, &request, (24 << 20) / 4096 / 5 - 1),
+            "QUEUED"
+        );
+        client
+    });
+    for mut client in clients {
+        assert_eq!(client.words("DISCARD"), "OK");
+    }
 }
 
 #[test]
@@ -472,7 +668,7 @@ fn node_with_a_silent_peer_is_incomplete_but_not_loading() {
 #[test]
 fn every_listener_survives_a_lack_of_descriptors() {
     let folder = TempDir::new().unwrap();
-    let unlimited = command(folder.path(), "127.0.0.1:0");
+    let unlimited = command("a", folder.path(), "127.0.0.1:0");
     let mut limited = Command::new("sh");
     limited.current_dir(folder.path());
     limited.args(["-c", "ulimit -n 64; exec \"$0\" \"$@\""]);
@@ -520,7 +716,7 @@ fn every_listener_survives_a_lack_of_descriptors() {
 #[test]
 fn node_outlives_its_input_and_listens_only_on_loopback() {
     let folder = TempDir::new().unwrap();
-    let output = command(folder.path(), "192.0.2.1:0").output().unwrap();
+    let output = command("a", folder.path(), "192.0.2.1:0").output().unwrap();
     let error = String::from_utf8_lossy(&output.stderr);
     assert!(error.contains("only loopback addresses"), "{error}");
     assert_eq!(output.status.code(), Some(2));

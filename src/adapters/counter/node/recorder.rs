@@ -180,6 +180,18 @@ impl Recorder {
         Ok(result)
     }
 
+    /// Returns the offset of the next step.
+    pub(super) fn position(&self) -> io::Result<u64> {
+        locked(&self.writing).trace.stream_position()
+    }
+
+    /// Removes the steps since a [position](Self::position).
+    pub(super) fn truncate(&self, position: u64) -> io::Result<()> {
+        let trace = &mut locked(&self.writing).trace;
+        trace.set_len(position)?;
+        trace.seek(SeekFrom::Start(position)).map(drop)
+    }
+
     /// Runs the final commit, and records the shutdown. Later requests fail, since they could not be recorded.
     pub(super) fn close<E>(&self, commit: impl FnOnce() -> Result<(), E>) -> Result<(), E> {
         let mut writing = locked(&self.writing);

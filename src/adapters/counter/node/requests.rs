@@ -188,6 +188,39 @@ impl Requests {
         self.read(key)
     }
 
+    /// Takes back an amount that was staged in the [transaction](NodeCounter::atomically) in progress.
+    ///
+    /// # Panics
+    /// If the amount was not staged, or a handle, a writer or a reader has used the key, since their counts only grow.
+    #[doc(hidden)]
+    pub fn unstage(&mut self, direction: Direction, key: &str, amount: u64) {
+        let staging = &self.recorded.counter.staging;
+        assert!(staging.is_in_transaction() && !staging.is_live(key));
+        // A staged counter is never evicted, but an amount of 0 stages none.
+        if let Some(cached) = staging.cache().get(DataKey::new(key).as_str()) {
+            cached.unstage(direction, amount);
+        }
+    }
+
+    /// Returns the position of the next request in the trace, or 0 without a trace.
+    #[doc(hidden)]
+    pub fn trace_position(&self) -> Result<u64, RequestError> {
+        match &self.recorded.trace {
+            Some(trace) => Ok(trace.position()?),
+            None => Ok(0),
+        }
+    }
+
+    /// Removes the requests of a transaction that is rolled back from the trace. `position` must have been taken during
+    /// that transaction, so that no merge follows it.
+    #[doc(hidden)]
+    pub fn truncate_trace(&self, position: u64) -> Result<(), RequestError> {
+        match &self.recorded.trace {
+            Some(trace) => Ok(trace.truncate(position)?),
+            None => Ok(()),
+        }
+    }
+
     fn note_staged(&mut self) {
         self.needs_commit |= self.recorded.counter.durability == Durability::EachIncrement;
         self.has_staged = true;

@@ -544,6 +544,37 @@ impl Cached<'_> {
         *staged = staged.saturating_add(amount);
         counts.own[direction as usize].total.saturating_add(*staged)
     }
+
+    /// Undoes a call of [`Cached::add`] that did not saturate (CTR-42).
+    ///
+    /// # Panics
+    /// If the amount is no longer staged.
+    pub fn unstage(self, direction: Direction, amount: u64) {
+        if amount == 0 {
+            return;
+        }
+        let Self { cache, position } = self;
+        let slot = &cache.slots[position];
+        let index = slot.staged().expect("the amount is staged");
+        let amounts = &mut cache.staged[index].amounts;
+        let staged = &mut amounts[direction as usize];
+        *staged = staged.checked_sub(amount).expect("the amount is staged");
+        if *staged == 0 {
+            cache.staged_bytes -= entry_bytes(slot.path().len(), &cache.writer);
+        }
+        // A counter that stayed staged would be listed as one that has counts.
+        if *amounts == [0; 2] {
+            let counts = cache.staged.swap_remove(index).counts;
+            cache
+                .slots
+                .resize(position, |slot| slot.set_counts(&counts));
+            if let Some(moved) = cache.staged.get(index) {
+                cache
+                    .slots
+                    .resize(moved.position, |slot| slot.set_staged(index as u32));
+            }
+        }
+    }
 }
 
 fn path_of(slot: &Slot) -> &str {

@@ -5,6 +5,7 @@ use std::time::Instant;
 
 use super::keys::{self, MAX_KEY};
 use super::names::Command;
+use super::savepoint::Savepoint;
 use super::scan::Cursors;
 use super::session::{NO_PASSWORDS, Session, select, short};
 use super::settings::{Settings, info};
@@ -15,22 +16,36 @@ use crate::commands::nodes::counter::requests::{CounterHandler, DECREMENT, INCRE
 use crate::commands::nodes::serving::Failure;
 use crate::systems::counter::Direction;
 
-/// The size of a transaction's replies beyond which only its counts are performed.
+/// The size of a transaction's replies beyond which any command but a count aborts it.
 const MAX_EXEC_BYTES: usize = 4 << 20;
+
+/// The start of the reply to an `EXEC` that was rolled back. The error of the refused command follows.
+const DISCARDED: &str = "EXECABORT Transaction discarded because of: ";
 
 const NO_WATCH: &str =
     "WATCH is not supported; the next transaction will be discarded, unless UNWATCH precedes it";
 
-/// The reason why a command was not performed.
+/// The reason why a command was not performed. During `EXEC`, the errors that Redis has too are the reply of their
+/// command. The node's own errors roll the transaction back.
 pub(super) enum Refusal {
-    /// The message of an `ERR` reply.
+    /// The message of an `ERR` reply that Redis has too.
     Invalid(Vec<u8>),
     /// A whole error, which begins with its code.
     Coded(&'static str),
+    /// The message of an `ERR` reply for a limit or a missing feature of the node.
+    Unsupported(String),
     Request(RequestError),
 }
 
 impl Refusal {
+    pub(super) fn unsupported(message: &str) -> Self {
+        Self::Unsupported(message.to_owned())
+    }
+
+    fn aborts_transaction(&self) -> bool {
+        matches!(self, Self::Unsupported(_) | Self::Request(_))
+    }
+
     /// Returns the error for a wrong number of arguments to the command with this name.
     #[cold]
     pub(super) fn arity(name: &[u8]) -> Self {
@@ -47,12 +62,6 @@ impl From<RequestError> for Refusal {
 
 impl From<&str> for Refusal {
     fn from(message: &str) -> Self {
-        Self::Invalid(message.into())
-    }
-}
-
-impl From<String> for Refusal {
-    fn from(message: String) -> Self {
         Self::Invalid(message.into())
     }
 }
@@ -119,28 +128,36 @@ impl Service {
         });
         if let Err(refusal) = result {
             session.abort_transaction();
-            self.refuse(node, refusal, replies);
+            self.refuse(node, "", refusal, replies);
         }
     }
 
+    /// Replies with an error that begins with `prefix`, unless the refusal is fatal.
     #[cold]
-    fn refuse(&mut self, node: &CounterHandler, refusal: Refusal, replies: &mut Replies) {
-        match refusal {
-            Refusal::Invalid(message) => replies.raw_error(&[b"ERR ", &*message].concat()),
-            Refusal::Coded(error) => replies.raw_error(error.as_bytes()),
+    fn refuse(
+        &mut self,
+        node: &CounterHandler,
+        prefix: &str,
+        refusal: Refusal,
+        replies: &mut Replies,
+    ) {
+        let (code, message): (&str, Vec<u8>) = match refusal {
+            Refusal::Invalid(message) => ("ERR ", message),
+            Refusal::Coded(error) => ("", error.into()),
+            Refusal::Unsupported(message) => ("ERR ", message.into()),
             Refusal::Request(error @ RequestError::Call(CallError::Repairing)) => {
-                replies.error(format_args!("REPAIRING {error}"));
+                ("REPAIRING ", error.to_string().into())
             }
             Refusal::Request(
                 error @ (RequestError::Amount(_) | RequestError::Call(CallError::Overflow)),
-            ) => {
-                replies.error(format_args!("ERR {error}"));
-            }
+            ) => ("ERR ", error.to_string().into()),
             // This round's replies are replaced.
             Refusal::Request(error) => {
                 self.fatal.get_or_insert(node.explain(error.into()));
+                return;
             }
-        }
+        };
+        replies.raw_error(&[prefix.as_bytes(), code.as_bytes(), &message].concat());
     }
 
     /// Performs a command, whose number of arguments [`Command::find`] has checked.
@@ -153,13 +170,8 @@ impl Service {
         replies: &mut Replies,
     ) -> Result<(), Refusal> {
         match command {
-            Command::Incr => replies.integer(self.add(node, arguments[0], 1)?),
-            Command::Decr => replies.integer(self.add(node, arguments[0], -1)?),
-            Command::IncrBy => {
-                replies.integer(self.add(node, arguments[0], integer(arguments[1])?)?)
-            }
-            Command::DecrBy => {
-                replies.integer(self.add(node, arguments[0], -integer(arguments[1])?)?)
+            Command::Incr | Command::Decr | Command::IncrBy | Command::DecrBy => {
+                replies.integer(self.add(node, arguments[0], parse_count(command, arguments)?)?);
             }
             Command::Get => write_value(self.get(node, arguments[0])?, replies),
             Command::Mget => {
@@ -194,7 +206,7 @@ impl Service {
             }
             Command::Watch => {
                 session.has_watched = true;
-                return Err(NO_WATCH.into());
+                return Err(Refusal::unsupported(NO_WATCH));
             }
             Command::Unwatch => {
                 session.has_watched = false;
@@ -208,7 +220,7 @@ impl Service {
             Command::Info => replies.text(&info(self, &node.counter.status(), arguments)),
             Command::Hello => session.hello(&mut self.last_id, arguments, replies)?,
             Command::Select => select(arguments[0], replies)?,
-            Command::Auth => return Err(NO_PASSWORDS.into()),
+            Command::Auth => return Err(Refusal::unsupported(NO_PASSWORDS)),
             Command::ClientSetInfo => replies.simple("OK"),
             Command::ClientSetName => {
                 session.name = short(arguments[1])?.to_vec();
@@ -258,32 +270,65 @@ impl Service {
                 "EXECABORT Transaction discarded because of previous errors.",
             ));
         }
-        let max_unsent_bytes = replies.unsent_bytes() + MAX_EXEC_BYTES;
-        replies.array(transaction.len());
         Arc::clone(&node.counter).atomically(&mut || {
-            transaction.for_each(|command, arguments| {
-                // To skip a count would break atomicity, and its reply is short.
-                let result = if command.is_count() || replies.unsent_bytes() <= max_unsent_bytes {
-                    self.run(node, session, command, arguments, replies)
-                } else {
-                    Err("the replies of EXEC exceed 4 MiB".into())
-                };
-                if let Err(refusal) = result {
-                    self.refuse(node, refusal, replies);
-                }
-            });
+            if let Err(error) = self.run_all(node, session, &transaction, replies) {
+                self.refuse(node, "", error.into(), replies);
+            }
             self.fatal.is_none()
         });
         Ok(())
     }
 
-    fn add(&self, node: &mut CounterHandler, key: &[u8], amount: i128) -> Result<u64, Refusal> {
-        let (direction, operation) = if amount < 0 {
-            (Direction::Decr, DECREMENT)
-        } else {
-            (Direction::Incr, INCREMENT)
+    /// Performs the commands of a transaction, and rolls them back if one aborts it. Fails only if the trace does.
+    ///
+    /// A check in advance would slow every transaction, and could not know the size of the replies.
+    fn run_all(
+        &mut self,
+        node: &mut CounterHandler,
+        session: &mut Session,
+        transaction: &Transaction,
+        replies: &mut Replies,
+    ) -> Result<(), RequestError> {
+        let savepoint = Savepoint::new(node, session, replies)?;
+        let max_unsent_bytes = replies.unsent_bytes() + MAX_EXEC_BYTES;
+        replies.array(transaction.len());
+        let mut commands = transaction.commands();
+        let mut performed = 0;
+        while let Some((command, arguments)) = commands.read() {
+            // The replies of counts are short, so the maximum number of commands bounds them.
+            let result = if command.is_count() || replies.unsent_bytes() <= max_unsent_bytes {
+                self.run(node, session, command, arguments, replies)
+            } else {
+                Err(Refusal::unsupported("the replies of EXEC exceed 4 MiB"))
+            };
+            match result {
+                Ok(()) => {}
+                Err(refusal) if refusal.aborts_transaction() => {
+                    savepoint.restore_connection(session, replies);
+                    self.refuse(node, DISCARDED, refusal, replies);
+                    // A fatal failure stops the counter, which then writes none of the staged counts.
+                    if self.fatal.is_none() {
+                        savepoint.restore_node(node, transaction, performed)?;
+                    }
+                    break;
+                }
+                Err(refusal) => self.refuse(node, "", refusal, replies),
+            }
+            performed += 1;
+        }
+        Ok(())
+    }
+
+    fn add(
+        &self,
+        node: &mut CounterHandler,
+        key: &[u8],
+        (direction, amount): (Direction, u64),
+    ) -> Result<u64, Refusal> {
+        let operation = match direction {
+            Direction::Incr => INCREMENT,
+            Direction::Decr => DECREMENT,
         };
-        let amount = u64::try_from(amount.unsigned_abs()).unwrap_or(u64::MAX);
         let path = keys::path(bounded(key)?);
         let value = node.requests.stage_and_read(direction, &path, amount)?;
         node.group.push((operation, self.round_began));
@@ -318,9 +363,32 @@ fn bounded(key: &[u8]) -> Result<&[u8], Refusal> {
             "the key has {} bytes, expected at most {MAX_KEY}",
             key.len()
         );
-        return Err(message.into());
+        return Err(Refusal::Unsupported(message));
     }
     Ok(key)
+}
+
+/// Returns the direction and the amount of a command that [counts](Command::is_count).
+#[inline]
+pub(super) fn parse_count(
+    command: Command,
+    arguments: &[&[u8]],
+) -> Result<(Direction, u64), Refusal> {
+    let amount = match command {
+        Command::IncrBy => integer(arguments[1])?,
+        Command::DecrBy => -integer(arguments[1])?,
+        Command::Decr => -1,
+        _ => 1,
+    };
+    let direction = if amount < 0 {
+        Direction::Decr
+    } else {
+        Direction::Incr
+    };
+    Ok((
+        direction,
+        u64::try_from(amount.unsigned_abs()).unwrap_or(u64::MAX),
+    ))
 }
 
 /// Parses a signed 64-bit integer. The wider result can be negated.

@@ -3,6 +3,7 @@
 mod commands;
 mod keys;
 mod names;
+mod savepoint;
 mod scan;
 mod session;
 mod settings;

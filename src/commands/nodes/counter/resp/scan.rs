@@ -47,9 +47,13 @@ impl Cursors {
         // Redis allows leading spaces and `-0` here.
         let cursor = str::from_utf8(cursor.trim_ascii_start()).ok();
         let cursor = cursor.and_then(|text| u64::try_from(text.parse::<i128>().ok()?).ok());
-        let position = self.position(cursor.ok_or("invalid cursor")?).ok_or(
-            "invalid cursor: it has expired, or the node has restarted; begin again with 0",
-        )?;
+        let position = self
+            .position(cursor.ok_or("invalid cursor")?)
+            .ok_or_else(|| {
+                Refusal::unsupported(
+                    "invalid cursor: it has expired, or the node has restarted; begin again with 0",
+                )
+            })?;
         let mut pattern = &b"*"[..];
         let mut count = DEFAULT_COUNT;
         let mut wants_strings = true;

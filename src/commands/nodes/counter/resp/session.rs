@@ -73,7 +73,7 @@ impl Session {
         while let [option, values @ ..] = options {
             match (option.to_ascii_uppercase().as_slice(), values) {
                 (b"SETNAME", [value, later @ ..]) => (name, options) = (Some(short(value)?), later),
-                (b"AUTH", [_, _, ..]) => return Err(NO_PASSWORDS.into()),
+                (b"AUTH", [_, _, ..]) => return Err(Refusal::unsupported(NO_PASSWORDS)),
                 _ => {
                     let parts = [b"Syntax error in HELLO option '", shown(option), b"'"];
                     return Err(Refusal::Invalid(parts.concat()));
@@ -119,7 +119,8 @@ pub(super) fn select(index: &[u8], replies: &mut Replies) -> Result<(), Refusal>
 /// Checks the length of a name or a pattern.
 pub(super) fn short(text: &[u8]) -> Result<&[u8], Refusal> {
     if text.len() > MAX_TEXT {
-        return Err(format!("a name or a pattern may have at most {MAX_TEXT} bytes").into());
+        let message = format!("a name or a pattern may have at most {MAX_TEXT} bytes");
+        return Err(Refusal::Unsupported(message));
     }
     Ok(text)
 }
