@@ -226,6 +226,14 @@ impl<K: Ord, V, const IS_BOUNDED: bool> Map<K, V, IS_BOUNDED> {
     }
 }
 
+/// Collects items into a B-tree or a JSON object. `collect` would compile a sort for each call, at about 10 kB of
+/// machine code.
+pub(crate) fn from_insertions<T, C: Default + Extend<T>>(items: impl IntoIterator<Item = T>) -> C {
+    let mut collection = C::default();
+    collection.extend(items);
+    collection
+}
+
 // `collect` would compile a sort for each entry type, although the input is already sorted.
 fn tree_of<K: Ord, V>(entries: Vec<(K, V)>) -> BTreeMap<K, V> {
     let mut tree = BTreeMap::new();

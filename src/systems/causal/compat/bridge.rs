@@ -14,6 +14,7 @@ use thiserror::Error;
 use super::incarnation::{Element, Greeting, Holdings, Welcome};
 use crate::causal::replica::{Commit, MessageId, Replica, Store, Update, UpdateError, wire};
 use crate::causal::{Name, Node, ReceiveError, Settings, State, framed};
+use crate::map::from_insertions;
 
 /// The prefix of the `operation` field of an annotation: a dummy message that stores an incarnation number at a peer of
 /// an earlier release.
@@ -191,7 +192,7 @@ impl Replica {
         let spans = self.store.snapshot.history.spans().iter();
         let firsts = spans.map(|(origin, span)| MessageId::new(*origin, span.first));
         Ok(Holdings {
-            clock: names.zip(self.store.clock().entries().to_vec()).collect(),
+            clock: from_insertions(names.zip(self.store.clock().entries().to_vec())),
             elements: self.elements().collect(),
             log: firsts.filter_map(|id| self.annotation(id)).collect(),
         })
@@ -221,11 +222,7 @@ impl Replica {
         let group = &self.settings.group;
         let mut msg = framed::Msg {
             replica: group.name(id.member).clone(),
-            vclock: group
-                .names()
-                .iter()
-                .map(|name| (name.clone(), u32::MAX))
-                .collect(),
+            vclock: from_insertions(group.names().iter().map(|name| (name.clone(), u32::MAX))),
             operation: format!("{ANNOTATION}{}", id.incarnation).into(),
             ..framed::Msg::default()
         };
@@ -338,7 +335,7 @@ impl Bridge {
         if let Some(holdings) = &welcome.holdings {
             self.stage = Stage::Greet;
             let own = annotations_of(holdings).remove(&me).unwrap_or_default();
-            self.annotated = own.into_values().collect();
+            self.annotated = from_insertions(own.into_values());
         }
         // After a join, the peer has at least the state that it was sent.
         let holdings = welcome.holdings.as_ref().or(sent);
@@ -414,7 +411,8 @@ fn snapshot_of(holdings: &Holdings) -> wire::Snapshot {
     for (member, &count) in &holdings.clock {
         let annotated = starts.get(member.as_str()).into_iter();
         let firsts = annotated.flat_map(BTreeMap::keys).copied().chain([1]);
-        let firsts: BTreeSet<u64> = firsts.filter(|it| (1..=count).contains(it)).collect();
+        let firsts: BTreeSet<u64> =
+            from_insertions(firsts.filter(|first| (1..=count).contains(first)));
         let lasts = firsts.iter().skip(1).map(|next| next - 1).chain([count]);
         spans.extend(firsts.iter().zip(lasts).map(|(&first, last)| wire::Span {
             first: id(member, first),

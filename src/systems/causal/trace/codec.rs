@@ -10,6 +10,7 @@ use crate::causal::framed::{self, Msg};
 use crate::causal::group::Profile;
 use crate::causal::text::{self, Line, Operation};
 use crate::causal::{Name, areas, clock_file, orset_file};
+use crate::map::from_insertions;
 use crate::replay::{Answer, Args, Flaw};
 
 use super::json::{self, Entries, bytes, hex, name};
@@ -70,7 +71,7 @@ impl Codec {
             "format_orset" => {
                 let elements = args.object("elements")?.all_strings()?.into_iter();
                 let elements = elements.map(|(tag, value)| (tag.into(), value.into()));
-                Self::FormatOrset(elements.collect())
+                Self::FormatOrset(from_insertions(elements))
             }
             "parse_orset" => Self::ParseOrset(raw()?),
             "deliverable" => Self::Deliverable {
@@ -160,7 +161,7 @@ fn raw(bytes: impl AsRef<[u8]>) -> Value {
 
 /// Evaluates deliverability on clocks with arbitrary names (spec 2, rule 4).
 fn deliverable(clock: &Entries, sender: &Name, stamp: &Entries) -> &'static str {
-    let others: BTreeSet<&Name> = clock.keys().chain(stamp.keys()).collect();
+    let others: BTreeSet<&Name> = from_insertions(clock.keys().chain(stamp.keys()));
     let others = others.into_iter().filter(|name| *name != sender);
     let names: Vec<&Name> = [sender].into_iter().chain(others).collect();
     match dense(clock, &names).deliverability(Node(0), &dense(stamp, &names)) {
@@ -172,12 +173,12 @@ fn deliverable(clock: &Entries, sender: &Name, stamp: &Entries) -> &'static str 
 
 /// Merges clocks with arbitrary names (spec 2, rule 5).
 fn merge(a: &Entries, b: &Entries) -> Entries {
-    let names: BTreeSet<&Name> = a.keys().chain(b.keys()).collect();
+    let names: BTreeSet<&Name> = from_insertions(a.keys().chain(b.keys()));
     let names: Vec<&Name> = names.into_iter().collect();
     let mut merged = dense(a, &names);
     merged.merge(&dense(b, &names));
     let values = merged.entries().iter().map(|value| below(*value));
-    names.into_iter().cloned().zip(values).collect()
+    from_insertions(names.into_iter().cloned().zip(values))
 }
 
 /// Converts the signed entries of `names` to a clock, with 0 for absent ones. All values are offset by 2^63, which

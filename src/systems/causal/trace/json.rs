@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use crate::causal::Name;
 use crate::causal::clock::Clock;
@@ -13,6 +13,7 @@ use crate::causal::group::{Group, Profile};
 use crate::causal::orset::Pair;
 use crate::causal::text::{Action, Operation, Triple};
 pub(super) use crate::hex::{bytes, hex};
+use crate::map::from_insertions;
 use crate::replay::{Args, Flaw};
 
 /// A vector clock keyed by node name, as the codec operations of a trace take it.
@@ -70,14 +71,16 @@ pub(super) fn entries(args: &Args<'_>, field: &str, profile: Profile) -> Result<
     let entries = args.object(field)?;
     let entries = entries.all_integers(clock_range(profile, least))?;
     let entries = entries.into_iter();
-    Ok(entries.map(|(name, value)| (name.into(), value)).collect())
+    Ok(from_insertions(
+        entries.map(|(name, value)| (name.into(), value)),
+    ))
 }
 
 /// Converts a clock to a JSON object keyed by member name.
 pub(super) fn clock(group: &Group, clock: &Clock) -> Value {
     let entries = group.names().iter().zip(clock.entries());
     let entries = entries.map(|(name, value)| (name.to_string(), json!(value)));
-    Value::Object(entries.collect())
+    Value::Object(from_insertions(entries))
 }
 
 fn pair(args: &Args<'_>) -> Result<Pair, Flaw> {
@@ -169,7 +172,7 @@ pub(super) fn operation(operation: &Operation) -> Value {
     let text = text.map(|(field, name)| (field, json!(name)));
     let members = text.into_iter().chain(elements);
     let members = members.map(|(field, value)| (field.to_owned(), value));
-    Value::Object(members.collect::<Map<_, _>>())
+    Value::Object(from_insertions(members))
 }
 
 /// Parses a message without sender and clock: `operation` and any sub-messages (spec 11.2).
@@ -208,7 +211,7 @@ pub(super) fn read_msg(args: &Args<'_>) -> Result<Msg, Flaw> {
     });
     Ok(Msg {
         replica,
-        vclock: vclock.collect(),
+        vclock: from_insertions(vclock),
         ..read_payload(args)?
     })
 }

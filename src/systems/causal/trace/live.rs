@@ -7,6 +7,7 @@ use crate::causal::incarnation::Rejoin;
 use crate::causal::local::{FramedRequest, Request};
 use crate::causal::message::{Input, Output};
 use crate::causal::reference::state::{Recovered, State};
+use crate::map::from_insertions;
 use crate::replay::{Answer, Args, Flaw};
 
 use super::Words;
@@ -80,7 +81,7 @@ pub fn rejoin(group: &Group, rejoin: &Rejoin) -> (&'static str, Value) {
         Rejoin::TakeOver { peers, common } => {
             let peers = peers.iter();
             let peers = peers.map(|(peer, held)| (group.name(*peer).to_string(), hex(held)));
-            let peers: Map<String, Value> = peers.collect();
+            let peers: Map<String, Value> = from_insertions(peers);
             ("take_over", json!({"peers": peers, "common": common}))
         }
         Rejoin::Join { holdings } => ("join", json!({ "holdings": hex(holdings) })),

@@ -18,6 +18,7 @@ use crate::causal::reference::state::{Disk, Recovered, State};
 use crate::causal::replica::{Replica, Store};
 use crate::causal::strategy::Strategies;
 use crate::machine::Machine;
+use crate::map::from_insertions;
 use crate::replay::Answer;
 
 use super::Words;
@@ -442,7 +443,7 @@ fn send_log(group: &Group, state: &State) -> Value {
     let cursors = &state.record().cursors;
     let peers = group.peers(state.settings().me);
     let acked = peers.map(|peer| (group.name(peer).to_string(), json!(cursors.get(peer))));
-    let acked: Map<String, Value> = acked.collect();
+    let acked: Map<String, Value> = from_insertions(acked);
     json!({"count": entries.len(), "entries": entries, "acked": acked})
 }
 
@@ -457,7 +458,7 @@ fn orset(profile: Profile, group: &Group, sets: Option<&UserSets>) -> Value {
                 let pairs = pairs(group, set, Some("contents"));
                 (mailbox.to_string(), pairs)
             });
-            let mails: Map<String, Value> = mails.collect();
+            let mails: Map<String, Value> = from_insertions(mails);
             json!({"structure": pairs(group, &sets.structure, None), "mails": mails})
         }
     }
@@ -483,9 +484,8 @@ pub(super) fn pairs(group: &Group, set: &Set<impl AnyDot>, contents: Option<&str
 pub fn held(settings: &Settings, disk: &Disk) -> Value {
     let Settings { profile, group, .. } = settings;
     let users = disk.record.payload.users();
-    let users: Map<_, _> = users
-        .map(|(user, sets)| (user.to_string(), orset(*profile, group, Some(sets))))
-        .collect();
+    let users = users.map(|(user, sets)| (user.to_string(), orset(*profile, group, Some(sets))));
+    let users: Map<_, _> = from_insertions(users);
     json!({
         "clock": json::clock(group, &disk.record.clock),
         "orset": users,

@@ -10,6 +10,7 @@ use super::json;
 use super::node;
 use crate::causal::replica::{Commit, Replica, Store, Update};
 use crate::causal::{CrashPoint, Input, Output, Recovered, Request, Settings, SubmitError};
+use crate::map::from_insertions;
 use crate::replay::Answer;
 
 /// The error code for a trace operation that a replica does not support.
@@ -102,7 +103,7 @@ impl Look {
                     let count = store.acked(settings, peer);
                     (group.name(peer).to_string(), count.into())
                 });
-                let acked: Map<String, Value> = acked.collect();
+                let acked: Map<String, Value> = from_insertions(acked);
                 json!({"count": entries.len(), "entries": entries, "acked": acked})
             }
             Self::Orset(user) => {

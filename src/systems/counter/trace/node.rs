@@ -15,6 +15,7 @@ use crate::counter::{
     Acknowledged, DataKey, Direction, Generation, Input, MAX_AMOUNT, Output, Space as _, State,
     Strategies, Text,
 };
+use crate::map::from_insertions;
 use crate::merkle::driver::{drive, exchange};
 use crate::merkle::trace::{read_node, read_nodes};
 use crate::merkle::value::{Bytes, decode};
@@ -257,8 +258,8 @@ impl Node {
             (core.own_key(*direction, key), bounds)
         });
         self.left = ExpectedDisk {
-            own: own.collect(),
-            entries: entries.collect(),
+            own: from_insertions(own),
+            entries: from_insertions(entries),
             generation: Some(core.generation()),
         };
     }
@@ -269,7 +270,7 @@ impl ExpectedDisk {
     /// error code.
     fn judge(&self, node: &Arc<str>, found: &[TracedEntry]) -> Result<(), &'static str> {
         let found: BTreeMap<&Arc<str>, &TracedEntry> =
-            found.iter().map(|entry| (&entry.key, entry)).collect();
+            from_insertions(found.iter().map(|entry| (&entry.key, entry)));
         for (key, (least, _)) in &self.own {
             let total = found.get(key).map_or(0, |entry| decode(&entry.value));
             if total < *least {

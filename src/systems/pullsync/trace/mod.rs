@@ -17,6 +17,7 @@ use std::io::{self, BufRead, Seek};
 
 use serde_json::Value;
 
+use crate::map::from_insertions;
 use crate::pullsync::Batches;
 use crate::pullsync::limits::BINS;
 use crate::pullsync::space::Address;
@@ -82,7 +83,7 @@ impl Vocabulary for StepParser {
             "node_new" => {
                 names.new_node(args)?;
                 let overlay = address(args, "overlay")?;
-                let batches = args.arrays("batches")?.into_iter().collect();
+                let batches = from_insertions(args.arrays("batches")?);
                 let batches = Batches(std::sync::Arc::new(batches));
                 return Ok(Step::NewNode { overlay, batches });
             }

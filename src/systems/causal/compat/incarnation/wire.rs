@@ -12,6 +12,7 @@ use crate::causal::clock::{Clock, Node};
 use crate::causal::message::Entry;
 use crate::causal::orset::{Dot, Pair, Sets, UserSets};
 use crate::causal::reference::state::State;
+use crate::map::from_insertions;
 
 /// The handshake request: the first message that a node sends on a connection that it opened.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
@@ -174,9 +175,7 @@ impl State {
             }
         }
         Holdings {
-            clock: entries
-                .map(|(name, entry)| (name.to_string(), *entry))
-                .collect(),
+            clock: from_insertions(entries.map(|(name, entry)| (name.to_string(), *entry))),
             elements,
             log: self.received().map(|entry| entry.record.clone()).collect(),
         }

@@ -8,6 +8,7 @@ use crate::causal::incarnation::Element;
 use crate::causal::trace::call::Call;
 use crate::causal::trace::json;
 use crate::causal::trace::node::{Core, Nodes};
+use crate::map::from_insertions;
 
 /// The maximum number of elements that a finding lists per node.
 const SHOWN: usize = 3;
@@ -23,7 +24,7 @@ pub(super) fn compare(one: &History, other: &History) -> Result<(), Finding> {
         .clocks
         .iter()
         .map(|(line, clock)| (clock.entries(), *line));
-    let reached: BTreeMap<_, _> = reached.collect();
+    let reached: BTreeMap<_, _> = from_insertions(reached);
     let [mut first, mut second] = [one, other].map(Rerun::new);
     // Clocks only grow, so both logs have the common ones in the same order.
     for (line, clock) in &one.clocks {
@@ -84,19 +85,18 @@ impl<'a> Rerun<'a> {
 
 /// Describes the elements that `ours` has and `theirs` lacks.
 fn surplus(ours: Core<'_>, theirs: Core<'_>) -> String {
-    let [ours, theirs] = [ours, theirs].map(|state| {
+    let [ours, theirs]: [BTreeSet<(String, _)>; 2] = [ours, theirs].map(|state| {
         let elements = state.elements().into_iter();
-        elements
-            .map(|element| (text(&element), element.contents))
-            .collect::<BTreeSet<_>>()
+        from_insertions(elements.map(|element| (text(&element), element.contents)))
     });
-    let common: BTreeSet<_> = theirs.iter().map(|(text, _)| text).collect();
-    let mut only = ours
-        .difference(&theirs)
-        .map(|(text, _)| match common.contains(text) {
-            true => format!("its contents of {text}"),
-            false => text.clone(),
-        });
+    let common: Vec<_> = theirs.iter().map(|(text, _)| text).collect();
+    let mut only = ours.difference(&theirs).map(|(text, _)| {
+        if common.binary_search(&text).is_ok() {
+            format!("its contents of {text}")
+        } else {
+            text.clone()
+        }
+    });
     let shown = only.by_ref().take(SHOWN).collect::<Vec<_>>().join(", ");
     match only.count() {
         0 if shown.is_empty() => "holds nothing that the other lacks".to_owned(),
