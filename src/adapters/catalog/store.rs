@@ -347,7 +347,11 @@ impl Store for MvccStore {
 
     fn rollback(&mut self, to: &Checkpoint) -> Result<(), StoreError> {
         self.write(
-            |tables| Ok(tables.become_as(&ReadTables::new(&to.0)?)?),
+            |tables| {
+                // There is no other writer, so this is the state at the start of the transaction.
+                let before = self.0.redb.begin_read().map_err(Flaw::from)?;
+                Ok(tables.become_as(&ReadTables::new(&before)?, &ReadTables::new(&to.0)?)?)
+            },
             |summary, ()| *summary = None,
         )
     }
@@ -570,9 +574,14 @@ impl<'t> WriteTables<'t> {
         Ok(())
     }
 
-    /// Replaces the contents of the tables with those of `other`.
-    fn become_as(&mut self, other: &ReadTables) -> Result<(), Flaw> {
-        self.versions.retain(|_, _| false)?;
+    /// Replaces the contents of the tables, which `before` shows, with those of `other`.
+    fn become_as(&mut self, before: &ReadTables, other: &ReadTables) -> Result<(), Flaw> {
+        for entry in before.versions.iter()? {
+            let (place, _) = entry?;
+            if other.versions.get(place.value())?.is_none() {
+                self.versions.remove(place.value())?;
+            }
+        }
         for entry in other.versions.iter()? {
             let (place, record) = entry?;
             self.versions.insert(place.value(), record.value())?;

@@ -42,7 +42,15 @@ impl<I: Codec> Schema for MerkleTables<I> {
         PROCESSED.renew(to)?;
         renew(to, HEADS)?;
         // Keep only the format.
-        to.open_table(META)?.retain(|name, _| name == FORMAT)?;
+        let format = to
+            .open_table(META)?
+            .get(FORMAT)?
+            .map(|format| format.value().to_vec());
+        to.delete_table(META)?;
+        let mut meta = to.open_table(META)?;
+        if let Some(format) = format {
+            meta.insert(FORMAT, format.as_slice())?;
+        }
         Ok(())
     }
 

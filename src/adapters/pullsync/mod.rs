@@ -6,6 +6,7 @@
 
 mod node;
 mod store;
+mod task;
 pub mod transport;
 
 pub use node::{

@@ -40,6 +40,7 @@ use tokio_util::sync::{CancellationToken, DropGuard, WaitForCancellationFutureOw
 use crate::cluster::{ClusterError, ClusterName};
 use crate::net::sockets::enable_keepalive;
 use crate::net::tls::{Identity, Peer};
+use crate::pullsync::task::boxed;
 
 /// The prefix of a greeting.
 const GREETING: &[u8] = b"/concord/pullsync/1\n";
@@ -595,11 +596,11 @@ impl Drop for Stream {
         };
         if let Ok(runtime) = Handle::try_current() {
             let ended = self.ended.clone();
-            runtime.spawn(async move {
+            runtime.spawn(boxed(async move {
                 let mut nowhere = tokio::io::sink();
                 let passing = tokio::io::copy(&mut carried.stream, &mut nowhere);
                 ended.run_until_cancelled(passing).await;
-            });
+            }));
         }
     }
 }

@@ -11,7 +11,7 @@ use common::cases;
 use common::simulated::{Records, Simulated, check_failed_syncs};
 use concord_adapters::Error;
 use concord_adapters::pullsync::{ChunkStore, Synced};
-use concord_systems::pullsync::limits::{BINS, MAX};
+use concord_systems::pullsync::limits::{BINS, EPOCHS, MAX};
 use concord_systems::pullsync::{
     Address, Batches, Chunk, Disk, Epoch, IntervalSet, Mode, Neighbour, Puller, Real, Storage,
     StoreError, Strategies,
@@ -232,6 +232,17 @@ fn crash_keeps_puts_and_loses_at_most_later_seals() {
 }
 
 /// Removing the tables that were added later gives a file of the first release.
+#[test]
+fn store_keeps_only_its_latest_epochs() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut begun = Vec::new();
+    for _ in 0..EPOCHS + 2 {
+        let epochs = open(&folder.path().join("chunks")).epochs().unwrap();
+        begun.extend(epochs.last().cloned());
+        assert_eq!(epochs, begun[begun.len().saturating_sub(EPOCHS)..]);
+    }
+}
+
 #[test]
 fn first_release_store_opens_and_gains_epochs() {
     let folder = tempfile::tempdir().expect("a folder");

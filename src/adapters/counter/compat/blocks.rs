@@ -95,7 +95,9 @@ impl Source for Fetcher<'_> {
         let question = [&address[..], &self.most.to_be_bytes()].concat();
         self.most = (2 * self.most).min(MOST_BLOCKS);
         let mut peers = self.peers.heard();
-        peers.sort_by_key(|peer| *peer != self.sender);
+        if let Some(sender) = peers.iter().position(|peer| *peer == self.sender) {
+            peers[..=sender].rotate_right(1);
+        }
         peers.into_iter().find_map(|peer| {
             let answer = self.peers.ask(peer, &question)?;
             let found = blocks(&answer).map(|block| (Sha256::digest(block).into(), block.to_vec()));

@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::topology::Incarnation;
 use super::{Event, Shared, repair, streams};
 use crate::net::tls::Peer;
+use crate::pullsync::task::boxed;
 use crate::pullsync::transport::{
     Connection, Greeting, Opener, Side, TransportError, connect, receive,
 };
@@ -32,7 +33,7 @@ pub(super) async fn accept(shared: Arc<Shared>, listener: TcpListener) {
                     continue;
                 };
                 let welcoming = Arc::clone(&shared);
-                shared.connections.spawn(async move {
+                shared.connections.spawn(boxed(async move {
                     let shared = welcoming;
                     let served = match establish(&shared, socket, None).await {
                         Ok(connection) => serve(&shared, connection, None).await,
@@ -44,7 +45,7 @@ pub(super) async fn accept(shared: Arc<Shared>, listener: TcpListener) {
                         (shared.tell)(Event::Incoming { from, error });
                     }
                     drop(place);
-                });
+                }));
             }
             Err(error) => {
                 (shared.tell)(Event::Accept(&error));
@@ -164,7 +165,7 @@ async fn serve(
         loop {
             match shared.stop.run_until_cancelled(connection.accept()).await {
                 Some(Ok(stream)) => {
-                    tokio::spawn(streams::accepted(Arc::clone(shared), peer, stream));
+                    tokio::spawn(boxed(streams::accepted(Arc::clone(shared), peer, stream)));
                 }
                 Some(Err(error)) => break Err(error),
                 None => break Ok(()),

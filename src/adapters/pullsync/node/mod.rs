@@ -43,6 +43,7 @@ use crate::cluster::{ClusterError, ClusterName};
 use crate::error::Error;
 use crate::integrity::{self, OnDamage};
 use crate::net::dialer::exposed;
+use crate::pullsync::task::boxed;
 use crate::threads::locked;
 use streams::Messages;
 use topology::Topology;
@@ -331,13 +332,13 @@ impl Node {
         });
         let entered = runtime.enter();
         let listener = tokio::net::TcpListener::from_std(config.listener)?;
-        tokio::spawn(pulling::drive(Arc::clone(&shared), driver));
-        tokio::spawn(pulling::retry(Arc::clone(&shared)));
+        tokio::spawn(boxed(pulling::drive(Arc::clone(&shared), driver)));
+        tokio::spawn(boxed(pulling::retry(Arc::clone(&shared))));
         let accepting = links::accept(Arc::clone(&shared), listener);
-        shared.connections.spawn(accepting);
+        shared.connections.spawn(boxed(accepting));
         for peer in config.peers {
             let dialling = links::dial(Arc::clone(&shared), peer);
-            shared.connections.spawn(dialling);
+            shared.connections.spawn(boxed(dialling));
         }
         drop(entered);
         Ok(Self {

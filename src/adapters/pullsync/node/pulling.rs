@@ -13,6 +13,7 @@ use tokio::time::{sleep, timeout};
 use super::topology::Incarnation;
 use super::{Event, Shared, streams};
 use crate::pullsync::store::{ChunkStore, Synced};
+use crate::pullsync::task::boxed;
 use crate::pullsync::transport::Stream;
 use crate::threads::locked;
 
@@ -85,7 +86,7 @@ pub(super) async fn drive(shared: Arc<Shared>, mut driver: Driver<Real, ChunkSto
     while let Some(task) = driver.event().await {
         match task {
             Task::Open { peer, purpose } => {
-                tokio::spawn(open(Arc::clone(&shared), peer, purpose));
+                tokio::spawn(boxed(open(Arc::clone(&shared), peer, purpose)));
             }
             Task::Received { .. } => {}
             Task::Exchanged(exchanged) => shared.exchanged(&exchanged),

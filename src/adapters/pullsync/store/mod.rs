@@ -233,22 +233,25 @@ impl ChunkStore {
         let known = self.read(|from| match from.open_table(BATCHES) {
             Err(TableError::TableDoesNotExist(_)) => Ok(None),
             table => {
-                let table = table?;
-                let known = table.iter()?.map(|entry| Ok(*entry?.0.value()));
-                known.collect::<Result<BTreeSet<Hash>, Flaw>>().map(Some)
+                let mut known = BTreeSet::new();
+                for entry in table?.iter()? {
+                    known.insert(*entry?.0.value());
+                }
+                Ok(Some(known))
             }
         })?;
         if known.as_ref() == Some(&*batches.0) {
             return Ok(());
         }
         self.write(Durability::Immediate, |to, _| {
+            to.delete_table(BATCHES)?;
             let mut table = to.open_table(BATCHES)?;
-            table.retain(|_, ()| false)?;
             for batch in batches.0.iter() {
                 table.insert(batch, ())?;
             }
             if known.is_some_and(|known| !batches.0.is_subset(&known)) {
-                to.open_table(INTERVALS)?.retain(|_, _| false)?;
+                to.delete_table(INTERVALS)?;
+                to.open_table(INTERVALS)?;
             }
             Ok(Changed::Yes(()))
         })
@@ -492,23 +495,19 @@ impl Storage<Real> for ChunkStore {
         below: Option<u8>,
     ) -> Result<u64, StoreError> {
         self.write(Durability::Immediate, |to, _| {
-            let mut deleted = 0;
-            let mut foreign = None;
             let mut table = to.open_table(INTERVALS)?;
-            table.retain(|key, _| {
-                let Some((of, bin)) = owner(key) else {
-                    foreign = Some(flaw(key));
-                    return true;
-                };
-                let goes =
-                    peer.is_none_or(|peer| *peer == of) && below.is_none_or(|below| bin < below);
-                deleted += u64::from(goes);
-                !goes
-            })?;
-            match foreign {
-                Some(flaw) => Err(flaw),
-                None => Ok(Changed::if_so(deleted > 0, deleted)),
+            let mut deleted = Vec::new();
+            for entry in table.iter()? {
+                let (key, _) = entry?;
+                let (of, bin) = owner(key.value()).ok_or_else(|| flaw(key.value()))?;
+                if peer.is_none_or(|peer| *peer == of) && below.is_none_or(|below| bin < below) {
+                    deleted.push(key.value().to_owned());
+                }
             }
+            for key in &deleted {
+                table.remove(key.as_str())?;
+            }
+            Ok(Changed::if_so(!deleted.is_empty(), deleted.len() as u64))
         })
     }
 
@@ -568,25 +567,32 @@ fn begin_epoch(
     let mut entries = Bins::default();
     {
         let mut cursors = Bins::default();
-        for entry in to.open_table(COUNTERS)?.iter()? {
-            let (bin, counter) = entry?;
-            cursors[usize::from(bin.value())] = counter.value();
+        let counters = to.open_table(COUNTERS)?;
+        for (bin, cursor) in (0..BINS).zip(&mut cursors) {
+            *cursor = counters.get(bin)?.map_or(0, |counter| counter.value());
         }
         for entry in to.open_table(INDEX)?.iter()? {
             entries[usize::from(entry?.0.value().0)] += 1;
         }
-        let mut epochs = to.open_table(EPOCHS)?;
-        if let Some((_, previous)) = epochs.last()?
-            && !was_closed(&to, previous.value().0)?
+        let mut epochs = Vec::new();
+        for entry in to.open_table(EPOCHS)?.iter()? {
+            let (number, epoch) = entry?;
+            epochs.push((number.value(), epoch.value()));
+        }
+        if let Some((_, (previous, _))) = epochs.last()
+            && !was_closed(&to, *previous)?
         {
             // The file may be a copy of a running store, which went on to remove chunks. Peers may have sealed their
             // IDs as holes, so the epoch vouches for no ID.
             cursors = Bins::default();
         }
-        let last = epochs.last()?.map_or(0, |(number, _)| number.value());
-        epochs.insert(last + 1, (id, cursors))?;
-        while epochs.len()? > limits::EPOCHS as u64 {
-            epochs.pop_first()?;
+        let last = epochs.last().map_or(0, |(number, _)| *number);
+        epochs.push((last + 1, (id, cursors)));
+        // The table is small, and redb would compile its code for removals only for this place.
+        to.delete_table(EPOCHS)?;
+        let mut table = to.open_table(EPOCHS)?;
+        for (number, epoch) in &epochs[epochs.len().saturating_sub(limits::EPOCHS)..] {
+            table.insert(number, epoch)?;
         }
         to.open_table(MET)?;
     }
