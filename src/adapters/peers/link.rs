@@ -19,6 +19,9 @@ use crate::net::tls::{ConnectionError, failed};
 /// The maximum size of a frame, in bytes.
 const MAX_FRAME: usize = 16 << 20;
 
+/// The maximum number of bytes that one call reads from a socket.
+const READ_BYTES: usize = 32 << 10;
+
 /// The protocol name and version, which both sides send first.
 const PROTOCOL: &str = "concord-peers/1";
 
@@ -96,7 +99,19 @@ impl Link {
 
     /// Reads the next frame. Returns `None` for an empty frame, which is a heartbeat.
     pub(crate) fn read(&mut self) -> Result<Option<Vec<u8>>, ConnectionError> {
-        read_frame(self)
+        let mut frame = Vec::new();
+        self.read_into(&mut frame, &mut || ())?;
+        Ok((!frame.is_empty()).then_some(frame))
+    }
+
+    /// Reads the next frame into an empty buffer, which keeps the received part after an error. Calls `on_progress`
+    /// whenever a part has arrived.
+    pub(crate) fn read_into(
+        &mut self,
+        frame: &mut Vec<u8>,
+        on_progress: &mut dyn FnMut(),
+    ) -> Result<(), ConnectionError> {
+        read_frame(self, frame, on_progress)
     }
 
     /// Writes one frame.
@@ -199,7 +214,11 @@ impl Shared {
     }
 }
 
-fn read_frame(from: &mut impl Read) -> Result<Option<Vec<u8>>, ConnectionError> {
+fn read_frame(
+    from: &mut impl Read,
+    frame: &mut Vec<u8>,
+    on_progress: &mut dyn FnMut(),
+) -> Result<(), ConnectionError> {
     let reading = failed("reading from a peer");
     let mut length = [0; 4];
     match from.read_exact(&mut length) {
@@ -218,12 +237,18 @@ fn read_frame(from: &mut impl Read) -> Result<Option<Vec<u8>>, ConnectionError> 
         });
     }
     // Memory grows with the bytes received, not with the declared length.
-    let mut frame = Vec::new();
-    match from.take(length as u64).read_to_end(&mut frame) {
-        Ok(read) if read == length => Ok((length > 0).then_some(frame)),
-        Ok(_) => Err(reading(io::ErrorKind::UnexpectedEof.into())),
-        Err(error) => Err(reading(error)),
+    let mut block = vec![0; length.min(READ_BYTES)];
+    while frame.len() < length {
+        block.truncate(length - frame.len());
+        match from.read(&mut block) {
+            Ok(0) => return Err(reading(io::ErrorKind::UnexpectedEof.into())),
+            Ok(read) => frame.extend_from_slice(&block[..read]),
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
+            Err(error) => return Err(reading(error)),
+        }
+        on_progress();
     }
+    Ok(())
 }
 
 fn prepare(socket: &TcpStream, patience: Duration) -> io::Result<()> {
@@ -240,10 +265,11 @@ mod tests {
     #[test]
     fn fuzz_frames() {
         crate::fuzzer([&b"\0\0\0\x05frame"[..], &[0; 4]]).run(|bytes| {
-            let Ok(frame) = read_frame(&mut &*bytes) else {
+            let mut frame = Vec::new();
+            if read_frame(&mut &*bytes, &mut frame, &mut || ()).is_err() {
                 return false;
-            };
-            assert!(bytes.starts_with(&crate::codec::pair(&frame.unwrap_or_default(), &[])));
+            }
+            assert!(bytes.starts_with(&crate::codec::pair(&frame, &[])));
             true
         });
     }

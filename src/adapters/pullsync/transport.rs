@@ -18,6 +18,7 @@ use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -137,6 +138,7 @@ pub struct Connection {
 #[derive(Clone, Debug)]
 pub struct Opener {
     asks: mpsc::Sender<OpenRequest>,
+    deliveries: Arc<AtomicU64>,
     room: Arc<Semaphore>,
     /// Cancelled when the connection ends.
     ended: CancellationToken,
@@ -242,6 +244,7 @@ impl Connection {
         };
         let opener = Opener {
             asks,
+            deliveries: Arc::default(),
             room: Arc::new(Semaphore::new(bounds.streams)),
             ended,
         };
@@ -309,9 +312,16 @@ impl Opener {
         sent.map_err(|_| TransportError::Ended)?;
         let opened = asked.await.map_err(|_| TransportError::Ended)?;
         let mut stream = Stream::new(opened, room, self.ended.clone());
-        stream.write_all(protocol_id(protocol).as_bytes()).await?;
-        stream.write_all(b"\n").await?;
+        stream.deliveries = Arc::clone(&self.deliveries);
+        let line = [protocol_id(protocol), "\n"].concat();
+        stream.write_all(line.as_bytes()).await?;
         Ok(stream)
+    }
+
+    /// Waits until all streams that this side opened are dropped, or for the timeout of the connection's `bounds`.
+    pub(crate) async fn drained(&self, bounds: Bounds) {
+        let all = u32::try_from(bounds.streams).unwrap_or(u32::MAX);
+        let _ = timeout(bounds.patience, self.room.acquire_many(all)).await;
     }
 }
 
@@ -443,6 +453,8 @@ impl MultiplexerTask {
 pub struct Stream {
     /// The underlying yamux stream. `None` only while this value is being dropped.
     carried: Option<InnerStream>,
+    /// The number of received deliveries. The streams that this side opened on a connection share it.
+    pub(super) deliveries: Arc<AtomicU64>,
     /// Whether this side has closed its half.
     closed: bool,
     /// Whether the peer has closed its half.
@@ -472,6 +484,7 @@ impl Stream {
         };
         Self {
             carried: Some(carried),
+            deliveries: Arc::default(),
             closed: false,
             finished: false,
             ended,

@@ -33,6 +33,7 @@ mod storage_errors;
 mod traces;
 mod traffic;
 mod transfer;
+mod weak_links;
 
 // Shared with the models, and included by path so that these tests do not build `concord-models`.
 #[path = "../../../models/definitions/counter/workload.rs"]

@@ -1,6 +1,7 @@
 //! Clusters that relay only the changes that a peer does not get from their writer (CTR-40).
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use common::cases;
 use concord_systems::counter::transfer::Message;
@@ -158,6 +159,25 @@ fn lost_source_costs_a_pass_only_if_its_entries_were_omitted() {
         cluster.disconnect([3, 2]);
         assert_eq!(reported(cluster.send([2, 1])), ["c"]);
         assert_eq!(cluster.send([1, 2]).is_some(), writer == 3);
+    }
+}
+
+#[test]
+fn bypassed_writer_is_relayed_until_the_bypass_expires() {
+    let mut cluster = Cluster::mesh(3, 0);
+    // The link stays open, but delivers nothing.
+    cluster.links.remove(&[0, 2]);
+    cluster.nodes[0].count([1]);
+    cluster.settle();
+    assert!(!cluster.agree(0));
+    cluster.nodes[2].replica.bypass(0, Duration::from_secs(2));
+    for is_relayed in [true, true, false] {
+        cluster.settle();
+        assert!(cluster.agree(0));
+        cluster.nodes[0].count([1]);
+        cluster.settle();
+        assert_eq!(cluster.agree(0), is_relayed);
+        cluster.nodes[2].replica.elapse(Duration::from_secs(1));
     }
 }
 

@@ -5,6 +5,7 @@
 use std::cell::Cell;
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::time::Duration;
 
 use common::cases;
 use concord_systems::counter::transfer::{
@@ -78,7 +79,7 @@ impl Node {
         self.store(&update);
     }
 
-    fn receive(&mut self, message: Message) -> (Update<u64>, Vec<bool>) {
+    pub(crate) fn receive(&mut self, message: Message) -> (Update<u64>, Vec<bool>) {
         let Ok(received) = self
             .replica
             .receive(("a", 0, 0), message, &self.table, address);
@@ -131,6 +132,8 @@ enum Step {
     Count(std::collections::BTreeSet<usize>),
     Send,
     Reconnect,
+    Prepare,
+    LoseMessage,
 }
 
 proptest! {
@@ -142,6 +145,8 @@ proptest! {
             2 => prop::collection::btree_set(0..12_usize, 1..6).prop_map(Step::Count),
             5 => Just(Step::Send),
             1 => Just(Step::Reconnect),
+            1 => Just(Step::Prepare),
+            2 => Just(Step::LoseMessage),
         ], 0..40),
         limits in [1..6_usize, 1..4, 1..9, 1..4],
         has_summaries: [bool; 2],
@@ -162,6 +167,12 @@ proptest! {
             match step {
                 Step::Count(keys) => a.count(keys),
                 Step::Send => prop_assert!(a.send(&mut b).is_none_or(|message| message.entry_count() <= part)),
+                Step::Prepare => prop_assert!(a.replica.prepare_message(1, &a.table).is_ok()),
+                Step::LoseMessage => {
+                    let Ok(_) = a.replica.next_message(1, &a.table);
+                    a.replica.suspend_sending("b", 1, Duration::MAX);
+                    prop_assert!(a.replica.start_sending(1) && !a.replica.start_sending(1));
+                }
                 Step::Reconnect => {
                     a.replica.stop_sending(1);
                     prop_assert!(a.replica.start_sending(1) && !a.replica.start_sending(1));

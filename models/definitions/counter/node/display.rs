@@ -80,8 +80,9 @@ pub(super) fn mark(model: &Transfer, action: &Action) -> Option<Mark> {
             LinkStep::Deliver | LinkStep::DeliverLate => {
                 at(MarkKind::Message, to).from(name(model, from))
             }
-            LinkStep::Connect | LinkStep::Send => at(MarkKind::Local, from),
-            LinkStep::Disconnect | LinkStep::Cut => at(MarkKind::Fault, from),
+            LinkStep::Connect | LinkStep::Send | LinkStep::SpeedUp => at(MarkKind::Local, from),
+            LinkStep::NoticeLag | LinkStep::EndBypass => at(MarkKind::Local, to),
+            LinkStep::Disconnect | LinkStep::Cut | LinkStep::SlowDown => at(MarkKind::Fault, from),
         },
         Action::Node {
             node,
@@ -140,6 +141,9 @@ pub(super) fn readable(cluster: &Cluster) -> Value {
             _ => "closed",
         };
         let mut text = link.in_flight.as_deref().map_or(state.to_owned(), message);
+        if link.is_slow {
+            text += "; slow";
+        }
         if let Some((late, _)) = &link.late {
             text += &format!("; late: {}", message(late));
         }

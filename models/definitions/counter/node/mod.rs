@@ -28,7 +28,7 @@ use crate::registry::{Budget, Precompiled, VariantOf};
 
 use block_peer::Exchange;
 use host::{DECREMENTS, NAMES, generation};
-use properties::{FAIR, properties};
+use properties::{fairness, properties};
 use transition::{Action, Cluster, LinkStep, NodeStep};
 
 /// The state-transfer model: a chain or a mesh of counter nodes with its workload and fault budgets.
@@ -55,6 +55,8 @@ struct Transfer {
     has_coarse_ranges: bool,
     /// Whether every node is a peer of every other, and all have caught up in the initial state.
     is_mesh: bool,
+    /// Whether a transfer continues after its connection has ended, and a mesh bypasses that link.
+    has_weak_links: bool,
     is_fair: bool,
     defect: Option<Defect>,
     driver_bug: Option<DriverBug>,
@@ -74,6 +76,9 @@ struct Faults {
     /// The connections of the first node that end forever.
     #[serde(skip_serializing_if = "is_zero")]
     cuts: u8,
+    /// The links of the first node that stay open, but may never finish a message.
+    #[serde(skip_serializing_if = "is_zero")]
+    slowdowns: u8,
 }
 
 fn is_zero<N: Copy + Into<u64>>(number: &N) -> bool {
@@ -88,6 +93,8 @@ enum DriverBug {
     NeverPrunes,
     DamageTrusted,
     RepairInMemory,
+    LagIgnored,
+    LostMessageAcknowledged,
 }
 
 /// Returns the models of state transfer without summaries.
@@ -103,12 +110,14 @@ pub fn transfers() -> [Precompiled<impl Checkable>; 6] {
 }
 
 /// Returns the models of state transfer with summaries.
-pub fn reconnections() -> [Precompiled<impl Checkable>; 4] {
+pub fn reconnections() -> [Precompiled<impl Checkable>; 6] {
     [
         model("counter/reconnect", reconnect, variants::reconnect()),
         model("counter/mesh", mesh, variants::mesh()),
         model("counter/decrements", decrements, variants::decrements()),
         model("counter/restores", restores, variants::restores()),
+        model("counter/breaks", breaks, variants::breaks()),
+        model("counter/bypass", bypass, variants::bypass()),
     ]
 }
 
@@ -162,6 +171,25 @@ fn mesh(budget: Budget) -> Transfer {
     if budget == Budget::Full {
         model.faults.disconnects = 1;
     }
+    model
+}
+
+/// Returns the model of two nodes whose transfers continue where a connection has ended.
+fn breaks(budget: Budget) -> Transfer {
+    let mut model = reconnect(Budget::Quick);
+    model.has_weak_links = true;
+    if budget == Budget::Full {
+        model.faults.disconnects = 2;
+    }
+    model
+}
+
+/// Returns the model of a mesh in which a link of the writer becomes arbitrarily slow, and may recover.
+fn bypass(budget: Budget) -> Transfer {
+    let mut model = mesh(budget);
+    model.has_weak_links = true;
+    model.faults.cuts = 0;
+    model.faults.slowdowns = 1;
     model
 }
 
@@ -271,6 +299,7 @@ impl Transfer {
             has_summaries: false,
             has_coarse_ranges: false,
             is_mesh: false,
+            has_weak_links: false,
             is_fair: true,
             defect: None,
             driver_bug: None,
@@ -284,6 +313,10 @@ impl Transfer {
         } else {
             (self.nodes - 1).max(1)
         }
+    }
+
+    fn has_bypasses(&self) -> bool {
+        self.is_mesh && self.has_weak_links
     }
 
     fn depth_restriction(&self) -> String {
@@ -361,10 +394,14 @@ impl Checkable for Transfer {
         if self.is_mesh {
             bounds.extend(checker::bounds([("cuts", faults.cuts)]));
         }
+        if self.has_bypasses() {
+            bounds.extend(checker::bounds([("slowdowns", faults.slowdowns)]));
+        }
         bounds
     }
 
     fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
+        let has_bypasses = self.has_bypasses();
         let faults = &mut self.faults;
         let mut bounds = vec![
             ("page_entries", Bound::number(&mut self.page_len)),
@@ -384,6 +421,9 @@ impl Checkable for Transfer {
         if self.is_mesh {
             bounds.push(("cuts", Bound::number(&mut faults.cuts)));
         }
+        if has_bypasses {
+            bounds.push(("slowdowns", Bound::number(&mut faults.slowdowns)));
+        }
         bounds
     }
 
@@ -397,6 +437,7 @@ impl Checkable for Transfer {
             block_peer_losses,
             damages,
             cuts,
+            slowdowns,
         } = self.faults;
         let (has_links, has_blocks) = (self.nodes > 1, self.has_block_peer);
         let stops = crashes > 0 || closes > 0 || data_losses > 0 || restores > 0 || damages > 0;
@@ -414,6 +455,13 @@ impl Checkable for Transfer {
                 has_links && (stops || disconnects > 0 || cuts > 0),
             ),
             ("cut", cuts > 0),
+            ("slow_down", slowdowns > 0),
+            ("notice_lag", slowdowns > 0),
+            ("speed_up", slowdowns > 0),
+            (
+                "end_bypass",
+                self.has_bypasses() && self.faults != Faults::default(),
+            ),
             ("disconnect", disconnects > 0),
             ("crash", crashes > 0),
             ("close", closes > 0),
@@ -431,7 +479,8 @@ impl Checkable for Transfer {
     }
 
     fn knows(&self, kind: &str) -> bool {
-        FAIR.weak.contains(&kind) || FAIR.strong.contains(&kind) || self.kinds().contains(&kind)
+        let fair = fairness(self);
+        fair.weak.contains(&kind) || fair.strong.contains(&kind) || self.kinds().contains(&kind)
     }
 
     fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)> {
@@ -450,6 +499,7 @@ impl Checkable for Transfer {
             ("damages", faults.damages, &["damage"]),
             ("disconnects", faults.disconnects, &["disconnect"]),
             ("cuts", faults.cuts, &["cut"]),
+            ("slowdowns", faults.slowdowns, &["slow_down"]),
             ("block_peer_losses", faults.block_peer_losses, peer_loss),
         ])
     }
@@ -477,6 +527,10 @@ impl Checkable for Transfer {
                 "only the first node's connections are cut",
                 self.faults.cuts > 0,
             ),
+            (
+                "only the first node's connections are slow",
+                self.faults.slowdowns > 0,
+            ),
             ("nodes restart at once", has_faults),
             ("damage is found at once", self.faults.damages > 0),
             (
@@ -502,6 +556,10 @@ impl Checkable for Transfer {
                 LinkStep::DeliverLate => "deliver_late",
                 LinkStep::Disconnect => "disconnect",
                 LinkStep::Cut => "cut",
+                LinkStep::SlowDown => "slow_down",
+                LinkStep::NoticeLag => "notice_lag",
+                LinkStep::SpeedUp => "speed_up",
+                LinkStep::EndBypass => "end_bypass",
             },
             Action::Node { step, .. } => match step {
                 NodeStep::Crash => "crash",

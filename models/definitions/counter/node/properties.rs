@@ -2,19 +2,25 @@
 
 use super::damage::{low_read, serves_during_repair, unfinished_repair};
 use super::display::name;
-use super::transition::{Action, Cluster};
+use super::transition::{Action, Cluster, Link};
 use super::{Faults, Transfer};
 use crate::checker::{Claim, Fairness, Stated};
 use crate::predicates::{fairness_if, invariant, last_step};
 use crate::violation::joined;
 
-pub(super) const FAIR: Fairness = Fairness {
-    weak: &["connect", "send", "deliver", "fetch"],
-    strong: &["announce", "repair", "release"],
-};
+pub(super) fn fairness(model: &Transfer) -> Fairness {
+    Fairness {
+        weak: if model.has_bypasses() {
+            &["connect", "send", "deliver", "notice_lag"]
+        } else {
+            &["connect", "send", "deliver", "fetch"]
+        },
+        strong: &["announce", "repair", "release"],
+    }
+}
 
 pub(super) fn properties(model: &Transfer) -> Vec<Stated<Transfer>> {
-    let fairness = fairness_if(model.is_fair, FAIR);
+    let fairness = fairness_if(model.is_fair, fairness(model));
     let is_relay = (model.nodes > 2 || model.has_summaries)
         && model.stored > 0
         && model.faults.data_losses + model.faults.restores + model.faults.damages == 0;
@@ -206,7 +212,7 @@ fn is_converged(cluster: &Cluster) -> bool {
     let first = cluster.hosts[dead].disk.sum();
     // A block that no node has any more keeps a node incomplete until it prunes, and so does a peer that is cut off.
     let is_complete = cluster.block_peer.is_some()
-        || cluster.links.iter().any(|link| link.is_cut)
+        || cluster.links.iter().any(Link::is_blocked)
         || cluster.hosts.iter().all(|host| host.replica.is_complete());
     is_complete && cluster.sums().skip(dead).all(|sum| sum == first)
 }

@@ -1,8 +1,9 @@
 //! The states and steps of a cluster with state transfer.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use concord_systems::counter::transfer::{Incarnation, Message, Retention};
+use concord_systems::counter::transfer::{Entries, Incarnation, Lag, Message, Retention};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
@@ -42,9 +43,19 @@ pub(super) struct Link {
     /// Whether the link stays closed forever.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) is_cut: bool,
+    /// Whether the link carries bytes, but no whole message until it speeds up.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_slow: bool,
     pub(super) in_flight: Option<Arc<Message>>,
     /// A message of an earlier connection that the receiver can still read, and its sender.
     pub(super) late: Option<(Arc<Message>, Incarnation)>,
+}
+
+impl Link {
+    /// Returns whether the link may never deliver again.
+    pub(super) fn is_blocked(&self) -> bool {
+        self.is_cut || self.is_slow
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -89,6 +100,12 @@ pub(super) enum LinkStep {
     DeliverLate,
     Disconnect,
     Cut,
+    SlowDown,
+    /// The receiver has waited several heartbeats for the rest of a message.
+    NoticeLag,
+    SpeedUp,
+    /// The receiver's bypasses and suspended transfers expire.
+    EndBypass,
 }
 
 /// A fault or a backup of one node. Every step except `Backup` restarts the process.
@@ -114,6 +131,9 @@ const CURRENT: u64 = 0;
 /// The connection id of a late message.
 const EARLIER: u64 = 1;
 
+/// The length of every timer.
+const PERIOD: Duration = Duration::from_secs(1);
+
 impl Model for Transfer {
     type State = Cluster;
     type Action = Action;
@@ -130,6 +150,7 @@ impl Model for Transfer {
                 to,
                 is_open: false,
                 is_cut: false,
+                is_slow: false,
                 in_flight: None,
                 late: None,
             })
@@ -180,7 +201,20 @@ impl Model for Transfer {
                     LinkStep::Cut,
                 ),
                 (is_open && link.in_flight.is_none(), LinkStep::Send),
-                (link.in_flight.is_some(), LinkStep::Deliver),
+                (link.in_flight.is_some() && !link.is_slow, LinkStep::Deliver),
+                (
+                    from == 0 && !link.is_blocked() && remaining.slowdowns > 0,
+                    LinkStep::SlowDown,
+                ),
+                (
+                    link.in_flight.is_some() && link.is_slow,
+                    LinkStep::NoticeLag,
+                ),
+                (link.is_slow, LinkStep::SpeedUp),
+                (
+                    self.has_bypasses() && from == 0 && !link.is_slow,
+                    LinkStep::EndBypass,
+                ),
                 (link.late.is_some(), LinkStep::DeliverLate),
                 (is_open && remaining.disconnects > 0, LinkStep::Disconnect),
             ] {
@@ -370,7 +404,7 @@ impl Cluster {
     /// Returns whether the first node can no longer send, so that no other can get what only it has.
     pub(super) fn has_dead_node(&self) -> bool {
         let mut outgoing = self.links.iter().filter(|link| link.from == 0).peekable();
-        outgoing.peek().is_some() && outgoing.all(|link| link.is_cut)
+        outgoing.peek().is_some() && outgoing.all(Link::is_blocked)
     }
 
     /// Opens all links, and delivers messages until no node has one to send.
@@ -435,6 +469,25 @@ impl Cluster {
                 self.disconnect(model, link);
                 self.links[link].is_cut = true;
             }
+            LinkStep::SlowDown => {
+                self.remaining.slowdowns -= 1;
+                self.links[link].is_slow = true;
+            }
+            LinkStep::SpeedUp => self.links[link].is_slow = false,
+            LinkStep::NoticeLag | LinkStep::EndBypass => {
+                let before = Arc::clone(&self.hosts[usize::from(to)]);
+                let replica = &mut self.host(to).replica;
+                if step == LinkStep::EndBypass {
+                    replica.elapse(PERIOD);
+                } else if lag_of_slow_link().is_excessive()
+                    && model.driver_bug != Some(DriverBug::LagIgnored)
+                {
+                    replica.bypass(sender, PERIOD);
+                }
+                if *replica == before.replica {
+                    return None;
+                }
+            }
         }
         Some(())
     }
@@ -459,7 +512,18 @@ impl Cluster {
         let Link { from, to, .. } = self.links[link];
         let [sender, receiver] =
             [from, to].map(|node| self.hosts[usize::from(node)].incarnation(model));
-        self.host(from).replica.stop_sending(receiver);
+        let replica = &mut self.host(from).replica;
+        if model.driver_bug == Some(DriverBug::LostMessageAcknowledged) {
+            replica.replied(receiver, &Vec::new());
+        }
+        if model.has_weak_links {
+            replica.suspend_sending(NAMES[usize::from(to)], receiver, PERIOD);
+        } else {
+            replica.stop_sending(receiver);
+        }
+        if model.has_bypasses() {
+            self.host(to).replica.bypass(sender, PERIOD);
+        }
         self.host(to)
             .replica
             .stop_receiving(NAMES[usize::from(from)], CURRENT);
@@ -528,4 +592,17 @@ impl Cluster {
             _ => {}
         }
     }
+}
+
+/// Returns the lag of a connection that had caught up, and on which a message then trickles in.
+fn lag_of_slow_link() -> Lag {
+    let mut lag = Lag::new(PERIOD);
+    lag.note_message(Some(&Message::Merge {
+        entries: Entries::default(),
+        depth: Some(0),
+    }));
+    for _ in 0..3 {
+        lag.note_wait(PERIOD);
+    }
+    lag
 }

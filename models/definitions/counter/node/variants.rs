@@ -205,6 +205,27 @@ pub(super) fn mesh() -> Vec<Variant> {
     ]
 }
 
+pub(super) fn breaks() -> Vec<Variant> {
+    vec![Variant::mutant(
+        "lost_message_skipped",
+        &["complete_has_all", "convergence"],
+        "A transfer continues after the message that was in flight when its connection ended.",
+        |model| {
+            model.calls.truncate(1);
+            model.driver_bug = Some(DriverBug::LostMessageAcknowledged);
+        },
+    )]
+}
+
+pub(super) fn bypass() -> Vec<Variant> {
+    vec![Variant::mutant(
+        "slow_link_trusted",
+        CONVERGENCE,
+        "A writer stays a source as long as its connection is open, however slow it is.",
+        |model| model.driver_bug = Some(DriverBug::LagIgnored),
+    )]
+}
+
 pub(super) fn decrements() -> Vec<Variant> {
     vec![reads_during_repair()]
 }

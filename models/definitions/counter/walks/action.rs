@@ -44,6 +44,8 @@ pub(super) const KINDS: &[(&str, u32)] = &[
     ("break", 12),
     ("cut", 3),
     ("heal", 4),
+    ("lag", 6),
+    ("expire", 40),
     ("settle", 10),
     ("catch_up", 15),
     ("prune", 50),
@@ -120,6 +122,8 @@ pub(super) enum LinkStep {
     ResetReceiver,
     Cut,
     Heal,
+    Lag,
+    Expire,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -177,6 +181,8 @@ impl Action {
                 LinkStep::ResetReceiver => ("reset", "ends at the receiver"),
                 LinkStep::Cut => ("cut", "is cut"),
                 LinkStep::Heal => ("heal", "heals"),
+                LinkStep::Lag => ("lag", "is found slow"),
+                LinkStep::Expire => ("expire", "is no longer bypassed"),
             },
             Self::Blocks(step) => match step {
                 BlockStep::Connect => ("connect", "connects"),

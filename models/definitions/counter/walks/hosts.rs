@@ -194,6 +194,7 @@ impl Cluster {
             }
             self.nodes[index].commit()?;
             self.nodes[index].publish()?;
+            self.nodes[index].elapse();
             self.note_change(index)?;
         }
         let mut enabled = Vec::new();

@@ -160,6 +160,8 @@ impl World for Cluster {
                 LinkStep::Break
                 | LinkStep::Cut
                 | LinkStep::Heal
+                | LinkStep::Lag
+                | LinkStep::Expire
                 | LinkStep::ResetSender
                 | LinkStep::ResetReceiver,
             ) => None,
@@ -339,7 +341,9 @@ impl Cluster {
         for node in self.nodes.iter_mut().filter(|node| node.is_running) {
             node.end_repair()?;
         }
-        self.is_steady = self.is_full_mesh() && self.deployment.feature != Feature::BlockPeer;
+        self.is_steady = self.is_full_mesh()
+            && self.nodes.iter().all(|node| node.bypassed.is_empty())
+            && self.deployment.feature != Feature::BlockPeer;
         self.is_settled = true;
         Ok(())
     }

@@ -72,6 +72,13 @@ pub(super) struct Snapshot {
     sources: Writers,
 }
 
+impl Connection {
+    /// Returns whether the outage after this connection outlasts the timers of both ends. Every other one does.
+    fn has_long_outage(&self) -> bool {
+        self.number.is_multiple_of(2)
+    }
+}
+
 impl Snapshot {
     fn owed_to(&self, receiver: &Node) -> Versions {
         let mut owed = self.table.beyond(&receiver.published);
@@ -175,6 +182,13 @@ impl Cluster {
                 } else {
                     offer(from == self.turn, LinkStep::Break);
                     offer(from == self.turn, LinkStep::Cut);
+                    offer(from == self.turn && self.nodes.len() > 2, LinkStep::Lag);
+                    offer(
+                        self.nodes[to]
+                            .bypassed
+                            .contains(&self.nodes[from].incarnation),
+                        LinkStep::Expire,
+                    );
                     let flaps = self.deployment.feature == Feature::Flapping;
                     offer(flaps, LinkStep::ResetSender);
                     offer(flaps, LinkStep::ResetReceiver);
@@ -208,10 +222,24 @@ impl Cluster {
                 self.is_steady = false;
             }
             LinkStep::Heal => lane.is_cut = false,
+            LinkStep::Lag => {
+                self.is_steady = false;
+                self.nodes[to].bypass(lane.open().number);
+                self.note_change(to)?;
+            }
+            LinkStep::Expire => {
+                self.nodes[to].elapse();
+                self.note_change(to)?;
+            }
             LinkStep::SenderTimeout | LinkStep::ResetSender => {
                 self.is_steady = false;
                 if lane.open().sender == Sender::Active {
-                    self.nodes[from].replica.stop_sending(lane.open().receiver);
+                    let receiver = lane.open().receiver;
+                    if lane.open().has_long_outage() {
+                        self.nodes[from].replica.stop_sending(receiver);
+                    } else {
+                        self.nodes[from].suspend_sending(to, receiver);
+                    }
                 }
                 self.nodes[from].close_session(lane.open().number, to);
                 lane.close_at(from);
@@ -219,6 +247,9 @@ impl Cluster {
             }
             LinkStep::ReceiverTimeout | LinkStep::ResetReceiver => {
                 self.is_steady = false;
+                if !lane.open().has_long_outage() {
+                    self.nodes[to].bypass(lane.open().number);
+                }
                 self.nodes[to].close_session(lane.open().number, from);
                 lane.close_at(to);
                 self.note_change(to)?;
@@ -296,7 +327,7 @@ impl Cluster {
             missing.is_empty(),
             "the sweep for {route} ends without {missing}"
         );
-        let has_started = node.replica.start_sending(receiver);
+        let has_started = node.replica.start_sending_slowly(receiver);
         ensure!(
             SENDS_EVERY_CHANGE,
             has_started != has_rival,
@@ -339,10 +370,16 @@ impl Cluster {
                 "the report {report:?} on {route} is wrong or outdated"
             );
         }
+        if let Some(Message::Merge { depth: Some(_), .. }) = message {
+            node.interrupted.retain(|other| *other != peer);
+        }
+        let omits = connection.last_report.is_some() && !node.interrupted.contains(&peer);
         let session = node.session(connection.number);
-        if is_report {
+        if omits {
             session.omitted.get_or_insert_default();
-        } else if let Some(Message::Compare(ranges)) = &message
+        }
+        if !is_report
+            && let Some(Message::Compare(ranges)) = &message
             && ranges.iter().all(|range| range.len == 0)
         {
             session.owes_pass = false;

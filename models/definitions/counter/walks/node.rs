@@ -33,6 +33,10 @@ pub(super) struct Node {
     pub(super) cache: Shared<Cache>,
     pub(super) storage: Shared<Storage>,
     pub(super) sessions: Shared<Vec<Session>>,
+    /// The processes that must not be reported as sources (CTR-44).
+    pub(super) bypassed: Vec<Incarnation>,
+    /// The processes whose transfer was suspended, and that were sent no depth since (CTR-43).
+    pub(super) interrupted: Vec<Incarnation>,
     pub(super) exports: u64,
     /// Whether the block peer has connected since the last export.
     pub(super) owes_export: bool,
@@ -79,6 +83,8 @@ impl Node {
             cache: Shared::new(cache),
             storage: Shared::new(storage),
             sessions: Shared::default(),
+            bypassed: Vec::new(),
+            interrupted: Vec::new(),
             exports: 0,
             owes_export: false,
             has_failed_fetch: false,

@@ -86,15 +86,15 @@ pub(super) const COMPLETE_HAS_ALL: Requirement = Requirement {
 };
 pub(super) const SENDS_EVERY_CHANGE: Requirement = Requirement {
     name: "sends_every_change",
-    ids: "CTR-24 CTR-40",
+    ids: "CTR-24 CTR-40 CTR-43 CTR-44",
     statement: "A sender falls silent, and by then its receiver has its depth, its sources, and every entry that is \
                 not left to a source.",
 };
 pub(super) const SENT_ONCE: Requirement = Requirement {
     name: "sent_once",
     ids: "CTR-S26",
-    statement: "Until a connection ends or a queue overflows, a full mesh that has caught up sends each change only \
-                from its writer, and once.",
+    statement: "Until a connection ends or lags, or a queue overflows, a full mesh that has caught up sends each \
+                change only from its writer, and once.",
 };
 pub(super) const READS_SURVIVE_DAMAGE: Requirement = Requirement {
     name: "reads_survive_damage",

@@ -1,6 +1,7 @@
 //! The reference for a node's knowledge of its connections: depths (CTR-25) and sources (CTR-40).
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use concord_systems::counter::transfer::{Incarnation, Message, Version};
 
@@ -11,6 +12,9 @@ use super::reference::Versions;
 use crate::counter::node::host::address;
 
 pub(super) type Writers = Vec<Arc<str>>;
+
+/// The length of a bypass. A suspended transfer waits twice as long.
+const PERIOD: Duration = Duration::from_secs(1);
 
 /// One end of a connection. As in a node, the sending end has a session too, which never gets a depth.
 #[derive(Clone)]
@@ -82,6 +86,23 @@ impl Node {
             .retain(|session| session.connection != connection);
         self.replica.stop_receiving(NAMES[peer], connection);
         self.note_omissions(&Versions::default(), self.incarnation);
+    }
+
+    pub(super) fn suspend_sending(&mut self, peer: usize, receiver: Incarnation) {
+        self.replica
+            .suspend_sending(NAMES[peer], receiver, 2 * PERIOD);
+        self.interrupted.push(receiver);
+    }
+
+    pub(super) fn bypass(&mut self, connection: u64) {
+        let origin = self.session(connection).origin;
+        self.replica.bypass(origin, PERIOD);
+        self.bypassed.push(origin);
+    }
+
+    pub(super) fn elapse(&mut self) {
+        self.replica.elapse(PERIOD);
+        self.bypassed.clear();
     }
 
     /// Records the sources that each peer has lost, and those to which it leaves these changes from `origin`.
@@ -171,7 +192,8 @@ impl Node {
         let direct = self
             .sessions
             .iter()
-            .filter(|session| session.origin != peer && session.depth.is_some());
+            .filter(|session| session.origin != peer && session.depth.is_some())
+            .filter(|session| !self.bypassed.contains(&session.origin));
         let sources = Vec::from_iter(direct.filter_map(|session| session.report.as_ref()?.first()));
         report[0] == self.writer
             && report[1..].iter().all(|source| sources.contains(&source))
@@ -181,7 +203,7 @@ impl Node {
     /// Lets a copy of the replica omit a change during its pass to `peer`, which then loses all sources. The pass may be
     /// past that change, so another must follow. A walk alone seldom has this order of events.
     pub(super) fn try_losing_sources(&self, peer: Incarnation, sources: &Writers) -> Outcome {
-        let Some(source) = sources.last() else {
+        let Some(source) = sources.last().filter(|_| !self.interrupted.contains(&peer)) else {
             return Ok(());
         };
         let mut replica = (*self.replica).clone();

@@ -113,6 +113,7 @@ impl Shared {
             .ceil() as u32;
         while self.stop.pause(period) {
             self.counter.locked().ensure_running()?;
+            self.counter.locked().replica.elapse(period);
             if self.announcer.peers.has_listeners(TOPIC) {
                 self.postpone_pruning();
             }

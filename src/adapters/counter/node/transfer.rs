@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};
 
-use concord_systems::counter::transfer::{Incarnation, Message, Reply};
+use concord_systems::counter::transfer::{Incarnation, Lag, Message, Reply};
 
 use super::namesakes::Process;
 use super::wire::{self, Handshake};
@@ -25,6 +25,13 @@ const TOPIC: &str = "state";
 
 /// The maximum time that a shutdown waits for peers to acknowledge the last changes.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The number of heartbeats for which a link stays bypassed after it was last slow or broken. It exceeds the longest
+/// silence of an open connection.
+const BYPASS_HEARTBEATS: u32 = 4;
+
+/// A reply is late if it takes this fraction of its timeout.
+const LATE_REPLY_DIVISOR: u32 = 8;
 
 /// A guard that registers one peer connection with the replica. The node does not count as caught up until some
 /// connection with that peer has reported its progress (depth, CTR-25).
@@ -105,7 +112,9 @@ impl Shared {
         noted.map_err(|error| self.fail(&error))?;
         let session = Session::open(self, peer);
         if !sends {
-            return self.receive(link, &session, incarnation);
+            let ended = self.receive(link, &session, incarnation);
+            self.bypass(incarnation);
+            return ended;
         }
         let process = self.namesakes.connect(peer, incarnation);
         if process.has_namesake() {
@@ -118,7 +127,9 @@ impl Shared {
             listener = Some(self.announcer.peers.count_listener(TOPIC))
         });
         if listener.is_some() {
-            self.counter.locked().replica.stop_sending(incarnation);
+            let timeout = self.limits.connections.timeouts.idle;
+            let mut engine = self.counter.locked();
+            engine.replica.suspend_sending(peer, incarnation, timeout);
         }
         ended
     }
@@ -144,7 +155,7 @@ impl Shared {
             let message = loop {
                 if !is_active
                     && engine.staging.cache().has_swept(earlier)
-                    && engine.replica.start_sending(peer)
+                    && engine.replica.start_sending_slowly(peer)
                 {
                     is_active = true;
                     on_start();
@@ -192,12 +203,37 @@ impl Shared {
                     .traffic
                     .entries_sent
                     .fetch_add(message.entry_count() as u64, Relaxed);
-                self.counter
-                    .locked()
-                    .replica
-                    .replied(peer, &wire::decode_reply(&reply));
-                changed.notify_all();
+                let is_late = asked_at.elapsed() > limits.timeouts.progress / LATE_REPLY_DIVISOR;
+                self.handle_reply(peer, &wire::decode_reply(&reply), is_late)
+                    .map_err(|error| self.fail(&error))?;
             }
+        }
+    }
+
+    /// Passes a reply to the replica, and prepares the next message in slices, between which the lock is free.
+    fn handle_reply(
+        &self,
+        peer: Incarnation,
+        reply: &Reply,
+        is_late: bool,
+    ) -> Result<(), CallError> {
+        let mut guard = self.counter.locked();
+        guard.replica.replied(peer, reply);
+        if is_late {
+            guard.replica.note_late_reply(peer);
+        }
+        self.counter.signals.changed.notify_all();
+        // The peer takes a long silence for a dead connection.
+        let deadline = Instant::now() + self.limits.connections.heartbeat / 2;
+        loop {
+            let engine = &mut *guard;
+            engine.ensure_running()?;
+            let has_more = engine.replica.prepare_message(peer, &engine.storage);
+            if !engine.check(has_more)? || Instant::now() >= deadline {
+                return Ok(());
+            }
+            drop(guard);
+            guard = self.counter.locked();
         }
     }
 
@@ -207,18 +243,43 @@ impl Shared {
         session: &Session<'_>,
         peer: Incarnation,
     ) -> Result<Infallible, ConnectionError> {
-        link.limit(3 * self.limits.connections.heartbeat)?;
+        let heartbeat = self.limits.connections.heartbeat;
+        link.limit(3 * heartbeat)?;
+        let mut lag = Lag::new(heartbeat);
         loop {
+            let mut frame = Vec::new();
+            let mut waiting_since = Instant::now();
+            let read = link.read_into(&mut frame, &mut || {
+                lag.note_wait(waiting_since.elapsed());
+                if lag.is_excessive() {
+                    self.bypass(peer);
+                }
+                waiting_since = Instant::now();
+            });
+            // An older node repeats a message that is too large for its link, less the entries that have arrived.
+            let message = if read.is_err() || frame.is_empty() {
+                wire::decode_truncated(&frame)
+            } else {
+                Some(wire::decode(&frame).ok_or_else(|| malformed("digests or entries"))?)
+            };
+            lag.note_message(message.as_ref());
             let mut reply = Vec::new();
-            if let Some(frame) = link.read()? {
-                let message =
-                    wire::decode(&frame).ok_or_else(|| malformed("digests or entries"))?;
+            if let Some(message) = message {
                 reply = self
                     .merge(session, peer, message)
                     .map_err(|error| self.fail(&error))?;
+                lag.note_work(waiting_since.elapsed());
             }
+            read?;
             link.write(&wire::encode_reply(&reply))?;
         }
+    }
+
+    /// Makes the other peers relay the entries of a peer whose link is weak (CTR-44).
+    fn bypass(&self, peer: Incarnation) {
+        let period = BYPASS_HEARTBEATS * self.limits.connections.heartbeat;
+        self.counter.locked().replica.bypass(peer, period);
+        self.counter.signals.changed.notify_all();
     }
 
     /// Handles one message, and records it in the statistics.
@@ -240,10 +301,15 @@ impl Shared {
             traffic.heard.fetch_add(1, Relaxed);
         }
         let origin = (session.peer, session.number, peer);
-        let receive = || self.counter.locked().receive(origin, message);
-        let between_transactions = self.counter.staging.exclude_transactions();
-        let (reply, merged) = Recorder::merge(self.trace.as_deref(), receive)?;
-        drop(between_transactions);
+        let mut reply = Reply::new();
+        let mut merged = 0_u64;
+        for slice in message.into_slices() {
+            let receive = || self.counter.locked().receive(origin, slice);
+            let _between_transactions = self.counter.staging.exclude_transactions();
+            let (differs, commits) = Recorder::merge(self.trace.as_deref(), receive)?;
+            reply.extend(differs);
+            merged = merged.saturating_add(commits);
+        }
         self.end_repair();
         let differing = range_lens
             .iter()

@@ -92,13 +92,34 @@ pub(super) fn decode(mut rest: &[u8]) -> Option<Message> {
         _ => return None,
     };
     let mut entries = Entries::default();
-    while !rest.is_empty() {
-        let (key, priority, total) = (text(rest)?, number(rest)?, number(rest)?);
-        entries
-            .try_push(key, Version { priority, total })
-            .then_some(())?;
-    }
+    read_entries(rest, &mut entries)?;
     Some(Message::Merge { entries, depth })
+}
+
+/// Decodes the whole entries at the start of a truncated message, if any. The depth does not hold without the rest.
+pub(super) fn decode_truncated(bytes: &[u8]) -> Option<Message> {
+    let ([MERGE, rest @ ..] | [MERGE_WITH_DEPTH, _, rest @ ..]) = bytes else {
+        return None;
+    };
+    let mut entries = Entries::default();
+    read_entries(rest, &mut entries);
+    (!entries.is_empty()).then_some(Message::Merge {
+        entries,
+        depth: None,
+    })
+}
+
+/// Appends encoded entries. Returns `None` at the first malformed one.
+fn read_entries(mut rest: &[u8], entries: &mut Entries) -> Option<()> {
+    while !rest.is_empty() {
+        let key = text(&mut rest)?;
+        let priority = number(&mut rest)?;
+        let total = number(&mut rest)?;
+        if !entries.try_push(key, Version { priority, total }) {
+            return None;
+        }
+    }
+    Some(())
 }
 
 pub(super) fn encode_reply(reply: &Reply) -> Vec<u8> {
@@ -197,6 +218,11 @@ mod tests {
         crate::fuzzer([compare, merge, with_depth]).run(|bytes| {
             assert_eq!(decode_reply(bytes).len(), bytes.len());
             let message = decode(bytes);
+            if let Some(part) = decode_truncated(bytes) {
+                let part = encode(&part);
+                let header = if bytes[0] == MERGE { 1 } else { 2 };
+                assert!(part[0] == MERGE && bytes[header..].starts_with(&part[1..]));
+            }
             message.map(|it| assert_eq!(encode(&it), bytes)).is_some()
         });
     }

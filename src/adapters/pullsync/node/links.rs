@@ -176,6 +176,10 @@ async fn serve(
         ended = accepting => ended,
         never = joining => never,
     };
+    // A lost connection's streams may still buffer deliveries, which the disconnection would discard.
+    if ended.is_err() {
+        connection.opener().drained(shared.limits.bounds).await;
+    }
     shared.disconnected(peer, number);
     connection.close().await;
     ended

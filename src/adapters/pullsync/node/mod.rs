@@ -93,7 +93,8 @@ pub struct Limits {
     pub bounds: Bounds,
     /// The maximum number of concurrent incoming connections. Further ones are closed.
     pub connections: usize,
-    /// The timeout for reading or writing one message.
+    /// The timeout for reading or writing one message. The timeout of a read begins again if other chunks have arrived on
+    /// its connection meanwhile.
     pub message: Duration,
     /// The timeout for the reply to a request that waits for new chunks (a live exchange), or `None` for no timeout.
     pub live: Option<Duration>,

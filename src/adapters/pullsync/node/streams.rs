@@ -68,8 +68,9 @@ pub(super) async fn serve(
     purpose: Option<Purpose>,
 ) {
     let limits = &shared.limits;
+    let deliveries = Arc::clone(&stream.deliveries);
     let (input, output) = split(stream);
-    let mut reading = pin!(read(shared, reader, input, purpose));
+    let mut reading = pin!(read(shared, reader, input, purpose, &deliveries));
     let mut writing = pin!(write(shared, writer, output));
     select! {
         () = &mut reading => {
@@ -90,18 +91,25 @@ async fn read(
     mut reader: Reader<Real, ChunkStore>,
     mut stream: ReadHalf<Stream>,
     purpose: Option<Purpose>,
+    deliveries: &AtomicU64,
 ) {
     let mut frames = wire::Reader::default();
     loop {
         let kind = reader.expects();
         let receiving = async {
             let patience = kind.and_then(|kind| patience(limits, kind, purpose));
-            let receiving = next(&mut stream, &mut frames, kind);
-            match patience {
-                Some(patience) => timeout(patience, receiving)
-                    .await
-                    .unwrap_or(Err(Reason::Timeout)),
-                None => receiving.await,
+            let mut receiving = pin!(next(&mut stream, &mut frames, kind));
+            let Some(patience) = patience else {
+                return receiving.await;
+            };
+            loop {
+                let before = deliveries.load(Relaxed);
+                match timeout(patience, &mut receiving).await {
+                    Ok(received) => return received,
+                    // On a slow link, the message waits behind those of other streams. A reset would discard its page.
+                    Err(_) if deliveries.load(Relaxed) != before => {}
+                    Err(_) => return Err(Reason::Timeout),
+                }
             }
         };
         let received = select! {
@@ -111,6 +119,9 @@ async fn read(
         match received {
             Ok(message) => {
                 messages.note(true, &message);
+                if kind == Some(Kind::Delivery) {
+                    deliveries.fetch_add(1, Relaxed);
+                }
                 if reader.message(message).await.is_err() {
                     return;
                 }

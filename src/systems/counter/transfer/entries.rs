@@ -247,22 +247,22 @@ impl Entries {
         candidates.start
     }
 
-    /// Splits the entries into consecutive parts. Each but the last is the shortest that has at least `bytes` bytes.
-    pub(super) fn split(self, bytes: usize) -> Vec<Self> {
-        if self.bytes() <= bytes {
-            return vec![self];
+    /// Removes and returns the shortest nonempty prefix that has at least `bytes` bytes, or else all entries.
+    pub(super) fn take_first(&mut self, bytes: usize) -> Self {
+        let is_full = |len: &usize| self.ends[len - 1] + len * ENTRY_OVERHEAD >= bytes;
+        let Some(len) = (1..self.len()).find(is_full) else {
+            return std::mem::take(self);
+        };
+        let key_bytes = self.ends[len - 1];
+        let mut rest = Self {
+            keys: self.keys.split_off(key_bytes),
+            ends: self.ends.split_off(len),
+            versions: self.versions.split_off(len),
+        };
+        for end in &mut rest.ends {
+            *end -= key_bytes;
         }
-        let mut parts = Vec::new();
-        let new_part = || Self::with_capacity(0, bytes);
-        let mut part = new_part();
-        for (key, version) in self.iter() {
-            if part.bytes() >= bytes {
-                parts.push(std::mem::replace(&mut part, new_part()));
-            }
-            part.push(key, version);
-        }
-        parts.push(part);
-        parts
+        std::mem::replace(self, rest)
     }
 
     /// Appends a sub-counter whose key `write` appends to a text, and returns that key. It need not be above the others,

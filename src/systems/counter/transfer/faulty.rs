@@ -150,13 +150,14 @@ pub(super) fn next_message<A: BlockAddress, T: Table>(
         Some(Defect::CompleteByNeighbors) if is_complete(replica) => replica.config.max_depth,
         _ => replica.depth(),
     };
-    let had_parts = replica
+    let had_batch = replica
         .senders
         .get(&peer)
-        .is_some_and(|sender| !sender.parts.is_empty());
+        .is_some_and(|sender| !sender.batch.is_empty());
     let mut message = replica.next_message_at(depth, peer, table)?;
-    // The remaining parts of a queue were altered together with its first part.
-    if !had_parts
+    // The depth of a batch was altered together with its first part.
+    let is_altered = had_batch && defect == Some(Defect::CompleteDuringPass);
+    if !is_altered
         && let (Some(message), Some(sender)) = (&mut message, replica.senders.get_mut(&peer))
     {
         alter_message(message, sender, depth, defect);
@@ -164,20 +165,20 @@ pub(super) fn next_message<A: BlockAddress, T: Table>(
     Ok(message)
 }
 
-/// Alters the message that `sender` has just built, and the parts that will follow it.
+/// Alters the message that `sender` has just built, or the depth of its batch.
 #[cold]
 fn alter_message(message: &mut Message, sender: &mut Sender, depth: u8, defect: Option<Defect>) {
     match (defect, &mut *message, &sender.in_flight) {
-        (Some(Defect::CompleteDuringPass), Message::Merge { .. }, _) => {
+        (Some(Defect::CompleteDuringPass), Message::Merge { depth: sent, .. }, _) => {
             sender.reported_depth = Some(depth);
-            set_depth(sender.parts.first_mut().unwrap_or(message), Some(depth));
-        }
-        (Some(Defect::CompleteBeforeLastPart), Message::Merge { .. }, _) => {
-            if let Some(&Message::Merge { depth, .. }) = sender.parts.first() {
-                for part in sender.parts.iter_mut().chain([message]) {
-                    set_depth(part, depth);
-                }
+            if sender.batch.is_empty() {
+                *sent = Some(depth);
+            } else {
+                sender.batch_depth = Some(depth);
             }
+        }
+        (Some(Defect::CompleteBeforeLastPart), Message::Merge { depth: sent, .. }, _) => {
+            *sent = sent.or(sender.batch_depth);
         }
         (Some(Defect::DigestOfKeys), Message::Compare(digests), Some(InFlight::Page(ranges))) => {
             let mut keys = Entries::default();
@@ -189,12 +190,6 @@ fn alter_message(message: &mut Message, sender: &mut Sender, depth: u8, defect: 
             }
         }
         _ => {}
-    }
-}
-
-fn set_depth(message: &mut Message, reported: Option<u8>) {
-    if let Message::Merge { depth, .. } = message {
-        *depth = reported;
     }
 }
 

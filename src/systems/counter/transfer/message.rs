@@ -5,6 +5,7 @@ use std::ops::ControlFlow;
 use serde::Serialize;
 use xxhash_rust::xxh3::Xxh3Default;
 
+use super::SLICE_LEN;
 use super::entries::{Entries, Version};
 use super::table::Table;
 
@@ -30,6 +31,44 @@ impl Message {
             Self::Compare(_) => 0,
             Self::Merge { entries, .. } => entries.len(),
         }
+    }
+
+    /// Splits the message into at least one slice, each of which takes a receiver a short time. Receiving them in order
+    /// has the effect of the message, and their concatenated replies are its reply.
+    #[doc(hidden)]
+    pub fn into_slices(self) -> Vec<Self> {
+        let mut slices = Vec::new();
+        match self {
+            Self::Compare(ranges) => {
+                let mut slice = Vec::new();
+                let mut len = 0_u64;
+                // The ranges of a report have the length 0, so they stay together.
+                for range in ranges {
+                    len = len.saturating_add(range.len);
+                    if len > SLICE_LEN as u64 && !slice.is_empty() {
+                        slices.push(Self::Compare(std::mem::take(&mut slice)));
+                        len = range.len;
+                    }
+                    slice.push(range);
+                }
+                slices.push(Self::Compare(slice));
+            }
+            Self::Merge { entries, depth } if entries.len() > SLICE_LEN => {
+                for start in (0..entries.len()).step_by(SLICE_LEN) {
+                    let end = entries.len().min(start + SLICE_LEN);
+                    let mut slice = Entries::default();
+                    for (key, version) in (start..end).map(|index| entries.get(index)) {
+                        slice.push(key, version);
+                    }
+                    slices.push(Self::Merge {
+                        entries: slice,
+                        depth: depth.filter(|_| end == entries.len()),
+                    });
+                }
+            }
+            small @ Self::Merge { .. } => slices.push(small),
+        }
+        slices
     }
 }
 

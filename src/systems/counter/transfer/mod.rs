@@ -7,7 +7,7 @@
 //!
 //! Entries stay in a [`Table`] that the driver provides, so memory does not grow with the store. Models:
 //! `counter/transfer`, `counter/relay`, `counter/backups`, `counter/mixed`, `counter/damage`,
-//! `counter/repair`, `counter/reconnect`, `counter/mesh` and `counter/cache`.
+//! `counter/repair`, `counter/reconnect`, `counter/mesh`, `counter/breaks`, `counter/bypass` and `counter/cache`.
 //!
 //! Nodes set no [`Defect`], so a reader can skip the early return with which some functions enter a seeded bug.
 
@@ -16,11 +16,13 @@ mod defect;
 mod entries;
 mod faulty;
 mod filter;
+mod lag;
 mod listing;
 mod log;
 mod memtable;
 mod message;
 mod ownership;
+mod queue;
 mod ranges;
 mod record;
 mod relay;
@@ -32,6 +34,7 @@ mod slot;
 mod slots;
 mod summary;
 mod table;
+mod window;
 mod withheld;
 
 pub use defect::Defect;
@@ -47,8 +50,12 @@ pub use table::{Table, Visitor};
 pub use {
     cache::{Cache, Cached, Capacity, Published, Sweep},
     filter::Filter,
+    lag::Lag,
     listing::Listing,
     memtable::Memtable,
     record::{Record, Replay},
     summary::Summary,
 };
+
+/// The number of entries after which a step of a transfer ends, because a node's clients wait for each step.
+const SLICE_LEN: usize = 2048;

@@ -36,6 +36,11 @@ impl CoarseRanges {
         later.next().map(|(_, range)| range)
     }
 
+    /// Returns the known range that begins at `first`.
+    pub(super) fn known_at(&self, first: &str) -> Option<&RangeDigest> {
+        self.known_from(first).filter(|known| known.first == first)
+    }
+
     /// Forgets the digests that cover any key from `first` to `last`.
     fn forget(&mut self, first: &str, last: &str) {
         while let Some(range) = self.known_from(first).filter(|range| *range.first <= *last) {
@@ -62,7 +67,7 @@ impl CoarseRanges {
         if config.has(Defect::DigestOfKeys) {
             return faulty::starting_at(self, first, table, config);
         }
-        if let Some(known) = self.known_from(first).filter(|known| known.first == first) {
+        if let Some(known) = self.known_at(first) {
             return Ok(Some(known.clone()));
         }
         let mut digester = Digester::new();

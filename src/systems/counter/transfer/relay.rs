@@ -2,14 +2,17 @@
 //!
 //! Each replica reports its *sources* to its peers: the writers from which it receives directly. A sender omits the
 //! entries of its receiver's sources. If the receiver loses one of them, the sender makes up for that with a pass.
+//! A replica withdraws a source whose link is weak (CTR-44), so that its peers relay as if the link were dead.
 
 use std::borrow::Cow;
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde::Serialize;
 
 use super::entries::Entries;
 use super::message::{Message, RangeDigest};
+use super::replica::Incarnation;
 
 /// The last two segments of the store keys that one process writes, each with a leading slash.
 pub(super) type Writer = Arc<str>;
@@ -43,6 +46,13 @@ impl Report {
             sources: sources.iter().map(writer).collect(),
         })
     }
+}
+
+/// A process that is no source for some time, because its link was slow or has broken.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Bypass {
+    pub(super) peer: Incarnation,
+    pub(super) remaining: Duration,
 }
 
 /// The sources of one receiver.

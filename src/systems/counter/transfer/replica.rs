@@ -5,6 +5,7 @@
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde::Serialize;
 
@@ -15,9 +16,9 @@ use super::faulty;
 use super::log::{BlockAddress, BlockHash, Log};
 use super::message::{Message, RangeDigest, Reply};
 use super::ranges::CoarseRanges;
-use super::relay::{Report, Writer};
+use super::relay::{Bypass, Report, Writer};
 use super::repair::KeyRange;
-use super::sender::{Context, Sender};
+use super::sender::{Context, Sender, Suspension};
 use super::summary::Summary;
 use super::table::{self, Table};
 use crate::counter::space::{place, push_writer};
@@ -155,6 +156,8 @@ pub struct Replica<A: BlockAddress> {
     /// The last report of each incoming connection that has sent one, and the process that sent it (CTR-40).
     #[serde(skip_serializing_if = "SortedMap::is_empty")]
     reports: SortedMap<(Arc<str>, u64), (Incarnation, Report)>,
+    #[serde(skip)]
+    bypasses: Vec<Bypass>,
 }
 
 impl<A: BlockAddress> Replica<A> {
@@ -181,6 +184,7 @@ impl<A: BlockAddress> Replica<A> {
             summary: None,
             coarse: CoarseRanges::default(),
             reports: SortedMap::new(),
+            bypasses: Vec::new(),
         })
     }
 
@@ -404,17 +408,100 @@ impl<A: BlockAddress> Replica<A> {
 
     /// Begins a transfer to a peer. Returns `false` if another connection already sends to it.
     pub fn start_sending(&mut self, peer: Incarnation) -> bool {
-        let is_new = !self.senders.contains(&peer);
-        if is_new {
-            self.senders.insert(peer, Sender::new());
-            self.update_sources(peer);
+        match self.senders.get_mut(&peer) {
+            Some(sender) if sender.suspension.is_none() => return false,
+            Some(sender) => sender.suspension = None,
+            None => drop(self.senders.insert(peer, Sender::new())),
         }
-        is_new
+        self.update_sources(peer);
+        true
+    }
+
+    /// Like [`Replica::start_sending`], for a link that may be weak: the first messages are small (CTR-43).
+    #[doc(hidden)]
+    pub fn start_sending_slowly(&mut self, peer: Incarnation) -> bool {
+        let has_started = self.start_sending(peer);
+        if has_started && let Some(sender) = self.senders.get_mut(&peer) {
+            sender.window.restart();
+        }
+        has_started
+    }
+
+    /// Makes the messages for a peer smaller, because its last reply took a considerable part of the timeout.
+    #[doc(hidden)]
+    pub fn note_late_reply(&mut self, peer: Incarnation) {
+        if let Some(sender) = self.senders.get_mut(&peer) {
+            sender.window.note_late();
+        }
+    }
+
+    /// Like [`Replica::stop_sending`], but the transfer continues where it ended if it is started again within `timeout`
+    /// (CTR-43). `node` is the peer's name.
+    #[doc(hidden)]
+    pub fn suspend_sending(&mut self, node: &str, peer: Incarnation, timeout: Duration) {
+        // A node that keeps restarting must not leave a queue for each of its processes.
+        self.retain_suspended(&|suspension| *suspension.node != *node);
+        if let Some(sender) = self.senders.get_mut(&peer) {
+            sender.suspend(Suspension {
+                node: node.into(),
+                remaining: timeout,
+            });
+        }
+    }
+
+    fn retain_suspended(&mut self, keeps: &dyn Fn(&mut Suspension) -> bool) {
+        self.senders
+            .retain(|_, sender| sender.suspension.as_mut().is_none_or(keeps));
+    }
+
+    /// Asks the other peers to relay the entries of `peer` for the next `period`, because its connection has
+    /// [lagged](super::Lag) or ended (CTR-44).
+    #[doc(hidden)]
+    pub fn bypass(&mut self, peer: Incarnation, period: Duration) {
+        self.bypasses.retain(|bypass| bypass.peer != peer);
+        self.bypasses.push(Bypass {
+            peer,
+            remaining: period,
+        });
+    }
+
+    /// Lets time pass for the bypasses and the suspended transfers, and ends those that expire.
+    #[doc(hidden)]
+    pub fn elapse(&mut self, time: Duration) {
+        let count_down = |remaining: &mut Duration| {
+            *remaining = remaining.saturating_sub(time);
+            !remaining.is_zero()
+        };
+        self.bypasses
+            .retain_mut(|bypass| count_down(&mut bypass.remaining));
+        self.retain_suspended(&|suspension| count_down(&mut suspension.remaining));
+    }
+
+    fn connected_senders(&self) -> impl Iterator<Item = &Sender> {
+        let senders = self.senders.values();
+        senders.filter(|sender| sender.suspension.is_none())
     }
 
     /// Ends the transfer to a peer, after its connection has ended.
     pub fn stop_sending(&mut self, peer: Incarnation) {
         self.senders.remove(&peer);
+    }
+
+    /// Does a slice of the work for a peer's next message, and returns whether more may remain.
+    /// [`Replica::next_message`] does only one slice, so without these calls a transfer takes more round trips.
+    ///
+    /// # Errors
+    /// If the table cannot be read.
+    #[doc(hidden)]
+    pub fn prepare_message<T: Table>(
+        &mut self,
+        peer: Incarnation,
+        table: &T,
+    ) -> Result<bool, T::Error> {
+        match self.senders.get_mut(&peer) {
+            Some(sender) => sender.prepare(table, &mut self.coarse, &self.config),
+            None => Ok(false),
+        }
     }
 
     /// Returns the next message for a peer, unless there is nothing to send or a reply is outstanding.
@@ -455,13 +542,15 @@ impl<A: BlockAddress> Replica<A> {
     /// has that report. A replica that has a single peer reports nothing, since nobody can relay to it or for it.
     fn new_report_for(&self, peer: Incarnation) -> Option<Report> {
         let last = self.senders.get(&peer)?.last_report();
-        if self.summary.is_none() || (self.senders.len() < 2 && last.is_none()) {
+        if self.summary.is_none() || (last.is_none() && self.connected_senders().count() < 2) {
             return None;
         }
         // A writer is a source only after its first pass, so that omissions concern no count from before it connected.
         let sources = || {
             let direct = self.reports.iter().filter(|(connection, (origin, _))| {
-                *origin != peer && self.depths.get(*connection).is_some_and(Option::is_some)
+                *origin != peer
+                    && self.bypasses.iter().all(|bypass| bypass.peer != *origin)
+                    && self.depths.get(*connection).is_some_and(Option::is_some)
             });
             direct.map(|(_, (_, report))| &report.writer)
         };
@@ -507,7 +596,7 @@ impl<A: BlockAddress> Replica<A> {
 
     /// Returns whether every connected peer has acknowledged every entry.
     pub fn is_drained(&self) -> bool {
-        self.senders.values().all(Sender::is_drained)
+        self.connected_senders().all(Sender::is_drained)
     }
 
     /// Adds a required peer: `is_complete` is false whenever this peer is not connected.

@@ -1,22 +1,31 @@
-//! The sending side of one connection (CTR-23, CTR-24).
+//! The sending side of a transfer to one process (CTR-23, CTR-24, CTR-43).
 
+use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
 
 use serde::Serialize;
 
+use super::SLICE_LEN;
 use super::entries::Entries;
 use super::message::{Message, RangeDigest};
+use super::queue::Queue;
 use super::ranges::{CoarseRanges, successor};
 use super::relay::{Report, Sources, Writer};
 use super::replica::Config;
 use super::summary::Summary;
 use super::table::{self, Table};
+use super::window::Window;
 
-/// The maximum number of coarse ranges in one message, which bounds the time for which either side reads its table.
+/// The maximum number of coarse ranges in one message, which bounds the time for which changes wait for a comparison.
 const MAX_COARSE_RANGES: usize = 256;
 
-/// The sending state of one connection. It makes a pass over the table to send the key ranges in which the peer
+/// The maximum size of a page, in windows. Its digests then fit into one, and changes wait for few of its messages.
+const WINDOWS_PER_PAGE: usize = 8;
+
+/// The state of a transfer to a peer. It makes a pass over the table to send the key ranges in which the peer
 /// differs, and sends every later change. One message is in flight at a time, so changes accumulate while the peer is
 /// busy.
 ///
@@ -29,15 +38,19 @@ pub(super) struct Sender {
     /// The key at which the comparison of coarse ranges continues.
     #[serde(skip_serializing_if = "Option::is_none")]
     cursor: Option<String>,
+    /// The coarse ranges before the cursor that are not yet sent.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    unsent_ranges: Vec<RangeDigest>,
     /// The parts of the table that remain to be compared page by page, in ascending order.
     spans: VecDeque<Span>,
     /// The page of entries whose digests are in flight. After the reply, only the entries in ranges that differ.
     pub(super) page: Entries,
     /// The changed entries that are queued for the peer.
-    pending: Entries,
-    /// The remaining parts of a queue that was too large for one message, last first.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(super) parts: Vec<Message>,
+    pending: Queue,
+    /// The rest of a queue that was too large for one message. Later changes wait, so that it ends.
+    pub(super) batch: Queue,
+    /// The depth that the last message of the batch reports.
+    pub(super) batch_depth: Option<u8>,
     pub(super) in_flight: Option<InFlight>,
     /// Whether the pass goes before the queue. They take turns, so that neither starves the other.
     is_turn_of_pass: bool,
@@ -47,6 +60,20 @@ pub(super) struct Sender {
     last_report: Option<Report>,
     #[serde(skip_serializing_if = "Sources::is_empty")]
     sources: Sources,
+    #[serde(skip)]
+    pub(super) window: Window,
+    #[serde(skip)]
+    pub(super) suspension: Option<Suspension>,
+    /// Whether a connection has broken, and no later one has carried a depth.
+    is_interrupted: bool,
+}
+
+/// The wait of a sender for its next connection.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Suspension {
+    /// The name of the peer.
+    pub(super) node: Arc<str>,
+    pub(super) remaining: Duration,
 }
 
 /// The keys from `first` to `last`, inclusive, or to the end of the table.
@@ -63,7 +90,8 @@ pub(super) enum InFlight {
     CoarseRanges(Vec<Span>),
     /// The digests of the entries of the page at these indices.
     Page(Vec<Range<usize>>),
-    Other,
+    Entries(Entries),
+    Report,
 }
 
 /// The state of the replica that a message may depend on.
@@ -89,7 +117,11 @@ impl Sender {
             self.in_flight,
             Some(InFlight::Summary | InFlight::CoarseRanges(_))
         );
-        is_comparing || self.cursor.is_some() || !self.spans.is_empty()
+        is_comparing || self.has_coarse_ranges() || !self.spans.is_empty()
+    }
+
+    fn has_coarse_ranges(&self) -> bool {
+        self.cursor.is_some() || !self.unsent_ranges.is_empty()
     }
 
     fn is_in_pass(&self) -> bool {
@@ -98,7 +130,7 @@ impl Sender {
 
     /// Returns whether the peer has acknowledged every entry that is not left to its sources.
     pub(super) fn is_drained(&self) -> bool {
-        let has_queue = !self.page.is_empty() || !self.pending.is_empty() || !self.parts.is_empty();
+        let has_queue = !self.page.is_empty() || !self.pending.is_empty() || !self.batch.is_empty();
         !self.is_in_pass() && self.in_flight.is_none() && !has_queue
     }
 
@@ -108,7 +140,9 @@ impl Sender {
 
     /// Returns whether the queue is more than half full, and its overflow would cost a further pass.
     pub(super) fn is_congested(&self, config: &Config) -> bool {
-        !self.needs_pass && self.pending.bytes() > config.max_pending_bytes / 2
+        // A weak link must not hold back the publications for the other peers.
+        let is_weak = self.is_interrupted || self.window.is_slow();
+        !is_weak && !self.needs_pass && self.pending.bytes() > config.max_pending_bytes / 2
     }
 
     /// Queues changed entries for the peer. If the queue overflows, drops it and schedules another pass over the table.
@@ -119,12 +153,17 @@ impl Sender {
         if self.needs_pass && !has_sent {
             return;
         }
-        let changes = self.sources.omit(changes);
+        // An omission would cost another pass at the next break, and the passes might never end.
+        let changes = if self.is_interrupted {
+            Cow::Borrowed(changes)
+        } else {
+            self.sources.omit(changes)
+        };
         if !changes.is_empty() {
             self.pending.join(&changes);
         }
         if self.pending.bytes() > config.max_pending_bytes {
-            self.pending = Entries::default();
+            self.pending = Queue::default();
             self.needs_pass = true;
         }
     }
@@ -133,6 +172,59 @@ impl Sender {
     pub(super) fn set_sources(&mut self, writers: &[Writer]) {
         let has_lost_source = self.sources.replace(writers);
         self.needs_pass |= has_lost_source;
+    }
+
+    /// Takes back the message in flight, and forgets the state that the peer keeps only for a connection.
+    pub(super) fn suspend(&mut self, suspension: Suspension) {
+        if self.in_flight.is_some() {
+            self.window.note_lost();
+        }
+        match self.in_flight.take() {
+            Some(InFlight::Summary) => self.needs_pass = true,
+            Some(InFlight::CoarseRanges(spans)) => self.cursor = Some(spans[0].first.clone()),
+            Some(InFlight::Page(ranges)) => {
+                let page = std::mem::take(&mut self.page);
+                for range in ranges.iter().rev() {
+                    self.spans.push_front(Span {
+                        first: page.key(range.start).to_owned(),
+                        last: Some(page.key(range.end - 1).to_owned()),
+                    });
+                }
+            }
+            Some(InFlight::Entries(entries)) => self.batch.join(&entries),
+            Some(InFlight::Report) | None => {}
+        }
+        // The next depth must cover every entry from before the next connection (CTR-25), also the omitted ones.
+        self.batch_depth = None;
+        self.set_sources(&[]);
+        self.reported_depth = None;
+        self.last_report = None;
+        self.is_interrupted = true;
+        self.suspension = Some(suspension);
+    }
+
+    /// Does a slice of the work for the next message. Returns whether more may remain.
+    pub(super) fn prepare<E>(
+        &mut self,
+        table: &dyn Table<Error = E>,
+        coarse: &mut CoarseRanges,
+        config: &Config,
+    ) -> Result<bool, E> {
+        if !self.batch.is_empty() {
+            return Ok(self.batch.flatten(self.message_bytes(config)));
+        }
+        let are_ranges_next =
+            self.in_flight.is_none() && self.has_pass_priority() && self.spans.is_empty();
+        Ok(are_ranges_next && self.read_coarse_ranges(table, coarse, config)?)
+    }
+
+    fn message_bytes(&self, config: &Config) -> usize {
+        config.message_bytes.min(self.window.bytes())
+    }
+
+    fn has_pass_priority(&self) -> bool {
+        let is_due = self.is_turn_of_pass || self.pending.is_empty();
+        is_due && self.batch.is_empty() && self.page.is_empty()
     }
 
     pub(super) fn next<T: Table>(
@@ -144,22 +236,17 @@ impl Sender {
             return Ok(None);
         }
         if let Some(report) = context.new_report.take() {
-            self.in_flight = Some(InFlight::Other);
+            self.in_flight = Some(InFlight::Report);
             return Ok(Some(self.last_report.insert(report).message()));
         }
-        let has_priority = self.is_turn_of_pass || self.pending.is_empty();
-        while has_priority && self.parts.is_empty() && self.page.is_empty() && self.is_in_pass() {
+        while self.has_pass_priority() && self.is_in_pass() {
             let ranges = self.continue_pass(table, &mut context)?;
             if !ranges.is_empty() {
                 self.is_turn_of_pass = false;
                 return Ok(Some(Message::Compare(ranges)));
             }
         }
-        if self.parts.is_empty() {
-            self.split_queue(&context);
-        }
-        self.in_flight = self.parts.last().map(|_| InFlight::Other);
-        Ok(self.parts.pop())
+        Ok(self.next_entries(&context))
     }
 
     /// Takes the next step of the pass, and returns the ranges that are then in flight, if any.
@@ -173,8 +260,10 @@ impl Sender {
             let ranges = self.fill_page(table, config)?;
             let digest = |range: &Range<usize>| RangeDigest::of(&self.page, range.clone());
             (ranges.iter().map(digest).collect(), InFlight::Page(ranges))
-        } else if self.cursor.is_some() {
-            let mut digests = self.next_coarse_ranges(table, context)?;
+        } else if self.has_coarse_ranges() {
+            self.read_coarse_ranges(table, context.coarse, config)?;
+            self.window.note_sent(self.unsent_range_bytes());
+            let mut digests = std::mem::take(&mut self.unsent_ranges);
             // A range with the whole table would only repeat the comparison of the summaries.
             if self.cursor.is_none() && matches!(&*digests, [only] if only.first.is_empty()) {
                 digests.clear();
@@ -200,25 +289,42 @@ impl Sender {
         Ok(digests)
     }
 
-    fn next_coarse_ranges<T: Table>(
+    fn unsent_range_bytes(&self) -> usize {
+        let ranges = self.unsent_ranges.iter();
+        ranges
+            .map(|range| range.first.len() + range.last.len())
+            .sum()
+    }
+
+    /// Adds coarse ranges to the next message. Returns whether it stopped early, after reading a slice of the table.
+    fn read_coarse_ranges<E>(
         &mut self,
-        table: &T,
-        context: &mut Context<'_>,
-    ) -> Result<Vec<RangeDigest>, T::Error> {
-        let mut digests = Vec::new();
-        let mut bytes = 0;
-        while digests.len() < MAX_COARSE_RANGES
-            && let Some(first) = self.cursor.take()
-            && let Some(range) = context.coarse.starting_at(&first, table, context.config)?
-        {
+        table: &dyn Table<Error = E>,
+        coarse: &mut CoarseRanges,
+        config: &Config,
+    ) -> Result<bool, E> {
+        let max_bytes = config.page_bytes.clamp(1, self.window.bytes());
+        let mut bytes = self.unsent_range_bytes();
+        let mut read = 0;
+        while self.unsent_ranges.len() < MAX_COARSE_RANGES && bytes < max_bytes {
+            if read >= SLICE_LEN as u64 {
+                return Ok(true);
+            }
+            let Some(first) = self.cursor.take() else {
+                break;
+            };
+            let is_known = coarse.known_at(&first).is_some();
+            let Some(range) = coarse.starting_at(&first, table, config)? else {
+                break;
+            };
+            if !is_known {
+                read += range.len;
+            }
             self.cursor = Some(successor(&range.last));
             bytes += range.first.len() + range.last.len();
-            digests.push(range);
-            if bytes >= context.config.page_bytes {
-                break;
-            }
+            self.unsent_ranges.push(range);
         }
-        Ok(digests)
+        Ok(false)
     }
 
     /// Moves the first entries of the spans into the page, until it is full. Returns the indices of its fine ranges.
@@ -227,12 +333,13 @@ impl Sender {
         table: &T,
         config: &Config,
     ) -> Result<Vec<Range<usize>>, T::Error> {
+        let max_bytes = self.window.bytes().saturating_mul(WINDOWS_PER_PAGE);
+        let max_bytes = max_bytes.min(config.page_bytes);
         let mut ranges = Vec::new();
         while let Some(span) = self.spans.pop_front() {
             let start = self.page.len();
             let last = span.last.as_deref();
-            let next =
-                table::fill_page(table, &span.first, last, config.page_bytes, &mut self.page)?;
+            let next = table::fill_page(table, &span.first, last, max_bytes, &mut self.page)?;
             // A range that reached into the next span would cover keys that the page lacks.
             let end = self.page.len();
             let step = config.range_len.max(1);
@@ -249,25 +356,27 @@ impl Sender {
         Ok(ranges)
     }
 
-    /// Turns the queue, the differing entries of the page and a new depth into messages.
-    fn split_queue(&mut self, context: &Context<'_>) {
-        let config = context.config;
-        if !self.page.is_empty() {
-            self.pending.join(&std::mem::take(&mut self.page));
+    /// Returns the next part of the batch. A new batch has the queue, the differing entries of the page and the depth.
+    fn next_entries(&mut self, context: &Context<'_>) -> Option<Message> {
+        if self.batch.is_empty() {
+            if !self.page.is_empty() {
+                self.pending.join(&std::mem::take(&mut self.page));
+            }
+            let depth = (!self.is_in_pass()).then_some(context.depth);
+            if self.pending.is_empty() && depth == self.reported_depth {
+                return None;
+            }
+            self.reported_depth = depth.or(self.reported_depth);
+            self.is_turn_of_pass = self.is_in_pass();
+            self.batch = std::mem::take(&mut self.pending);
+            self.batch_depth = depth;
         }
-        let is_current = !self.is_in_pass();
-        let depth = is_current.then_some(context.depth);
-        if self.pending.is_empty() && depth == self.reported_depth {
-            return;
-        }
-        self.reported_depth = depth.or(self.reported_depth);
-        self.is_turn_of_pass = self.is_in_pass();
-        let parts = std::mem::take(&mut self.pending).split(config.message_bytes);
-        let parts = parts.into_iter().rev().enumerate().map(|(later, entries)| {
-            let depth = depth.filter(|_| later == 0);
-            Message::Merge { entries, depth }
-        });
-        self.parts = parts.collect();
+        let entries = self.batch.take(self.message_bytes(context.config));
+        let depth = self.batch_depth.take_if(|_| self.batch.is_empty());
+        self.is_interrupted &= depth.is_none();
+        self.window.note_sent(entries.bytes());
+        self.in_flight = Some(InFlight::Entries(entries.clone()));
+        Some(Message::Merge { entries, depth })
     }
 
     /// Handles the reply to the message in flight, keeping the ranges that differ. A range that the reply omits counts

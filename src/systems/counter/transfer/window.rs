@@ -1,0 +1,62 @@
+//! The size of a sender's messages, which adapts to its link (CTR-43).
+//!
+//! A message that does not arrive whole is sent again. It must therefore be a small part of the bytes that a connection
+//! carries before it breaks or times out.
+
+const MIN_BYTES: usize = 1 << 10;
+const INITIAL_BYTES: usize = 16 << 10;
+
+/// The size from which a link no longer counts as slow.
+const FAST_BYTES: usize = 1 << 20;
+
+/// A window grows by this fraction of the bytes sent, which is also the share of them that a break can waste.
+const GROWTH_DIVISOR: usize = 8;
+
+/// The size at which a message is full. The default is unlimited.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Window {
+    bytes: usize,
+    is_narrowed: bool,
+}
+
+impl Default for Window {
+    fn default() -> Self {
+        Self {
+            bytes: usize::MAX,
+            is_narrowed: false,
+        }
+    }
+}
+
+impl Window {
+    pub(super) fn bytes(self) -> usize {
+        self.bytes
+    }
+
+    /// Returns whether late replies keep the window small.
+    pub(super) fn is_slow(self) -> bool {
+        self.is_narrowed && self.bytes < FAST_BYTES
+    }
+
+    /// Begins a connection with small messages, as in TCP's slow start.
+    pub(super) fn restart(&mut self) {
+        self.bytes = self.bytes.min(INITIAL_BYTES);
+    }
+
+    /// Grows the window if a message has filled it. Smaller messages prove nothing about the link.
+    pub(super) fn note_sent(&mut self, bytes: usize) {
+        if bytes >= self.bytes {
+            self.bytes += self.bytes / GROWTH_DIVISOR;
+        }
+    }
+
+    pub(super) fn note_lost(&mut self) {
+        self.bytes = (self.bytes / 2).max(MIN_BYTES);
+    }
+
+    pub(super) fn note_late(&mut self) {
+        // If the cause is latency, ever smaller messages would only lower the throughput.
+        self.bytes = (self.bytes / 2).max(self.bytes.min(INITIAL_BYTES));
+        self.is_narrowed = true;
+    }
+}
