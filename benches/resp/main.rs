@@ -1,12 +1,15 @@
 //! Loads a counter node and Valkey with `valkey-benchmark`, and measures how the node's cost depends on its keys and its
 //! peers.
 //!
-//! Needs Linux, and `valkey-server` and `valkey-benchmark` in PATH. Arguments select among the [`PARTS`]. The sums of all
-//! counters are checked after each measurement.
+//! Needs Linux, and `cc`, `valkey-server` and `valkey-benchmark` in PATH. Arguments select among the [`PARTS`], and a
+//! number sets the keys of `waits`. The sums of all counters are checked after each load.
 
+mod breaks;
+mod merges;
 mod server;
 mod sizes;
 mod traffic;
+mod waits;
 
 use std::env;
 use std::process::{Command, ExitCode};
@@ -25,7 +28,7 @@ const RUNS: u64 = 5;
 
 const MIB: u64 = 1 << 20;
 
-const PARTS: [(&str, fn()); 7] = [
+const PARTS: [(&str, fn()); 10] = [
     ("load", load),
     ("million", || {
         sizes::within_cache(1_000_000, 1_000_000, "256MiB")
@@ -42,11 +45,20 @@ const PARTS: [(&str, fn()); 7] = [
     }),
     ("keys", keys),
     ("memory", memory),
+    ("waits", || {
+        let keys = env::args().find_map(|argument| argument.parse().ok());
+        waits::tables(keys.unwrap_or(1_000_000));
+    }),
+    ("merges", merges::table),
+    ("breaks", breaks::table),
 ];
 
 fn main() -> ExitCode {
     let mut arguments = Vec::from_iter(env::args().skip(1));
-    if arguments.first().is_some_and(|first| first == "counter") {
+    if arguments
+        .first()
+        .is_some_and(|first| ["counter", "causal", "pullsync"].contains(&first.as_str()))
+    {
         return concord::cli::main(&[]);
     }
     if arguments.pop_if(|last| last == "--bench").is_none() {

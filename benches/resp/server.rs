@@ -4,10 +4,12 @@ use std::env;
 use std::fs;
 use std::net::TcpListener;
 use std::ops::{Add, Range, Sub};
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use common::proxy::Link;
 use common::resp::{Client, durable_server, encode};
 use common::served::scrape;
 use serde_json::json;
@@ -16,6 +18,22 @@ use tempfile::TempDir;
 /// Returns the name that `valkey-benchmark` gives the key with this number.
 pub(crate) fn key(number: u64) -> String {
     format!("counter:{number:012}")
+}
+
+/// Returns the command `concord`, which this program stands in for.
+pub(crate) fn concord_command() -> Command {
+    Command::new(env::current_exe().expect("a bench has a program"))
+}
+
+pub(crate) fn new_folder() -> TempDir {
+    // The usual folder for temporary files may be in memory.
+    tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a folder")
+}
+
+pub(crate) fn link_to(address: &str) -> Link {
+    let link = Link::default();
+    link.set_target(Some(address.parse().expect("an address")));
+    link
 }
 
 /// The CPU time of a process and the bytes that it wrote to storage, including its threads and children.
@@ -52,7 +70,8 @@ pub(crate) struct Server {
     command: Command,
     child: Child,
     address: String,
-    /// The addresses of a node for its peers and for its metrics.
+    is_valkey: bool,
+    /// The addresses for peers and for a node's metrics.
     listen: String,
     metrics: String,
     _folder: TempDir,
@@ -90,7 +109,7 @@ impl Server {
 
     /// Starts a node that serves peers, clients and metrics at the first three addresses.
     fn node(name: &str, addresses: &[String], flags: impl IntoIterator<Item = String>) -> Self {
-        let mut command = Command::new(env::current_exe().expect("a bench has a program"));
+        let mut command = concord_command();
         command.args(["counter", "node", "--store", "store", "--name", name]);
         command.args([
             "--listen",
@@ -113,19 +132,73 @@ impl Server {
         let (host, port) = address.split_once(':').expect("a host and a port");
         let mut command = durable_server("valkey-server");
         command.args(["--bind", host, "--port", port, "--appendfsync", sync]);
-        Self::start(command, address)
+        command.args([
+            "--repl-diskless-sync-delay",
+            "0",
+            "--replica-read-only",
+            "no",
+        ]);
+        let mut server = Self::start(command, address);
+        server.is_valkey = true;
+        server
+    }
+
+    /// Starts a server of this one's kind with a periodic sync, which replicates this one through `address`.
+    pub(crate) fn follower(&self, address: &str) -> Self {
+        if !self.is_valkey {
+            let flags = [
+                format!("--peer=n0={address}"),
+                "--durability=every=1000".to_owned(),
+            ];
+            return Self::node("peer", &free_addresses(3), flags);
+        }
+        let (host, port) = address.split_once(':').expect("a host and a port");
+        let mut replica = Self::valkey("everysec");
+        // The flag keeps it a replica after a restart.
+        replica.command.args(["--replicaof", host, port]);
+        assert_eq!(replica.client().call(&["REPLICAOF", host, port]), "OK");
+        replica
+    }
+
+    /// Returns whether a [follower](Self::follower) has caught up.
+    pub(crate) fn has_caught_up(&self) -> bool {
+        let field = if self.is_valkey {
+            "master_link_status:up"
+        } else {
+            "complete:1"
+        };
+        self.client()
+            .words("INFO replication")
+            .to_string()
+            .contains(field)
+    }
+
+    /// Waits until a [follower](Self::follower) has caught up. Asks seldom, to leave the cores to a measurement.
+    pub(crate) fn await_caught_up(&self) {
+        let begun = Instant::now();
+        while !self.has_caught_up() {
+            assert!(begun.elapsed().as_secs() < 1200, "a server hangs");
+            sleep(Duration::from_millis(100));
+        }
+    }
+
+    /// Restarts the server with a preloaded library.
+    pub(crate) fn preload(&mut self, library: &Path) {
+        self.terminate();
+        self.command.env("LD_PRELOAD", library);
+        self.start_again();
     }
 
     fn start(mut command: Command, address: &str) -> Self {
-        // The usual folder for temporary files may be in memory.
-        let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a folder");
+        let folder = new_folder();
         command.current_dir(&folder).stdin(Stdio::null());
         command.stdout(Stdio::null()).stderr(Stdio::null());
         let server = Self {
             child: command.spawn().expect("the program starts"),
             command,
             address: address.to_owned(),
-            listen: String::new(),
+            is_valkey: false,
+            listen: address.to_owned(),
             metrics: String::new(),
             _folder: folder,
         };
@@ -135,7 +208,8 @@ impl Server {
 
     fn await_ready(&self) {
         wait_until(|| Client::connect(&self.address).is_ok());
-        assert_eq!(self.client().words("PING"), "PONG");
+        // Valkey refuses requests while it loads its files.
+        wait_until(|| self.client().words("PING") == "PONG");
     }
 
     /// Starts a server that was terminated.

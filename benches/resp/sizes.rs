@@ -13,7 +13,7 @@ const CLIENTS: u64 = 50;
 const PIPELINE: u64 = 100;
 
 /// The values of `--durability`, and those of Valkey's `appendfsync` that match them.
-const DURABILITIES: [[&str; 2]; 3] = [
+pub(crate) const DURABILITIES: [[&str; 2]; 3] = [
     ["each", "always"],
     ["every=1000", "everysec"],
     ["on-demand", "no"],

@@ -116,6 +116,36 @@ impl Drop for Proxy {
 pub struct Link {
     proxy: Proxy,
     route: Arc<Mutex<Route>>,
+    meter: Arc<Meter>,
+}
+
+/// Counts and limits the traffic of a link.
+#[derive(Default)]
+struct Meter {
+    quota: Mutex<Option<usize>>,
+    bytes: AtomicU64,
+    /// The quota at which each broken connection ended.
+    breaks: Mutex<Vec<usize>>,
+}
+
+impl Meter {
+    /// Forwards one direction of a connection, until it ends or exceeds the quota.
+    fn forward(&self, mut from: &TcpStream, mut to: &TcpStream) -> io::Result<()> {
+        let mut block = vec![0; 1 << 16];
+        let mut used = 0;
+        while let read @ 1.. = from.read(&mut block)? {
+            let quota = *self.quota.lock().expect("not poisoned");
+            let len = quota.map_or(read, |quota| read.min(quota.saturating_sub(used)));
+            used = if quota.is_some() { used + len } else { 0 };
+            self.bytes.fetch_add(len as u64, Ordering::SeqCst);
+            to.write_all(&block[..len])?;
+            if len < read {
+                self.breaks.lock().expect("not poisoned").extend(quota);
+                break;
+            }
+        }
+        Ok(())
+    }
 }
 
 #[derive(Default)]
@@ -129,6 +159,8 @@ impl Default for Link {
     fn default() -> Self {
         let route = Arc::new(Mutex::new(Route::default()));
         let shared = Arc::clone(&route);
+        let meter = Arc::new(Meter::default());
+        let shared_meter = Arc::clone(&meter);
         let proxy = Proxy::new(move |client| {
             let client = Arc::new(client);
             let mut route = shared.lock().expect("not poisoned");
@@ -139,10 +171,10 @@ impl Default for Link {
             let server = TcpStream::connect(target)?;
             route.clients.push(Arc::downgrade(&client));
             drop(route);
-            let forward = |mut from: &TcpStream, mut to: &TcpStream| {
+            let forward = |from: &TcpStream, to: &TcpStream| {
                 // The nodes see any error as a closed connection.
                 let _ = to.set_nodelay(true);
-                let _ = io::copy(&mut from, &mut to);
+                let _ = shared_meter.forward(from, to);
                 let _ = to.shutdown(Shutdown::Both);
             };
             thread::scope(|scope| {
@@ -151,7 +183,11 @@ impl Default for Link {
             });
             Ok(())
         });
-        Self { proxy, route }
+        Self {
+            proxy,
+            route,
+            meter,
+        }
     }
 }
 
@@ -163,6 +199,22 @@ impl Link {
     /// Sets the target of new connections. Without a target, they are closed at once.
     pub fn set_target(&self, target: Option<SocketAddr>) {
         self.route.lock().expect("not poisoned").target = target;
+    }
+
+    /// Breaks each connection once it has carried this many bytes in one direction. Bytes that it carried without a
+    /// quota do not count.
+    pub fn set_quota(&self, quota: Option<usize>) {
+        *self.meter.quota.lock().expect("not poisoned") = quota;
+    }
+
+    /// Returns the number of bytes forwarded so far, in both directions together.
+    pub fn bytes(&self) -> u64 {
+        self.meter.bytes.load(Ordering::SeqCst)
+    }
+
+    /// Returns the quota of each connection that a quota has broken.
+    pub fn breaks(&self) -> Vec<usize> {
+        self.meter.breaks.lock().expect("not poisoned").clone()
     }
 
     /// Sets the target and closes all open connections.
