@@ -37,6 +37,7 @@ fn models() -> Vec<Box<dyn Subject>> {
         checking(REFERENCE, reference::scenarios::models()),
         checking(NODE, node::models()),
         checking(NODE, [node::damage::model()]),
+        checking(NODE, [node::transfers::model()]),
     ];
     groups.into_iter().flatten().collect()
 }

@@ -6,7 +6,7 @@
 //! [`Files`] and [`Durable`] are compatibility code: they run the reference core on storage formats 1 and 2, which
 //! [`DurableReplica`] migrates.
 //!
-//! Specification: `docs/spec/causal.md`, sections 5, 6.5, 6.9, 6.11, 10 and 11.
+//! Specification: `docs/spec/causal.md`, sections 5, 6.5, 6.9, 6.11, 6.12, 10 and 11.
 
 mod certificates;
 mod checkpoint;

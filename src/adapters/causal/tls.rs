@@ -6,7 +6,7 @@ use std::net::TcpStream;
 
 use bytes::Bytes;
 use concord_systems::causal::incarnation::{Greeting, Welcome};
-use concord_systems::causal::replica::Update;
+use concord_systems::causal::replica::transfer::Packet;
 use concord_systems::causal::{Group, framed};
 use rustls::{ClientConnection, ServerConnection, StreamOwned};
 
@@ -97,9 +97,9 @@ impl Outgoing {
     /// release.
     pub(super) fn exchange(
         &mut self,
-        request: &Update,
+        request: &Packet,
         max_bytes: usize,
-    ) -> Result<Option<Update>, ConnectionError> {
+    ) -> Result<Option<Packet>, ConnectionError> {
         write_update(&mut self.0, request, max_bytes)?;
         let answer = self.read_answer()?;
         read_update(&mut self.0, &answer)
@@ -155,7 +155,7 @@ fn write_frame(
 
 fn write_update(
     stream: &mut impl Write,
-    update: &Update,
+    update: &Packet,
     max_bytes: usize,
 ) -> Result<(), ConnectionError> {
     let bytes = update.to_bytes();
@@ -168,7 +168,7 @@ fn write_update(
 }
 
 /// Reads the rest of the update that begins in the frame `first`. Returns `None` if the frame has no fragment.
-fn read_update(stream: &mut impl Read, first: &Bytes) -> Result<Option<Update>, ConnectionError> {
+fn read_update(stream: &mut impl Read, first: &Bytes) -> Result<Option<Packet>, ConnectionError> {
     let invalid = |found: &dyn ToString| ConnectionError::Malformed {
         found: found.to_string(),
         expected: "an update",
@@ -184,7 +184,7 @@ fn read_update(stream: &mut impl Read, first: &Bytes) -> Result<Option<Update>, 
         (fragment, is_last) = decode(&body)?.ok_or_else(|| invalid(&"no fragment"))?;
         bytes.extend_from_slice(&fragment);
     }
-    let update = Update::from_bytes(&bytes.into());
+    let update = Packet::from_bytes(&bytes.into());
     update.map(Some).map_err(|error| invalid(&error))
 }
 
@@ -230,7 +230,7 @@ pub(super) enum PeerRequest {
     /// The cluster name with which a peer starts a connection. It is empty if the peer has none.
     Cluster(Bytes),
     /// An update from a replica.
-    Update(Update),
+    Update(Packet),
     /// The handshake request with which a peer of an earlier release starts a connection.
     Greeting(Greeting),
     /// A batch of framed messages from a peer of an earlier release.
@@ -305,7 +305,7 @@ impl Incoming {
     /// Answers a request, in fragments of at most `max_bytes`.
     pub(super) fn reply(
         &mut self,
-        reply: &Update,
+        reply: &Packet,
         max_bytes: usize,
     ) -> Result<(), ConnectionError> {
         write_update(&mut self.stream, reply, max_bytes)

@@ -1,5 +1,7 @@
 //! Tests nodes over TLS: which peers are accepted or rejected, and how a failing peer affects the others.
 
+mod weak_links;
+
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{BufReader, Read, Write};

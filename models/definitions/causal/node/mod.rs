@@ -7,6 +7,7 @@ pub mod damage;
 mod network;
 mod properties;
 mod protocol;
+pub mod transfers;
 pub mod wire;
 
 use concord_systems::causal::Profile;

@@ -4,7 +4,7 @@
 //! peer's heads are recorded only after it has synced their messages. Assumption: the live members are eventually
 //! connected, directly or through others.
 //!
-//! See spec 6.9 and 10.
+//! See spec 6.9, 6.12 and 10.
 
 mod duplicates;
 mod owner;

@@ -1,9 +1,11 @@
 //! The thread that owns the replica and its files. Other threads send it closures.
 
 use std::collections::BTreeMap;
+use std::mem;
 use std::time::{Duration, Instant};
 
-use concord_systems::causal::replica::{Commit, MessageId, Replica, Update, UpdateError};
+use concord_systems::causal::replica::transfer::{Packet, Transfers};
+use concord_systems::causal::replica::{Commit, MessageId, Replica, UpdateError};
 use concord_systems::causal::shell::{self, Unanswered};
 use concord_systems::causal::{FramedRequest, Name, Node as Member, SubmitError, Submitted};
 
@@ -20,11 +22,15 @@ const MAX_MISSED_HEARTBEATS: u32 = 6;
 /// The minimum silence after which a peer's status is unknown, since a sync can delay its replies.
 const MIN_SILENCE: Duration = Duration::from_secs(2);
 
+/// The minimum silence after which the unfinished transfers of a peer are discarded, to free their memory.
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(30 * 60);
+
 /// A closure to run on the thread that owns the replica. An error stops the node.
 pub(super) type Job = Box<dyn FnOnce(&mut OwnerState, &Shared) -> Result<(), StoreError> + Send>;
 
 pub(super) struct OwnerState {
     pub(super) durable: DurableReplica<Folder>,
+    pub(super) transfers: Transfers,
     /// The result of the latest exchange with each member, indexed by member.
     pub(super) contacts: Vec<Contact>,
     /// The recently heard incarnations of each member.
@@ -106,13 +112,20 @@ pub(super) fn own(
     let mut owned = OwnerState {
         was_empty: durable.replica().store().heads().is_empty(),
         durable,
+        transfers: Transfers::default(),
         contacts: vec![Contact::None; shared.settings.group.size()],
         incarnations: vec![Incarnations::default(); shared.settings.group.size()],
         recovery: Recovery::NotNeeded,
         is_loss_reported: false,
     };
+    let mut last_expiry = Instant::now();
     owner.serve(|_, job| {
         job(&mut owned, shared)?;
+        // No timer is needed, because every heartbeat and every failed dial is a job.
+        if last_expiry.elapsed() >= TRANSFER_TIMEOUT {
+            owned.transfers.expire();
+            last_expiry = Instant::now();
+        }
         for peer in owned.durable.take_late() {
             let peer = shared.settings.group.name(peer);
             (shared.tell)(Event::Late { peer });
@@ -134,23 +147,28 @@ impl OwnerState {
         request: &FramedRequest,
     ) -> Result<Result<Submitted, SubmitError>, StoreError> {
         let result = self.durable.submit(request)?;
-        if result.is_ok() {
+        if let Ok(submitted) = &result {
+            self.transfers.submitted(self.durable.replica(), submitted);
             shared.wake_senders();
         }
         Ok(result)
     }
 
-    /// Handles an update from `peer`, and returns the update to send back.
+    /// Handles a packet from `peer`, and returns the packet to send back, with a piece of at most `window` bytes.
     pub(super) fn receive(
         &mut self,
         shared: &Shared,
         peer: Member,
-        update: Update,
-    ) -> Result<Result<Option<Update>, UpdateError>, StoreError> {
+        packet: Packet,
+        window: usize,
+    ) -> Result<Result<Option<Packet>, UpdateError>, StoreError> {
+        let incarnation = packet.update().incarnation();
+        let mut transfers = mem::take(&mut self.transfers);
         // Peers keep messages until this node confirms them, so an empty directory that needs a snapshot was lost.
-        let is_lost = self.was_empty && update.has_snapshot();
-        let incarnation = update.incarnation();
-        let answer = self.merge(shared, is_lost, |replica| replica.receive(update))?;
+        let answer = self.merge(shared, self.was_empty, |replica| {
+            transfers.receive(replica, packet, window)
+        })?;
+        self.transfers = transfers;
         if answer.is_ok() {
             self.contacts[peer.index()] = Contact::Heard(Instant::now());
             if self.incarnations[peer.index()].hear(incarnation) {
@@ -185,12 +203,19 @@ impl OwnerState {
     pub(super) fn merge<T, E>(
         &mut self,
         shared: &Shared,
-        is_lost: bool,
+        snapshot_reveals_loss: bool,
         step: impl FnOnce(&mut Replica) -> Result<(Option<Commit>, T), E>,
     ) -> Result<Result<T, E>, StoreError> {
         let me = shared.settings.me;
         let before = self.replica().store().clock().get(me);
-        let result = self.durable.step(step)?;
+        let mut is_lost = false;
+        let result = self.durable.step(|replica| {
+            let (commit, result) = step(replica)?;
+            if let Some(commit) = &commit {
+                is_lost = snapshot_reveals_loss && commit.update.has_snapshot();
+            }
+            Ok((commit, result))
+        })?;
         if result.is_err() {
             return Ok(result);
         }

@@ -6,7 +6,8 @@ use std::net::{SocketAddr, TcpStream};
 use bytes::Bytes;
 use concord_systems::causal::framed;
 use concord_systems::causal::incarnation::Greeting;
-use concord_systems::causal::replica::{Update, UpdateError};
+use concord_systems::causal::replica::UpdateError;
+use concord_systems::causal::replica::transfer::{MAX_WINDOW, Packet};
 use concord_systems::causal::shell::Unanswered;
 
 use super::super::tls::{ConnectionError, Incoming, PeerRequest, bound};
@@ -93,7 +94,8 @@ struct Session<'a> {
 }
 
 impl Session<'_> {
-    fn update(&mut self, update: Update) -> Result<(), LinkError> {
+    fn update(&mut self, packet: Packet) -> Result<(), LinkError> {
+        let update = packet.update();
         let settings = &self.shared.settings;
         let peer = match update.peer(settings) {
             Ok(peer) if update.is_request() => peer,
@@ -101,7 +103,9 @@ impl Session<'_> {
             Err(error) => return self.refuse(&error),
         };
         self.authorize(settings.group.name(peer))?;
-        match (self.shared).ask(move |owned, shared| owned.receive(shared, peer, update))? {
+        match (self.shared)
+            .ask(move |owned, shared| owned.receive(shared, peer, packet, MAX_WINDOW))?
+        {
             Ok(Some(reply)) => Ok(self.incoming.reply(&reply, self.shared.limits.bulk)?),
             Ok(None) => Ok(self.incoming.confirm(STORED)?),
             Err(error) => self.refuse(&error),

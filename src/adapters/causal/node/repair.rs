@@ -8,6 +8,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use concord_systems::causal::Node as Member;
+use concord_systems::causal::replica::transfer::{Connection, MIN_WINDOW, Transfers};
 use concord_systems::causal::replica::{Replica, journal};
 
 use super::super::error::StoreError;
@@ -15,7 +16,7 @@ use super::super::recovery::Recovered;
 use super::super::replica::fresh_incarnation;
 use super::super::tls::{bound, malformed};
 use super::Config;
-use super::sender::{LinkError, check_reply};
+use super::sender::{LinkError, Progress, round_trip};
 use crate::ClusterName;
 
 /// The time after which no further attempt to reach a peer begins.
@@ -70,6 +71,41 @@ fn pull(
     replica: &mut Replica,
     peer: Member,
 ) -> Result<bool, LinkError> {
+    let mut transfers = Transfers::default();
+    // A peer that has begun a transfer is dialed again until it has been silent for as long as a connection may be.
+    let mut last_piece: Option<Instant> = None;
+    loop {
+        let mut progress = Progress::None;
+        let result = exchange(
+            config,
+            cluster,
+            replica,
+            &mut transfers,
+            peer,
+            &mut progress,
+        );
+        if result.is_ok() || progress == Progress::Rejection {
+            return result;
+        }
+        if progress == Progress::Piece {
+            last_piece = Some(Instant::now());
+        } else if last_piece.is_some_and(|time| time.elapsed() < config.limits.timeouts.progress) {
+            thread::sleep(RETRY_DELAY);
+        } else {
+            return result;
+        }
+    }
+}
+
+/// Continues [`pull`] on a new connection.
+fn exchange(
+    config: &Config,
+    cluster: Option<&ClusterName>,
+    replica: &mut Replica,
+    transfers: &mut Transfers,
+    peer: Member,
+    progress: &mut Progress,
+) -> Result<bool, LinkError> {
     let settings = &config.settings;
     let name = settings.group.name(peer);
     let target = &config.peers[name];
@@ -78,15 +114,25 @@ fn pull(
         (config.identity).dial(&target.address, &target.server_name, timeouts, |_| Ok(()))?;
     bound(&outgoing.names(), &settings.group, name).map_err(super::ConnectionError::from)?;
     ClusterName::admit(cluster, &outgoing.introduce(cluster)?)?;
-    let mut next = Some(replica.probe(peer));
-    let mut max_bytes = usize::MAX;
+    let mut state = Connection::new(peer, MIN_WINDOW);
+    let mut next = Some(transfers.request(replica, &state));
     while let Some(request) = next {
-        let Some(reply) = outgoing.exchange(&request, max_bytes)? else {
+        let reply = round_trip(
+            settings,
+            &config.limits,
+            &mut outgoing,
+            &mut state,
+            &request,
+            progress,
+        )?;
+        let Some(reply) = reply else {
             return Ok(false);
         };
-        max_bytes = config.limits.bulk;
-        check_reply(settings, peer, &reply)?;
-        (_, next) = replica.receive(reply).map_err(|error| malformed(&error))?;
+        let received = transfers.receive(replica, reply, state.window());
+        if received.is_err() {
+            *progress = Progress::Rejection;
+        }
+        (_, next) = received.map_err(|error| malformed(&error))?;
     }
     outgoing.close();
     Ok(!replica.store().is_behind(peer))

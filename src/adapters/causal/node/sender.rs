@@ -1,17 +1,19 @@
 //! The sender thread, which dials one peer and exchanges updates with it.
 
+use std::mem;
 use std::sync::Arc;
 use std::time::Instant;
 
 use concord_systems::causal::incarnation::Greeting;
-use concord_systems::causal::replica::{Bridge, LegacyRequest, Update, UpdateError};
+use concord_systems::causal::replica::transfer::{self, MIN_WINDOW, Packet};
+use concord_systems::causal::replica::{Bridge, LegacyRequest, UpdateError};
 use concord_systems::causal::shell::Unanswered;
 use concord_systems::causal::{Name, Node as Member, Settings};
 use thiserror::Error;
 
 use super::super::tls::{ConnectionError, Outgoing, bound, malformed};
 use super::owner::Contact;
-use super::{Event, Shared};
+use super::{Event, Limits, Shared};
 use crate::net::sockets::Permit;
 use crate::{ClusterError, ClusterName};
 
@@ -27,16 +29,54 @@ pub(super) enum LinkError {
     Cluster(#[from] ClusterError),
 }
 
-/// Checks that an update is a reply from `peer`.
-pub(super) fn check_reply(
+/// The furthest that an attempt to catch up with a peer got.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Progress {
+    #[default]
+    None,
+    /// The peer has answered.
+    Answer,
+    /// A piece of a transfer has arrived.
+    Piece,
+    /// One side has rejected an update, so the pieces were of no use.
+    Rejection,
+}
+
+/// Sends a request and returns the reply, or `None` if the peer has storage format 1 or 2.
+pub(super) fn round_trip(
     settings: &Settings,
-    peer: Member,
-    reply: &Update,
-) -> Result<(), ConnectionError> {
-    if reply.peer(settings) != Ok(peer) || reply.is_request() {
+    limits: &Limits,
+    outgoing: &mut Outgoing,
+    state: &mut transfer::Connection,
+    request: &Packet,
+    progress: &mut Progress,
+) -> Result<Option<Packet>, ConnectionError> {
+    // An earlier release would answer each fragment.
+    let max_bytes = if state.has_answered() {
+        limits.bulk
+    } else {
+        usize::MAX
+    };
+    let start = Instant::now();
+    let reply = outgoing.exchange(request, max_bytes);
+    if matches!(reply, Err(ConnectionError::Refused(_))) {
+        *progress = Progress::Rejection;
+    }
+    let Some(reply) = reply? else {
+        return Ok(None);
+    };
+    if reply.update().peer(settings) != Ok(state.peer()) || reply.update().is_request() {
         return Err(malformed(&UpdateError::Inconsistent("sender")));
     }
-    Ok(())
+    // The peer is silent while a piece drains from the buffers on its way, so a piece must take far less than the timeout.
+    let is_slow = start.elapsed() > limits.timeouts.progress / 8;
+    let has_piece = state.record(request, &reply, is_slow);
+    *progress = if has_piece {
+        Progress::Piece
+    } else {
+        Progress::Answer.max(*progress)
+    };
+    Ok(Some(reply))
 }
 
 /// Runs an exchange with `peer` after each wake-up, until the node stops.
@@ -47,7 +87,7 @@ pub(super) fn send(shared: &Arc<Shared>, number: usize, peer: Member) {
         name,
         peer,
         open: None,
-        progressed: false,
+        progress: Progress::None,
     };
     let limits = &shared.limits;
     while shared.shell.sender(number).wait() {
@@ -58,7 +98,13 @@ pub(super) fn send(shared: &Arc<Shared>, number: usize, peer: Member) {
                 Ok(()) => break,
                 Err(LinkError::Ended(_)) => return,
                 Err(error) => {
-                    if std::mem::take(&mut link.progressed) {
+                    // If the node is stopping, the next attempt or pause ends this thread.
+                    let _ = shared.shell.post(Box::new(move |owned, _| {
+                        owned.transfers.disconnected(peer);
+                        Ok(())
+                    }));
+                    let progress = mem::take(&mut link.progress);
+                    if matches!(progress, Progress::Answer | Progress::Piece) {
                         pause = limits.pause;
                     }
                     match &error {
@@ -69,6 +115,10 @@ pub(super) fn send(shared: &Arc<Shared>, number: usize, peer: Member) {
                         _ => {}
                     }
                     is_lost = true;
+                    // A pause after every few kilobytes would leave a weak link idle most of the time.
+                    if progress == Progress::Piece && !shared.stop.is_set() {
+                        continue;
+                    }
                     if !shared.stop.pause(pause) {
                         return;
                     }
@@ -89,15 +139,14 @@ struct Link<'a> {
     peer: Member,
     /// The most recently used connection.
     open: Option<Connection>,
-    /// Whether the peer has confirmed a transfer since the last connection error. If so, the retry delay is reset.
-    progressed: bool,
+    /// The progress since the last connection error, which determines the retry delay.
+    progress: Progress,
 }
 
 struct Connection {
     outgoing: Outgoing,
     used: Instant,
-    /// Whether the peer has answered on this connection, so that its release is known.
-    has_answered: bool,
+    state: transfer::Connection,
     /// The state of the legacy protocol, if the peer runs an earlier release.
     bridge: Option<Bridge>,
     /// The socket's registration for shutdown. Declared last, so that it is released after the connection is dropped.
@@ -120,29 +169,33 @@ impl Link<'_> {
 
     /// Exchanges updates until neither side lacks a message that the other reported.
     fn exchange(&mut self, connection: &mut Connection) -> Result<(), LinkError> {
-        let (peer, has_answered) = (self.peer, connection.has_answered);
-        let mut next = Some(self.shared.ask(move |owned, _| {
-            Ok(match has_answered {
-                true => owned.replica().offer(peer),
-                false => owned.replica().probe(peer),
-            })
-        })?);
+        let shared = self.shared;
+        let peer = self.peer;
+        let state = connection.state;
+        let mut next =
+            Some(shared.ask(move |owned, _| {
+                Ok(owned.transfers.request(owned.durable.replica(), &state))
+            })?);
         while let Some(request) = next {
-            // An earlier release would answer each fragment.
-            let max_bytes = match connection.has_answered {
-                true => self.shared.limits.bulk,
-                false => usize::MAX,
-            };
-            let Some(reply) = connection.outgoing.exchange(&request, max_bytes)? else {
+            let reply = round_trip(
+                &shared.settings,
+                &shared.limits,
+                &mut connection.outgoing,
+                &mut connection.state,
+                &request,
+                &mut self.progress,
+            )?;
+            let Some(reply) = reply else {
                 connection.bridge = Some(Bridge::new(peer));
                 return Ok(());
             };
-            connection.has_answered = true;
-            check_reply(&self.shared.settings, peer, &reply)?;
+            let window = connection.state.window();
             let received =
-                (self.shared).ask(move |owned, shared| owned.receive(shared, peer, reply))?;
+                shared.ask(move |owned, shared| owned.receive(shared, peer, reply, window))?;
+            if received.is_err() {
+                self.progress = Progress::Rejection;
+            }
             next = received.map_err(|error| malformed(&error))?;
-            self.progressed = true;
         }
         Ok(())
     }
@@ -183,7 +236,7 @@ impl Link<'_> {
                         owned.durable.step(|it| Ok((copy.confirmed(it, last)?, ())))
                     })?;
                     confirmed.map_err(|error: UpdateError| malformed(&error))?;
-                    self.progressed = true;
+                    self.progress = Progress::Answer;
                 }
                 _ if is_idle => return self.greet(outgoing, bridge, greeting).map(drop),
                 _ => return Ok(()),
@@ -235,7 +288,7 @@ impl Link<'_> {
         Ok(Connection {
             outgoing,
             used: Instant::now(),
-            has_answered: false,
+            state: transfer::Connection::new(self.peer, MIN_WINDOW),
             bridge: None,
             _permit: permit,
         })

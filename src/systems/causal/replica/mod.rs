@@ -8,7 +8,7 @@
 //! identifier. Safety never depends on a replica's knowledge of its peers; that knowledge only selects what to send.
 //!
 //! Models: `causal/backups`, `causal/damage`, `causal/lost_disks`, `causal/network`, `causal/relay`, `causal/restarts`,
-//! `causal/writers`, `causal/conflicts`, `causal/walks`.
+//! `causal/writers`, `causal/conflicts`, `causal/transfers`, `causal/walks`.
 
 mod canonical;
 mod cursor;
@@ -21,6 +21,8 @@ pub mod journal;
 mod message;
 mod snapshot;
 mod store;
+#[doc(hidden)]
+pub mod transfer;
 pub(super) mod wire;
 
 use std::fmt;
@@ -184,13 +186,18 @@ impl Replica {
         let kind = update.kind()?;
         // The update is applied first, because the answer depends on the peer's new report and on its messages.
         let commit = self.apply(update)?;
-        let kind = match kind {
-            Kind::Request if self.store.is_behind(peer) => Kind::IncompleteReply,
-            Kind::Request => Kind::Reply,
-            Kind::IncompleteReply => Kind::Request,
-            Kind::Reply | Kind::Local => return Ok((commit, None)),
-        };
-        Ok((commit, Some(self.answer(peer, kind))))
+        let kind = self.answer_kind(peer, kind);
+        Ok((commit, kind.map(|kind| self.answer(peer, kind))))
+    }
+
+    /// Returns the kind of the answer to an applied update from `peer`, or `None` if it needs no answer.
+    fn answer_kind(&self, peer: Node, kind: Kind) -> Option<Kind> {
+        match kind {
+            Kind::Request if self.store.is_behind(peer) => Some(Kind::IncompleteReply),
+            Kind::Request => Some(Kind::Reply),
+            Kind::IncompleteReply => Some(Kind::Request),
+            Kind::Reply | Kind::Local => None,
+        }
     }
 
     /// Returns an update with this replica's heads, and the messages of any member that `peer` lacks.

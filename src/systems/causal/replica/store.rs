@@ -29,7 +29,7 @@ pub struct Store {
     pub(crate) peers: Vec<Peer>,
     /// The maximum of `log_bytes`, which is [`BACKLOG`] outside models.
     #[serde(skip)]
-    backlog: usize,
+    pub(super) backlog: usize,
 }
 
 // Omits `backlog`, because saved counterexamples identify a state by its JSON or its `Debug` text.
@@ -323,7 +323,7 @@ impl Store {
     }
 
     /// Returns the first message of each incarnation that `peer` lacks and accepts.
-    fn missing(&self, settings: &Settings, peer: Node) -> Vec<MessageId> {
+    pub(super) fn missing(&self, settings: &Settings, peer: Node) -> Vec<MessageId> {
         let peer = &self.peers[peer.index()];
         let theirs = peer.heads.iter().chain(&*peer.confirmed).copied();
         let mut missing = self.snapshot.history.missing(theirs);
@@ -466,6 +466,12 @@ impl Store {
         messages.map(|message| message.id)
     }
 
+    /// Returns the encoded messages that wait for a dependency.
+    pub(super) fn waiting_records(&self) -> impl Iterator<Item = &Bytes> {
+        let messages = self.waiting.values().flat_map(BTreeMap::values);
+        messages.map(|message| &message.record)
+    }
+
     /// Returns the sequence numbers of this node's messages that are kept for some peer, in ascending order.
     pub fn unconfirmed(&self, settings: &Settings) -> Vec<u64> {
         let own = self
@@ -490,13 +496,12 @@ impl Store {
 
     /// Encodes the store as a checkpoint.
     pub fn to_bytes(&self, settings: &Settings) -> Vec<u8> {
-        let waiting = self.waiting.values().flat_map(BTreeMap::values);
         let peers = settings.group.peers(settings.me);
         let peers = peers.map(|peer| self.peers[peer.index()].encode(settings, peer));
         let checkpoint = wire::Checkpoint {
             snapshot: self.snapshot.encode(&settings.group),
             log: self.log.values().flatten().cloned().collect(),
-            waiting: waiting.map(|message| message.record.clone()).collect(),
+            waiting: self.waiting_records().cloned().collect(),
             peers: peers.collect(),
         };
         checkpoint.encode_to_vec()

@@ -5,6 +5,7 @@ mod damage;
 mod files;
 mod histories;
 mod mixed;
+mod transfers;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
