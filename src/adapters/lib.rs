@@ -12,7 +12,6 @@ mod error;
 mod file_lock;
 pub mod gossip;
 pub mod integrity;
-mod lines;
 mod merkle;
 mod net;
 pub mod peers;
@@ -21,6 +20,7 @@ pub mod pullsync;
 pub mod resp;
 mod stats;
 mod threads;
+mod trace_file;
 
 pub use cluster::{ClusterError, ClusterName};
 pub use counter::{

@@ -4,4 +4,6 @@
 
 mod causal;
 mod counter;
+#[cfg(unix)]
+mod operations;
 mod pullsync;

@@ -10,6 +10,8 @@ use rcgen::{
 };
 use thiserror::Error;
 
+use crate::database::file::{create_folder, sync_name};
+
 /// Why certificates could not be generated.
 #[derive(Debug, Error)]
 #[non_exhaustive]
@@ -114,8 +116,9 @@ pub fn write_certificates(folder: &Path, names: &[String]) -> Result<(), Certifi
         return Err(CertificateError::Name { name });
     }
     let authority = Authority::new()?;
-    std::fs::create_dir_all(folder).map_err(unwritten(folder))?;
-    write(&folder.join("root.pem"), &authority.certificate(), false)?;
+    create_folder(folder).map_err(unwritten(folder))?;
+    let root = folder.join("root.pem");
+    write(&root, &authority.certificate(), false)?;
     for name in names {
         let certified = authority.certify(name)?;
         write(
@@ -125,7 +128,8 @@ pub fn write_certificates(folder: &Path, names: &[String]) -> Result<(), Certifi
         )?;
         write(&folder.join(format!("{name}.key")), &certified.key, true)?;
     }
-    Ok(())
+    // One sync of the directory covers the names of all files.
+    sync_name(&root).map_err(unwritten(folder))
 }
 
 fn failed(name: &str) -> impl FnOnce(rcgen::Error) -> CertificateError {
@@ -161,8 +165,9 @@ fn write(path: &Path, text: &str, is_secret: bool) -> Result<(), CertificateErro
     }
     #[cfg(not(unix))]
     let _ = is_secret;
-    let written = options
-        .open(path)
-        .and_then(|mut file| file.write_all(text.as_bytes()));
+    let written = options.open(path).and_then(|mut file| {
+        file.write_all(text.as_bytes())?;
+        file.sync_all()
+    });
     written.map_err(unwritten(path))
 }

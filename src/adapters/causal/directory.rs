@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use super::error::StoreError;
 use super::layout;
-use crate::database::file::sync_folder;
+use crate::database::file::{create_folder, sync_folder};
 use crate::file_lock::{LockedFile, TryLock};
 use crate::integrity::evidence_path;
 
@@ -130,7 +130,7 @@ impl Folder {
             let file = path.display().to_string();
             move |source| StoreError::unchanged(file, task, source)
         };
-        fs::create_dir_all(&path).map_err(failed("created"))?;
+        create_folder(&path).map_err(failed("created"))?;
         let lock = File::options()
             .create(true)
             .truncate(false)
@@ -138,12 +138,6 @@ impl Folder {
             .open(path.join(LOCK))
             .map_err(failed("locked"))?;
         let lock = lock_directory(&path, lock, File::try_lock)?;
-        if let Some(parent) = path.parent() {
-            // The parent of a single-component path is the current directory.
-            let is_here = parent == Path::new("");
-            let parent = if is_here { Path::new(".") } else { parent };
-            sync_folder(parent).map_err(failed("synced"))?;
-        }
         Ok(Self {
             path,
             open: BTreeMap::new(),

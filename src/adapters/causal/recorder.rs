@@ -2,11 +2,12 @@
 //!
 //! Guarantee: after the process dies and restarts, the trace conforms to the reference. It contains every operation
 //! that had an effect, with the bytes that survived. The other members are idle in it, because transfers are recorded
-//! as bytes. Assumption: written data survives the death of the process. A machine crash may leave a trace that does
-//! not match the directory, and such a trace is rejected.
+//! as bytes. A power loss may leave a trace that lacks steps, which a replica sets aside.
 //!
 //! Beside the trace, `<trace>.intent` records the operation that began last, and the lengths of the node's files at
-//! that time. The step is appended when the operation is done, before its result is revealed.
+//! that time. The step is appended when the operation is done, before its result is revealed. A last line has the
+//! *limit*: the furthest position that a replica's files can reach before the next operation begins. Files beyond it
+//! show that steps were lost together with their intents.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -21,7 +22,11 @@ use serde_json::{Value, json};
 
 use super::directory::remove_link;
 use super::error::StoreError;
-use crate::lines::after_last_line;
+use crate::integrity::Event;
+use crate::trace_file::{self, Contents, after_last_line, has_header};
+
+/// The start of the last line of an intent file. Earlier releases neither write nor read that line.
+const LIMIT: &str = "limit ";
 
 /// A position in a directory's files. Within one generation, later writes come after it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize)]
@@ -62,6 +67,8 @@ pub struct Recorder {
     intent: File,
     /// Length of the trace.
     len: u64,
+    /// The offset of the limit in the intent file.
+    limit_at: u64,
     /// The operation in progress.
     running: Option<Intent>,
 }
@@ -103,6 +110,21 @@ struct Step<'a> {
 }
 
 impl Recorder {
+    /// Sets a replica's trace aside if it has lost steps. `now` is the end of the replica's files, if they are intact.
+    pub(super) fn set_aside_if_cut(
+        path: &Path,
+        settings: &Settings,
+        now: Option<Mark>,
+        report: &mut dyn FnMut(Event<'_>),
+    ) -> Result<(), StoreError> {
+        let failed =
+            |source| StoreError::unchanged(path.display().to_string(), "continued", source);
+        if is_cut(path, settings, now).map_err(failed)? {
+            trace_file::set_aside(path, report).map_err(failed)?;
+        }
+        Ok(())
+    }
+
     /// Opens or creates a node's trace. A torn last line is removed.
     ///
     /// # Errors
@@ -115,6 +137,7 @@ impl Recorder {
             trace: open(path).map_err(failed)?,
             intent: open_intent(&beside(path)).map_err(failed)?,
             len: 0,
+            limit_at: 0,
             running: None,
         };
         let last = recorder.resume(&header(settings))?;
@@ -140,6 +163,16 @@ impl Recorder {
     /// If the write fails. The operation must then not run.
     pub fn begin(&mut self, op: &str, args: Value, mark: Mark) -> Result<(), StoreError> {
         self.announce(op, args, mark, 0)
+    }
+
+    /// Records that the replica's files are about to reach this generation and length of the journal.
+    pub(super) fn raise_limit(&mut self, generation: u64, journal: u64) -> Result<(), StoreError> {
+        let written = self.intent.seek(SeekFrom::Start(self.limit_at));
+        let written = written.and_then(|_| {
+            self.intent
+                .write_all(limit_line(generation, journal).as_bytes())
+        });
+        written.map_err(|source| self.unwritten(&self.intent_path(), source))
     }
 
     /// Records the result of the running operation. Call it before revealing the result.
@@ -245,11 +278,11 @@ impl Past {
         matches!(last, Some("crash" | "shutdown" | "lose_data" | "restore"))
     }
 
-    /// Returns whether the trace is consistent with a replica's files that end at `mark`. It is not if the trace is
-    /// empty, or if the files lack a write that it records.
+    /// Returns whether the trace is consistent with a replica's files that end at `mark`. It is not if no intent
+    /// shows that, or if the files lack a write that it records.
     pub(super) fn leads_to(&self, mark: Mark) -> bool {
         let Some(intent) = &self.intent else {
-            return self.last.is_some();
+            return false;
         };
         let is_write = !["start", "recover", "shutdown"].contains(&intent.op.as_str());
         let end = intent.mark.journal + u64::from(is_write && !self.is_open);
@@ -278,24 +311,27 @@ impl Recorder {
         let failed =
             |source| StoreError::unchanged(self.path.display().to_string(), "read", source);
         let len = self.trace.metadata().map_err(failed)?.len();
-        let mut start = vec![0; header.len()];
-        self.len = after_last_line(&mut self.trace, len).map_err(failed)?;
-        if self.len == 0 {
-            self.cut(len)?;
-            self.write(header.as_bytes())?;
-            return Ok(None);
-        }
-        self.trace.rewind().map_err(failed)?;
-        let read = self.trace.read_exact(&mut start);
-        if read.is_err() || start != header.as_bytes() {
+        if !has_header(&mut self.trace, header).map_err(failed)? {
             let file = self.path.display().to_string();
             let found = String::from("another file or group");
-            let expected = format!("a trace that begins with {}", header.trim_end());
+            let expected = format!(
+                "a trace that begins with {}; move the file away, or change --trace",
+                header.trim_end()
+            );
             return Err(StoreError::OtherNode {
                 file,
                 found,
                 expected,
             });
+        }
+        self.len = after_last_line(&mut self.trace, len).map_err(failed)?;
+        if self.len == 0 {
+            // An intent belongs to a trace that was lost or moved away.
+            let cleared = self.intent.set_len(0);
+            cleared.map_err(|source| self.unwritten(&self.intent_path(), source))?;
+            self.cut(len)?;
+            self.write(header.as_bytes())?;
+            return Ok(None);
         }
         let last = after_last_line(&mut self.trace, self.len - 1).map_err(failed)?;
         let mut line = Vec::new();
@@ -390,7 +426,9 @@ impl Recorder {
         let body = serde_json::to_vec(&intent)
             .expect("integers, strings and JSON values always serialize");
         let head = format!("{:08x} {}\n", crc32fast::hash(&body), body.len());
-        let line = [head.as_bytes(), &body, b"\n"].concat();
+        let limit = limit_line(mark.generation, mark.journal);
+        let line = [head.as_bytes(), &body, b"\n", limit.as_bytes()].concat();
+        self.limit_at = (line.len() - limit.len()) as u64;
         let written = self.intent.rewind();
         let written = written.and_then(|()| self.intent.write_all(&line));
         written.map_err(|source| self.unwritten(&self.intent_path(), source))?;
@@ -448,7 +486,7 @@ impl Recorder {
             file: self.path.display().to_string(),
             offset,
             found: found.to_owned(),
-            expected: expected.to_owned(),
+            expected: format!("{expected}; move the trace away, and start once without --trace"),
         }
     }
 }
@@ -462,6 +500,46 @@ fn header(settings: &Settings) -> String {
     let config = json!({"profile": "framed", "nodes": group.names(), "clocks": clocks});
     let header = json!({"trace": "concord/1", "system": "causal", "config": config});
     format!("{header}\n")
+}
+
+/// Returns the line for a limit. Such lines have one length, and sort like their positions.
+fn limit_line(generation: u64, journal: u64) -> String {
+    format!("{LIMIT}{generation:020} {journal:020}\n")
+}
+
+/// Returns whether a trace and its intent file are in a state that no kill leaves with files that end at `now`.
+fn is_cut(path: &Path, settings: &Settings, now: Option<Mark>) -> io::Result<bool> {
+    let mut last_update = 0;
+    let contents = trace_file::scan(path, &header(settings), &mut |at, line| {
+        if line.starts_with(br#"{"op":"update""#) {
+            last_update = at;
+        }
+    })?;
+    let Contents::Lines { len } = contents else {
+        return Ok(matches!(contents, Contents::Zeros));
+    };
+    let mut file = Vec::new();
+    open_intent(&beside(path))?.read_to_end(&mut file)?;
+    let Some(intent) = read_intent(&file) else {
+        return Ok(false);
+    };
+    // An update need not be synced, and only its own intent shows whether the files have it.
+    if intent.at > len || intent.at < last_update {
+        return Ok(true);
+    }
+    let Some(now) = now else {
+        return Ok(false);
+    };
+    // Only a start writes a checkpoint before its step is recorded.
+    let lacks_last_step =
+        intent.at == len && intent.op != "start" && intent.mark.generation < now.generation;
+    let limit = file
+        .split_inclusive(|byte| *byte == b'\n')
+        .nth(2)
+        .unwrap_or_default();
+    let is_beyond_limit = limit.starts_with(LIMIT.as_bytes())
+        && limit < limit_line(now.generation, now.journal).as_bytes();
+    Ok(lacks_last_step || is_beyond_limit)
 }
 
 fn beside(trace: &Path) -> PathBuf {

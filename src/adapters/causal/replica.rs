@@ -170,6 +170,11 @@ impl<D: Directory> DurableReplica<D> {
             checkpoint_bytes: found.checkpoint_bytes,
             late: BTreeSet::new(),
         };
+        if let Some(path) = trace.filter(|_| found.source != Source::Legacy) {
+            let is_intact = found.source == Source::Files && !found.has_loss;
+            let now = is_intact.then_some(opened.mark());
+            Recorder::set_aside_if_cut(path, opened.replica.settings(), now, report)?;
+        }
         match (found.source, trace) {
             (Source::Unused, Some(path)) => opened.recorder = Some(opened.begin_trace(path)?),
             (Source::Files, Some(path)) => {
@@ -372,6 +377,10 @@ impl<D: Directory> DurableReplica<D> {
         let label = checkpoint::encode_label(id, &header, settings);
         let entry = journal::seal(id, 0, 0, &label);
         let content = checkpoint::encode_store(label, store, settings);
+        if let Some(recorder) = &mut self.recorder {
+            let raised = recorder.raise_limit(generation, entry.len() as u64 - 1);
+            raised.inspect_err(|_| self.writer.stop())?;
+        }
         self.writer.create(&layout::journal(generation), &entry)?;
         (self.writer).checkpoint(&content, &settings.group, store.clock())?;
         self.header = header;
@@ -394,6 +403,10 @@ impl<D: Directory> DurableReplica<D> {
         let name = layout::journal(self.header.generation);
         let offset = self.journal_bytes;
         let entry = journal::seal(id, offset, self.synced_bytes, body);
+        let generation = self.header.generation;
+        self.record(|recorder, _| {
+            recorder.raise_limit(generation, offset + entry.len() as u64 - 1)
+        })?;
         let write = |directory: &mut D| directory.replace_end(&name, offset, &entry);
         self.writer.run(&name, "written", offset, write)?;
         // The next entry replaces the end mark.

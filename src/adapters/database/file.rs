@@ -204,17 +204,36 @@ fn open_file<K: Kind>(path: &Path, name: String, kind: &K) -> Result<Opened<K::O
 }
 
 /// Makes the name of an existing file durable, in case the process that created or rebuilt the file failed to.
-fn sync_name(path: &Path) -> io::Result<()> {
-    use ErrorKind::{InvalidInput, PermissionDenied, Unsupported};
+pub(crate) fn sync_name(path: &Path) -> io::Result<()> {
+    use ErrorKind::{InvalidInput, PermissionDenied, ReadOnlyFilesystem, Unsupported};
 
     let synced = fs::canonicalize(path).and_then(|path| sync_folder(folder_of(&path)));
     match synced {
         // A store may have been copied to a directory that can never be synced.
-        Err(error) if matches!(error.kind(), PermissionDenied | InvalidInput | Unsupported) => {
+        Err(error)
+            if matches!(
+                error.kind(),
+                PermissionDenied | InvalidInput | Unsupported | ReadOnlyFilesystem
+            ) =>
+        {
             Ok(())
         }
         synced => synced,
     }
+}
+
+/// Creates a directory and its missing parents, and makes their names durable.
+pub(crate) fn create_folder(path: &Path) -> io::Result<()> {
+    // The parent of a single name is empty, and stands for the current directory.
+    let folder = Path::new(".").join(path);
+    if !folder.is_dir() {
+        if let Some(parent) = path.parent() {
+            create_folder(parent)?;
+        }
+        fs::create_dir_all(&folder)?;
+    }
+    // The deepest existing directory needs this too: an earlier process may have died right after creating it.
+    sync_name(&folder)
 }
 
 /// Creates the database under a temporary name and renames it, unless another process created the file first.

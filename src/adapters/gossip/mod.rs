@@ -274,7 +274,7 @@ impl Service for Shared {
         sockets.admit(socket)
     }
 
-    fn serve(&self, socket: TcpStream, _: SocketAddr) {
+    fn serve(&self, socket: TcpStream, _: SocketAddr, _: &Permit) {
         // A subscriber whose connection fails subscribes again.
         let _ = self.subscribers.serve(socket);
     }

@@ -68,6 +68,8 @@ pub enum Event<'a> {
     Rebuilt { evidence: &'a Path },
     /// The node has fetched what its peers have of the lost records, or has accepted their loss.
     Repaired,
+    /// The node's trace lacks steps, so the node moved it to `evidence` and began a new one.
+    TraceReplaced { evidence: &'a Path },
 }
 
 impl fmt::Display for Event<'_> {
@@ -86,6 +88,11 @@ impl fmt::Display for Event<'_> {
                 evidence.display()
             ),
             Self::Repaired => f.write_str("the store is repaired"),
+            Self::TraceReplaced { evidence } => write!(
+                f,
+                "the trace lacks steps, as after a power loss or a run without it; moved it to {}, and began a new one",
+                evidence.display()
+            ),
         }
     }
 }

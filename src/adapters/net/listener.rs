@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use super::sockets::{Permit, Sockets};
+use super::sockets::{EVICTION_PAUSE, Permit, Sockets};
 use crate::threads::{Stop, locked, spawn};
 
 /// The transport-specific part of a [`Listener`].
@@ -19,8 +19,8 @@ pub(crate) trait Service: Send + Sync {
         sockets.admit(socket)
     }
 
-    /// Serves one connection until it ends.
-    fn serve(&self, socket: TcpStream, from: SocketAddr);
+    /// Serves one connection until it ends. A new connection may replace it until [`Permit::establish`] is called.
+    fn serve(&self, socket: TcpStream, from: SocketAddr, permit: &Permit);
 
     /// Called when an accepted connection is closed unserved, except during shutdown.
     fn rejected(&self, from: SocketAddr, error: io::Error);
@@ -37,7 +37,7 @@ pub(crate) struct Listener {
 }
 
 impl Listener {
-    /// Starts accepting. Connections beyond `max_connections` are closed immediately.
+    /// Starts accepting. Beyond `max_connections`, a connection replaces one that is not established, or is closed.
     pub(crate) fn start(
         listener: TcpListener,
         max_connections: usize,
@@ -82,10 +82,13 @@ fn accept(listener: &TcpListener, sockets: &Arc<Sockets>, service: &Arc<dyn Serv
         let Ok((socket, from)) = accepted.inspect_err(|error| service.accept_failed(error)) else {
             continue;
         };
+        while sockets.evict().is_continue() {
+            thread::sleep(EVICTION_PAUSE);
+        }
         let spawned = service.admit(sockets, &socket).and_then(|permit| {
             let service = Arc::clone(service);
             spawn("connection", move || {
-                service.serve(socket, from);
+                service.serve(socket, from, &permit);
                 // Drop the permit last, so that `join` returns only after the service is released.
                 drop(service);
                 drop(permit);

@@ -1,8 +1,8 @@
 //! Tracks open sockets for connection limits and shutdown, and detects dead peers.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::net::{Shutdown, TcpStream};
+use std::ops::ControlFlow;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -17,6 +17,9 @@ const KEEP_ALIVE: (Duration, Duration) = (Duration::from_secs(30), Duration::fro
 #[cfg(any(target_os = "android", target_os = "linux"))]
 const UNACKNOWLEDGED: Duration = Duration::from_secs(60);
 
+/// The pause between calls of [`Sockets::evict`].
+pub(crate) const EVICTION_PAUSE: Duration = Duration::from_millis(1);
+
 /// A bounded set of open connections.
 #[derive(Debug)]
 pub(crate) struct Sockets {
@@ -28,10 +31,19 @@ pub(crate) struct Sockets {
 
 #[derive(Debug, Default)]
 struct Open {
-    sockets: BTreeMap<u64, TcpStream>,
+    /// The connections, oldest first.
+    sockets: Vec<Registered>,
     next: u64,
     /// Whether new connections are refused.
     closed: bool,
+}
+
+#[derive(Debug)]
+struct Registered {
+    number: u64,
+    socket: TcpStream,
+    /// Whether the other side has shown that it is a peer.
+    is_established: bool,
 }
 
 /// A guard that keeps a connection registered in [`Sockets`] until it is dropped.
@@ -52,7 +64,11 @@ impl Sockets {
 
     /// Registers a connection. Fails if the set is full or closed.
     pub(crate) fn admit(self: &Arc<Self>, socket: &TcpStream) -> io::Result<Permit> {
-        let socket = socket.try_clone()?;
+        self.admit_copy(socket.try_clone()?)
+    }
+
+    /// Registers a connection like [`Self::admit`], given a copy of its descriptor.
+    pub(crate) fn admit_copy(self: &Arc<Self>, socket: TcpStream) -> io::Result<Permit> {
         let mut open = locked(&self.open);
         if open.closed || open.sockets.len() >= self.limit {
             let why = if open.closed {
@@ -64,18 +80,36 @@ impl Sockets {
         }
         let number = open.next;
         open.next += 1;
-        open.sockets.insert(number, socket);
+        open.sockets.push(Registered {
+            number,
+            socket,
+            is_established: false,
+        });
         Ok(Permit {
             sockets: Arc::clone(self),
             number,
         })
     }
 
+    /// If the set is full, shuts down the oldest connection that is not established, so that idle sockets cannot lock
+    /// out a peer. Breaks once there is room, or no such connection. Until then, pause and call it again: the
+    /// descriptors are free only when the connection's thread has noticed.
+    pub(crate) fn evict(&self) -> ControlFlow<()> {
+        let open = locked(&self.open);
+        if open.sockets.len() >= self.limit
+            && let Some(oldest) = open.sockets.iter().find(|entry| !entry.is_established)
+        {
+            let _ = oldest.socket.shutdown(Shutdown::Both);
+            return ControlFlow::Continue(());
+        }
+        ControlFlow::Break(())
+    }
+
     /// Shuts down every connection, which wakes blocked reads and writes, and refuses new ones.
     pub(crate) fn close(&self) {
         let mut open = locked(&self.open);
         open.closed = true;
-        for socket in open.sockets.values() {
+        for Registered { socket, .. } in &open.sockets {
             // Fails harmlessly if the peer has already closed the connection.
             let _ = socket.shutdown(Shutdown::Both);
         }
@@ -90,9 +124,20 @@ impl Sockets {
     }
 }
 
+impl Permit {
+    /// Notes that the other side is a peer, which protects the connection from [`Sockets::evict`].
+    pub(crate) fn establish(&self) {
+        for entry in &mut locked(&self.sockets.open).sockets {
+            entry.is_established |= entry.number == self.number;
+        }
+    }
+}
+
 impl Drop for Permit {
     fn drop(&mut self) {
-        locked(&self.sockets.open).sockets.remove(&self.number);
+        locked(&self.sockets.open)
+            .sockets
+            .retain(|entry| entry.number != self.number);
         self.sockets.left.notify_all();
     }
 }

@@ -1,7 +1,7 @@
 //! Mutual TLS between nodes.
 //!
-//! A peer without a certificate signed by the configured root exchanges no data with the node. A failing connection
-//! affects no other, whatever bytes it sends. This relies on rustls with ring, and assumes that the root signs only for
+//! A peer without a certificate signed by a configured root exchanges no data with the node. A failing connection
+//! affects no other, whatever bytes it sends. This relies on rustls with ring, and assumes that the roots sign only for
 //! members of the group.
 
 use std::io::{self, Read, Write};
@@ -82,8 +82,8 @@ pub enum IdentityError {
         expected: &'static str,
         source: rustls::pki_types::pem::Error,
     },
-    /// The root file does not hold exactly one certificate.
-    #[error("{file}: {found} certificates, expected the one root; nothing was changed")]
+    /// The root file holds no certificate.
+    #[error("{file}: {found} certificates, expected at least one root in PEM; nothing was changed")]
     Roots {
         file: PathBuf,
         /// The number of certificates in the file.
@@ -148,7 +148,7 @@ pub enum ConnectionError {
     Cluster(crate::cluster::ClusterError),
 }
 
-/// A node's TLS identity: its certificate and key, and the root that it trusts.
+/// A node's TLS identity: its certificate and key, and the roots that it trusts.
 #[derive(Clone, Debug)]
 pub struct Identity {
     server: Arc<ServerConfig>,
@@ -180,19 +180,19 @@ pub(crate) fn names_of_peer<S: SideData>(connection: &ConnectionCommon<S>) -> Ve
 }
 
 impl Identity {
-    /// Loads an identity from PEM files: the root, this node's certificate with any intermediates, and its key.
+    /// Loads an identity from PEM files: the roots, this node's certificate with any intermediates, and its key.
     ///
     /// # Errors
     /// If a file cannot be used. The error names the first such file.
     pub fn load(root: &Path, certificate: &Path, key: &Path) -> Result<Self, IdentityError> {
         let roots = certificates(root, "the root's certificate")?;
-        let [trusted] = <[CertificateDer<'_>; 1]>::try_from(roots).map_err(|roots| {
-            let (file, found) = (root.to_owned(), roots.len());
-            IdentityError::Roots { file, found }
-        })?;
+        if roots.is_empty() {
+            let file = root.to_owned();
+            return Err(IdentityError::Roots { file, found: 0 });
+        }
         let chain = certificates(certificate, "the node's certificate")?;
         let private = PrivateKeyDer::from_pem_file(key).map_err(pem(key, "the node's key"))?;
-        Self::new(trusted, chain, private).map_err(|(part, why)| {
+        Self::new(roots, chain, private).map_err(|(part, why)| {
             let file = match part {
                 Part::Root => root,
                 Part::Certificate => certificate,
@@ -203,7 +203,7 @@ impl Identity {
     }
 
     fn new(
-        root: CertificateDer<'static>,
+        trusted: Vec<CertificateDer<'static>>,
         chain: Vec<CertificateDer<'static>>,
         key: PrivateKeyDer<'static>,
     ) -> Result<Self, (Part, String)> {
@@ -211,7 +211,9 @@ impl Identity {
         let of_chain = |error: rustls::Error| (Part::Certificate, error.to_string());
         let names = chain.first().map(named).unwrap_or_default();
         let mut roots = RootCertStore::empty();
-        roots.add(root).map_err(|error| of_root(&error))?;
+        for root in trusted {
+            roots.add(root).map_err(|error| of_root(&error))?;
+        }
         let roots = Arc::new(roots);
         let provider = Arc::new(ring::default_provider());
         let verifier =
@@ -271,7 +273,7 @@ impl Identity {
         Ok((shake_hands(connection, socket, timeouts)?, permit))
     }
 
-    /// Runs the server handshake on an accepted socket. The peer must present a certificate signed by the root in time.
+    /// Runs the server handshake on an accepted socket. The peer must present a certificate signed by a root in time.
     pub(crate) fn accept(
         &self,
         socket: TcpStream,
@@ -304,8 +306,27 @@ fn certificates(
     file: &Path,
     expected: &'static str,
 ) -> Result<Vec<CertificateDer<'static>>, IdentityError> {
-    let found = CertificateDer::pem_file_iter(file).map_err(pem(file, expected))?;
+    let bytes = std::fs::read(file).map_err(rustls::pki_types::pem::Error::Io);
+    let text = normalize_pem(&bytes.map_err(pem(file, expected))?);
+    let found = CertificateDer::pem_slice_iter(&text);
     found.collect::<Result<_, _>>().map_err(pem(file, expected))
+}
+
+/// Moves the boundaries of PEM sections to the start of a line. rustls silently skips a certificate that is indented or
+/// in UTF-16, or that follows a byte order mark or a file without a last line end.
+fn normalize_pem(bytes: &[u8]) -> Vec<u8> {
+    let mut text = Vec::new();
+    for &byte in bytes {
+        let is_indentation =
+            matches!(byte, b' ' | b'\t') && matches!(text.last(), None | Some(b'\n' | b'\r'));
+        if byte != 0 && byte.is_ascii() && !is_indentation {
+            text.push(byte);
+        }
+        if text.ends_with(b"-----END CERTIFICATE-----") {
+            text.push(b'\n');
+        }
+    }
+    text
 }
 
 pub(crate) fn failed(task: &'static str) -> impl FnOnce(io::Error) -> ConnectionError {
@@ -355,7 +376,7 @@ fn explained(error: io::Error) -> io::Error {
     match inner {
         Some(InvalidCertificate(BadSignature | UnknownIssuer)) => io::Error::new(
             error.kind(),
-            "the certificate of the peer was not signed by the configured root",
+            "the certificate of the peer was not signed by a configured root",
         ),
         _ => error,
     }

@@ -81,8 +81,10 @@ impl Shared {
         &self,
         socket: TcpStream,
         from: SocketAddr,
+        permit: &Permit,
     ) -> Result<(), ConnectionError> {
         let (link, hello) = self.welcome(socket, from)?;
+        permit.establish();
         match hello.split_once(' ') {
             Some(("listen", topic)) => self.speak(link, topic),
             None if hello == "ask" => self.answer(link),

@@ -58,7 +58,7 @@ pub struct Limits {
     pub timeouts: Timeouts,
     /// The interval between heartbeats on a subscription.
     pub heartbeat: Duration,
-    /// The maximum number of incoming connections. Further ones are closed.
+    /// The maximum number of incoming connections. A further one replaces one in its handshake, or is closed.
     pub connections: usize,
     /// The pause after the first failed attempt to reach a peer. It doubles after each further failure.
     pub pause: Duration,
@@ -355,8 +355,8 @@ impl Service for Shared {
         admit(sockets, socket)
     }
 
-    fn serve(&self, socket: TcpStream, from: SocketAddr) {
-        if let (Err(error), false) = (&self.dispatch(socket, from), self.stop.is_set())
+    fn serve(&self, socket: TcpStream, from: SocketAddr, permit: &Permit) {
+        if let (Err(error), false) = (&self.dispatch(socket, from, permit), self.stop.is_set())
             && !matches!(error, ConnectionError::Cluster(_))
         {
             (self.tell)(Event::Incoming { from, error });

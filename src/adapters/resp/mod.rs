@@ -38,7 +38,7 @@ const ROUND_BYTES: usize = 4 << 20;
 pub const MAX_BUFFERED_BYTES: usize = 24 << 20;
 
 /// The number of connections above the maximum that stay open until they have read their refusal.
-const MAX_REFUSED: usize = 32;
+pub const MAX_REFUSED: usize = 8;
 
 /// Performs a request, given its connection's session and its arguments, and writes exactly one reply.
 pub type Perform<'a, S> = dyn FnMut(&mut S, &[&[u8]], &mut Replies) + 'a;

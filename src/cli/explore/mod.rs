@@ -66,6 +66,9 @@ pub struct Explore {
 /// The maximum size of a request body. A long walk takes a few kilobytes.
 const MAX_REQUEST_BYTES: u64 = 4 << 20;
 
+/// The maximum number of open connections. A browser opens about six.
+const MAX_CONNECTIONS: usize = 128;
+
 /// The state of the server.
 struct Explorer<'a> {
     program: &'a str,
@@ -129,7 +132,7 @@ impl Explore {
         // The timeout applies to each variant, so the runs share none.
         open(&mut models, None, self.timeout.is_none(), self.seed);
         let context = || format!("cannot listen at {}", self.addr);
-        let server = Server::bind(&self.addr).with_context(context)?;
+        let server = Server::bind(&self.addr, MAX_CONNECTIONS).with_context(context)?;
         let address = server.address();
         console.print(format_args!("{BOLD}http://{address}/{BOLD:#}\n"))?;
         let explorer = Explorer {

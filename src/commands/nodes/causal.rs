@@ -10,6 +10,7 @@ use clap::{Args, Subcommand};
 use concord_cli::{Console, exit};
 use serde_json::{Map, Value, json};
 
+use super::descriptors::Demand;
 use super::health::{Health, StoreOptions};
 use super::metrics::{Metric, Metrics};
 use super::serving::{self, Failure, Handler, response};
@@ -75,7 +76,7 @@ pub(crate) struct NodeArguments {
     #[arg(long, value_name = "DIRECTORY")]
     dir: PathBuf,
 
-    /// Root certificate that signed every member's certificate (PEM).
+    /// Root certificates, one of which signed each member's certificate (PEM).
     #[arg(long, value_name = "FILE")]
     ca: PathBuf,
 
@@ -134,19 +135,33 @@ pub(super) fn parse_peer(text: &str) -> Result<(String, Peer), String> {
 
 impl NodeArguments {
     fn run(self, console: &mut Console<'_>) -> Result<u8> {
+        let demand = Demand {
+            links: self.peers.len(),
+            clients: 0,
+        };
+        let shares = demand.fit(console.owns_process);
         let listen = self.listen.clone();
         let store = self.dir.clone();
         let metrics = self.metrics.clone();
-        let start = move |listener, health: &_| self.start(listener, health);
-        serving::serve(&listen, &store, &metrics, None, console, start)
+        let start = move |listener, health: &_| self.start(listener, shares.links, health);
+        serving::serve(
+            &listen,
+            &store,
+            &metrics,
+            shares.scrapes,
+            None,
+            console,
+            start,
+        )
     }
 
     fn start(
         &self,
         listener: TcpListener,
+        max_links: usize,
         health: &Arc<Health>,
     ) -> Result<Running<impl Handler + use<>>> {
-        let config = self.config(listener)?;
+        let config = self.config(listener, max_links)?;
         let words = Words::new(Profile::Framed, config.settings.group.clone());
         let health = Arc::clone(health);
         let mut options = Options::default();
@@ -163,7 +178,7 @@ impl NodeArguments {
         })
     }
 
-    fn config(&self, listener: TcpListener) -> Result<Config> {
+    fn config(&self, listener: TcpListener, max_links: usize) -> Result<Config> {
         let mut peers = BTreeMap::new();
         for (peer, how) in &self.peers {
             if peers
@@ -192,7 +207,10 @@ impl NodeArguments {
             peers,
             identity: Identity::load(&self.ca, &self.cert, &self.key)?,
             trace: self.trace.clone(),
-            limits: Limits::default(),
+            limits: Limits {
+                connections: max_links,
+                ..Limits::default()
+            },
         })
     }
 }

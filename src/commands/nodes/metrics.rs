@@ -118,14 +118,15 @@ impl Metrics {
     /// address to `ready`.
     pub(super) fn serve(
         &self,
+        max_connections: usize,
         ready: &mut Value,
         gather: impl Fn() -> Vec<Metric> + Send + Sync + 'static,
     ) -> Result<()> {
         let Some(address) = &self.address else {
             return Ok(());
         };
-        let server =
-            Server::bind(address).with_context(|| format!("{address}: cannot serve metrics"))?;
+        let server = Server::bind(address, max_connections)
+            .with_context(|| format!("{address}: cannot serve metrics"))?;
         ready["metrics"] = server.address().to_string().into();
         thread::spawn(move || server.serve(&|method, path, _| route(method, path, &gather)));
         Ok(())

@@ -9,6 +9,7 @@ macro_rules! diagnose {
 
 mod causal;
 mod counter;
+mod descriptors;
 mod health;
 mod metrics;
 mod pullsync;
@@ -51,7 +52,7 @@ impl Command {
 /// Optional TLS certificates of a node.
 #[derive(Args, Clone)]
 struct Certificates {
-    /// Root certificate that signed every node's certificate (PEM).
+    /// Root certificates, one of which signed each node's certificate (PEM).
     #[arg(long, value_name = "FILE", requires_all = ["cert", "key"])]
     ca: Option<PathBuf>,
 

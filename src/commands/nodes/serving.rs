@@ -124,6 +124,7 @@ pub(super) fn serve<H: Handler>(
     listen: &str,
     store: &Path,
     metrics: &Metrics,
+    max_scrapes: usize,
     clients: Option<Clients<H>>,
     console: &mut Console<'_>,
     start: impl Fn(TcpListener, &Arc<Health>) -> Result<Running<H>> + Send + 'static,
@@ -135,7 +136,7 @@ pub(super) fn serve<H: Handler>(
     let start = move || start(listener.try_clone()?, &reporting);
     let (node, mut ready) = Supervisor::start(health, start)?;
     let gathering = Arc::clone(&node);
-    let served = metrics.serve(&mut ready, move || gathering.metrics());
+    let served = metrics.serve(max_scrapes, &mut ready, move || gathering.metrics());
     let served = served.and_then(|()| {
         if console.owns_process {
             stop_on_signal(Arc::clone(&node))?;

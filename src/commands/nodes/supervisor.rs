@@ -133,9 +133,9 @@ impl<H: Send + 'static> Supervisor<H> {
     }
 
     pub(super) fn metrics(&self) -> Vec<Metric> {
-        let mut metrics = lock(&self.gather)
-            .as_ref()
-            .map_or_else(Vec::new, |gather| gather());
+        // The lock also lets only one scrape at a time open the store's directory, which takes a descriptor.
+        let gather = lock(&self.gather);
+        let mut metrics = gather.as_ref().map_or_else(Vec::new, |gather| gather());
         metrics.extend(self.health.metrics());
         metrics
     }

@@ -322,6 +322,9 @@ fn acknowledged_increments_are_counted_exactly_once() {
     );
     cluster.nodes.into_iter().for_each(Node::close);
     for name in NAMES {
+        // A node that invented counts would take its trace for cut.
+        let set_aside = format!("{}.damaged.1", trace(name));
+        assert!(!cluster.folder.path().join(set_aside).exists(), "{name}");
         let trace = File::open(cluster.folder.path().join(trace(name))).unwrap();
         let judged = replay(BufReader::new(trace)).unwrap();
         assert_eq!(judged.outcome, Outcome::Conforms, "{name}");

@@ -665,20 +665,15 @@ fn node_with_a_silent_peer_is_incomplete_but_not_loading() {
     assert_eq!(client.words("INCR a"), 1);
 }
 
+#[cfg(target_os = "linux")]
 #[test]
 fn every_listener_survives_a_lack_of_descriptors() {
     let folder = TempDir::new().unwrap();
-    let unlimited = command("a", folder.path(), "127.0.0.1:0");
-    let mut limited = Command::new("sh");
-    limited.current_dir(folder.path());
-    limited.args(["-c", "ulimit -n 64; exec \"$0\" \"$@\""]);
-    limited
-        .arg(unlimited.get_program())
-        .args(unlimited.get_args());
-    limited.args(["--metrics", "127.0.0.1:0"]);
-    let mut node = Node::start("a", limited, folder.path().join("errors"));
-    let ready = node.ready();
-    let served = Served { node, ready };
+    let served = Served::start(&folder, &["--metrics", "127.0.0.1:0"]);
+    // The node fits its listeners to the limit at its start, so only a later change makes it run out.
+    let mut prlimit = Command::new("prlimit");
+    prlimit.args(["--nofile=64", "--pid", &served.node.id().to_string()]);
+    assert!(prlimit.status().unwrap().success());
     let address = |name: &str| served.ready[name].as_str().unwrap();
 
     let mut sockets = Vec::new();

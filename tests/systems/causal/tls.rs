@@ -582,19 +582,44 @@ fn generated_certificates_pass_strict_verification() {
 }
 
 #[test]
-fn a_root_of_two_certificates_is_refused() {
+fn every_root_of_a_bundle_is_trusted() {
     let folder = tempfile::tempdir().expect("a directory");
     write_certificates(folder.path(), &["a".to_owned()]).expect("certificates");
+    let [root, certificate, key] =
+        ["root.pem", "a.pem", "a.key"].map(|name| folder.path().join(name));
+    let own = std::fs::read_to_string(&root).expect("it is there");
     let other = Authority::new().expect("a root").certificate();
-    let root = folder.path().join("root.pem");
-    let mut file = File::options()
-        .append(true)
-        .open(&root)
-        .expect("it is there");
-    file.write_all(other.as_bytes()).expect("it is written");
-    let (certificate, key) = (folder.path().join("a.pem"), folder.path().join("a.key"));
-    let refused = Identity::load(&root, &certificate, &key).expect_err("two roots");
-    assert!(refused.to_string().contains("2 certificates"), "{refused}");
+    let trusts_itself = |bundle: &[u8]| {
+        std::fs::write(&root, bundle).expect("it is written");
+        let identity = Identity::load(&root, &certificate, &key).expect("an identity");
+        let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+        let address = listener.local_addr().expect("it is bound").to_string();
+        let timeouts = Timeouts {
+            handshake: Duration::from_secs(60),
+            ..Timeouts::default()
+        };
+        std::thread::scope(|scope| {
+            let dialer = scope.spawn(|| identity.dial(&address, "a", timeouts, |_| Ok(())));
+            let (socket, _) = listener.accept().expect("it dials");
+            let welcomed = identity.welcome(socket, timeouts);
+            dialer.join().expect("no panic").is_ok() && welcomed.is_ok()
+        })
+    };
+    for bundle in [
+        format!("{own}{other}{own}"),
+        format!("{}{}", other.trim_end(), own.trim_end()),
+        format!("# Zürich\n{other}\nsubject=root\n{own}").replace('\n', "\r\n"),
+        format!("\u{feff}{other}\u{feff}{own}"),
+        format!("{other}{own}").replace('\n', " \n\t "),
+    ] {
+        assert!(trusts_itself(bundle.as_bytes()), "{bundle}");
+        let wide = Vec::from_iter(bundle.encode_utf16().flat_map(u16::to_le_bytes));
+        assert!(trusts_itself(&wide), "UTF-16: {bundle}");
+    }
+    let commented = format!("{other}# {}", own.replace('\n', "\n# "));
+    assert!(!trusts_itself(commented.as_bytes()));
+    let refused = Identity::load(&key, &certificate, &key).expect_err("no root");
+    assert!(refused.to_string().contains("0 certificates"), "{refused}");
     let refused = Identity::load(&certificate, &key, &key).expect_err("a key is no certificate");
     assert!(refused.to_string().contains("a.key"), "{refused}");
 }

@@ -75,7 +75,7 @@ pub struct Config {
 pub struct Limits {
     /// The timeouts of connections.
     pub timeouts: Timeouts,
-    /// The maximum number of concurrent incoming connections. Further ones are closed.
+    /// The maximum number of concurrent incoming connections. A further one replaces one in its handshake, or is closed.
     pub connections: usize,
     /// The initial retry delay for an unreachable peer, which doubles after each failure. The heartbeat interval is
     /// five times this value.

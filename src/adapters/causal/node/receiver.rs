@@ -15,6 +15,7 @@ use super::sender::LinkError;
 use super::{Event, Shared};
 use crate::ClusterName;
 use crate::net::listener::Service;
+use crate::net::sockets::Permit;
 use crate::threads::Stop;
 
 /// The reply status for a transfer that is stored durably.
@@ -28,9 +29,9 @@ impl Service for Shared {
         &self.stop
     }
 
-    fn serve(&self, socket: TcpStream, from: SocketAddr) {
+    fn serve(&self, socket: TcpStream, from: SocketAddr, permit: &Permit) {
         if let (Err(LinkError::Connection(error)), false) =
-            (&receive(self, socket, from), self.stop.is_set())
+            (&receive(self, socket, from, permit), self.stop.is_set())
         {
             (self.tell)(Event::Incoming { from, error });
         }
@@ -48,7 +49,12 @@ impl Service for Shared {
 }
 
 /// Serves one incoming connection: answers its requests in order, each once its effect is durable.
-fn receive(shared: &Shared, socket: TcpStream, from: SocketAddr) -> Result<(), LinkError> {
+fn receive(
+    shared: &Shared,
+    socket: TcpStream,
+    from: SocketAddr,
+    permit: &Permit,
+) -> Result<(), LinkError> {
     let incoming = shared.identity.welcome(socket, shared.limits.timeouts)?;
     let mut session = Session {
         shared,
@@ -61,6 +67,7 @@ fn receive(shared: &Shared, socket: TcpStream, from: SocketAddr) -> Result<(), L
     // A peer of an earlier release sends no cluster name.
     let mut theirs = Bytes::new();
     while let Some(said) = session.incoming.hear()? {
+        permit.establish();
         if let PeerRequest::Cluster(name) = &said {
             theirs.clone_from(name);
             session.incoming.introduce(cluster)?;

@@ -555,11 +555,17 @@ fn open(
     let has_all_data = had_store && lost.as_ref().is_none_or(Vec::is_empty);
     // The trace is opened after the store, which only one process can open.
     let trace = options.trace.map(|file| {
-        let begun = Recorder::open(&file, name, has_all_data).and_then(|trace| {
-            let entries = engine.entries().map_err(io::Error::other)?;
-            trace.start(engine.replica.config().generation, durability, &entries)?;
-            Ok(Arc::new(trace))
-        });
+        let begun = engine
+            .entries()
+            .map_err(io::Error::other)
+            .and_then(|entries| {
+                Recorder::set_aside_if_cut(&file, name, &entries, &mut |event| {
+                    tell(Event::Store(event))
+                })?;
+                let trace = Recorder::open(&file, name, has_all_data)?;
+                trace.start(engine.replica.config().generation, durability, &entries)?;
+                Ok(Arc::new(trace))
+            });
         begun.map_err(|source| NodeError::Trace { file, source })
     });
     let trace = trace.transpose()?;

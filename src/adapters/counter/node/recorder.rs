@@ -1,8 +1,8 @@
 //! Records a node's trace across crashes (spec section 11, profile `node`).
 //!
 //! Wherever the process dies, the next start repairs the trace so that its replay verdict is unaffected. A request is
-//! recorded before it begins, and its result before it is returned; a request without a result was interrupted. This
-//! assumes that data written before the process dies is not lost.
+//! recorded before it begins, and its result before it is returned; a request without a result was interrupted. A
+//! trace that has lost counts to a power loss is set aside instead.
 
 use std::fs::File;
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
@@ -14,8 +14,12 @@ use concord_systems::counter::transfer::Entries;
 use serde_json::{Value, json};
 
 use crate::counter::shared::Durability;
-use crate::lines::after_last_line;
+use crate::integrity::Event;
 use crate::threads::locked;
+use crate::trace_file::{self, Contents, after_last_line, has_header};
+
+/// The text before the amount of a count.
+const AMOUNT: &str = "\"by\":";
 
 /// Writes the trace of a node.
 #[derive(Debug)]
@@ -32,18 +36,45 @@ struct TraceFile {
 }
 
 impl Recorder {
+    /// Sets a node's trace aside if it has zeros, or lacks counts that are among the store's `entries`.
+    pub(super) fn set_aside_if_cut(
+        path: &Path,
+        node: &str,
+        entries: &Entries,
+        report: &mut dyn FnMut(Event<'_>),
+    ) -> io::Result<()> {
+        let mut start = Vec::new();
+        let mut traced = 0;
+        let contents = trace_file::scan(path, &header(node), &mut |_, line| {
+            if line.starts_with(br#"{"op":"start""#) && line.ends_with(b"\n") {
+                start = line.to_vec();
+                traced = 0;
+            }
+            traced += u128::from(amount(node, line).unwrap_or(0));
+        })?;
+        // Trace and store each hold a prefix of the last run's counts, so their sums show which prefix is longer.
+        if matches!(contents, Contents::Zeros) || stored_since(&start, entries) > Some(traced) {
+            trace_file::set_aside(path, report)?;
+        }
+        Ok(())
+    }
+
     /// Opens or creates a node's trace file. If the file has earlier steps and `has_store` is false, records the loss
     /// of the store, or of a part of it.
     pub(super) fn open(path: &Path, node: &str, has_store: bool) -> io::Result<Self> {
         let mut options = File::options();
         let options = options.read(true).write(true).create(true).truncate(false);
         let mut trace = options.open(path)?;
-        let config = json!({"nodes": [node], "profile": "node"});
-        let header = json!({"trace": "concord/1", "system": "counter", "config": config});
-        let header = format!("{header}\n");
+        let header = header(node);
         let len = trace.metadata()?.len();
         let end = after_last_line(&mut trace, len)?;
-        check_header(&mut trace, &header, end == 0)?;
+        if !has_header(&mut trace, &header)? {
+            let why = format!(
+                "expected a trace that begins with {}; move the file away, or change --trace",
+                header.trim_end()
+            );
+            return Err(io::Error::new(io::ErrorKind::InvalidData, why));
+        }
         if end == 0 {
             trace.set_len(0)?;
             trace.rewind()?;
@@ -73,7 +104,7 @@ impl Recorder {
         let mut begun = String::new();
         trace.seek(SeekFrom::Start(end))?;
         let is_text = trace.read_to_string(&mut begun).is_ok();
-        if let Some(request) = self.begun_request(&begun).filter(|_| is_text && end < len) {
+        if let Some(request) = begun_request(&self.node, &begun).filter(|_| is_text && end < len) {
             trace.set_len(end + request.len() as u64)?;
             trace.seek(SeekFrom::End(0))?;
             trace.write_all(b",\"fault\":\"crash\"},\"fails\":\"crashed\"}\n")?;
@@ -97,15 +128,6 @@ impl Recorder {
         Ok(())
     }
 
-    /// Returns an incomplete line up to the end of its arguments, if it is a request that may have run. A full disk can
-    /// cut a line anywhere, and a request runs only once its last argument, the node, is written.
-    fn begun_request<'a>(&self, line: &'a str) -> Option<&'a str> {
-        let last = format!("\"node\":{}", json!(self.node));
-        let request = &line[..line.rfind(&last)? + last.len()];
-        let step: Value = serde_json::from_str(&format!("{request}}}}}")).ok()?;
-        matches!(step["op"].as_str()?, "increment" | "decrement" | "commit").then_some(request)
-    }
-
     /// Records that the node has started, with the entries found in its store.
     pub(super) fn start(
         &self,
@@ -118,7 +140,9 @@ impl Recorder {
             "durable": durability == Durability::EachIncrement,
             "entries": to_json(entries),
         });
-        self.step("start", args)
+        self.step("start", args)?;
+        // If a power loss took a `lose_data` before this step, the replay would report lost counts.
+        locked(&self.writing).trace.sync_data()
     }
 
     /// Runs a request that has no return value. Records its arguments before it runs, and its success afterwards.
@@ -227,6 +251,15 @@ impl TraceFile {
     }
 }
 
+/// Returns an incomplete line up to the end of its arguments, if it is a request that may have run. A full disk can
+/// cut a line anywhere, and a request runs only once its last argument, the node, is written.
+fn begun_request<'a>(node: &str, line: &'a str) -> Option<&'a str> {
+    let last = format!("\"node\":{}", json!(node));
+    let request = &line[..line.rfind(&last)? + last.len()];
+    let step: Value = serde_json::from_str(&format!("{request}}}}}")).ok()?;
+    matches!(step["op"].as_str()?, "increment" | "decrement" | "commit").then_some(request)
+}
+
 /// Returns the start of a step's line, without the result and the line end.
 fn line(op: &str, args: &Value) -> String {
     format!("{{\"op\":\"{op}\",\"args\":{args}")
@@ -244,21 +277,43 @@ fn to_json(entries: &Entries) -> Value {
     entries.collect()
 }
 
-/// Checks that the file is a trace of this node. `is_new` means that its first line is incomplete.
-fn check_header(trace: &mut File, header: &str, is_new: bool) -> io::Result<()> {
-    let mut found = Vec::new();
-    trace.rewind()?;
-    (&*trace)
-        .take(header.len() as u64)
-        .read_to_end(&mut found)?;
-    match header.as_bytes().strip_prefix(&found[..]) {
-        Some([]) => Ok(()),
-        Some(_) if is_new => Ok(()),
-        _ => {
-            let why = format!("expected a trace that begins with {}", header.trim_end());
-            Err(io::Error::new(io::ErrorKind::InvalidData, why))
+fn header(node: &str) -> String {
+    let config = json!({"nodes": [node], "profile": "node"});
+    let header = json!({"trace": "concord/1", "system": "counter", "config": config});
+    format!("{header}\n")
+}
+
+/// Returns the amount of the count in a line of `node`'s trace, or `None` if the line has no count that may have run.
+fn amount(node: &str, line: &[u8]) -> Option<u64> {
+    let line = str::from_utf8(line).ok()?;
+    let is_count =
+        line.starts_with(r#"{"op":"increment""#) || line.starts_with(r#"{"op":"decrement""#);
+    if !is_count || !line.ends_with('\n') && begun_request(node, line).is_none() {
+        return None;
+    }
+    // Parsing every line as JSON would delay the start. No key contains this text, since its quotes would be escaped.
+    let Some(at) = line.rfind(AMOUNT) else {
+        return Some(1);
+    };
+    let rest = &line[at + AMOUNT.len()..];
+    let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
+    rest[..digits].parse().ok()
+}
+
+/// Returns how much the generation of the step `start` has counted since that step, according to the store's `entries`.
+fn stored_since(start: &[u8], entries: &Entries) -> Option<u128> {
+    let start: Value = serde_json::from_slice(start).ok()?;
+    let generation = start["args"]["generation"].as_str()?;
+    let own = entries.iter().filter(|(key, _)| key.ends_with(generation));
+    let mut sum: u128 = own.map(|(_, version)| u128::from(version.total)).sum();
+    // A resumed generation has counts of earlier runs.
+    for entry in start["args"]["entries"].as_array()? {
+        if entry["key"].as_str()?.ends_with(generation) {
+            let total = u64::from_str_radix(entry["value"].as_str()?, 16).ok()?;
+            sum = sum.saturating_sub(total.into());
         }
     }
+    Some(sum)
 }
 
 #[cfg(test)]
@@ -276,6 +331,7 @@ mod tests {
         let [first, second] = [1, 2].map(|byte| Generation([byte; 16]));
         let recorder = Recorder::open(&path, "a", false)?;
         recorder.start(first, Durability::OnDemand, &Entries::default())?;
+        let started_at = path.metadata()?.len() as usize;
         let mut counted_at = 0;
         let count = || path.metadata().map(|file| counted_at = file.len() as usize);
         recorder.request("increment", json!({"key": "é", "by": 1}), || Ok(()), count)??;
@@ -287,9 +343,23 @@ mod tests {
                 priority: 1,
                 total: 1,
             };
-            let stored = (len >= counted_at).then(|| (format!("/STATS/incr/é/a/{first}"), version));
+            let stored = Entries::from_iter([(format!("/STATS/incr/é/a/{first}"), version)]);
+            let mut is_set_aside = false;
+            Recorder::set_aside_if_cut(&path, "a", &stored, &mut |_| is_set_aside = true)?;
+            assert_eq!(
+                is_set_aside,
+                (started_at..counted_at).contains(&len),
+                "{len} bytes"
+            );
+            // Only a power loss keeps a count whose request is cut. After a kill, the store lacks it too.
+            let stored = if len >= counted_at {
+                stored
+            } else {
+                Entries::default()
+            };
+            std::fs::write(&path, &whole[..len])?;
             let recorder = Recorder::open(&path, "a", true)?;
-            recorder.start(second, Durability::OnDemand, &stored.into_iter().collect())?;
+            recorder.start(second, Durability::OnDemand, &stored)?;
             let replayed = replay(io::Cursor::new(std::fs::read(&path)?))?;
             assert_eq!(replayed.outcome, Outcome::Conforms, "{len} bytes");
         }

@@ -5,14 +5,15 @@ use std::sync::Arc;
 
 use concord_systems::pullsync::Protocol;
 use concord_systems::pullsync::wire::{Kind, Message, Reader, frame};
+use socket2::SockRef;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::{TcpListener, TcpStream, lookup_host};
 use tokio::select;
-use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::topology::Incarnation;
 use super::{Event, Shared, repair, streams};
+use crate::net::sockets::{EVICTION_PAUSE, Sockets};
 use crate::net::tls::Peer;
 use crate::pullsync::task::boxed;
 use crate::pullsync::transport::{
@@ -25,18 +26,25 @@ const MAX_REFUSALS: usize = 100;
 
 /// Accepts connections until the node stops, continuing after errors.
 pub(super) async fn accept(shared: Arc<Shared>, listener: TcpListener) {
-    let room = Arc::new(Semaphore::new(shared.limits.connections));
+    let sockets = Sockets::new(shared.limits.connections);
     while let Some(accepted) = shared.stop.run_until_cancelled(listener.accept()).await {
         match accepted {
             Ok((socket, from)) => {
-                let Ok(place) = Arc::clone(&room).try_acquire_owned() else {
+                while sockets.evict().is_continue() {
+                    sleep(EVICTION_PAUSE).await;
+                }
+                let copy = SockRef::from(&socket).try_clone();
+                let Ok(permit) = copy.and_then(|copy| sockets.admit_copy(copy.into())) else {
                     continue;
                 };
                 let welcoming = Arc::clone(&shared);
                 shared.connections.spawn(boxed(async move {
                     let shared = welcoming;
                     let served = match establish(&shared, socket, None).await {
-                        Ok(connection) => serve(&shared, connection, None).await,
+                        Ok(connection) => {
+                            permit.establish();
+                            serve(&shared, connection, None).await
+                        }
                         Err(error) => Err(error),
                     };
                     if let Err(error) = &served
@@ -44,7 +52,7 @@ pub(super) async fn accept(shared: Arc<Shared>, listener: TcpListener) {
                     {
                         (shared.tell)(Event::Incoming { from, error });
                     }
-                    drop(place);
+                    drop(permit);
                 }));
             }
             Err(error) => {

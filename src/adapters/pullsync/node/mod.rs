@@ -91,7 +91,7 @@ pub struct Options {
 pub struct Limits {
     /// The limits of each connection.
     pub bounds: Bounds,
-    /// The maximum number of concurrent incoming connections. Further ones are closed.
+    /// The maximum number of concurrent incoming connections. A further one replaces one in its handshake, or is closed.
     pub connections: usize,
     /// The timeout for reading or writing one message. The timeout of a read begins again if other chunks have arrived on
     /// its connection meanwhile.

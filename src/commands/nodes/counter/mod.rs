@@ -17,6 +17,7 @@ use concord_cli::internal::parse_size;
 use serde_json::json;
 
 use super::causal::parse_peer;
+use super::descriptors::Demand;
 use super::health::{Health, StoreOptions, with_repair_hint};
 use super::metrics::Metrics;
 use super::supervisor::Running;
@@ -31,6 +32,9 @@ use resp::Resp;
 
 /// The size of the cache without `--cache`, in bytes.
 const DEFAULT_CACHE: usize = 256 << 20;
+
+/// The connections that a node opens to a peer: one for each direction, and one to ask for blocks.
+const LINKS_PER_PEER: usize = 3;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -155,20 +159,35 @@ impl NodeArguments {
             let _ = nix::sys::prctl::set_thp_disable(true);
         }
         let answered = RequestMetrics::new();
+        let demand = Demand {
+            links: LINKS_PER_PEER * self.peers.len(),
+            clients: self.resp.max_clients(),
+        };
+        let shares = demand.fit(console.owns_process);
         let listen = self.listen.clone();
         let store = self.store.clone();
         let metrics = self.metrics.clone();
         let cache = self.cache.unwrap_or(DEFAULT_CACHE);
-        let clients = self
-            .resp
-            .listen(&self.certificates, self.durability, cache)?;
-        let start = move |listener, health: &_| self.start(listener, health, &answered);
-        serving::serve(&listen, &store, &metrics, clients, console, start)
+        let clients =
+            self.resp
+                .listen(&self.certificates, self.durability, cache, shares.clients)?;
+        let start =
+            move |listener, health: &_| self.start(listener, shares.links, health, &answered);
+        serving::serve(
+            &listen,
+            &store,
+            &metrics,
+            shares.scrapes,
+            clients,
+            console,
+            start,
+        )
     }
 
     fn start(
         &self,
         listener: TcpListener,
+        max_links: usize,
         health: &Arc<Health>,
         answered: &RequestMetrics,
     ) -> Result<Running<CounterHandler>> {
@@ -181,7 +200,7 @@ impl NodeArguments {
         options.on_damage = self.store_options.on_damage(!self.peers.is_empty());
         let is_alone = options.on_damage == OnDamage::Refuse;
         let health = Arc::clone(health);
-        let config = self.config(listener)?;
+        let config = self.config(listener, max_links)?;
         let node = Node::start_with(config, options, move |event| tell(&event, &health));
         let node = node.map_err(|error| match error {
             NodeError::Open(OpenError::Database(error)) if is_alone => with_repair_hint(error),
@@ -195,7 +214,7 @@ impl NodeArguments {
         })
     }
 
-    fn config(&self, listener: TcpListener) -> Result<Config> {
+    fn config(&self, listener: TcpListener, max_links: usize) -> Result<Config> {
         let mut peers = BTreeMap::new();
         for (peer, how) in &self.peers {
             if *peer == self.name || peers.insert(peer.clone(), how.clone()).is_some() {
@@ -211,7 +230,13 @@ impl NodeArguments {
             peers,
             identity: self.certificates.identity()?,
             durability: self.durability,
-            limits: Limits::default(),
+            limits: Limits {
+                connections: peers::Limits {
+                    connections: max_links,
+                    ..peers::Limits::default()
+                },
+                ..Limits::default()
+            },
         })
     }
 }

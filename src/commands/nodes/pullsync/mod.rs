@@ -15,6 +15,7 @@ use concord_cli::internal::{parse_seconds, parse_size};
 use data_encoding::HEXLOWER;
 use serde_json::json;
 
+use super::descriptors::Demand;
 use super::health::{Health, StoreOptions, with_repair_hint};
 use super::metrics::Metrics;
 use super::serving::Handler;
@@ -52,7 +53,7 @@ line is {\"ready\":{\"overlay\":...,\"listen\":...}}. The node shuts down gracef
 input and when it is interrupted or terminated. It exits with code 70 if its disk is full.
 
 Without --ca, --cert and --key peers are not authenticated: every client is trusted. With them,
-peers must present a certificate under the same root. `concord causal certificates`
+peers must present a certificate under a root in --ca. `concord causal certificates`
 generates these files.";
 
 /// The default postage batch, so that nodes without `--batch` accept each other's uploads.
@@ -135,16 +136,30 @@ impl NodeArguments {
         if self.batches.is_empty() {
             self.batches.push(USUAL_BATCH);
         }
+        let demand = Demand {
+            links: self.peers.len(),
+            clients: 0,
+        };
+        let shares = demand.fit(console.owns_process);
         let listen = self.listen.clone();
         let store = self.store.clone();
         let metrics = self.metrics.clone();
-        let start = move |listener, health: &_| self.start(listener, health);
-        serving::serve(&listen, &store, &metrics, None, console, start)
+        let start = move |listener, health: &_| self.start(listener, shares.links, health);
+        serving::serve(
+            &listen,
+            &store,
+            &metrics,
+            shares.scrapes,
+            None,
+            console,
+            start,
+        )
     }
 
     fn start(
         &self,
         listener: TcpListener,
+        max_links: usize,
         health: &Arc<Health>,
     ) -> Result<Running<impl Handler + use<>>> {
         let batch = self.batches[0];
@@ -152,7 +167,7 @@ impl NodeArguments {
         options.identity = self.certificates.identity()?;
         options.cluster = self.store_options.cluster.clone();
         options.on_damage = self.store_options.on_damage(!self.peers.is_empty());
-        let config = self.config(listener);
+        let config = self.config(listener, max_links);
         let overlay = config.overlay;
         let is_alone = options.on_damage == OnDamage::Refuse;
         let reporting = Arc::clone(health);
@@ -185,7 +200,7 @@ impl NodeArguments {
         })
     }
 
-    fn config(&self, listener: TcpListener) -> Config {
+    fn config(&self, listener: TcpListener, max_links: usize) -> Config {
         let usual = Limits::default();
         Config {
             overlay: Address(self.overlay),
@@ -195,6 +210,7 @@ impl NodeArguments {
             listener,
             peers: self.peers.clone(),
             limits: Limits {
+                connections: max_links,
                 message: self.deadline.unwrap_or(usual.message),
                 live: self.live_deadline,
                 cache: self.cache.unwrap_or(usual.cache),

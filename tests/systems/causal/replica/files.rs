@@ -1,5 +1,7 @@
 //! A replica's directory, with a crash at every operation of the file system.
 
+use std::fs;
+
 use concord_adapters::causal::{Directory as _, Durable, DurableReplica, StoreError};
 use concord_systems::causal::replica::Store;
 use concord_systems::causal::{Input, Node, Request};
@@ -95,6 +97,56 @@ fn the_trace_of_an_interrupted_first_start_conforms() {
             node.submit(&create("M")).unwrap().unwrap();
         }
         assert_conforms(&trace, &format!("{syncs} syncs"));
+    }
+}
+
+/// A power loss can leave the directory, the trace and its intent each as of another time.
+#[test]
+fn trace_conforms_after_a_power_loss() {
+    let folder = tempfile::tempdir().unwrap();
+    let [path, intent_path, kept] =
+        ["t", "t.intent", "t.damaged.1"].map(|name| folder.path().join(name));
+    let open = |sim: &Sim| DurableReplica::open(sim.clone(), settings("a"), Some(&path)).unwrap();
+    let directory = Sim::default();
+    let mut intents = vec![Vec::new()];
+    let mut node = open(&directory);
+    intents.push(fs::read(&intent_path).unwrap());
+    node.submit(&create("é")).unwrap().unwrap();
+    intents.push(fs::read(&intent_path).unwrap());
+    let mut images = vec![directory.after(Loss::Power)];
+    let mut b = start("b", None, 1);
+    b.submit(&create("of b")).unwrap();
+    node.step(|replica| replica.receive(b.offer(Node(0))))
+        .unwrap()
+        .unwrap();
+    intents.push(fs::read(&intent_path).unwrap());
+    images.push(directory.after(Loss::Power));
+    node.close().unwrap();
+    intents.push(fs::read(&intent_path).unwrap());
+    images.push(directory);
+
+    let whole = fs::read(&path).unwrap();
+    let mut traces = vec![Vec::new(), vec![0; whole.len()]];
+    for end in (0..whole.len()).filter(|at| whole[*at] == b'\n') {
+        traces.extend([whole[..end].to_vec(), whole[..=end].to_vec()]);
+        traces.push([&whole[..end - 9], &[0; 9], &whole[end..]].concat());
+    }
+    for trace in &traces {
+        let lines = trace.iter().rposition(|byte| *byte == b'\n').unwrap_or(0);
+        for intent in &intents {
+            for image in &images {
+                fs::write(&path, trace).unwrap();
+                fs::write(&intent_path, intent).unwrap();
+                open(&image.after(Loss::Power)).close().unwrap();
+                assert_conforms(&path, &String::from_utf8_lossy(intent));
+                if kept.exists() {
+                    assert_eq!(&fs::read(&kept).unwrap(), trace);
+                    fs::remove_file(&kept).unwrap();
+                } else {
+                    assert!(fs::read(&path).unwrap().starts_with(&trace[..lines]));
+                }
+            }
+        }
     }
 }
 

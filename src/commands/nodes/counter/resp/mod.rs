@@ -40,23 +40,29 @@ pub(super) struct Resp {
 }
 
 impl Resp {
+    /// Returns the configured maximum number of clients, which is 0 without a socket.
+    pub(super) fn max_clients(&self) -> usize {
+        self.resp.as_ref().map_or(0, |_| self.max_clients as usize)
+    }
+
     /// Opens the socket, if there is one.
     pub(super) fn listen(
         &self,
         certificates: &Certificates,
         durability: Durability,
         cache_bytes: usize,
+        max_clients: usize,
     ) -> Result<Option<Clients<CounterHandler>>> {
         let Some(address) = &self.resp else {
             return Ok(None);
         };
         let identity = certificates.identity()?;
-        let server = Server::bind(address, identity.as_ref(), self.max_clients as usize)
+        let server = Server::bind(address, identity.as_ref(), max_clients)
             .map_err(|error| anyhow!("{address}: cannot listen: {error}; nothing was changed"))?;
         let service = Service::new(Settings {
             durability,
             cache_bytes,
-            max_clients: self.max_clients,
+            max_clients: max_clients as u32,
         });
         Ok(Some(Clients {
             name: "resp",

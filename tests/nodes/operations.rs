@@ -1,0 +1,274 @@
+//! The behaviour that all kinds of node share: limits of descriptors, rotation of roots, and files after a power loss.
+
+use std::fs;
+use std::io::{self, Write as _};
+use std::net::{TcpListener, TcpStream};
+use std::path::PathBuf;
+use std::process::Command;
+
+use common::resp::Client;
+use common::served::{Node, PATIENCE, scrape, until};
+use concord::adapters::causal::write_certificates;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+const CONCORD: &str = env!("CARGO_BIN_EXE_concord");
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Counter,
+    Causal,
+    Pullsync,
+}
+
+/// The files of the nodes `a` and `b`. Each has a certificate of its own root, and trusts both roots.
+struct Home {
+    kind: Kind,
+    folder: TempDir,
+    /// The port at which the causal node `a` fails to reach `b`, so that only its listener connects the two.
+    unreachable: TcpStream,
+    _listener: TcpListener,
+}
+
+impl Home {
+    fn new(kind: Kind) -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let home = Self {
+            kind,
+            folder: TempDir::new().unwrap(),
+            unreachable: TcpStream::connect(listener.local_addr().unwrap()).unwrap(),
+            _listener: listener,
+        };
+        let mut roots = Vec::new();
+        for name in ["a", "b"] {
+            write_certificates(&home.path(name), &[name.to_owned()]).unwrap();
+            roots.extend(fs::read(home.path(name).join("root.pem")).unwrap());
+        }
+        fs::write(home.path("roots"), roots).unwrap();
+        home
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.folder.path().join(name)
+    }
+
+    /// Starts a node after the shell command `setup`.
+    fn start(&self, name: &'static str, setup: &str, flags: &str) -> Node {
+        let node = match self.kind {
+            Kind::Counter => format!("counter node --name {name} --store {name}/store"),
+            Kind::Causal => format!("causal node --name {name} --dir {name}/x/y/store"),
+            Kind::Pullsync => format!(
+                "pullsync node --overlay {} --store {name}/store",
+                name.repeat(64)
+            ),
+        };
+        let tls = format!("--ca roots --cert {name}/{name}.pem --key {name}/{name}.key");
+        let mut script =
+            format!("{setup} && exec \"$0\" {node} --listen 127.0.0.1:0 {tls} {flags}");
+        if self.kind == Kind::Causal && name == "a" {
+            script += &format!(" --peer b={}", self.unreachable.local_addr().unwrap());
+        }
+        self.run(name, &script)
+    }
+
+    fn run(&self, name: &'static str, script: &str) -> Node {
+        let mut command = Command::new("sh");
+        command
+            .current_dir(&self.folder)
+            .args(["-c", script, CONCORD]);
+        Node::start(name, command, self.path(name).join("errors"))
+    }
+
+    /// Makes the write with this number, from 1.
+    fn write(&self, node: &mut Node, number: u64) {
+        let name = number.to_string();
+        match self.kind {
+            Kind::Counter => node.ask("increment", &json!({"key": "k"})),
+            Kind::Causal => node.ask(
+                "create",
+                &json!({"user": "u", "mailbox": name, "tag": name}),
+            ),
+            Kind::Pullsync => {
+                node.ask("generate", &json!({"count": 1, "seed": number, "order": 8}))
+            }
+        };
+    }
+
+    fn await_writes(&self, node: &mut Node, count: u64) {
+        until(|| {
+            let found = match self.kind {
+                Kind::Counter => node.ask("read", &json!({"key": "k"})),
+                Kind::Causal => node
+                    .ask("values", &json!({"user": "u"}))
+                    .as_array()
+                    .unwrap()
+                    .len()
+                    .into(),
+                Kind::Pullsync => node.ask("status", &json!({}))["chunks"].take(),
+            };
+            (found.as_u64().unwrap() == count)
+                .then_some(())
+                .ok_or_else(|| node.complaints())
+        });
+    }
+}
+
+/// Opens connections that send `text` and then stay idle.
+fn leak(address: &Value, count: usize, text: &str) -> Vec<TcpStream> {
+    let mut sockets = Vec::new();
+    for _ in 0..count {
+        let mut socket = TcpStream::connect(address.as_str().unwrap()).unwrap();
+        // The node may have closed the connection already.
+        let _ = socket.write_all(text.as_bytes());
+        sockets.push(socket);
+    }
+    sockets
+}
+
+#[test]
+fn leaked_connections_keep_out_neither_store_nor_scrape_nor_peer() {
+    for kind in [Kind::Counter, Kind::Causal, Kind::Pullsync] {
+        let home = Home::new(kind);
+        let resp = if kind == Kind::Counter {
+            "--resp 127.0.0.1:0"
+        } else {
+            ""
+        };
+        let mut a = home.start(
+            "a",
+            "ulimit -n 64",
+            &format!("--metrics 127.0.0.1:0 {resp}"),
+        );
+        let ready = a.ready();
+        let mut leaked = leak(&ready["listen"], 40, "");
+        for text in ["", "GET /met", "GET /metrics HTTP/1.1\r\n\r\n"] {
+            leaked.extend(leak(&ready["metrics"], 20, text));
+        }
+        if kind == Kind::Counter {
+            leaked.extend(leak(&ready["resp"], 60, ""));
+        }
+        assert!(scrape(&ready).contains("concord_store_bytes"));
+
+        let name = if kind == Kind::Pullsync { "" } else { "a=" };
+        let peer = format!("--peer {name}{}", ready["listen"].as_str().unwrap());
+        let mut b = home.start("b", "true", &peer);
+        b.ready();
+        home.write(&mut b, 1);
+        home.await_writes(&mut a, 1);
+        if kind == Kind::Counter {
+            // The other direction has a connection of its own.
+            home.write(&mut a, 2);
+        } else {
+            home.write(&mut b, 2);
+        }
+        home.await_writes(&mut b, 2);
+        // A node that closes one of these has seen a full listener. Its peer must stay connected.
+        let late = leak(&ready["listen"], 40, "");
+        late[0].set_read_timeout(Some(PATIENCE)).unwrap();
+        let _ = io::read_to_string(&late[0]);
+        home.write(&mut b, 3);
+        home.await_writes(&mut a, 3);
+        let lost = |line: &str| line.starts_with("note: peer") && !line.ends_with("is reached");
+        assert!(!b.complaints().lines().any(lost), "{}", b.complaints());
+        assert!(!a.complaints().contains("Too many"), "{}", a.complaints());
+        if kind == Kind::Causal {
+            // The last checkpoint opens files.
+            a.close();
+        }
+    }
+}
+
+#[test]
+fn maximum_of_clients_fits_the_hard_limit_of_open_files() {
+    let home = Home::new(Kind::Counter);
+    for (limit, is_lowered) in [("-n 1024", false), ("-Sn 256", false), ("-n 256", true)] {
+        let flags = "--name a --store store --listen 127.0.0.1:0 --resp 127.0.0.1:0";
+        let mut node = home.run(
+            "a",
+            &format!("ulimit {limit} && exec \"$0\" counter node {flags}"),
+        );
+        let mut client = Client::connect(node.ready()["resp"].as_str().unwrap()).unwrap();
+        let reply = client.words("CONFIG GET maxclients");
+        assert_eq!(reply[1] != "900", is_lowered, "{limit}: {reply}");
+        assert_eq!(node.complaints().contains("ulimit -n"), is_lowered);
+    }
+}
+
+#[test]
+fn node_keeps_a_cut_trace_and_begins_one_that_conforms() {
+    for (kind, system, flags) in [
+        (Kind::Counter, "counter", "--trace trace --resume"),
+        (Kind::Causal, "causal", "--trace trace"),
+    ] {
+        let home = Home::new(kind);
+        let trace = home.path("trace");
+        let start = || {
+            let mut node = home.start("a", "true", flags);
+            node.ready();
+            node
+        };
+        // Restarts alone set no trace aside, which the numbers of the kept files show.
+        for number in 1..=2 {
+            let mut node = start();
+            home.write(&mut node, number);
+            node.close();
+        }
+        for (number, end) in (1..).zip(["", "{\"op", "\0\0\0", "\0\0}\n"]) {
+            let mut node = start();
+            let cut = fs::read_to_string(&trace).unwrap() + end;
+            home.write(&mut node, 2 * number + 1);
+            home.write(&mut node, 2 * number + 2);
+            node.kill();
+            fs::write(&trace, &cut).unwrap();
+
+            let mut node = start();
+            home.await_writes(&mut node, 2 * number + 2);
+            let kept = format!("trace.damaged.{number}");
+            assert!(node.complaints().contains(&kept), "{system} {end:?}");
+            assert_eq!(fs::read_to_string(home.path(&kept)).unwrap(), cut);
+            node.close();
+            let replayed = Command::new(CONCORD)
+                .args(["replay", system])
+                .arg(&trace)
+                .output()
+                .unwrap();
+            assert!(replayed.status.success(), "{replayed:?}");
+        }
+    }
+}
+
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+#[test]
+fn every_directory_that_gets_a_new_name_is_synced() {
+    const REPORT_SYNCS: &str = r#"
+        #include <stdio.h>
+        #include <stdlib.h>
+        int fsync(int descriptor) {
+            char link[32];
+            sprintf(link, "/proc/self/fd/%d", descriptor);
+            fprintf(stderr, "synced %s\n", realpath(link, NULL));
+            return 0;
+        }"#;
+    let home = Home::new(Kind::Causal);
+    fs::write(home.path("syncs.c"), REPORT_SYNCS).unwrap();
+    let setup = "cc -shared -fPIC -o syncs.so syncs.c && export LD_PRELOAD=./syncs.so && \
+                 \"$0\" causal certificates --out b/p/q c";
+    let mut node = home.start("a", setup, "");
+    node.ready();
+    for name in [
+        "a",
+        "a/x",
+        "a/x/y",
+        "a/x/y/store",
+        "b",
+        "b/p",
+        "b/p/q",
+        "b/p/q/c.key",
+    ] {
+        let line = format!(
+            "synced {}\n",
+            home.path(name).canonicalize().unwrap().display()
+        );
+        assert!(node.complaints().contains(&line), "{name}");
+    }
+}
