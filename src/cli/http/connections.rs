@@ -8,6 +8,9 @@ use std::time::{Duration, Instant};
 /// The average interval at which a full server closes idle connections. It empties a backlog of 128 within a second.
 const EVICTION_INTERVAL: Duration = Duration::from_millis(4);
 
+/// The time that a full server waits for an idle connection, while answering another one will make room.
+const GRACE: Duration = Duration::from_secs(1);
+
 /// An accepted connection.
 pub(super) struct Connection {
     pub(super) socket: TcpStream,
@@ -60,8 +63,13 @@ impl Connections {
             let since = (*connection.idle_since())?;
             Some((since, connection))
         });
+        let grace = if idle.clone().count() < self.maximum {
+            GRACE
+        } else {
+            EVICTION_INTERVAL * self.maximum as u32
+        };
         if let Some((since, oldest)) = idle.min_by_key(|(since, _)| *since)
-            && since.elapsed() >= EVICTION_INTERVAL * self.maximum as u32
+            && since.elapsed() >= grace
         {
             // Only reading ends, so that a request that has just arrived can still be answered.
             let _ = oldest.socket.shutdown(Shutdown::Read);
