@@ -12,7 +12,7 @@ use std::{fs, mem};
 
 use common::damage::inflict;
 use common::proxy::Link;
-use common::served::Node;
+use common::served::{Node, until};
 use concord::history::Outcome::{Info, Ok as Acknowledged};
 use tempfile::TempDir;
 
@@ -82,6 +82,8 @@ pub(crate) struct Cluster<S> {
     system: S,
     blocked: BTreeSet<(usize, usize)>,
     isolated: Option<usize>,
+    /// The number of bytes after which each member's connections break.
+    quotas: [Option<usize>; MEMBERS],
     /// The link that leads to the clone instead of its original.
     clone_link: Option<(usize, usize)>,
     oracle: Oracle,
@@ -93,7 +95,11 @@ pub(crate) struct Cluster<S> {
 }
 
 impl<S: System> Cluster<S> {
-    pub(crate) fn new() -> Self {
+    pub(crate) fn new(steps: &[Step]) -> Self {
+        let has_backlog = steps
+            .iter()
+            .any(|step| matches!(step, Step::WriteBacklog { .. }));
+        let padding = if has_backlog { S::LARGE_PADDING } else { 0 };
         let folder = TempDir::new().expect("a temporary directory");
         let pairs = (0..MEMBERS).flat_map(|from| (0..MEMBERS).map(move |to| (from, to)));
         let pairs = pairs.filter(|(from, to)| from != to);
@@ -103,10 +109,11 @@ impl<S: System> Cluster<S> {
                 ..Host::default()
             }),
             links: pairs.map(|pair| (pair, Link::default())).collect(),
-            system: S::new(folder.path(), 0),
+            system: S::new(folder.path(), padding),
             folder,
             blocked: BTreeSet::new(),
             isolated: None,
+            quotas: [None; MEMBERS],
             clone_link: None,
             oracle: Oracle::default(),
             history: Vec::new(),
@@ -134,6 +141,11 @@ impl<S: System> Cluster<S> {
             self.write(host, 1)?;
         }
         self.converge()
+    }
+
+    /// Returns the quota of each connection that a quota has broken.
+    pub(crate) fn breaks(&self) -> Vec<usize> {
+        self.links.values().flat_map(Link::breaks).collect()
     }
 
     pub(crate) fn has_refusal(&self) -> bool {
@@ -204,6 +216,14 @@ impl<S: System> Cluster<S> {
             }
             Step::Isolate(member) => self.isolated = Some(member),
             Step::Rejoin(_) => self.isolated = None,
+            Step::SetQuota { member, quota } => self.quotas[member] = quota,
+            Step::AwaitBreak { quota } => until(|| {
+                let has_broken = self.breaks().contains(&quota);
+                has_broken
+                    .then_some(())
+                    .ok_or(format!("no connection has carried {quota} bytes"))
+            }),
+            Step::WriteBacklog { host, bytes } => self.write(host, bytes / S::LARGE_PADDING + 1)?,
             Step::Clone { of, dialed_by } => {
                 self.hosts[CLONE].store = self.snapshot(of, &store(CLONE))?;
                 self.hosts[CLONE].member = of;
@@ -610,6 +630,8 @@ impl<S: System> Cluster<S> {
     /// Updates all links. Open connections survive unless their link is blocked.
     fn route(&self) {
         for (pair, link) in &self.links {
+            let quotas = [self.quotas[pair.0], self.quotas[pair.1]];
+            link.set_quota(quotas.into_iter().flatten().min());
             match self.target(*pair) {
                 Some(host) => {
                     let process = self.hosts[host].process.as_ref();

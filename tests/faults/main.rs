@@ -29,10 +29,10 @@ use std::time::Duration;
 use std::{env, thread};
 
 use common::served::PATIENCE;
-use common::{full, seed, soak};
+use common::{full, seed, sized, soak};
 
 use cluster::{Cluster, KILLS_IN_FOLDS};
-use schedule::{Fault, Step};
+use schedule::{Fault, Magnitude, ROUNDS, Step};
 use systems::{Causal, Counter, Pullsync, System};
 
 /// The maximum number of clusters that run at once. They mostly wait for timers.
@@ -81,8 +81,16 @@ fn required_faults() -> BTreeSet<Fault> {
     full([Fault::Kill].into(), Fault::ALL.into())
 }
 
-/// Returns the schedules of consecutive seeds, enough of them to contain every required fault.
-fn schedules() -> Vec<(u64, Vec<Step>)> {
+/// Returns the magnitudes at which connections must break.
+fn required_magnitudes<S: System>() -> &'static [Magnitude] {
+    // Every read fetches all writes, so a backlog of hundreds is left to a soak.
+    let has_megabytes = sized(false, (1 << 20) / S::LARGE_PADDING < 100, true);
+    &Magnitude::ALL[..if has_megabytes { 3 } else { 2 }]
+}
+
+/// Returns the schedules of consecutive seeds, enough of them to contain every required fault. The first seed and every
+/// tenth after it also get a catch-up over breaking connections.
+fn schedules<S: System>() -> Vec<(u64, Vec<Step>)> {
     let (mut schedules, mut faults) = (Vec::new(), BTreeSet::new());
     for seed in seed().. {
         let steps = schedule::generate(seed);
@@ -94,7 +102,12 @@ fn schedules() -> Vec<(u64, Vec<Step>)> {
             break;
         }
     }
-    schedules
+    // Large writes make every read slow, so only a soak adds random faults to a catch-up.
+    let catch_ups = (seed()..).take(schedules.len()).step_by(10).map(|seed| {
+        let steps = schedule::generate_catch_up(seed, required_magnitudes::<S>(), soak(0, ROUNDS));
+        (seed, steps)
+    });
+    catch_ups.chain(schedules).collect()
 }
 
 #[derive(Default)]
@@ -102,12 +115,14 @@ struct Summary {
     injected: BTreeSet<Fault>,
     acknowledged: usize,
     reactions: BTreeMap<&'static str, usize>,
+    /// The number of broken connections.
+    breaks: BTreeMap<Magnitude, usize>,
     refused_seeds: BTreeSet<u64>,
-    failed_seeds: BTreeSet<u64>,
+    failed_seeds: Vec<u64>,
 }
 
 fn run_seed<S: System>(seed: u64, steps: &[Step], summary: &Mutex<Summary>) {
-    let mut cluster = Cluster::<S>::new();
+    let mut cluster = Cluster::<S>::new(steps);
     let outcome = catch(|| cluster.run(steps));
     let mut summary = summary.lock().expect("not poisoned");
     summary.injected.extend(&cluster.injected);
@@ -115,18 +130,21 @@ fn run_seed<S: System>(seed: u64, steps: &[Step], summary: &Mutex<Summary>) {
     for (reaction, count) in &cluster.reactions {
         *summary.reactions.entry(reaction).or_default() += count;
     }
+    for quota in cluster.breaks() {
+        *summary.breaks.entry(Magnitude::of(quota)).or_default() += 1;
+    }
     if cluster.has_refusal() {
         summary.refused_seeds.insert(seed);
     }
     if let Err(violation) = outcome {
-        summary.failed_seeds.insert(seed);
+        summary.failed_seeds.push(seed);
         let (name, report) = (S::NAME, cluster.report());
         println!("{name}: CONCORD_SEED={seed} failed: {violation}\nschedule: {steps:?}\n{report}");
     }
 }
 
 fn run_seeds<S: System>() {
-    let schedules = schedules();
+    let schedules = schedules::<S>();
     let summary = Mutex::default();
     run_concurrently(schedules.iter(), |(seed, steps)| {
         run_seed::<S>(*seed, steps, &summary);
@@ -134,17 +152,19 @@ fn run_seeds<S: System>() {
     let summary = summary.into_inner().expect("not poisoned");
     let failed = &summary.failed_seeds;
     println!(
-        "{}: {} of {} seeds passed, {} writes acknowledged, seeds with a refusal: {:?}, {:?}",
+        "{}: {} of {} schedules passed, {} writes acknowledged, connections broken after {:?}, seeds with a refusal: {:?}, {:?}",
         S::NAME,
         schedules.len() - failed.len(),
         schedules.len(),
         summary.acknowledged,
+        summary.breaks,
         summary.refused_seeds,
         summary.reactions,
     );
     assert!(failed.is_empty(), "failed seeds: {failed:?}");
     let injected = summary.injected;
     assert!(injected.is_superset(&required_faults()), "{injected:?}");
+    assert!(summary.breaks.keys().eq(required_magnitudes::<S>()));
     // Whether a kill hits a fold depends on timing, so only a long run is sure to have one.
     let is_long = S::FOLDS && schedules.len() >= 50 && env::var_os("CONCORD_BINARY").is_none();
     assert!(!is_long || summary.reactions.contains_key(KILLS_IN_FOLDS));

@@ -1,6 +1,7 @@
 //! Generates a sequence of writes and faults from a seed.
 
-use rand::seq::IndexedRandom as _;
+use common::soak;
+use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
@@ -11,7 +12,33 @@ pub(crate) const CLONE: usize = MEMBERS;
 pub(crate) const HOSTS: usize = MEMBERS + 1;
 
 /// The number of random choices in a schedule.
-const ROUNDS: usize = 14;
+pub(crate) const ROUNDS: usize = 14;
+
+/// The order of magnitude of the traffic after which a connection breaks.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum Magnitude {
+    Bytes,
+    Kilobytes,
+    Megabytes,
+}
+
+impl Magnitude {
+    pub(crate) const ALL: [Self; 3] = [Self::Bytes, Self::Kilobytes, Self::Megabytes];
+
+    pub(crate) fn of(quota: usize) -> Self {
+        Self::ALL[quota.ilog(1024) as usize]
+    }
+
+    /// Returns a quota whose logarithm is about uniform.
+    fn draw(self, rng: &mut ChaCha8Rng) -> usize {
+        let exponent: u32 = rng.random_range(match self {
+            Self::Bytes => 0..10,
+            Self::Kilobytes => 10..12,
+            Self::Megabytes => 20..soak(21, 22),
+        });
+        rng.random_range(1 << exponent..2 << exponent)
+    }
+}
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum Fault {
@@ -96,6 +123,20 @@ pub(crate) enum Step {
     Isolate(usize),
     /// Unblocks all links of a member.
     Rejoin(usize),
+    /// Makes the connections of a member break after this many bytes in one direction, or no longer.
+    SetQuota {
+        member: usize,
+        quota: Option<usize>,
+    },
+    /// Waits until a connection has broken at this quota.
+    AwaitBreak {
+        quota: usize,
+    },
+    /// Writes more than this many bytes. In a schedule with this step, all writes are large.
+    WriteBacklog {
+        host: usize,
+        bytes: usize,
+    },
     /// Copies the store of a member to the host [`CLONE`]. The member `dialed_by` then dials the clone instead.
     Clone {
         of: usize,
@@ -150,46 +191,117 @@ struct Generator {
 
 /// Returns a schedule at whose end every host runs or is dead. At most one member dies.
 pub(crate) fn generate(seed: u64) -> Vec<Step> {
-    let mut generator = Generator {
-        rng: ChaCha8Rng::seed_from_u64(seed),
-        steps: Vec::new(),
-        states: [State::Unborn, State::Unborn, State::Unborn, State::Dead],
-        has_backup: [false; HOSTS],
-        isolated: None,
-    };
+    let mut generator = Generator::new(seed);
     // One member starts late in half of the schedules.
     let late = generator.rng.random_range(0..2 * MEMBERS);
     for host in (0..MEMBERS).filter(|host| *host != late) {
         generator.start(host);
     }
-    // Every schedule has damage, whatever faults it draws.
-    let damage_round = generator.rng.random_range(0..ROUNDS);
-    for round in 0..ROUNDS {
-        generator.work();
-        if round == damage_round {
-            generator.damage_stopped();
-        }
-        while generator.inject().is_none() {}
-        for host in 0..HOSTS {
-            let odds = match generator.states[host] {
-                State::Unborn => 5,
-                _ => 2,
-            };
-            if generator.rng.random_ratio(1, odds) {
-                generator.recover(host);
-            }
-        }
-        if generator.rng.random_ratio(1, 3) {
-            generator.rejoin();
-        }
+    generator.add_rounds(ROUNDS);
+    generator.insert_quotas();
+    generator.steps
+}
+
+/// Returns a schedule in which a member catches up over connections that break at each of the ascending `magnitudes`.
+/// Then come `rounds` random faults. A quota of megabytes stays to the end, so the nodes must converge in spite of it.
+pub(crate) fn generate_catch_up(seed: u64, magnitudes: &[Magnitude], rounds: usize) -> Vec<Step> {
+    let mut generator = Generator::new(seed);
+    let source = generator.rng.random_range(0..MEMBERS);
+    let member = generator.other_member(source);
+    // With one link and no third member, a single connection must carry the backlog, and so is sure to break.
+    let mut ends = [source, member];
+    ends.shuffle(&mut generator.rng);
+    generator.steps.push(Step::Block {
+        from: ends[0],
+        to: ends[1],
+    });
+    generator.start(source);
+    generator.start(member);
+    for magnitude in magnitudes {
+        let quota = magnitude.draw(&mut generator.rng);
+        generator.steps.extend([
+            Step::Isolate(member),
+            Step::WriteBacklog {
+                host: source,
+                bytes: quota + quota / 8,
+            },
+            Step::SetQuota {
+                member,
+                quota: Some(quota),
+            },
+            Step::Rejoin(member),
+            Step::AwaitBreak { quota },
+        ]);
     }
-    generator.work();
-    (0..HOSTS).for_each(|host| generator.recover(host));
-    generator.rejoin();
+    // A smaller quota may not even admit a handshake and one write.
+    if !magnitudes.contains(&Magnitude::Megabytes) {
+        generator.steps.push(Step::SetQuota {
+            member,
+            quota: None,
+        });
+    }
+    generator.add_rounds(rounds);
     generator.steps
 }
 
 impl Generator {
+    fn new(seed: u64) -> Self {
+        Self {
+            rng: ChaCha8Rng::seed_from_u64(seed),
+            steps: Vec::new(),
+            states: [State::Unborn, State::Unborn, State::Unborn, State::Dead],
+            has_backup: [false; HOSTS],
+            isolated: None,
+        }
+    }
+
+    /// Adds rounds of writes and faults, and then recovers every host that is not dead.
+    fn add_rounds(&mut self, rounds: usize) {
+        // Every full schedule has damage, whatever faults it draws.
+        let damage_round = self.rng.random_range(0..ROUNDS);
+        for round in 0..rounds {
+            self.work();
+            if round == damage_round {
+                self.damage_stopped();
+            }
+            while self.inject().is_none() {}
+            for host in 0..HOSTS {
+                let odds = match self.states[host] {
+                    State::Unborn => 5,
+                    _ => 2,
+                };
+                if self.rng.random_ratio(1, odds) {
+                    self.recover(host);
+                }
+            }
+            if self.rng.random_ratio(1, 3) {
+                self.rejoin();
+            }
+        }
+        self.work();
+        (0..HOSTS).for_each(|host| self.recover(host));
+        self.rejoin();
+    }
+
+    /// Gives each member a period in which its connections break early, whatever else happens meanwhile.
+    fn insert_quotas(&mut self) {
+        for member in 0..MEMBERS {
+            // These schedules write too little to exceed megabytes.
+            let magnitude = [Magnitude::Bytes, Magnitude::Kilobytes][self.rng.random_range(0..2)];
+            let quota = Some(magnitude.draw(&mut self.rng));
+            let len = self.steps.len() / 6;
+            let start = self.rng.random_range(0..self.steps.len() - len);
+            self.steps.insert(
+                start + len,
+                Step::SetQuota {
+                    member,
+                    quota: None,
+                },
+            );
+            self.steps.insert(start, Step::SetQuota { member, quota });
+        }
+    }
+
     fn hosts(&self, states: &[State]) -> Vec<usize> {
         let hosts = (0..HOSTS).filter(|host| states.contains(&self.states[*host]));
         hosts.collect()

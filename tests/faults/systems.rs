@@ -28,6 +28,9 @@ pub(crate) trait System: Clone + Send + Sync {
     /// Whether a node with a small cache folds its log after every write, on a thread called `fold`.
     const FOLDS: bool = false;
 
+    /// The padding of a large write.
+    const LARGE_PADDING: usize = 30_000;
+
     /// Prepares a cluster whose nodes run in `folder`. With `padding`, each write is a record of at least that size.
     fn new(folder: &Path, padding: usize) -> Self;
 
@@ -330,6 +333,7 @@ impl Chunk {
 impl System for Pullsync {
     const NAME: &str = "pullsync";
     const FILE: &str = "chunks.redb";
+    const LARGE_PADDING: usize = 4000;
 
     fn new(_: &Path, padding: usize) -> Self {
         Self {
