@@ -186,10 +186,10 @@ fn breaks(budget: Budget) -> Transfer {
 
 /// Returns the model of a mesh in which a link of the writer becomes arbitrarily slow, and may recover.
 fn bypass(budget: Budget) -> Transfer {
-    let mut model = mesh(budget);
+    let mut model = mesh(Budget::Quick);
     model.has_weak_links = true;
     model.faults.cuts = 0;
-    model.faults.slowdowns = 1;
+    model.faults.slowdowns = if budget == Budget::Full { 2 } else { 1 };
     model
 }
 
