@@ -5,6 +5,7 @@ use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::thread::{self, JoinHandle};
+use std::time::Duration;
 
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -74,6 +75,28 @@ impl Proxy {
             closed,
             acceptor: Some(acceptor),
         }
+    }
+
+    /// Forwards to `target` at most `rate` bytes per second, in each direction of each connection.
+    pub fn throttled(target: SocketAddr, rate: Arc<AtomicU64>) -> Self {
+        Self::new(move |client| {
+            let server = TcpStream::connect(target)?;
+            let forward = |mut from: &TcpStream, mut to: &TcpStream| {
+                to.set_nodelay(true)?;
+                let mut block = [0; 64];
+                while let Ok(read @ 1..) = from.read(&mut block) {
+                    thread::sleep(Duration::from_micros(
+                        1_000_000 * read as u64 / rate.load(Ordering::SeqCst),
+                    ));
+                    to.write_all(&block[..read])?;
+                }
+                to.shutdown(Shutdown::Both)
+            };
+            thread::scope(|scope| {
+                scope.spawn(|| forward(&client, &server));
+                forward(&server, &client)
+            })
+        })
     }
 
     /// Forwards to `target`, cuts each connection after a random number of bytes, and counts the cuts.

@@ -1,10 +1,17 @@
 //! Transfers over links that break or are slow (CTR-43, CTR-44), and the size of their steps.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
 
+use common::proxy::{Link, Proxy};
+use common::served::until;
+use concord_systems::counter::Direction;
 use concord_systems::counter::transfer::{Entries, Lag, Message, Version};
+use tempfile::TempDir;
 
-use crate::protocol::{ENTRY_BYTES, Node};
+use crate::node::{KEY, add, reads, start};
+use crate::protocol::{ENTRY_BYTES, Node, address};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -140,6 +147,35 @@ fn each_step_of_a_comparison_reads_a_slice_of_the_table() {
 }
 
 #[test]
+fn sparse_merge_reads_in_slices_and_sees_the_changes_between_them() {
+    let entries = |step, total| {
+        (0..8000)
+            .step_by(step)
+            .map(move |key| (format!("{key:04}"), [total; 2]))
+    };
+    let mut b = node("b");
+    b.merge(entries(1, 1));
+    let message = |step, total| Message::Merge {
+        entries: entries(step, total)
+            .map(|(key, [priority, total])| (key, Version { priority, total }))
+            .collect(),
+        depth: None,
+    };
+    let sparse = message(40, 2);
+    b.table.scans.take();
+    while b.replica.prefetch(0, &sparse, &b.table) == Ok(true) {
+        assert_eq!(b.table.scans.get(), 64);
+        let Ok((update, _)) = b
+            .replica
+            .receive(("c", 1, 2), message(4000, 3), &b.table, address);
+        b.store(&update);
+        b.table.scans.take();
+    }
+    assert_eq!(b.receive(sparse).0.changes.entries.len(), 198);
+    assert_eq!(b.table.scans.get(), 200 % 64);
+}
+
+#[test]
 fn only_the_last_slice_of_a_merge_has_its_depth() {
     let merge = |keys: std::ops::Range<u32>, depth| Message::Merge {
         entries: keys
@@ -184,5 +220,69 @@ fn lag_is_excessive_only_if_the_link_delays_a_sender_that_had_caught_up() {
         ),
     ] {
         assert!(!lag.is_excessive(), "{case}");
+    }
+}
+
+/// Commits about 200 kB of entries, followed by an increment of [`KEY`].
+fn count_many(node: &concord_adapters::counter::Node) {
+    let mut requests = node.requests();
+    for number in 0..400 {
+        let staged = requests.stage(Direction::Incr, &format!("/{number:0400}"), 1);
+        staged.expect("the node runs");
+    }
+    requests.flush().expect("the node runs");
+    add(node, 1);
+}
+
+#[test]
+fn node_catches_up_over_connections_that_break() {
+    let folder = TempDir::new().expect("a folder");
+    let a = start(folder.path(), "a", &[]);
+    count_many(&a);
+    let link = Link::default();
+    link.set_target(Some(a.address()));
+    link.set_quota(Some(12 << 10));
+    let b = start(folder.path(), "b", &[("a", link.address())]);
+    reads(&b, 1);
+    assert!(link.bytes() < 400_000, "{}", link.bytes());
+    for node in [a, b] {
+        node.shutdown().expect("the store is intact");
+    }
+}
+
+#[test]
+fn mesh_of_nodes_relays_only_while_a_link_is_slow() {
+    let folder = TempDir::new().expect("a folder");
+    let c = start(folder.path(), "c", &[]);
+    let b = start(folder.path(), "b", &[("c", c.address())]);
+    let rate = Arc::new(AtomicU64::new(u64::MAX));
+    let proxy = Proxy::throttled(c.address(), Arc::clone(&rate));
+    let a = start(
+        folder.path(),
+        "a",
+        &[("b", b.address()), ("c", proxy.address())],
+    );
+    let await_direct_transfer = || {
+        until(|| {
+            let before = b.traffic().entries_sent();
+            for _ in 0..3 {
+                add(&a, 1);
+                reads(&b, a.counter().read(KEY));
+                reads(&c, a.counter().read(KEY));
+            }
+            match b.traffic().entries_sent() - before {
+                0 => Ok(()),
+                relayed => Err(format!("b has relayed {relayed} entries")),
+            }
+        });
+    };
+    await_direct_transfer();
+    rate.store(1000, SeqCst);
+    count_many(&a);
+    reads(&c, a.counter().read(KEY));
+    rate.store(u64::MAX, SeqCst);
+    await_direct_transfer();
+    for node in [a, b, c] {
+        node.shutdown().expect("the store is intact");
     }
 }

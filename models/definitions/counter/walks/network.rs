@@ -441,6 +441,13 @@ impl Cluster {
             connection.earlier = Arc::clone(&snapshot);
             self.is_steady = false;
         }
+        // Any steps can come between the receiver's reads and its merge.
+        if connection.has_receiver && message.entry_count() > 0 {
+            let Node {
+                replica, storage, ..
+            } = &mut *self.nodes[route.to];
+            let Ok(_) = replica.prefetch(connection.number, &message, &**storage);
+        }
         connection.traffic = Traffic::Message(Arc::new(message), snapshot);
         Ok(())
     }

@@ -33,6 +33,9 @@ const BYPASS_HEARTBEATS: u32 = 4;
 /// A reply is late if it takes this fraction of its timeout.
 const LATE_REPLY_DIVISOR: u32 = 8;
 
+/// The number of entries below which a merge is short even with its lookups.
+const MIN_PREFETCHED: usize = 64;
+
 /// A guard that registers one peer connection with the replica. The node does not count as caught up until some
 /// connection with that peer has reported its progress (depth, CTR-25).
 pub(in crate::counter) struct Session<'a> {
@@ -275,6 +278,26 @@ impl Shared {
         }
     }
 
+    /// Looks up the stored versions of a message's entries in slices, between which the lock is free.
+    fn prefetch(&self, session: &Session<'_>, message: &Message) -> Result<(), CallError> {
+        if message.entry_count() < MIN_PREFETCHED {
+            return Ok(());
+        }
+        loop {
+            let mut guard = self.counter.locked();
+            let engine = &mut *guard;
+            engine.ensure_running()?;
+            let has_more = engine
+                .replica
+                .prefetch(session.number, message, &engine.storage);
+            if !engine.check(has_more)? {
+                return Ok(());
+            }
+            drop(guard);
+            std::thread::sleep(SLICE_PAUSE);
+        }
+    }
+
     /// Makes the other peers relay the entries of a peer whose link is weak (CTR-44).
     fn bypass(&self, peer: Incarnation) {
         let period = BYPASS_HEARTBEATS * self.limits.connections.heartbeat;
@@ -304,6 +327,7 @@ impl Shared {
         let mut reply = Reply::new();
         let mut merged = 0_u64;
         for slice in message.into_slices() {
+            self.prefetch(session, &slice)?;
             let receive = || self.counter.locked().receive(origin, slice);
             let _between_transactions = self.counter.staging.exclude_transactions();
             let (differs, commits) = Recorder::merge(self.trace.as_deref(), receive)?;

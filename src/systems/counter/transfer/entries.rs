@@ -284,6 +284,10 @@ impl Entries {
         (self.key(index), self.versions[index])
     }
 
+    pub(super) fn has_keys_of(&self, other: &Self) -> bool {
+        self.ends == other.ends && self.keys == other.keys
+    }
+
     pub(super) fn last_key(&self) -> Option<&str> {
         self.len().checked_sub(1).map(|last| self.key(last))
     }

@@ -22,6 +22,7 @@ mod log;
 mod memtable;
 mod message;
 mod ownership;
+mod prefetch;
 mod queue;
 mod ranges;
 mod record;

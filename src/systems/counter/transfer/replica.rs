@@ -15,6 +15,7 @@ use super::entries::{Changes, Entries, Version, sorted};
 use super::faulty;
 use super::log::{BlockAddress, BlockHash, Log};
 use super::message::{Message, RangeDigest, Reply};
+use super::prefetch::Prefetched;
 use super::ranges::CoarseRanges;
 use super::relay::{Bypass, Report, Writer};
 use super::repair::KeyRange;
@@ -158,6 +159,8 @@ pub struct Replica<A: BlockAddress> {
     reports: SortedMap<(Arc<str>, u64), (Incarnation, Report)>,
     #[serde(skip)]
     bypasses: Vec<Bypass>,
+    #[serde(skip)]
+    prefetched: Prefetched,
 }
 
 impl<A: BlockAddress> Replica<A> {
@@ -185,6 +188,7 @@ impl<A: BlockAddress> Replica<A> {
             coarse: CoarseRanges::default(),
             reports: SortedMap::new(),
             bypasses: Vec::new(),
+            prefetched: Prefetched::default(),
         })
     }
 
@@ -329,15 +333,20 @@ impl<A: BlockAddress> Replica<A> {
             return Ok(false);
         };
         let suffix = self.own_suffix();
+        // In a cycle of peers, published versions return all the time. If they too forced a publication, each one would
+        // cause the next, and commits would no longer be batched.
+        let has_newer_own = |received: &Entries, stored: &Entries| {
+            let mut pairs = received.iter().zip(stored.iter());
+            pairs.any(|((key, received), (_, stored))| received > stored && key.ends_with(&suffix))
+        };
+        if let Some(stored) = self.prefetched.get(entries) {
+            return Ok(has_newer_own(entries, stored));
+        }
         let mut own = Entries::default();
         for (key, version) in entries.iter().filter(|(key, _)| key.ends_with(&suffix)) {
             own.push(key, version);
         }
-        // In a cycle of peers, published versions return all the time. If they too forced a publication, each one would
-        // cause the next, and commits would no longer be batched.
-        let stored = table::lookup(table, &own)?;
-        let mut pairs = own.iter().zip(stored.iter());
-        Ok(pairs.any(|((_, received), (_, stored))| received > stored))
+        Ok(has_newer_own(&own, &table::lookup(table, &own)?))
     }
 
     /// Returns the end of the store keys that this generation writes.
@@ -385,6 +394,7 @@ impl<A: BlockAddress> Replica<A> {
         }
         // A kept digest would hide these changes from the next pass (CTR-39).
         self.coarse.invalidate(changed);
+        self.prefetched.update(changed);
         if changed.is_empty() || self.senders.is_empty() {
             return;
         }
@@ -613,6 +623,7 @@ impl<A: BlockAddress> Replica<A> {
 
     /// Forgets an incoming connection that has ended.
     pub fn stop_receiving(&mut self, peer: &str, connection: u64) {
+        self.prefetched.remove(connection);
         let connection = (peer.into(), connection);
         self.depths.remove(&connection);
         if let Some((origin, _)) = self.reports.remove(&connection) {
@@ -643,7 +654,10 @@ impl<A: BlockAddress> Replica<A> {
                 Ok((Update::default(), self.compare(&ranges, table)?))
             }
             Message::Merge { entries, depth } => {
-                let stored = table::lookup(table, &entries)?;
+                let stored = match self.prefetched.remove(connection) {
+                    Some(stored) if stored.has_keys_of(&entries) => stored,
+                    _ => table::lookup(table, &entries)?,
+                };
                 let mut update = self.merge(stored, entries, Some(origin));
                 self.append_blocks(&mut update, hash);
                 // A message without a depth, such as an early part of a large queue, does not withdraw the last one.
@@ -652,6 +666,24 @@ impl<A: BlockAddress> Replica<A> {
                 }
                 Ok((update, Reply::new()))
             }
+        }
+    }
+
+    /// Does a slice of the reads for the next message that [`Replica::receive`] gets on a connection. Returns whether
+    /// more remain. No other connection may have this number.
+    ///
+    /// # Errors
+    /// If the table cannot be read.
+    #[doc(hidden)]
+    pub fn prefetch<T: Table>(
+        &mut self,
+        connection: u64,
+        message: &Message,
+        table: &T,
+    ) -> Result<bool, T::Error> {
+        match message {
+            Message::Merge { entries, .. } => self.prefetched.extend(connection, entries, table),
+            Message::Compare(_) => Ok(false),
         }
     }
 

@@ -44,8 +44,24 @@ const MAX_SKIPPED: usize = 32;
 /// Returns the stored version of each key of `wanted`, or the default version where there is none.
 pub(super) fn lookup<T: Table>(table: &T, wanted: &Entries) -> Result<Entries, T::Error> {
     let mut found = Entries::default();
+    continue_lookup(table, wanted, usize::MAX, &mut found)?;
+    Ok(found)
+}
+
+/// Appends the next results of a [`lookup`] to `found`, with at most `max_scans` scans.
+pub(super) fn continue_lookup<T: Table>(
+    table: &T,
+    wanted: &Entries,
+    max_scans: usize,
+    found: &mut Entries,
+) -> Result<(), T::Error> {
+    let mut scans = 0;
     let mut has_more = true;
     while has_more && found.len() < wanted.len() {
+        if scans == max_scans {
+            return Ok(());
+        }
+        scans += 1;
         has_more = false;
         let mut skipped = 0;
         table.scan(wanted.key(found.len()), &mut |key, version| {
@@ -73,7 +89,7 @@ pub(super) fn lookup<T: Table>(table: &T, wanted: &Entries) -> Result<Entries, T
     while found.len() < wanted.len() {
         found.push(wanted.key(found.len()), Version::default());
     }
-    Ok(found)
+    Ok(())
 }
 
 /// Appends the entries from `first` to `last`, inclusive, to `page` until it takes `max_bytes`. Returns the key of the
