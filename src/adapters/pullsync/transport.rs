@@ -230,7 +230,7 @@ impl Connection {
             Side::Dialler => yamux::Mode::Client,
             Side::Listener => yamux::Mode::Server,
         };
-        let multiplexer = yamux::Connection::new(socket.compat(), config, mode);
+        let multiplexer = yamux::Connection::new(DrainingSocket(socket).compat(), config, mode);
         let (asks, asked) = mpsc::channel(1);
         let (accepted, incoming) = mpsc::channel(bounds.streams);
         let ended = CancellationToken::new();
@@ -330,6 +330,48 @@ trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Socket for T {}
 
+/// A socket that reports a broken connection only to its reader. Yamux stops at the first failed write, and would
+/// discard the bytes that had already arrived.
+struct DrainingSocket(Box<dyn Socket>);
+
+impl AsyncRead for DrainingSocket {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        block: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_read(context, block)
+    }
+}
+
+impl AsyncWrite for DrainingSocket {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        let written = ready!(Pin::new(&mut self.0).poll_write(context, bytes));
+        Poll::Ready(written.or_else(|error| ignore_break(error).map(|()| bytes.len())))
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let flushed = ready!(Pin::new(&mut self.0).poll_flush(context));
+        Poll::Ready(flushed.or_else(ignore_break))
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_shutdown(context)
+    }
+}
+
+/// Ignores the errors of a write after which the reads end too.
+fn ignore_break(error: io::Error) -> io::Result<()> {
+    match error.kind() {
+        ErrorKind::BrokenPipe | ErrorKind::ConnectionReset => Ok(()),
+        _ => Err(error),
+    }
+}
+
 fn prepare(socket: &TcpStream) -> io::Result<()> {
     socket.set_nodelay(true)?;
     enable_keepalive(&SockRef::from(socket))
@@ -386,7 +428,7 @@ async fn greet(socket: &mut dyn Socket, me: Greeting<'_>) -> Result<Address, Tra
 
 /// The task that runs the yamux multiplexer of one connection.
 struct MultiplexerTask {
-    multiplexer: yamux::Connection<Compat<Box<dyn Socket>>>,
+    multiplexer: yamux::Connection<Compat<DrainingSocket>>,
     asked: mpsc::Receiver<OpenRequest>,
     accepted: mpsc::Sender<Stream>,
     /// The request that is waiting for a new stream.

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use common::proxy::{Faults, Proxy};
+use common::proxy::{Faults, Link, Proxy};
 use common::served::{Node, scrape, until};
 use common::{seed, soak};
 use concord::adapters::causal::write_certificates;
@@ -115,6 +115,42 @@ fn tls_nodes_replicate_and_reject_an_uncertified_peer() {
     let status = stranger.ask("status", &json!({}));
     assert_eq!(status["chunks"], 0, "{status}");
     [source, stranger, puller].into_iter().for_each(Node::close);
+}
+
+#[test]
+fn breaking_connections_waste_little_traffic() {
+    let home = Home::new();
+    let (mut source, listen) = home.source();
+    generate(&mut source, 500, 1);
+    let [unbroken, broken] = [("first", None), ("second", Some(64 << 10))].map(|(name, quota)| {
+        let link = Link::default();
+        link.set_target(listen.parse().ok());
+        link.set_quota(quota);
+        let mut puller = home.start(name, PULLER, &["--peer", &link.address().to_string()]);
+        puller.ready();
+        replicated(&mut source, &mut puller, 500);
+        let bytes = link.bytes();
+        puller.close();
+        bytes
+    });
+    assert!(broken <= unbroken * 5 / 3, "{broken} against {unbroken}");
+    source.close();
+}
+
+#[test]
+#[ignore = "long"]
+fn exchanges_that_wait_behind_others_on_a_slow_link_do_not_time_out() {
+    let home = Home::new();
+    let (mut source, listen) = home.source();
+    generate(&mut source, 400, 1);
+    let target = listen.parse().expect("an address");
+    let proxy = Proxy::throttled(target, Arc::new(AtomicU64::new(20_000)));
+    let arguments = ["--peer", &proxy.address().to_string(), "--deadline", "3"];
+    let mut puller = home.start("puller", PULLER, &arguments);
+    puller.ready();
+    replicated(&mut source, &mut puller, 400);
+    assert_eq!(failed(&mut puller), 0);
+    [source, puller].into_iter().for_each(Node::close);
 }
 
 /// Generates chunks outside bin 0, which is never synced.
