@@ -154,6 +154,8 @@ impl Node {
             entries,
             depth: None,
         };
+        let (_, connection, _) = PEER;
+        let Ok(_) = self.replica.prefetch(connection, &message, &self.table);
         let Ok(must_publish) = self.replica.must_publish_before(&message, &self.table);
         if must_publish {
             self.publish(usize::MAX);
