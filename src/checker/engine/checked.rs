@@ -89,6 +89,10 @@ impl<M: Model> Checked<M> {
     /// Returns the maximum distance of a state from the initial states, in steps.
     ///
     /// After a large pass, the first call may [search again](crate::Check::breadth_first).
+    ///
+    /// # Panics
+    ///
+    /// If that second search fails, for example because the model is nondeterministic or the memory runs out.
     #[must_use]
     pub fn depth(&self) -> usize {
         self.search_again()
@@ -164,7 +168,7 @@ impl<M: Model> Checked<M> {
     ///
     /// # Panics
     ///
-    /// If no property has this name.
+    /// If no property has this name, or if that second search fails.
     #[must_use]
     #[track_caller]
     pub fn path(&self, name: &str) -> Option<&Path<M>> {
@@ -181,7 +185,7 @@ impl<M: Model> Checked<M> {
     ///
     /// # Panics
     ///
-    /// If no property has this name.
+    /// As [`Checked::path`].
     #[must_use]
     #[track_caller]
     pub fn steps(&self, name: &str) -> Option<usize> {
@@ -326,7 +330,15 @@ impl Summary {
         };
         let mut search = Search::new(job, &limits, &());
         search.wants_examples = true;
-        search.run_in_memory(&Description::new(Arc::clone(model), options))
+        let model = Description::new(Arc::clone(model), options);
+        let findings = search.run_in_memory(&model);
+        // The depth of a partial search would pass for that of the model.
+        assert!(
+            findings.run.complete && !findings.has_violation(),
+            "the second search, for the depth and the examples, has failed (`Check::breadth_first` needs none):\n{}",
+            Summary::new(&model, job, findings)
+        );
+        findings
     }
 
     fn has(&self, verdict: Verdict) -> bool {

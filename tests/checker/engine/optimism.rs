@@ -126,3 +126,17 @@ fn single_repeat_detects_a_nondeterministic_step() {
         "{checked}"
     );
 }
+
+#[test]
+#[should_panic(expected = "the second search")]
+fn depth_reports_a_failed_second_search() {
+    start_lookahead_early();
+    let tree = Tree {
+        step: |word, letter| append(word, letter, 9),
+        steps: Arc::default(),
+    };
+    let checked = Check::new(tree.clone()).always("safe", |_, _| true).run();
+    checked.assert_holds();
+    tree.steps.store(MAX_STEPS, Ordering::Relaxed);
+    let _ = checked.depth();
+}
