@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use concord_checker::checker::Verdict;
+use concord_checker::checker::{Bounds, Checkable, Claim, Verdict};
 use concord_checker::{Check, Checked};
 use concord_search::defects::start_lookahead_early;
 use stateright::Model;
@@ -139,4 +139,71 @@ fn depth_reports_a_failed_second_search() {
     checked.assert_holds();
     tree.steps.store(MAX_STEPS, Ordering::Relaxed);
     let _ = checked.depth();
+}
+
+/// Words of up to eight letters. The model counts its steps from the longest words, and the tests of their successors.
+#[derive(Clone, Default)]
+struct Words {
+    last_steps: Arc<AtomicUsize>,
+    boundary_tests: Arc<AtomicUsize>,
+}
+
+impl Model for Words {
+    type State = String;
+    type Action = char;
+
+    fn init_states(&self) -> Vec<String> {
+        vec![String::new()]
+    }
+
+    fn actions(&self, _: &String, letters: &mut Vec<char>) {
+        letters.extend('a'..='c');
+    }
+
+    fn next_state(&self, word: &String, letter: char) -> Option<String> {
+        self.last_steps
+            .fetch_add(usize::from(word.len() == 8), Ordering::Relaxed);
+        Some(format!("{word}{letter}"))
+    }
+
+    fn within_boundary(&self, word: &String) -> bool {
+        self.boundary_tests
+            .fetch_add(usize::from(word.len() > 8), Ordering::Relaxed);
+        word.len() <= 8
+    }
+}
+
+impl Checkable for Words {
+    fn bounds(&self) -> Bounds {
+        Bounds::new()
+    }
+
+    fn kinds(&self) -> Vec<&'static str> {
+        vec!["append"]
+    }
+
+    fn kind_of(&self, _: &char) -> &'static str {
+        "append"
+    }
+
+    fn describe(&self, letter: &char) -> String {
+        letter.to_string()
+    }
+
+    fn claims(&self) -> Vec<Claim<Self>> {
+        vec![Claim::always("safe", |_, _| true)]
+    }
+}
+
+#[test]
+fn declared_model_has_its_boundary_tested_once_per_step() {
+    let words = Words::default();
+    let checked = Check::declared(words.clone()).run();
+    assert_eq!(
+        checked.assurance().unwrap().cut_transitions,
+        Some(3_u64.pow(9))
+    );
+    let tests = words.boundary_tests.load(Ordering::Relaxed);
+    let steps = words.last_steps.load(Ordering::Relaxed);
+    assert!(tests <= steps, "{tests} tests, {steps} steps");
 }

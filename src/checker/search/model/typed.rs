@@ -610,18 +610,18 @@ impl<'a, M: Searchable> Space<'a, M> {
         }
     }
 
-    /// Takes a step whose action is needed afterwards, or stutters. Sets `kind` if the step is enabled.
+    /// Takes a step whose action is needed afterwards, or stutters. Sets `kind` if it ends within the boundary.
     #[inline(never)]
     fn step_by_copy(
         self,
         state: &M::State,
         action: Option<M::Action>,
         is_audited: bool,
-        kind: &mut u16,
+        kind: &mut Option<u16>,
     ) -> Option<M::State> {
         // A panic leaks the action, because it may come from the destructor of its copy.
         let Some(action) = action.map(ManuallyDrop::new) else {
-            *kind = self.of.kinds.pseudo();
+            *kind = Some(self.of.kinds.pseudo());
             return Some(state.clone());
         };
         let step = || DropGuard::new(self.model.next_state(state, M::Action::clone(&action)));
@@ -637,7 +637,7 @@ impl<'a, M: Searchable> Space<'a, M> {
         }
         // A model need not declare a kind that is never enabled.
         if is_within(&next) == Some(true) {
-            *kind = self.kind(&action);
+            *kind = Some(self.kind(&action));
         }
         drop(ManuallyDrop::into_inner(action));
         next.into_inner()
@@ -797,19 +797,22 @@ impl<M: Searchable> StateSpace for Space<'_, M> {
         }
         let mut cut = 0;
         for _ in 0..steps {
-            let mut kind = 0;
+            let mut kind = None;
             let next = match actions.next() {
                 Some(action) if !needs_copy => {
-                    kind = self
-                        .of
-                        .inferred_kind(variant_index(discriminant(&action)), &action);
+                    let variant = variant_index(discriminant(&action));
+                    kind = Some(self.of.inferred_kind(variant, &action));
                     self.model.next_state(state, action)
                 }
                 action => self.step_by_copy(state, action, is_audited, &mut kind),
             };
-            match next {
-                Some(next) if self.is_within(&next) => each(kind, next),
-                next => cut += u64::from(next.is_some()),
+            let Some(next) = next else {
+                continue;
+            };
+            match kind {
+                // A step by copy has already tested the boundary.
+                Some(kind) if needs_copy || self.is_within(&next) => each(kind, next),
+                _ => cut += 1,
             }
         }
         cut
