@@ -27,7 +27,7 @@ const MANY: usize = 1024;
 
 /// The explored state space and the results of a search.
 pub struct Explored {
-    visited: Visited,
+    pub(crate) visited: Visited,
     pub ancestry: Ancestry,
     /// The id of the first state at each depth.
     pub layers: Vec<u32>,
@@ -93,6 +93,89 @@ impl Explored {
     /// Returns whether the state with this id is initial.
     pub fn is_initial(&self, state: u32) -> bool {
         self.layers.get(1).is_none_or(|second| state < *second)
+    }
+
+    /// Assigns ids to the new successors in `steps`, and appends to `new` whether each unknown successor is new. Uses
+    /// the result of [`Search::insert`] if there is one. Fails at the state limit.
+    pub(crate) fn number(
+        &mut self,
+        steps: &mut Steps,
+        inserted: Option<&[bool]>,
+        max_states: usize,
+        note: &mut Option<Note<'_>>,
+        new: &mut Vec<bool>,
+    ) -> Result<(), Stop> {
+        if inserted.is_none() {
+            self.visited.fetch(&steps.unknown);
+        }
+        let mut full = None;
+        // The current source state, and the index of its first step.
+        let (mut parent, mut begun) = (0, 0);
+        for (at, place) in steps.places.iter().enumerate() {
+            while *place >= begun + steps.counts[parent] {
+                begun += steps.counts[parent];
+                parent += 1;
+                self.ancestry.end_family();
+            }
+            let is_new = if let Some(inserted) = inserted {
+                inserted[at]
+            } else if steps.are_new {
+                if self.states() >= max_states {
+                    full = Some(*place as usize);
+                    break;
+                }
+                true
+            } else {
+                let fingerprint = &steps.unknown[at];
+                let is_full = self.visited.len() >= max_states;
+                // Only a new state exceeds the limit, so a space of exactly `max_states` states is completed.
+                if is_full && self.visited.find(*fingerprint) == UNKNOWN {
+                    full = Some(*place as usize);
+                    break;
+                }
+                let (id, is_new) = self.visited.insert(*fingerprint);
+                if let Some(target) = steps.targets.get_mut(*place as usize) {
+                    *target = id;
+                }
+                is_new
+            };
+            new.push(is_new);
+            if is_new {
+                self.ancestry.child(place - begun);
+            }
+        }
+        // At the state limit, the current source state stays unexpanded and gets no row of edges. A partial row would
+        // hide enabled actions from the liveness check.
+        if full.is_none() {
+            for _ in parent..steps.counts.len() {
+                self.ancestry.end_family();
+            }
+            parent = steps.counts.len();
+        }
+        if !steps.is_beginning && (self.edges.is_some() || note.is_some()) {
+            let mut begun = 0;
+            for count in &steps.counts[..parent] {
+                let row = begun..begun + *count as usize;
+                begun = row.end;
+                if let Some(edges) = &mut self.edges {
+                    edges.push_row(&steps.targets[row.clone()], &steps.labels[row.clone()]);
+                }
+                if let Some(note) = note {
+                    note(steps, row);
+                }
+            }
+        }
+        if let Some(full) = full {
+            // The tally covers the whole chunk, but only the transitions before the limit were taken.
+            steps.kinds.truncate(full);
+            *steps = std::mem::take(steps).tally();
+        }
+        self.transitions += steps.tally.iter().sum::<u64>();
+        self.cut += steps.cut;
+        for (all, of_these) in self.actions.iter_mut().zip(&steps.tally) {
+            *all += of_these;
+        }
+        full.map_or(Ok(()), |_| Err(Stop::States))
     }
 }
 
@@ -257,7 +340,13 @@ impl Search<'_> {
             if stop.is_none() {
                 let first = self.explored.states();
                 let inserted = inserted.next();
-                let numbered = self.number(steps, inserted.as_deref(), &mut new);
+                let numbered = self.explored.number(
+                    steps,
+                    inserted.as_deref(),
+                    self.max_states,
+                    &mut self.note,
+                    &mut new,
+                );
                 stop = numbered.err().or(steps.stop);
                 let found = self.explored.states() - first;
                 // A layer is recorded with its first state, so that an empty last layer does not add to the depth.
@@ -308,88 +397,6 @@ impl Search<'_> {
         }
         let lists: Vec<&[Fingerprint]> = block.iter().map(|steps| &*steps.unknown).collect();
         visited.insert_all(self.setting.pool, &lists)
-    }
-
-    /// Assigns ids to the new successors in `steps`, and appends to `new` whether each unknown successor is new. Uses
-    /// the result of [`Search::insert`] if there is one. Fails at the state limit.
-    fn number(
-        &mut self,
-        steps: &mut Steps,
-        inserted: Option<&[bool]>,
-        new: &mut Vec<bool>,
-    ) -> Result<(), Stop> {
-        let explored = &mut self.explored;
-        if inserted.is_none() {
-            explored.visited.fetch(&steps.unknown);
-        }
-        let mut full = None;
-        // The current source state, and the index of its first step.
-        let (mut parent, mut begun) = (0, 0);
-        for (at, place) in steps.places.iter().enumerate() {
-            while *place >= begun + steps.counts[parent] {
-                begun += steps.counts[parent];
-                parent += 1;
-                explored.ancestry.end_family();
-            }
-            let is_new = if let Some(inserted) = inserted {
-                inserted[at]
-            } else if steps.are_new {
-                if explored.states() >= self.max_states {
-                    full = Some(*place as usize);
-                    break;
-                }
-                true
-            } else {
-                let fingerprint = &steps.unknown[at];
-                let is_full = explored.visited.len() >= self.max_states;
-                // Only a new state exceeds the limit, so a space of exactly `max_states` states is completed.
-                if is_full && explored.visited.find(*fingerprint) == UNKNOWN {
-                    full = Some(*place as usize);
-                    break;
-                }
-                let (id, is_new) = explored.visited.insert(*fingerprint);
-                if let Some(target) = steps.targets.get_mut(*place as usize) {
-                    *target = id;
-                }
-                is_new
-            };
-            new.push(is_new);
-            if is_new {
-                explored.ancestry.child(place - begun);
-            }
-        }
-        // At the state limit, the current source state stays unexpanded and gets no row of edges. A partial row would
-        // hide enabled actions from the liveness check.
-        if full.is_none() {
-            for _ in parent..steps.counts.len() {
-                explored.ancestry.end_family();
-            }
-            parent = steps.counts.len();
-        }
-        if !steps.is_beginning && (explored.edges.is_some() || self.note.is_some()) {
-            let mut begun = 0;
-            for count in &steps.counts[..parent] {
-                let row = begun..begun + *count as usize;
-                begun = row.end;
-                if let Some(edges) = &mut explored.edges {
-                    edges.push_row(&steps.targets[row.clone()], &steps.labels[row.clone()]);
-                }
-                if let Some(note) = &mut self.note {
-                    note(steps, row);
-                }
-            }
-        }
-        if let Some(full) = full {
-            // The tally covers the whole chunk, but only the transitions before the limit were taken.
-            steps.kinds.truncate(full);
-            *steps = std::mem::take(steps).tally();
-        }
-        explored.transitions += steps.tally.iter().sum::<u64>();
-        explored.cut += steps.cut;
-        for (all, of_these) in explored.actions.iter_mut().zip(&steps.tally) {
-            *all += of_these;
-        }
-        full.map_or(Ok(()), |_| Err(Stop::States))
     }
 
     /// Records the properties that a new state decides.

@@ -3,11 +3,9 @@
 //! In a huge space, the lookahead may never return to a shallow violation. The sweep visits the shallowest states
 //! beside it. Whole layers would outweigh the visited set, so it recomputes their states as a search on disk does.
 
-use crate::ancestry::Ancestry;
-use crate::bfs::SearchContext;
+use crate::bfs::{Explored, SearchContext};
 use crate::disk::{Reloading, Tree};
 use crate::frontier::{NO_POSITION, Steps};
-use crate::visited::Visited;
 
 /// The number of states that each thread recomputes at once.
 const BATCH: usize = 64;
@@ -17,9 +15,8 @@ const MEMORY: usize = 256 << 20;
 pub(super) struct Sweep<'a> {
     states: Box<dyn Reloading + 'a>,
     setting: &'a SearchContext<'a>,
-    visited: Visited,
-    /// The parts of the spanning [`Tree`].
-    ancestry: Ancestry,
+    explored: Explored,
+    /// The parts of the spanning [`Tree`] besides its ancestry.
     index: Vec<u32>,
     positions: Vec<u8>,
     /// The id of the first state after the current layer.
@@ -33,31 +30,30 @@ impl<'a> Sweep<'a> {
         let mut sweep = Sweep {
             states,
             setting,
-            visited: Visited::default(),
-            ancestry: Ancestry::default(),
+            explored: Explored::new(setting.compiled),
             index: Vec::new(),
             positions: Vec::new(),
             layer_end: 0,
             is_violated: false,
         };
-        sweep.visit(&[initial]);
+        sweep.visit(&mut [initial]);
         sweep
     }
 
     /// Expands at least the first `count` states. Returns false if a successor violates an invariant, or if a state
     /// cannot be recomputed.
     pub(super) fn is_safe_up_to(&mut self, count: usize) -> bool {
-        while !self.is_violated && self.expanded() < count.min(self.ancestry.states()) {
+        while !self.is_violated && self.expanded() < count.min(self.explored.states()) {
             let first = self.expanded();
             if first == self.layer_end {
-                self.layer_end = self.ancestry.states();
+                self.layer_end = self.explored.states();
                 let is_kept = self.states.is_worth_keeping(self.layer_end - first, MEMORY);
                 self.states.enter(first as u32, is_kept);
             }
             let end = (first + BATCH * self.setting.pool.threads()).min(self.layer_end);
-            self.ancestry.index(&mut self.index);
+            self.explored.ancestry.index(&mut self.index);
             let tree = Tree {
-                ancestry: &self.ancestry,
+                ancestry: &self.explored.ancestry,
                 index: &self.index,
                 positions: &self.positions,
             };
@@ -66,11 +62,11 @@ impl<'a> Sweep<'a> {
             }
             while self.expanded() < end {
                 let frontier = self.states.frontier();
-                let block = frontier.expand(&self.visited, self.setting.clock);
+                let mut block = frontier.expand(&self.explored.visited, self.setting.clock);
                 if block.iter().any(|steps| steps.stop.is_some()) {
                     return false;
                 }
-                self.visit(&block);
+                self.visit(&mut block);
             }
         }
         !self.is_violated
@@ -78,29 +74,21 @@ impl<'a> Sweep<'a> {
 
     fn expanded(&self) -> usize {
         // The initial states form a family without a parent.
-        self.ancestry.families() as usize - 1
+        self.explored.ancestry.families() as usize - 1
     }
 
     /// Adds the new successors to the spanning tree, and evaluates the invariants on them.
-    fn visit(&mut self, block: &[Steps]) {
+    fn visit(&mut self, block: &mut [Steps]) {
         let mut fresh = vec![Vec::new(); block.len()];
-        for (steps, are_new) in block.iter().zip(&mut fresh) {
-            let mut successors = steps.places.iter().zip(&steps.unknown).peekable();
-            let mut first = 0;
-            for count in &steps.counts {
-                while let Some((place, fingerprint)) =
-                    successors.next_if(|(place, _)| **place < first + count)
-                {
-                    let (_, is_new) = self.visited.insert(*fingerprint);
-                    are_new.push(is_new);
-                    if is_new {
-                        self.ancestry.child(place - first);
-                        let position = steps.positions.get(*place as usize);
-                        self.positions.push(*position.unwrap_or(&NO_POSITION));
-                    }
+        for (steps, are_new) in block.iter_mut().zip(&mut fresh) {
+            self.explored
+                .number(steps, None, usize::MAX, &mut None, are_new)
+                .expect("a sweep has no state limit");
+            for (place, is_new) in steps.places.iter().zip(are_new) {
+                if *is_new {
+                    let position = steps.positions.get(*place as usize);
+                    self.positions.push(*position.unwrap_or(&NO_POSITION));
                 }
-                self.ancestry.end_family();
-                first += count;
             }
         }
         let invariants = self.setting.compiled.invariants;
