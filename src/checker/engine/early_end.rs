@@ -9,7 +9,7 @@ use concord_search::bfs::Explored;
 use concord_search::frontier::Frontier;
 use concord_search::limits::{Clock, Limits};
 use concord_search::liveness::{self, Answer};
-use concord_search::model::{Description, Kind, PropertyInfo};
+use concord_search::model::{Description, Kind};
 use concord_search::pool::ThreadPool;
 
 use super::backend::Backend;
@@ -71,24 +71,35 @@ impl<'a> EarlyEnd<'a> {
 
     /// Returns whether the search ends now, and then sets [`Explored::early_answers`].
     pub(super) fn attempt(&self, explored: &mut Explored, frontier: &mut dyn Frontier) -> bool {
-        let is_open = |(index, property): (usize, &PropertyInfo)| {
-            !property.kind.is_liveness()
-                && !self.model.premises.contains(&index)
-                && !self.is_found(explored, index)
-        };
-        if self.model.properties.iter().enumerate().any(is_open) {
+        if !self
+            .safety_properties()
+            .all(|index| self.is_found(explored, index))
+        {
             return false;
         }
         if self.heeds_time && self.next_time.get().is_none() {
             self.next_time
                 .set(Some(self.clock.elapsed() + GRACE_PERIOD));
         }
-        let states = explored.states() + explored.ahead.states;
-        // An end between layers does not depend on the number of threads, but one layer can be huge.
-        let slack = if explored.is_between_layers() { 1 } else { 2 };
-        if states / slack > self.next_states.get() {
+        let ahead = explored.ahead;
+        if explored.states() + ahead.states > ORDINARY_STATES {
+            // An open premise would keep the lookahead going.
+            frontier.end_lookahead();
+        }
+        // The progress of the lookahead depends on the threads, so it counts only if nothing is searched breadth first.
+        let unordered = if ahead.is_recording { 0 } else { ahead.states };
+        let states = explored.states() + unordered;
+        // An end between layers is preferred, but one layer can be huge.
+        let within_layer = self
+            .next_states
+            .get()
+            .saturating_mul(2)
+            .max(self.last_decision(explored));
+        let is_large = states > within_layer
+            || explored.is_between_layers() && states > self.next_states.get();
+        if is_large {
             self.next_states
-                .set(states.saturating_mul(BACKOFF as usize));
+                .set(states.min(within_layer).saturating_mul(BACKOFF as usize));
         } else if self
             .next_time
             .get()
@@ -102,7 +113,28 @@ impl<'a> EarlyEnd<'a> {
             explored.instances = frontier.instances();
             explored.early_answers = self.liveness_violations(explored);
         }
-        explored.early_answers.is_some()
+        let ends = explored.early_answers.is_some();
+        if ends && is_large && unordered == 0 {
+            // The margin exceeds the states that one batch finds.
+            explored.early_limit = Some(within_layer + ORDINARY_STATES);
+        }
+        ends
+    }
+
+    /// Returns the id of the last state that has decided a safety property.
+    fn last_decision(&self, explored: &Explored) -> usize {
+        let decisions = self
+            .safety_properties()
+            .filter_map(|index| explored.found[index]);
+        decisions.max().unwrap_or(0) as usize
+    }
+
+    /// Returns the indices of the properties that one state decides, without the premises.
+    fn safety_properties(&self) -> impl Iterator<Item = usize> {
+        (0..self.model.properties.len()).filter(|index| {
+            !self.model.properties[*index].kind.is_liveness()
+                && !self.model.premises.contains(index)
+        })
     }
 
     fn is_found(&self, explored: &Explored, index: usize) -> bool {

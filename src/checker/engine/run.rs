@@ -354,6 +354,11 @@ impl Phases<'_> {
             assurance.restrictions.push(Notice::Decided.to_string());
             // No further state could change this pass. It is set after the warnings, which would need all states.
             run.complete = only_seeks_examples(model);
+            if explored.ahead.is_recording {
+                // The progress of the lookahead depends on the threads.
+                run.states = explored.states();
+                run.transitions = explored.followed;
+            }
         }
         let has_diverged = properties
             .iter()

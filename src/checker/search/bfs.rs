@@ -41,6 +41,8 @@ pub struct Explored {
     pub found: Vec<Option<u32>>,
     pub ahead: LookaheadResults,
     pub transitions: u64,
+    /// The number of transitions that an in-memory search has followed, without those that only the lookahead took.
+    pub followed: u64,
     /// The number of transitions that left the model's boundary and were dropped.
     pub cut: u64,
     /// The number of transitions per action kind.
@@ -49,6 +51,8 @@ pub struct Explored {
     pub complete: bool,
     /// The results of the liveness properties, if the search has ended because every property was decided.
     pub early_answers: Option<Vec<Answer>>,
+    /// The number of states up to which a search that ends early continues its layer.
+    pub early_limit: Option<usize>,
     pub stop: Option<Stop>,
     pub notices: Vec<Notice>,
 }
@@ -66,10 +70,12 @@ impl Explored {
             found: vec![None; compiled.claims.len()],
             ahead: LookaheadResults::default(),
             transitions: 0,
+            followed: 0,
             cut: 0,
             actions: vec![0; compiled.kinds],
             complete: false,
             early_answers: None,
+            early_limit: None,
             stop: None,
             notices: Vec::new(),
         }
@@ -165,7 +171,11 @@ impl Explored {
                 }
             }
         }
-        if let Some(full) = full {
+        self.followed += full.unwrap_or_else(|| steps.counts.iter().sum::<u32>() as usize) as u64;
+        // The lookahead lists no kinds, so its tally cannot be shortened.
+        if let Some(full) = full
+            && !steps.kinds.is_empty()
+        {
             // The tally covers the whole chunk, but only the transitions before the limit were taken.
             steps.kinds.truncate(full);
             *steps = std::mem::take(steps).tally();
@@ -276,6 +286,7 @@ impl Search<'_> {
         // Initial states have no parent, and reaching them does not count as a transition.
         self.take(frontier, &mut block, 0)?;
         self.explored.transitions = 0;
+        self.explored.followed = 0;
         self.explored.actions.fill(0);
         loop {
             let mut queue = std::mem::take(&mut self.next);
@@ -293,17 +304,42 @@ impl Search<'_> {
                 queue = 0;
             }
             while queue > 0 {
-                let mut block = frontier.expand(&self.explored.visited, self.setting.clock);
-                queue -= block.iter().map(|steps| steps.counts.len()).sum::<usize>();
-                self.take(frontier, &mut block, queue)?;
+                self.expand(frontier, &mut queue)?;
                 if self.setting.stops_at_once && self.keep_first_violation() {
                     return Ok(());
                 }
                 if queue + self.next > 0 && (self.setting.ends_early)(&mut self.explored, frontier)
                 {
+                    self.end_reproducibly(frontier, queue);
                     return Ok(());
                 }
             }
+        }
+    }
+
+    /// Expands a batch of the `queue` states that remain in the current layer.
+    fn expand(&mut self, frontier: &mut dyn Frontier, queue: &mut usize) -> Result<(), Stop> {
+        let mut block = frontier.expand(&self.explored.visited, self.setting.clock);
+        *queue -= block.iter().map(|steps| steps.counts.len()).sum::<usize>();
+        self.take(frontier, &mut block, *queue)
+    }
+
+    /// Continues to the end of the layer or to [`Explored::early_limit`], because the end of a batch depends on the
+    /// number of threads.
+    fn end_reproducibly(&mut self, frontier: &mut dyn Frontier, mut queue: usize) {
+        let Some(limit) = self.explored.early_limit else {
+            return;
+        };
+        self.max_states = self.max_states.min(limit);
+        while queue > 0 {
+            // Every property is decided, so a limit takes nothing from the result.
+            if self.expand(frontier, &mut queue).is_err() {
+                return;
+            }
+        }
+        if self.next == 0 {
+            self.explored.complete = true;
+            self.explored.early_answers = None;
         }
     }
 

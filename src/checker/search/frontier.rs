@@ -111,6 +111,9 @@ pub trait Frontier {
     /// Restricts later predicate evaluation to the bits in `open`, whose properties are still undecided.
     fn narrow(&mut self, _open: u64) {}
 
+    /// Expands only the states that the breadth-first search needs from now on.
+    fn end_lookahead(&mut self) {}
+
     fn ahead(&self) -> LookaheadResults {
         LookaheadResults::default()
     }
@@ -127,6 +130,8 @@ pub struct LookaheadResults {
     pub(crate) depth: usize,
     /// The bits of the satisfied `sometimes` properties, if there is no graph that leads to their states.
     pub reached: u64,
+    /// Whether the breadth-first search follows a graph that the lookahead records.
+    pub is_recording: bool,
     /// Whether an optimistic search has discarded its graph, so that its depth is unknown.
     pub has_discarded_graph: bool,
 }

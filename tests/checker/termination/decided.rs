@@ -2,6 +2,7 @@
 
 use concord_checker::{Check, Checked, Verdict};
 use fuzzer::soak;
+use stateright::Model;
 
 use crate::{ENDLESS, Tree};
 
@@ -80,4 +81,62 @@ fn open_property_keeps_a_large_search_going() {
     for check in checks {
         assert_eq!(check.run().states() as u64, LATE);
     }
+}
+
+/// An endless tree with this many children and a self-loop at each state. Its states own memory, so that a search
+/// without a state limit looks ahead.
+struct BoxedTree(u64);
+
+impl Model for BoxedTree {
+    type State = Box<u64>;
+    type Action = u64;
+
+    fn init_states(&self) -> Vec<Self::State> {
+        vec![Box::new(0)]
+    }
+
+    fn actions(&self, _: &Self::State, actions: &mut Vec<u64>) {
+        actions.extend((0..=self.0).rev());
+    }
+
+    fn next_state(&self, state: &Self::State, child: u64) -> Option<Self::State> {
+        if child == 0 {
+            return Some(state.clone());
+        }
+        state.checked_mul(self.0)?.checked_add(child).map(Box::new)
+    }
+}
+
+/// Asserts the numbers of states and transitions of a search whose property is decided after the lookahead has begun.
+#[track_caller]
+fn assert_early_counts(children: u64, expected: (usize, u64)) {
+    let check = || Check::new(BoxedTree(children)).sometimes("late", |_, state| **state == 2_000);
+    let mut checks = vec![check().threads(2)];
+    if soak(false, true) {
+        checks.extend([
+            check(),
+            check().max_states(1 << 30),
+            check().max_states(1 << 30).threads(3),
+        ]);
+    }
+    for check in checks {
+        let checked = check.run();
+        checked.assert_holds();
+        assert_eq!((checked.states(), checked.transitions()), expected);
+    }
+}
+
+#[test]
+#[ignore = "long"]
+fn counts_at_an_early_end_omit_the_lookahead() {
+    assert_early_counts(2, (EARLY_END, 3 * (EARLY_END as u64 / 2)));
+}
+
+#[test]
+#[ignore = "long"]
+fn early_end_within_a_huge_layer_has_fixed_counts() {
+    const STATES: u64 = 3_072_000;
+    const CHILDREN: u64 = 22;
+    let self_loops = (STATES - 1) / CHILDREN;
+    assert_early_counts(CHILDREN, (STATES as usize, STATES - 1 + self_loops));
 }

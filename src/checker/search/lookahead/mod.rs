@@ -62,6 +62,8 @@ pub(crate) struct Lookahead<'a, M: StateSpace> {
     graph: Graph,
     /// Whether the graph has the transitions, and not only counts.
     is_recording: bool,
+    /// Whether the search is about to end, so that speculative expansions would be wasted.
+    is_ending: bool,
     leaves: Leaves<M::State>,
     recorders: Vec<Recorder>,
     layer: Flatten<vec::IntoIter<Vec<u32>>>,
@@ -90,6 +92,7 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
             nodes: Nodes::default(),
             graph: Graph::default(),
             is_recording: true,
+            is_ending: false,
             leaves: Leaves::new(),
             recorders: (0..pool.threads()).map(recorder).collect(),
             layer: Vec::new().into_iter().flatten(),
@@ -107,6 +110,7 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
         let is_decided = self.open == 0 && !self.compiled.claims.is_empty();
         if self.graph.len() <= self.speculation.breadth_first_states()
             || is_decided
+            || self.is_ending
             || self.is_violated()
             || clock.is_half_spent()
         {
@@ -317,9 +321,14 @@ impl<M: StateSpace> Frontier for Lookahead<'_, M> {
         }
     }
 
+    fn end_lookahead(&mut self) {
+        self.is_ending = true;
+    }
+
     fn ahead(&self) -> LookaheadResults {
         let mut ahead = LookaheadResults {
             states: self.graph.ahead(),
+            is_recording: self.is_recording,
             ..LookaheadResults::default()
         };
         if !self.is_recording {
