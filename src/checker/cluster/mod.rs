@@ -18,7 +18,7 @@
 //!
 //! That network is simplified, and a pass lists its restrictions. [`Cluster::with_real_network`] lifts them.
 
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU32};
 use std::time::Duration;
 
 use concord_search::identifier::Identifier;
@@ -85,6 +85,8 @@ pub struct Cluster<P: Protocol> {
     environment: Environment,
     /// Whether a message was ever merged with an equal one, which the restrictions report.
     has_merged: AtomicBool,
+    /// The number of steps whose results had their destructors audited.
+    drop_audits: AtomicU32,
     /// Nonzero if a raised `calls` bound repeats calls unchanged, as counterexamples saved by earlier releases expect.
     identical_calls: u8,
     /// Whether a bound was set by name. The kinds in [`ClusterBounds::never`] may then occur, so they are optional.
@@ -137,6 +139,7 @@ impl<P: Protocol> Cluster<P> {
             outages: Outages::default(),
             environment: Environment::default(),
             has_merged: AtomicBool::new(false),
+            drop_audits: AtomicU32::new(0),
             identical_calls: 0,
             has_changed_bounds: false,
         }

@@ -1,7 +1,10 @@
 //! The transition function of a cluster.
 
+use std::mem::ManuallyDrop;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+
+use concord_search::drops::try_drop;
 
 use super::Cluster;
 use super::actions::{Action, ActionOf, cost, step_within};
@@ -13,6 +16,9 @@ use super::network::{Network, Packet, Timer};
 use super::outage::{BACK_UP, Outage};
 use super::protocol::{Cause, Effect, Event, Protocol, Seen, token};
 use super::state::{Client, Host, State, StepEnd, Writes};
+
+/// The number of a cluster's first steps whose results have their destructors audited, which costs a copy of each.
+const DROP_AUDITS: u32 = 1024;
 
 /// A node's step whose effects have not been executed yet.
 pub(super) struct Step<P: Protocol> {
@@ -921,6 +927,14 @@ impl<P: Protocol> Cluster<P> {
                 let event = Event::Published { ticket, ok: true };
                 self.protocol.step(&mut machine, event, &mut effects);
             }
+        }
+        if self.drop_audits.load(Ordering::Relaxed) < DROP_AUDITS {
+            // A state has several copies of these values, and a second panic among their destructors would abort.
+            let results = ManuallyDrop::new((machine, effects));
+            try_drop(&results.0);
+            results.1.iter().for_each(try_drop);
+            (machine, effects) = ManuallyDrop::into_inner(results);
+            self.drop_audits.fetch_add(1, Ordering::Relaxed);
         }
         debug_assert!(
             self.believes_its_disk(host, &machine, &effects),

@@ -5,7 +5,9 @@ use std::process::Command;
 use std::{env, fs};
 
 use concord_checker::checker::{Disk, Walks};
-use concord_checker::cluster::{ClientProgram, ClusterBounds, Outbox, Replica, replicas};
+use concord_checker::cluster::{
+    ClientProgram, Cluster, ClusterBounds, Outbox, Replica, Replicas, replicas,
+};
 use concord_checker::crdt::{Convergence, Replicated};
 use concord_checker::processes::{Part, Parts, Processes};
 use concord_checker::{Check, model};
@@ -288,22 +290,47 @@ fn panicking_destructor_of_a_memoized_part_is_reported() {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
-struct Sender(Buffer);
+struct Sender(Vec<Buffer>);
 
 impl Replica for Sender {
-    type Call = ();
+    /// The number of buffers that the replica keeps.
+    type Call = usize;
     type Message = Buffer;
 
     fn new(_: usize) -> Self {
-        Sender(Culprit::State.buffer(Culprit::State, 0))
+        Sender(Vec::new())
     }
 
-    fn call(&mut self, (): (), outbox: &mut Outbox<Buffer>) {
-        self.0.pending += 1;
-        outbox.broadcast(self.0.clone());
+    fn call(&mut self, buffers: usize, outbox: &mut Outbox<Buffer>) {
+        let pending = || Culprit::State.buffer(Culprit::State, 1);
+        self.0.resize_with(buffers, pending);
+        outbox.broadcast(pending());
     }
 
     fn receive(&mut self, _: usize, _: Buffer, _: &mut Outbox<Buffer>) {}
+}
+
+fn senders(buffers: usize) -> Check<Cluster<Replicas<Sender>>> {
+    Check::new(replicas(ClusterBounds {
+        replicas: 2,
+        clients: ClientProgram::of(&[(0, &[buffers])]),
+        ..ClusterBounds::default()
+    }))
+}
+
+#[test]
+fn panicking_destructor_of_a_protocol_is_reported() {
+    // Without a buffer, only the message panics.
+    for buffers in [0, 1] {
+        let check = || senders(buffers).always("true", |_, _| true);
+        for checked in [
+            check().run(),
+            check().threads(2).run(),
+            check().simulate(Walks::new(SEED, 4, 20)),
+        ] {
+            Culprit::State.assert_reported(&checked.to_string());
+        }
+    }
 }
 
 #[test]
@@ -311,12 +338,7 @@ fn command_reports_a_destructor_that_panics_during_unwinding() {
     /// The variable that marks the process of the command, and names its report.
     const JUNIT: &str = "CONCORD_TEST_JUNIT";
     if let Some(file) = env::var_os(JUNIT) {
-        let cluster = replicas::<Sender>(ClusterBounds {
-            replicas: 2,
-            clients: ClientProgram::of(&[(0, &[()])]),
-            ..ClusterBounds::default()
-        });
-        let models = [model("senders", Check::new(cluster))];
+        let models = [model("senders", senders(2))];
         let words = ["test".into(), "check".into(), "--junit".into(), file];
         with_process_console(|console| command_with(models, words, console));
         return;
