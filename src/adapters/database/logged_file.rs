@@ -6,6 +6,7 @@
 use std::fs::File;
 use std::io;
 use std::ops::{Bound, Range};
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 
 use concord_systems::counter::wal::{self, Checkpoint, Config, Recovered, Wal};
@@ -15,6 +16,10 @@ use super::deferred::{Failure, forward_locks};
 use super::pages::PAGE_SIZE;
 use crate::integrity::is_media_error;
 use crate::threads::locked;
+
+/// The size of the database's writes after which they are synced, if the file has a log. A durable append would
+/// otherwise wait in the disk's queue behind all pages of a fold.
+const BYTES_PER_SYNC: usize = 3 << 20;
 
 /// A storage that may hold a log. Clones share it.
 #[derive(Clone, Debug)]
@@ -30,11 +35,16 @@ struct Inner {
     failure: Failure,
     /// Held during a sync. Linux reports a failure to one of several concurrent syncs, and the others must see it too.
     syncing: Mutex<()>,
+    /// Held during a durable write through `file`, so that a resize cannot receive the failure of an append.
+    writing_durably: Mutex<()>,
+    /// The size of the database's writes since the last sync.
+    unsynced_bytes: AtomicUsize,
 }
 
 impl Inner {
     fn sync_storage(&self) -> io::Result<()> {
         let _syncing = locked(&self.syncing);
+        self.unsynced_bytes.store(0, Relaxed);
         self.storage
             .sync_data()
             .inspect_err(|error| self.failure.set(error))?;
@@ -62,6 +72,8 @@ impl LoggedFile {
             storage,
             file: file.map(reopened),
             syncing: Mutex::default(),
+            writing_durably: Mutex::default(),
+            unsynced_bytes: AtomicUsize::new(0),
             wal: Mutex::default(),
             failure: Failure::default(),
         };
@@ -149,10 +161,10 @@ impl LoggedFile {
         Ok(())
     }
 
-    fn change(
+    fn change<T>(
         &self,
-        change: impl FnOnce(&mut Option<Wal>, &mut &Inner) -> io::Result<()>,
-    ) -> io::Result<()> {
+        change: impl FnOnce(&mut Option<Wal>, &mut &Inner) -> io::Result<T>,
+    ) -> io::Result<T> {
         let mut wal = locked(&self.0.wal);
         self.0.failure.check()?;
         change(&mut wal, &mut &*self.0).inspect_err(|error| self.0.failure.set(error))
@@ -190,6 +202,8 @@ impl wal::File for &Inner {
     }
 
     fn write_durably(&mut self, offset: u64, data: &[u8]) -> io::Result<()> {
+        let inner = *self;
+        let _writing = locked(&inner.writing_durably);
         // Unlike `fdatasync`, this does not wait for the pages of a fold, or write the mark.
         #[cfg(target_os = "linux")]
         if let Some(file) = &self.file {
@@ -219,8 +233,15 @@ impl wal::File for &Inner {
         if let Some(file) = &self.file {
             use rustix::fs::{FallocateFlags, fallocate};
 
+            // The file system blocks appends while it punches a hole.
+            const HOLE_BYTES: u64 = 2 << 20;
+
             let mode = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
-            if fallocate(file, mode, range.start, range.end - range.start).is_ok() {
+            let mut offsets = range.clone().step_by(HOLE_BYTES as usize);
+            let punched = offsets.try_for_each(|offset| {
+                fallocate(file, mode, offset, HOLE_BYTES.min(range.end - offset))
+            });
+            if punched.is_ok() {
                 return Ok(());
             }
         }
@@ -251,10 +272,20 @@ impl StorageBackend for LoggedFile {
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        self.change(|wal, file| match wal {
-            Some(wal) => wal.resize_database(file, len),
-            None => file.storage.set_len(len),
-        })
+        let resize = self.change(|wal, file| match wal {
+            Some(wal) => wal.begin_resize(file, len).map(Some),
+            None => file.storage.set_len(len).map(|()| None),
+        })?;
+        let Some(mut resize) = resize else {
+            return Ok(());
+        };
+        // This may copy the whole log and syncs several times, so it must not hold the lock that appends need.
+        let resized = resize.run(&mut &*self.0);
+        resized.inspect_err(|error| self.0.failure.set(error))?;
+        if let Some(wal) = &mut *locked(&self.0.wal) {
+            wal.end_resize(&resize);
+        }
+        Ok(())
     }
 
     fn sync_data(&self) -> io::Result<()> {
@@ -262,8 +293,54 @@ impl StorageBackend for LoggedFile {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.0.storage.write(offset, data)
+        self.0.storage.write(offset, data)?;
+        let unsynced_bytes = self.0.unsynced_bytes.fetch_add(data.len(), Relaxed);
+        if unsynced_bytes >= BYTES_PER_SYNC && self.has_log() {
+            self.0.sync_storage()?;
+        }
+        Ok(())
     }
 
     forward_locks!();
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc::channel;
+    use std::thread;
+    use std::time::Duration;
+
+    use redb::backends::InMemoryBackend;
+
+    use super::*;
+
+    #[test]
+    fn append_does_not_wait_for_the_sync_of_a_resize() -> io::Result<()> {
+        const GROWN: u64 = 1 << 18;
+        let file = LoggedFile::open(Box::new(InMemoryBackend::new()), None)?;
+        file.set_len(8192)?;
+        file.create_log(7)?;
+        file.append(b"before")?;
+        let (sender, appended) = channel();
+        thread::scope(|scope| {
+            let _slow_disk = locked(&file.0.syncing);
+            scope.spawn(|| file.set_len(GROWN).expect("the file grows"));
+            while file.0.storage.len()? < GROWN {
+                thread::yield_now();
+            }
+            scope.spawn(|| sender.send(file.append_unsynced(b"during")));
+            appended
+                .recv_timeout(Duration::from_secs(60))
+                .expect("the append returns")
+        })?;
+        file.append(b"after")?;
+        let recovered = file.recover(None)?.expect("there is a log");
+        assert!(
+            recovered
+                .unfolded()
+                .eq(["before", "during", "after"].map(str::as_bytes))
+        );
+        assert_eq!(file.len()?, GROWN);
+        Ok(())
+    }
 }

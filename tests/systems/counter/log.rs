@@ -172,6 +172,32 @@ fn area_moves_only_if_the_database_reaches_into_it() {
 }
 
 #[test]
+fn records_that_are_appended_during_a_move_are_found_from_either_anchor() {
+    let (mut wal, mut file) = new_log();
+    let payloads = [b"one", b"two", b"six", b"ten"];
+    let Ok(()) = wal.append(&mut file, payloads[0]);
+    let Ok(mut resize) = wal.begin_resize(&mut file, 20_480);
+    let Ok(()) = wal.append(&mut file, payloads[1]);
+    assert!(
+        recover(&file, 0)
+            .unfolded()
+            .eq(payloads.into_iter().take(2))
+    );
+    let Ok(()) = resize.run(&mut file);
+    let Ok(()) = wal.append(&mut file, payloads[2]);
+    wal.end_resize(&resize);
+    file.bytes[4096..20_480].fill(0xdb);
+    let Ok(()) = wal.append(&mut file, payloads[3]);
+    assert!(recover(&file, 0).unfolded().eq(payloads));
+    assert_eq!(wal.unfolded_bytes(), 4 * 35);
+    // The copied part takes records again.
+    assert_eq!(
+        file.bytes[wal.area().start as usize + 35 + 24..][..3],
+        *b"ten"
+    );
+}
+
+#[test]
 fn anchor_that_recovery_would_use_is_replaced_last() {
     let (_, mut file) = new_log();
     assert_eq!(file.writes, [1024..1056, 512..544]);

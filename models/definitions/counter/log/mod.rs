@@ -121,7 +121,11 @@ impl Log {
                 Step::Announce | Step::Append => has_records_left,
                 Step::Sync => self.is_periodic,
                 Step::Write => has_records_left && self.is_periodic,
-                Step::Grow | Step::Shrink => state.remaining.resizes > 0,
+                // Without an append before its end, this step would only repeat `Grow`.
+                Step::BeginGrow => has_records_left && state.remaining.resizes > 0,
+                Step::Grow | Step::Shrink => {
+                    state.store.is_resizing() || state.remaining.resizes > 0
+                }
                 _ => true,
             };
             actions.extend(is_enabled.then_some(Action::Step(step)));
@@ -185,7 +189,8 @@ impl Model for Log {
             store, remaining, ..
         } = &mut state;
         if let Action::Step(step) | Action::CrashIn(step, _) = action {
-            remaining.resizes -= u8::from(matches!(step, Step::Grow | Step::Shrink));
+            let resizes = matches!(step, Step::BeginGrow | Step::Grow | Step::Shrink);
+            remaining.resizes -= u8::from(resizes && !store.is_resizing());
         }
         match action {
             Action::Step(step) => drop(store.step(step, self.config(), u8::MAX).ok()?),
@@ -225,7 +230,7 @@ fn step_name(step: Step) -> &'static str {
         Step::Write => "write",
         Step::Sync => "sync",
         Step::BeginFold => "begin_fold",
-        Step::Grow => "grow",
+        Step::BeginGrow | Step::Grow => "grow",
         Step::Shrink => "shrink",
         Step::CommitFold => "commit_fold",
         Step::Remove => "remove",
@@ -242,6 +247,7 @@ fn step_text(step: Step) -> &'static str {
         Step::Write => "append a record without a sync",
         Step::Sync => "sync the log",
         Step::BeginFold => "begin a fold",
+        Step::BeginGrow => "begin to grow the database",
         Step::Grow => "grow the database",
         Step::Shrink => "shrink the database",
         Step::CommitFold => "commit the fold",

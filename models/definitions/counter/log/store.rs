@@ -2,7 +2,7 @@
 //!
 //! Record number `i` has the payload `[1 << i]`, so a byte is a set of records.
 
-use concord_systems::counter::wal::{Checkpoint, Config, File as _, Recovered, Wal};
+use concord_systems::counter::wal::{Checkpoint, Config, File as _, Recovered, Resize, Wal};
 use serde::{Deserialize, Serialize};
 
 use super::disk::{Disk, Killed, Process};
@@ -26,6 +26,8 @@ pub(super) enum Step {
     Write,
     Sync,
     BeginFold,
+    /// Takes only the first part of `Grow`, so that records can be appended before the rest.
+    BeginGrow,
     /// The database of a fold in progress grows by three sectors.
     Grow,
     Shrink,
@@ -53,6 +55,8 @@ pub(super) struct Memory {
     /// The records since the last fold began.
     pub(super) unfolded: u8,
     pub(super) fold: Option<(Checkpoint, u8)>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) resize: Option<Box<Resize>>,
     /// Whether the log takes no more records.
     pub(super) is_closing: bool,
     /// The length that the database found on opening, until the process has adopted the log.
@@ -100,6 +104,12 @@ impl Store {
         }
     }
 
+    pub(super) fn is_resizing(&self) -> bool {
+        self.memory
+            .as_ref()
+            .is_some_and(|memory| memory.resize.is_some())
+    }
+
     /// Returns the steps that the process can take, regardless of budgets.
     pub(super) fn steps(&self) -> Vec<Step> {
         let Some(memory) = &self.memory else {
@@ -113,12 +123,15 @@ impl Store {
             (None, None) if self.database.checkpoint.is_none() => vec![Step::Announce],
             (None, None) if memory.is_closing => vec![Step::Forget],
             (None, None) => vec![Step::Create],
-            (Some(_), Some(_)) => vec![Step::CommitFold, Step::Grow],
+            (Some(_), Some(_)) if memory.resize.is_some() => vec![Step::Grow],
+            (Some(_), Some(_)) => vec![Step::CommitFold, Step::Grow, Step::BeginGrow],
             (Some(_), None) if memory.unfolded > 0 => vec![Step::BeginFold],
             (Some(_), None) => vec![Step::Remove],
         };
         if let Some(wal) = &memory.wal {
-            let may_shrink = memory.fold.is_some() && self.database.lens[1] > FIRST_PAGE + SECTOR;
+            let may_shrink = memory.fold.is_some()
+                && memory.resize.is_none()
+                && self.database.lens[1] > FIRST_PAGE + SECTOR;
             steps.extend(may_shrink.then_some(Step::Shrink));
             if !memory.is_closing {
                 steps.extend([Step::Append, Step::Write]);
@@ -168,16 +181,22 @@ impl Store {
             (Step::BeginFold, Some(wal)) => {
                 memory.fold = Some((wal.begin_fold(), std::mem::take(&mut memory.unfolded)));
             }
-            (Step::Grow | Step::Shrink, Some(wal)) => {
+            (Step::BeginGrow | Step::Grow | Step::Shrink, Some(wal)) => {
                 let old = database.lens[0];
-                let new = if step == Step::Grow {
-                    old + 3 * SECTOR
-                } else {
+                let new = if step == Step::Shrink {
                     old - SECTOR
+                } else {
+                    old + 3 * SECTOR
                 };
                 database.lens = [old, new];
-                wal.resize_database(file, new)?;
-                database.lens = [new; 2];
+                if memory.resize.is_none() {
+                    memory.resize = Some(Box::new(wal.begin_resize(file, new)?));
+                }
+                if let Some(mut resize) = memory.resize.take_if(|_| step != Step::BeginGrow) {
+                    resize.run(file)?;
+                    wal.end_resize(&resize);
+                    database.lens = [new; 2];
+                }
             }
             (Step::CommitFold, wal) => {
                 let (checkpoint, records) = memory.fold.take().expect("a fold is in progress");
@@ -232,6 +251,7 @@ impl Store {
             unfolded: 0,
             found_len: Some(database_len),
             fold,
+            resize: None,
         });
         Ok(Opened {
             database_len,

@@ -23,6 +23,9 @@ use anchor::{Anchor, Mark};
 pub use defect::Defect;
 pub use recovery::Recovered;
 
+/// The number of pages of the area that are copied between two syncs. One large sync would delay concurrent appends.
+const PAGES_PER_SYNC: u64 = 768;
+
 /// The file that holds a database and its log.
 pub trait File {
     /// The error of a failed access.
@@ -104,6 +107,19 @@ pub struct Wal {
     durable: u64,
     /// The parts of the area that hold records which the database lacks, in ascending order.
     used: Vec<Extent>,
+    /// The length of the area's beginning that a [`Resize`] is copying. No record may be placed there.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    copied_len: Option<u64>,
+}
+
+/// The slow part of a change of the database's length. The log can take records while it runs.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+#[must_use]
+#[doc(hidden)]
+pub struct Resize {
+    /// The log as the anchors in the file describe it.
+    anchored: Wal,
+    target: Anchor,
 }
 
 /// Adjacent records, by their position in the area.
@@ -156,6 +172,7 @@ impl Wal {
             last: 0,
             durable: 0,
             used: Vec::new(),
+            copied_len: None,
         }
     }
 
@@ -268,15 +285,16 @@ impl Wal {
 
     /// Reserves the first free range of this length, and returns its position in the area.
     fn allocate(&mut self, len: u64) -> u64 {
-        let mut start = 0;
+        let mut start = self.copied_len.unwrap_or(0);
         let mut index = 0;
         while let Some(extent) = self.used.get(index)
             && extent.bytes.start < start + len
         {
-            start = extent.bytes.end;
+            start = start.max(extent.bytes.end);
             index += 1;
         }
-        match self.used[..index].last_mut() {
+        let previous = self.used[..index].last_mut();
+        match previous.filter(|before| before.bytes.end == start) {
             // A new record must not join an extent that is being folded, because `end_fold` frees that as a whole.
             Some(before) if !before.is_folding => before.bytes.end += len,
             _ => {
@@ -318,20 +336,38 @@ impl Wal {
 
     /// Durably changes the length of the database. Its new bytes are zeros.
     pub fn resize_database<F: File>(&mut self, file: &mut F, len: u64) -> Result<(), F::Error> {
+        let mut resize = self.begin_resize(file, len)?;
+        resize.run(file)?;
+        self.end_resize(&resize);
+        Ok(())
+    }
+
+    /// Begins [`Wal::resize_database`], without a sync. [Run](Resize::run) the result, and pass it to
+    /// [`Wal::end_resize`].
+    #[doc(hidden)]
+    pub fn begin_resize<F: File>(&mut self, file: &mut F, len: u64) -> Result<Resize, F::Error> {
+        let anchored = self.clone();
         let area = self.area();
         if len > area.start {
             // The copy must not overlap the old area, which recovery uses until the anchor has changed.
-            self.move_area(file, len.max(area.end))?;
+            self.anchor.area_start = len.max(area.end);
+            file.set_size(self.area().end)?;
+            // New records follow the copy. Recovery searches to the end of the file, so either anchor leads to them.
+            self.copied_len = Some(self.area_len);
         }
-        // These bytes may hold old pages or records. Their zeros must be durable before the anchor gives them to the
-        // database.
-        let stale = self.anchor.database_len..len.min(area.end);
-        if !stale.is_empty() {
-            file.zero(stale)?;
-            file.sync()?;
-        }
-        self.anchor.database_len = len;
-        self.write_anchor(file, &self.anchor.encode())
+        let target = Anchor {
+            database_len: len,
+            ..self.anchor
+        };
+        Ok(Resize { anchored, target })
+    }
+
+    /// Ends a resize that has run.
+    #[doc(hidden)]
+    pub fn end_resize(&mut self, resize: &Resize) {
+        self.anchor = resize.anchored.anchor;
+        self.current_copy = resize.anchored.current_copy;
+        self.copied_len = None;
     }
 
     /// Moves the area to `start`, which must not be before its end.
@@ -347,11 +383,13 @@ impl Wal {
     }
 
     fn copy_area<F: File>(&self, file: &mut F, start: u64) -> Result<(), F::Error> {
-        file.set_size(start + self.area_len)?;
         let mut page = vec![0; self.config.page as usize];
         for offset in (0..self.area_len).step_by(page.len()) {
             file.read(self.anchor.area_start + offset, &mut page)?;
             file.write(start + offset, &page)?;
+            if (offset / self.config.page + 1).is_multiple_of(PAGES_PER_SYNC) {
+                file.sync()?;
+            }
         }
         Ok(())
     }
@@ -378,5 +416,25 @@ impl Wal {
         // Both copies are equal now, and recovery reads the first.
         self.current_copy = 0;
         Ok(())
+    }
+}
+
+impl Resize {
+    /// Copies the area if it is in the database's way, and makes the new length durable.
+    pub fn run<F: File>(&mut self, file: &mut F) -> Result<(), F::Error> {
+        let wal = &mut self.anchored;
+        let area = wal.area();
+        if self.target.area_start != area.start {
+            wal.move_area(file, self.target.area_start)?;
+        }
+        // These bytes may hold old pages or records. Their zeros must be durable before the anchor gives them to the
+        // database.
+        let stale = wal.anchor.database_len..self.target.database_len.min(area.end);
+        if !stale.is_empty() {
+            file.zero(stale)?;
+            file.sync()?;
+        }
+        wal.anchor = self.target;
+        wal.write_anchor(file, &wal.anchor.encode())
     }
 }
