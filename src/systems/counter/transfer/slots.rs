@@ -1,7 +1,7 @@
 //! A hash table of [`Slot`]s, each of which keeps its position until it is removed.
 
 use std::hash::BuildHasher as _;
-use std::ops::{Index, IndexMut};
+use std::ops::{Index, IndexMut, Range};
 
 use foldhash::fast::FixedState;
 use hashbrown::HashTable;
@@ -14,11 +14,18 @@ pub(super) const SLOT_BYTES: usize = size_of::<Slot>() + 12;
 /// The number of slots that are allocated together. One vector would need its memory twice while it grows.
 const PAGE_LEN: usize = 1 << 12;
 
+/// The number of positions that each insertion moves to a new index, so that none waits for all of them.
+const MIGRATED_TOGETHER: usize = 32;
+
 #[derive(Clone, Debug)]
 pub(super) struct Slots {
     hasher: FixedState,
     /// The positions of the used slots, by the hash of their path.
     index: HashTable<u32>,
+    /// The previous index, which still has the positions in `unmigrated`. It is empty once there are none.
+    old_index: HashTable<u32>,
+    unmigrated: Range<u32>,
+    len: usize,
     pages: Vec<Vec<Slot>>,
     free: Vec<u32>,
     heap_bytes: usize,
@@ -29,6 +36,9 @@ impl Slots {
         Self {
             hasher: FixedState::with_seed(seed),
             index: HashTable::new(),
+            old_index: HashTable::new(),
+            unmigrated: 0..0,
+            len: 0,
             pages: Vec::new(),
             free: Vec::new(),
             heap_bytes: 0,
@@ -37,7 +47,7 @@ impl Slots {
 
     /// Returns the number of used slots.
     pub(super) fn len(&self) -> usize {
-        self.index.len()
+        self.len
     }
 
     /// Returns the number of positions, used or free.
@@ -64,17 +74,28 @@ impl Slots {
     #[inline]
     pub(super) fn find(&self, path: &str) -> Option<u32> {
         let is_match = |position: &u32| self[*position].path() == path.as_bytes();
-        self.index
-            .find(self.hash(path.as_bytes()), is_match)
-            .copied()
+        let hash = self.hash(path.as_bytes());
+        let found = self.index.find(hash, is_match).copied();
+        found.or_else(|| self.find_unmigrated(hash, path))
+    }
+
+    // Not inlined, so that the lookup of a cached counter stays small.
+    #[inline(never)]
+    fn find_unmigrated(&self, hash: u64, path: &str) -> Option<u32> {
+        let is_match = |position: &u32| self[*position].path() == path.as_bytes();
+        self.old_index.find(hash, is_match).copied()
     }
 
     /// Adds a slot for a path that has none, and returns its position.
     pub(super) fn insert(&mut self, path: &str) -> u32 {
         if self.index.len() == self.index.capacity() {
-            self.rebuild_index();
+            self.begin_migration();
+        }
+        if !self.unmigrated.is_empty() {
+            self.migrate();
         }
         let position = self.free.pop().unwrap_or_else(|| self.allocate());
+        self.len += 1;
         self[position] = Slot::new(path);
         self.heap_bytes += self[position].heap_bytes();
         let hash = self.hash(path.as_bytes());
@@ -91,23 +112,42 @@ impl Slots {
         u32::try_from(position).expect("fewer than 2^32 counters fit into memory")
     }
 
-    /// Makes room in the index. Its own growth would keep the old table meanwhile, and read the slots in random order.
-    fn rebuild_index(&mut self) {
-        let capacity = self.len() + self.len() / 4 + 1;
-        self.index = HashTable::new();
-        let mut index = HashTable::with_capacity(capacity);
-        for (position, slot) in self.iter() {
-            index.insert_unique(self.hash(slot.path()), position, has_room);
+    /// Replaces a full index. Its own growth would move all positions at once, and read the slots in random order.
+    fn begin_migration(&mut self) {
+        // The new index must not fill up before the migration has ended.
+        let spare = (self.len / 4).max(self.positions() / MIGRATED_TOGETHER) + 1;
+        let index = HashTable::with_capacity(self.len + spare);
+        self.old_index = std::mem::replace(&mut self.index, index);
+        self.unmigrated = 0..self.positions() as u32;
+    }
+
+    fn migrate(&mut self) {
+        for position in self.unmigrated.clone().take(MIGRATED_TOGETHER) {
+            self.unmigrated.start += 1;
+            if self[position].is_free() {
+                continue;
+            }
+            let hash = self.hash(self[position].path());
+            // A slot that was reused during the migration is already in the new index.
+            if self.index.find(hash, |found| *found == position).is_none() {
+                self.index.insert_unique(hash, position, has_room);
+            }
         }
-        self.index = index;
+        if self.unmigrated.is_empty() {
+            self.old_index = HashTable::new();
+        }
     }
 
     /// Frees a used slot, and returns the hash of its path.
     pub(super) fn remove(&mut self, position: u32) -> u64 {
         let slot = std::mem::take(&mut self[position]);
         let hash = self.hash(slot.path());
-        let entry = self.index.find_entry(hash, |found| *found == position);
-        entry.expect("a used slot is indexed").remove();
+        for index in [&mut self.index, &mut self.old_index] {
+            if let Ok(entry) = index.find_entry(hash, |found| *found == position) {
+                entry.remove();
+            }
+        }
+        self.len -= 1;
         self.free.push(position);
         self.heap_bytes -= slot.heap_bytes();
         hash
@@ -173,5 +213,29 @@ mod tests {
         }
         let heap_bytes: usize = slots.iter().map(|(_, slot)| slot.heap_bytes()).sum();
         assert!(heap_bytes > 0 && heap_bytes == slots.heap_bytes());
+    }
+
+    #[test]
+    fn slots_are_found_removed_and_reused_during_a_migration() {
+        let mut slots = Slots::new(7);
+        let mut paths = Vec::new();
+        while slots.unmigrated.len() < 10 * MIGRATED_TOGETHER {
+            paths.push(paths.len().to_string());
+            slots.insert(&paths[paths.len() - 1]);
+        }
+        for step in 0..20 {
+            let position = step * 101 % paths.len();
+            slots.remove(position as u32);
+            assert_eq!(slots.find(&paths[position]), None);
+            paths[position].push('x');
+            slots.insert(&paths[position]);
+            for (position, path) in (0..).zip(&paths) {
+                assert_eq!(slots.find(path), Some(position));
+            }
+        }
+        assert_eq!(
+            [slots.index.len(), slots.old_index.capacity()],
+            [paths.len(), 0]
+        );
     }
 }
