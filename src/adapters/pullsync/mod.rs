@@ -5,6 +5,7 @@
 //! Specification: `docs/spec/pullsync.md`, sections 3 and 6 to 9.
 
 mod node;
+mod socket;
 mod store;
 mod task;
 pub mod transport;

@@ -41,6 +41,7 @@ use tokio_util::sync::{CancellationToken, DropGuard, WaitForCancellationFutureOw
 use crate::cluster::{ClusterError, ClusterName};
 use crate::net::sockets::enable_keepalive;
 use crate::net::tls::{Identity, Peer};
+use crate::pullsync::socket::{Socket, TICK, WatchedSocket};
 use crate::pullsync::task::boxed;
 
 /// The prefix of a greeting.
@@ -230,7 +231,8 @@ impl Connection {
             Side::Dialler => yamux::Mode::Client,
             Side::Listener => yamux::Mode::Server,
         };
-        let multiplexer = yamux::Connection::new(DrainingSocket(socket).compat(), config, mode);
+        let multiplexer =
+            yamux::Connection::new(WatchedSocket::new(socket, TICK).compat(), config, mode);
         let (asks, asked) = mpsc::channel(1);
         let (accepted, incoming) = mpsc::channel(bounds.streams);
         let ended = CancellationToken::new();
@@ -325,53 +327,6 @@ impl Opener {
     }
 }
 
-/// A byte stream that carries a connection, with or without TLS.
-trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}
-
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> Socket for T {}
-
-/// A socket that reports a broken connection only to its reader. Yamux stops at the first failed write, and would
-/// discard the bytes that had already arrived.
-struct DrainingSocket(Box<dyn Socket>);
-
-impl AsyncRead for DrainingSocket {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        block: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_read(context, block)
-    }
-}
-
-impl AsyncWrite for DrainingSocket {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        let written = ready!(Pin::new(&mut self.0).poll_write(context, bytes));
-        Poll::Ready(written.or_else(|error| ignore_break(error).map(|()| bytes.len())))
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let flushed = ready!(Pin::new(&mut self.0).poll_flush(context));
-        Poll::Ready(flushed.or_else(ignore_break))
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_shutdown(context)
-    }
-}
-
-/// Ignores the errors of a write after which the reads end too.
-fn ignore_break(error: io::Error) -> io::Result<()> {
-    match error.kind() {
-        ErrorKind::BrokenPipe | ErrorKind::ConnectionReset => Ok(()),
-        _ => Err(error),
-    }
-}
-
 fn prepare(socket: &TcpStream) -> io::Result<()> {
     socket.set_nodelay(true)?;
     enable_keepalive(&SockRef::from(socket))
@@ -428,7 +383,7 @@ async fn greet(socket: &mut dyn Socket, me: Greeting<'_>) -> Result<Address, Tra
 
 /// The task that runs the yamux multiplexer of one connection.
 struct MultiplexerTask {
-    multiplexer: yamux::Connection<Compat<DrainingSocket>>,
+    multiplexer: yamux::Connection<Compat<WatchedSocket>>,
     asked: mpsc::Receiver<OpenRequest>,
     accepted: mpsc::Sender<Stream>,
     /// The request that is waiting for a new stream.

@@ -231,7 +231,6 @@ fn crash_keeps_puts_and_loses_at_most_later_seals() {
     assert_eq!(open(&again).intervals(&peer, 7), Ok(None));
 }
 
-/// Removing the tables that were added later gives a file of the first release.
 #[test]
 fn store_keeps_only_its_latest_epochs() {
     let folder = tempfile::tempdir().unwrap();
@@ -243,6 +242,7 @@ fn store_keeps_only_its_latest_epochs() {
     }
 }
 
+/// Removing the tables that were added later gives a file of the first release.
 #[test]
 fn first_release_store_opens_and_gains_epochs() {
     let folder = tempfile::tempdir().expect("a folder");
