@@ -35,9 +35,7 @@ impl Node {
     /// Increments these keys, and commits and publishes their counts.
     pub(crate) fn count(&mut self, numbers: impl Iterator<Item = usize>) {
         for number in numbers {
-            let Ok(mut cached) = self
-                .cache
-                .fetch(&DataKey::new(&key(number)), true, &self.table);
+            let Ok(mut cached) = self.cache.fetch(&DataKey::new(&key(number)), &self.table);
             cached.add(Direction::Incr, 1);
         }
         self.cache.commit(0, &mut Record::default());

@@ -6,7 +6,7 @@ use concord_systems::counter::transfer::Capacity;
 const MIN_LOG_BYTES: usize = 256 << 10;
 
 /// The maximum size of a slice, which bounds the time for which a publication keeps requests waiting.
-const MAX_SLICE_BYTES: usize = 2 << 20;
+const MAX_SLICE_BYTES: usize = 512 << 10;
 
 /// The maximum memory for per-key data, in bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -30,10 +30,16 @@ impl Budget {
         self.0 / 16
     }
 
-    /// Returns the size of the published entries at which a fold must begin. Up to four copies of them exist: two while
+    /// Returns the size of the published entries at which a fold is due. Up to four copies of them exist: two while
     /// they are joined, and two in the fold before.
     pub(super) fn unfolded(self) -> usize {
         self.0 / 40
+    }
+
+    /// Returns the size of the published entries at which the next ones must wait for the previous fold.
+    pub(super) fn max_unfolded(self) -> usize {
+        // Even in a small cache, one slice of a merge must not reach the maximum.
+        self.unfolded() + (self.unfolded() / 2).max(MAX_SLICE_BYTES)
     }
 
     /// Returns the size of the entries that are published together.

@@ -2,7 +2,7 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
@@ -15,6 +15,7 @@ use super::archive::Store;
 use super::engine::Engine;
 use super::failure::CallError;
 use super::network::{Ids, Network};
+use super::signals::Signals;
 use crate::error::Error;
 use crate::threads::locked;
 
@@ -67,6 +68,7 @@ impl<E: std::error::Error> Clone for CommitError<E> {
 /// `failure` has the error of the first failed commit, which later ones repeat.
 pub(super) fn commit<B: Backend<Disk<Ids>, Write<Ids>>, N: Network>(
     shared: &Mutex<Engine<B, N>>,
+    signals: &Signals,
     failure: &OnceLock<CommitError<B::Error>>,
     totals: &[Counted],
     syncs: bool,
@@ -81,7 +83,7 @@ pub(super) fn commit<B: Backend<Disk<Ids>, Write<Ids>>, N: Network>(
             .get_or_init(|| cause.cloned().unwrap_or_else(|| CommitError::failed(error)))
             .clone()
     };
-    let mut engine = locked(shared);
+    let mut engine = signals.lock(shared);
     // A commit that fails or panics has lost the counts that it took.
     if let Some(failure) = failure.get() {
         return Err(failure.clone());
@@ -93,20 +95,25 @@ pub(super) fn commit<B: Backend<Disk<Ids>, Write<Ids>>, N: Network>(
         resume_unwind(panic)
     });
     committed.map_err(|error| fail(&engine, error))?;
-    let unsynced = engine
-        .storage
-        .store()
-        .filter(|_| syncs)
-        .and_then(Store::unsynced_log);
+    if !syncs {
+        return Ok(());
+    }
+    sync_log(shared, engine).map_err(|error| fail(&locked(shared), error))
+}
+
+/// Unlocks the engine, and then syncs its log if that has unsynced records.
+pub(super) fn sync_log<B: Backend<Disk<Ids>, Write<Ids>>, N>(
+    shared: &Mutex<Engine<B, N>>,
+    engine: MutexGuard<'_, Engine<B, N>>,
+) -> Result<(), CallError<B::Error>> {
+    let unsynced = engine.storage.store().and_then(Store::unsynced_log);
     drop(engine);
     let Some(Err(error)) = unsynced.map(|file| file.sync_log()) else {
         return Ok(());
     };
     let mut engine = locked(shared);
     let failed = engine.storage.on_store(|store| Err(store.fail_log(error)));
-    engine
-        .check_write(failed)
-        .map_err(|error| fail(&engine, error))
+    engine.check_write(failed)
 }
 
 /// Makes the given totals and all staged changes durable.

@@ -6,8 +6,8 @@ use std::sync::{Arc, OnceLock};
 
 use concord_systems::counter::shell::{Counted, Live};
 use concord_systems::counter::transfer::{
-    Cache, Changes, Entries, Incarnation, Listing, Message, Record, Replica, Reply, Retention,
-    Summary, Table as _, Ticket, Update, Version,
+    Cache, Changes, Entries, Incarnation, Message, Record, Replica, Reply, Retention, Summary,
+    Table as _, Ticket, Update, Version,
 };
 use concord_systems::counter::{DataKey, Direction, saturate};
 use concord_systems::machine::Machine as _;
@@ -21,6 +21,7 @@ use super::compat::{Progress, Source, walk};
 use super::failure::{Applied, CallError, OpenError};
 use super::network::{Address, Ids, Network};
 use super::publication::Publication;
+use super::shared::Durability;
 use super::signals::{LARGE_TOTAL, Signals};
 use super::staging::Staging;
 use super::storage::Storage;
@@ -39,6 +40,7 @@ pub(super) struct Engine<B: Backend<Disk<Ids>, Write<Ids>>, N> {
     pub(super) staging: Arc<Staging>,
     pub(super) signals: Arc<Signals>,
     pub(super) budget: Budget,
+    durability: Durability,
     /// The first failed write, even if it was not part of a commit.
     pub(super) failed_write: Arc<OnceLock<CommitError<B::Error>>>,
     /// The part of each handle's and writer's total that is already in the cache.
@@ -65,6 +67,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         network: N,
         live: Live,
         budget: Budget,
+        durability: Durability,
     ) -> Result<Self, B::Error> {
         let signals = Arc::new(Signals::default());
         let mut cache = Cache::new(replica.config(), budget.counters());
@@ -75,6 +78,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
             signals.note_total(version.total);
             ControlFlow::Continue(())
         })?;
+        cache.end_preload(&storage)?;
         if !cache.has_all() {
             storage.fill_filters()?;
         }
@@ -86,6 +90,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
             staging: Arc::new(Staging::new(cache, budget.staged(), live)),
             signals,
             budget,
+            durability,
             failed_write: Arc::default(),
             committed: HashMap::new(),
             staged_actions: Vec::new(),
@@ -106,8 +111,8 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         if cache.is_absent(key) {
             return Ok([0; 2]);
         }
-        let cached = self.check(cache.fetch(key, true, &self.storage))?;
-        Ok(cached.sums().expect("the sums were requested"))
+        let cached = self.check(cache.fetch(key, &self.storage))?;
+        Ok(cached.sums().expect("a fetch loads the sums"))
     }
 
     /// Loads a counter's sums into the in-memory counts, so that readers need no lock.
@@ -154,31 +159,6 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         Ok(entries)
     }
 
-    /// Returns a page of the counters that have counts. The first page also has those whose counts are all staged.
-    pub(super) fn list(
-        &mut self,
-        cursor: &str,
-        count: usize,
-    ) -> Result<Listing, CallError<B::Error>> {
-        self.publish()?;
-        let mut page = self.check(Listing::read(&self.storage, cursor, count))?;
-        if cursor.is_empty() {
-            page.paths
-                .extend(self.staging.cache().new_paths().map(str::to_owned));
-        }
-        Ok(page)
-    }
-
-    /// Returns the number of counters that have counts. Reads every entry, unless the cache has all counters.
-    pub(super) fn count_counters(&mut self) -> Result<u64, CallError<B::Error>> {
-        if self.staging.cache().has_all() {
-            return Ok(self.staging.cache().counters() as u64);
-        }
-        self.publish()?;
-        let stored = self.check(Listing::count(&self.storage, 1000))?;
-        Ok(stored + self.staging.cache().new_paths().count() as u64)
-    }
-
     /// Adds an amount to a counter, visible to readers at once, and queues it and an encoded `action` for the next
     /// commit. Call [`Engine::admit`] first.
     pub(super) fn stage(
@@ -189,7 +169,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         if let Some(((direction, key), amount)) = count {
             self.make_room()?;
             let mut cache = self.staging.cache();
-            let cached = self.check(cache.fetch(&key, false, &self.storage))?;
+            let cached = self.check(cache.fetch(&key, &self.storage))?;
             let counter = (direction, key.as_str());
             self.staging.add(cached, counter, amount, &self.signals);
         }
@@ -218,7 +198,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         }
         let mut cache = self.staging.cache();
         for (sum, total) in totals {
-            let mut cached = self.check(cache.fetch(&sum.1, false, &self.storage))?;
+            let mut cached = self.check(cache.fetch(&sum.1, &self.storage))?;
             let before = self.committed.insert(sum.clone(), *total).unwrap_or(0);
             self.signals.note_total(cached.add(sum.0, total - before));
         }
@@ -228,7 +208,8 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         }
         // A transaction may have failed since the first check.
         self.ensure_running()?;
-        let has_counts = cache.staged_bytes() > 0;
+        let staged_bytes = cache.staged_bytes();
+        let has_counts = staged_bytes > 0;
         // A transaction may also have been rolled back, which leaves nothing to write.
         if !has_counts && totals.is_empty() && self.staged_actions.is_empty() {
             return Ok(());
@@ -247,8 +228,10 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
             return self.make_room_after_commit();
         }
         drop(cache);
-        // The caller syncs several records without the lock, so that requests need not wait.
-        let syncs = syncs && self.storage.store().and_then(Store::unsynced_log).is_none();
+        // The caller syncs several records, or those of a timer, without the lock, so that requests need not wait.
+        let syncs = syncs
+            && !matches!(self.durability, Durability::Every(_))
+            && self.storage.store().and_then(Store::unsynced_log).is_none();
         let appended = self.storage.append(record, actions, syncs);
         self.check_write(appended)?;
         if has_counts {
@@ -259,12 +242,12 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
             self.signals.changed.notify_all();
         }
         self.make_room_after_commit()?;
-        self.advance_checkpoint()
+        self.advance_checkpoint(staged_bytes)
     }
 
     /// Evicts the counters that a commit has loaded beyond the capacity.
     fn make_room_after_commit(&mut self) -> Result<(), CallError<B::Error>> {
-        self.make_room()
+        self.evict_if_full()
             .map_err(|error| error.applied(Applied::Unknown))
     }
 
@@ -295,7 +278,8 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         Ok(())
     }
 
-    /// Makes an update durable, then announces it. Returns its changes.
+    /// Writes an update, then announces it. Returns its changes. They are durable unless the log
+    /// [is unsynced](Store::unsynced_log).
     fn write(
         &mut self,
         update: Update<Address>,
@@ -305,7 +289,9 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         if self.uses_log() && !entries.is_empty() {
             let mut record = Record::default();
             record.push_entries(entries);
-            let appended = self.storage.append(record, actions, true);
+            // Clients that do not wait for their own syncs must not wait for those of a merge (CTR-41).
+            let syncs = self.durability == Durability::EachIncrement;
+            let appended = self.storage.append(record, actions, syncs);
             self.check_write(appended)?;
             self.storage.insert(entries.clone());
         } else if !update.writes.is_empty() || !actions.is_empty() {
@@ -327,20 +313,25 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         Ok(update.changes)
     }
 
-    /// Makes a merge durable, then visible to readers. Returns the entries that changed.
+    /// Writes a merge, then makes it visible to readers. Returns the entries that changed.
     fn apply_merge(&mut self, update: Update<Address>) -> Result<Entries, CallError<B::Error>> {
         let partly = |error: CallError<B::Error>| error.applied(Applied::Partly);
+        let counted = self
+            .staging
+            .cache()
+            .count_new(&update.changes, &self.storage);
+        self.check(counted)?;
         let changes = self.write(update, Vec::new()).map_err(partly)?;
         self.raise_sums(&changes).map_err(partly)?;
         if self.replica.is_forked(&changes.entries) {
             self.signals.stop();
             return Err(CallError::Outdated);
         }
-        self.advance_checkpoint().map_err(partly)?;
+        self.advance_checkpoint(0).map_err(partly)?;
         Ok(changes.entries)
     }
 
-    /// Makes a durable merge visible to readers.
+    /// Makes a written merge visible to readers.
     fn raise_sums(&mut self, changes: &Changes) -> Result<(), CallError<B::Error>> {
         let mut cache = self.staging.cache();
         let live = self.staging.used_live();
@@ -369,7 +360,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         self.check(message)
     }
 
-    /// Handles a peer's message. Also returns the entries that changed.
+    /// Handles a peer's message. Also returns the entries that changed. Sync the log before sending the reply.
     pub(super) fn receive(
         &mut self,
         origin: (&str, u64, Incarnation),
@@ -378,7 +369,9 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         self.ensure_running()?;
         if message.entry_count() > 0 {
             self.prepare_write()?;
-            self.publish_before(&message)?;
+            if self.must_publish_before(&message)? {
+                self.publish()?;
+            }
         }
         let received = self.replica.receive(origin, message, &self.storage, sha256);
         let (update, reply) = self.check(received)?;
@@ -386,15 +379,14 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         Ok((self.apply_merge(update)?, (reply, merged)))
     }
 
-    /// Publishes the committed counts if a message brings some of them back, from a copy of the store (CTR-38).
-    fn publish_before(&mut self, message: &Message) -> Result<(), CallError<B::Error>> {
+    /// Returns whether a message brings back unpublished counts, from a copy of the store (CTR-38).
+    pub(super) fn must_publish_before(
+        &self,
+        message: &Message,
+    ) -> Result<bool, CallError<B::Error>> {
         let has_unpublished = self.staging.cache().unpublished_bytes() > 0;
-        if has_unpublished
-            && self.check(self.replica.must_publish_before(message, &self.storage))?
-        {
-            self.publish()?;
-        }
-        Ok(())
+        Ok(has_unpublished
+            && self.check(self.replica.must_publish_before(message, &self.storage))?)
     }
 
     /// Turns the block log on, and keeps it at least as long as `retention` says.

@@ -11,6 +11,7 @@ mod engine;
 mod failure;
 mod fold;
 mod generation;
+mod listing;
 mod network;
 mod node;
 mod publication;
@@ -26,6 +27,8 @@ pub use commit::CommitError;
 pub use compat::Counter;
 pub use failure::{Applied, CallError, OpenError};
 pub(crate) use fold::replay;
+#[doc(hidden)]
+pub use listing::{Cursor, Page};
 pub use network::{Address, Ids, Network, Offline, Unreachable};
 pub use node::{
     Announcer, Config, Event, Limits, Node, NodeCounter, NodeError, Options, PostError, Posts,

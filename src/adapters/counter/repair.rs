@@ -62,6 +62,10 @@ pub(super) fn open(
 
 /// Durably records that the repair has ended.
 pub(super) fn end(store: &mut Store) -> Result<(), Error> {
+    // The entries that the peers have restored must be durable first.
+    if let Some(log) = store.unsynced_log() {
+        log.sync_log().map_err(|error| store.fail_log(error))?;
+    }
     store.write_by(|to| Ok(to.delete_table(LOST).map(drop)?))?;
     store.sync()
 }

@@ -194,7 +194,7 @@ where
         let opened =
             Storage::open(disk, archive, image, config, budget).map_err(OpenError::Database)?;
         let live = Live::new();
-        let engine = Engine::new(opened, network, live.clone(), budget);
+        let engine = Engine::new(opened, network, live.clone(), budget, durability);
         let mut engine = engine.map_err(OpenError::Database)?;
         let staging = Arc::clone(&engine.staging);
         let signals = Arc::clone(&engine.signals);
@@ -209,10 +209,12 @@ where
         }
         let engine = Arc::new(Mutex::new(engine));
         let writing = Arc::clone(&engine);
+        let writing_signals = Arc::clone(&signals);
         let failure = Arc::new(OnceLock::<CommitError<B::Error>>::new());
         let first_failure = Arc::clone(&failure);
-        let write: WriteTotals<B::Error> =
-            Box::new(move |totals| commit::commit(&writing, &first_failure, totals, true));
+        let write: WriteTotals<B::Error> = Box::new(move |totals| {
+            commit::commit(&writing, &writing_signals, &first_failure, totals, true)
+        });
         let commit = Arc::new(GroupCommit::new(live, write).always_writing());
         let timer = match durability {
             Durability::Every(period) => Some(Timer::start(&commit, period)),
@@ -344,7 +346,12 @@ where
 
     /// Writes the staged counts to the log without a sync, so that they survive a crash of the process.
     pub(super) fn write_staged(&self) -> Result<(), CommitError<B::Error>> {
-        commit::commit(&self.engine, &self.failure, &[], false)
+        commit::commit(&self.engine, &self.signals, &self.failure, &[], false)
+    }
+
+    /// Makes the log durable, without holding the engine's lock meanwhile.
+    pub(super) fn sync_log(&self) -> Result<(), CallError<B::Error>> {
+        commit::sync_log(&self.engine, self.locked())
     }
 
     /// Returns the generation under which this process writes.
@@ -456,7 +463,7 @@ where
 
     /// Locks the engine, ignoring poisoning: a thread that panics leaves the core at the end of a step.
     pub(super) fn locked(&self) -> MutexGuard<'_, Engine<B, N>> {
-        locked(&self.engine)
+        self.signals.lock(&self.engine)
     }
 }
 

@@ -1,7 +1,15 @@
 //! The state of a shared counter that threads read without its lock.
 
-use std::sync::Condvar;
-use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicUsize, Ordering};
+use std::sync::{Condvar, Mutex, MutexGuard};
+use std::thread;
+use std::time::Duration;
+
+use crate::threads::locked;
+
+/// The pause between two slices of background work, in which other threads get the engine's lock. A fair lock would not
+/// do: a pipeline takes the lock for each uncached key, and would wait for a slice each time.
+pub(super) const SLICE_PAUSE: Duration = Duration::from_millis(1);
 
 /// The total from which a counter checks for overflow. Below it, a sum would need 2^16 sub-counters to overflow.
 pub(super) const LARGE_TOTAL: u64 = 1 << 48;
@@ -15,6 +23,8 @@ pub(super) struct Signals {
     pub(super) is_repairing: AtomicBool,
     /// The reasons to check a count before it is made, in one word so that counting costs one load. Bits are only set.
     alerts: AtomicU8,
+    /// The number of threads that are blocked in [`Signals::lock`].
+    waiters: AtomicUsize,
 }
 
 /// The alert that a failure may have left memory ahead of the disk.
@@ -24,6 +34,24 @@ const STOPPED: u8 = 1;
 const LARGE: u8 = 2;
 
 impl Signals {
+    /// Takes a lock that background work holds during a slice, and makes that work pause after the slice.
+    pub(super) fn lock<'a, T>(&self, mutex: &'a Mutex<T>) -> MutexGuard<'a, T> {
+        if let Ok(guard) = mutex.try_lock() {
+            return guard;
+        }
+        self.waiters.fetch_add(1, Ordering::Relaxed);
+        let guard = locked(mutex);
+        self.waiters.fetch_sub(1, Ordering::Relaxed);
+        guard
+    }
+
+    /// Pauses if another thread waits for a lock. Call it between two slices of background work.
+    pub(super) fn yield_to_waiters(&self) {
+        if self.waiters.load(Ordering::Relaxed) > 0 {
+            thread::sleep(SLICE_PAUSE);
+        }
+    }
+
     /// Returns whether a count might be refused.
     #[inline]
     pub(super) fn has_alert(&self) -> bool {

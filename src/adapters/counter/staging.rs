@@ -83,7 +83,7 @@ impl Staging {
     }
 
     pub(super) fn begin_transaction<'a>(&'a self, signals: &'a Signals) -> Transaction<'a> {
-        let guard = self.exclude_transactions();
+        let guard = signals.lock(&self.transaction);
         self.is_in_transaction.store(true, Ordering::SeqCst);
         Transaction {
             staging: self,

@@ -200,6 +200,8 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Storage<B> {
         checkpoint: Option<Checkpoint>,
     ) -> Result<(), B::Error> {
         self.end_fold(true)?;
+        // Opening a snapshot later would wait while the fold resizes the file.
+        self.read_snapshot(&mut |_| Ok(()))?;
         let memtable = Arc::new(std::mem::take(&mut self.memtable));
         self.folding = Some(Arc::clone(&memtable));
         let filters = Arc::clone(&self.filters);

@@ -2,7 +2,7 @@
 
 use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::net::Shutdown;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use mio::event::Event;
 use mio::net::TcpStream;
@@ -11,7 +11,7 @@ use socket2::{SockRef, TcpKeepalive};
 
 use super::reply::Replies;
 use super::request::{self, Parsed, ProtocolError};
-use super::{Perform, Session};
+use super::{Outcome, Perform, Session};
 
 /// The size of the unsent replies at which a connection's requests wait.
 const MAX_UNSENT_BYTES: usize = 1 << 20;
@@ -25,6 +25,9 @@ const BLOCKED_TICKS: u32 = 30;
 
 /// The number of ticks that a TLS handshake may take, and that a client may continue to send after its last reply.
 const LINGER_TICKS: u32 = 5;
+
+/// The number of quick requests between two readings of the clock.
+const REQUESTS_PER_CLOCK_READ: usize = 32;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Phase {
@@ -134,14 +137,19 @@ impl<S: Session> Connection<S> {
         self.waited_ticks > limit
     }
 
-    /// Reads once, and performs the complete requests. Returns the size of their replies.
-    pub(super) fn serve(&mut self, scratch: &mut [u8], perform: &mut Perform<'_, S>) -> usize {
+    /// Reads once, and performs complete requests for about the time `turn`. Returns the size of their replies.
+    pub(super) fn serve(
+        &mut self,
+        scratch: &mut [u8],
+        turn: Duration,
+        perform: &mut Perform<'_, S>,
+    ) -> usize {
         self.round = (self.replies.bytes.len(), 0);
         if self.is_readable && !self.is_blocked() && !self.may_have_request() {
             self.fill(scratch);
         }
         if self.may_have_request() {
-            self.perform(perform);
+            self.perform(Instant::now() + turn, perform);
         }
         if self.phase == Phase::Open && self.is_at_end && !self.may_have_request() {
             self.phase = Phase::Closing;
@@ -188,24 +196,30 @@ impl<S: Session> Connection<S> {
         })
     }
 
-    fn perform(&mut self, perform: &mut Perform<'_, S>) {
+    fn perform(&mut self, deadline: Instant, perform: &mut Perform<'_, S>) {
         let mut rest = self.input.as_slice();
         let mut arguments = Vec::new();
         self.needed_bytes = 1;
         while self.replies.bytes.len() < MAX_UNSENT_BYTES && !self.replies.is_last {
-            match request::parse(rest, &mut arguments) {
-                Ok(Parsed::Complete(len)) => rest = &rest[len..],
-                Ok(Parsed::Quoted(len)) => {
-                    match request::unquote(&rest[..len]) {
-                        Ok(words) => {
-                            let words: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
-                            perform(&mut self.session, &words, &mut self.replies);
-                        }
-                        Err(error) => reject(error, &mut self.replies),
-                    }
+            let (len, outcome) = match request::parse(rest, &mut arguments) {
+                Ok(Parsed::Complete(len)) if arguments.is_empty() => {
                     rest = &rest[len..];
-                    self.round.1 += 1;
+                    continue;
                 }
+                Ok(Parsed::Complete(len)) => (
+                    len,
+                    perform(&mut self.session, &arguments, &mut self.replies),
+                ),
+                Ok(Parsed::Quoted(len)) => match request::unquote(&rest[..len]) {
+                    Ok(words) => {
+                        let words: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
+                        (len, perform(&mut self.session, &words, &mut self.replies))
+                    }
+                    Err(error) => {
+                        reject(error, &mut self.replies);
+                        (len, Outcome::Quick)
+                    }
+                },
                 Ok(Parsed::Needs(len)) => {
                     self.needed_bytes = len;
                     break;
@@ -215,10 +229,16 @@ impl<S: Session> Connection<S> {
                     self.round.1 += 1;
                     break;
                 }
+            };
+            if outcome == Outcome::Deferred {
+                break;
             }
-            if !arguments.is_empty() {
-                perform(&mut self.session, &arguments, &mut self.replies);
-                self.round.1 += 1;
+            rest = &rest[len..];
+            self.round.1 += 1;
+            let may_be_late =
+                outcome == Outcome::Slow || self.round.1.is_multiple_of(REQUESTS_PER_CLOCK_READ);
+            if may_be_late && Instant::now() >= deadline {
+                break;
             }
         }
         self.input.drain(..self.input.len() - rest.len());
@@ -301,5 +321,40 @@ fn reject(error: ProtocolError, replies: &mut Replies) {
 fn release(buffer: &mut Vec<u8>) {
     if buffer.is_empty() && buffer.capacity() > KEPT_BYTES {
         *buffer = Vec::new();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net;
+
+    use super::*;
+
+    impl Session for () {
+        fn buffered_bytes(&self) -> usize {
+            0
+        }
+
+        fn fail(&mut self) {}
+    }
+
+    #[test]
+    fn turn_ends_at_its_deadline_and_keeps_a_deferred_request() -> io::Result<()> {
+        let listener = net::TcpListener::bind("127.0.0.1:0")?;
+        let socket = TcpStream::from_std(net::TcpStream::connect(listener.local_addr()?)?);
+        let mut connection = Connection::<()>::new(socket, None)?;
+        for (outcome, turn, answered) in [
+            (Outcome::Quick, Duration::ZERO, REQUESTS_PER_CLOCK_READ),
+            (Outcome::Slow, Duration::ZERO, 1),
+            (Outcome::Slow, Duration::from_secs(3600), 100),
+            (Outcome::Deferred, Duration::from_secs(3600), 0),
+        ] {
+            connection.input = b"PING\n".repeat(100);
+            connection.serve(&mut [], turn, &mut |(), _, _| outcome);
+            assert_eq!(connection.input, b"PING\n".repeat(100 - answered));
+            assert_eq!(connection.round.1, answered);
+            assert_eq!(connection.has_work(), answered < 100);
+        }
+        Ok(())
     }
 }

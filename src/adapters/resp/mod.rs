@@ -33,6 +33,11 @@ const READ_BYTES: usize = 64 << 10;
 /// The size of the replies, or the growth of the buffers, at which a round ends.
 const ROUND_BYTES: usize = 4 << 20;
 
+/// The time that the connections of a round share, and the minimum share. A connection's further requests wait for the
+/// next round, so that a long pipeline delays the other clients only briefly.
+const ROUND_TIME: Duration = Duration::from_millis(5);
+const MIN_TURN_TIME: Duration = Duration::from_micros(500);
+
 /// The maximum size of all buffers between rounds. Above it, the buffers lose their spare capacity. If that is not
 /// enough, the clients with the largest are disconnected.
 pub const MAX_BUFFERED_BYTES: usize = 24 << 20;
@@ -40,8 +45,20 @@ pub const MAX_BUFFERED_BYTES: usize = 24 << 20;
 /// The number of connections above the maximum that stay open until they have read their refusal.
 pub const MAX_REFUSED: usize = 8;
 
-/// Performs a request, given its connection's session and its arguments, and writes exactly one reply.
-pub type Perform<'a, S> = dyn FnMut(&mut S, &[&[u8]], &mut Replies) + 'a;
+/// Performs a request, given its connection's session and its arguments, and writes exactly one reply unless it defers the
+/// request.
+pub type Perform<'a, S> = dyn FnMut(&mut S, &[&[u8]], &mut Replies) -> Outcome + 'a;
+
+/// The progress of a request.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Outcome {
+    /// It was answered, and is of a kind that usually takes about a microsecond.
+    Quick,
+    /// It was answered, and may have used up its connection's turn.
+    Slow,
+    /// It has no reply yet, and must be performed again in the next round.
+    Deferred,
+}
 
 /// The caller's state for one connection.
 pub trait Session: Default {
@@ -187,12 +204,13 @@ impl<S: Session> Server<S> {
 
     /// Reads from each ready connection once, and performs its complete requests. Sends nothing.
     pub fn perform(&mut self, perform: &mut Perform<'_, S>) {
+        let turn = (ROUND_TIME / self.ready.len().max(1) as u32).max(MIN_TURN_TIME);
         let mut bytes = 0;
         while bytes < ROUND_BYTES
             && let Some(token) = self.ready.pop_front()
         {
             if let Some(connection) = &mut self.connections[token] {
-                let replied = connection.serve(&mut self.scratch, perform);
+                let replied = connection.serve(&mut self.scratch, turn, perform);
                 let grown = connection
                     .buffered_bytes()
                     .saturating_sub(connection.counted_bytes);

@@ -132,6 +132,31 @@ fn answered_counts_survive_a_kill_under_every_durability() {
 }
 
 #[test]
+fn large_requests_beyond_the_cache_are_answered_once_and_in_order() {
+    const KEYS: usize = 12_000;
+    const BATCH: usize = 3_000;
+    let folder = TempDir::new().unwrap();
+    let served = Served::start(&folder, &["--cache", "1MiB", "--durability", "on-demand"]);
+    let mut client = served.client();
+    let keys = Vec::from_iter((0..KEYS).map(|key| key.to_string()));
+    // The last batch finds its keys evicted, and then evicts those of the second.
+    for (batch, count) in keys.chunks(BATCH).cycle().zip([1, 1, 1, 1, 2]) {
+        let requests = format!("MULTI\nINCR {}\nEXEC\n", batch.join("\nINCR "));
+        client.send(requests.as_bytes()).unwrap();
+        for _ in 0..=BATCH {
+            assert!(client.reply().unwrap().is_string());
+        }
+        assert_eq!(client.reply().unwrap(), json!(vec![count; BATCH]));
+    }
+    let requests = format!("PING\nMGET {}\nDBSIZE\n", keys[BATCH..2 * BATCH].join(" "));
+    client.send(requests.as_bytes()).unwrap();
+    for expected in [json!("PONG"), json!(vec!["1"; BATCH]), json!(KEYS)] {
+        assert_eq!(client.reply().unwrap(), expected);
+    }
+    assert_eq!(client.scan(&["COUNT", "1000"]).len(), KEYS);
+}
+
+#[test]
 fn refused_commands_change_nothing_and_keep_the_connection() {
     let folder = TempDir::new().unwrap();
     let served = Served::start(&folder, &[]);

@@ -11,7 +11,7 @@ use std::thread;
 use common::served::until;
 use common::{seed, sized};
 use concord_adapters::Durability;
-use concord_adapters::counter::{self, Limits, Node, Options};
+use concord_adapters::counter::{self, Cursor, Limits, Node, Options, Requests};
 use concord_adapters::peers::Peer;
 use concord_systems::counter::transfer::{
     Cache, Cached, Capacity, Config, Entries, Memtable, Message, Published, Record, Replica,
@@ -50,23 +50,21 @@ impl Fixture {
         }
     }
 
-    fn fetch(&mut self, key: &str, needs_sums: bool) -> Cached<'_> {
+    fn fetch(&mut self, key: &str) -> Cached<'_> {
         if !self.is_cached(key) && self.cache.is_full() {
             let published = self.cache.evict();
             self.insert(published);
         }
-        let Ok(cached) = self
-            .cache
-            .fetch(&DataKey::new(key), needs_sums, &self.table);
+        let Ok(cached) = self.cache.fetch(&DataKey::new(key), &self.table);
         cached
     }
 
     fn add(&mut self, key: &str, amount: u64) -> u64 {
-        self.fetch(key, false).add(Direction::Incr, amount)
+        self.fetch(key).add(Direction::Incr, amount)
     }
 
     fn read(&mut self, key: &str) -> u128 {
-        self.fetch(key, true).sums().unwrap()[0]
+        self.fetch(key).sums().unwrap()[0]
     }
 
     fn count(&mut self, keys: impl IntoIterator<Item = impl ToString>) {
@@ -157,6 +155,52 @@ fn eviction_frees_a_sixteenth_of_the_counters_up_to_a_maximum() {
 }
 
 #[test]
+fn eviction_does_not_go_round_a_large_cache_of_used_counters() {
+    let mut fixture = Fixture::new(40_000, usize::MAX);
+    for key in (0..40_000).map(|key| key.to_string()) {
+        fixture
+            .cache
+            .raise(Direction::Incr, &DataKey::new(&key), Some(1));
+        assert!(fixture.cache.get(&key).is_some());
+    }
+    assert_eq!(fixture.cache.evict(), Published::default());
+    assert_eq!(fixture.cache.counters(), 39_999);
+    assert!(!fixture.is_cached("32768"));
+}
+
+#[test]
+fn merges_count_each_new_counter_once_and_read_only_for_new_entries() {
+    let mut fixture = Fixture::new(1, 1000);
+    fixture.preload("/STATS/incr/cached/b/0", 1);
+    fixture.preload("/STATS/incr/stored/b/0", 1);
+    let Ok(()) = fixture.cache.end_preload(&fixture.table);
+    for (keys, counters, scans) in [
+        (&["incr/stored/b", "incr/cached/c"][..], 2, 0),
+        (&["decr/stored/c"], 2, 1),
+        (&["decr/new/b", "incr/new/b", "incr/new/c"], 3, 0),
+    ] {
+        let version = Version {
+            priority: 2,
+            total: 2,
+        };
+        let received = keys.iter().map(|key| (format!("/STATS/{key}/0"), version));
+        let stored = fixture
+            .table
+            .entries
+            .iter()
+            .map(|(key, version)| (key, *version));
+        let changes = Entries::from_iter(stored).merge(received.collect());
+        fixture.table.scans.take();
+        let Ok(()) = fixture.cache.count_new(&changes, &fixture.table);
+        for ((direction, key), increase) in &changes.increases {
+            fixture.cache.raise(*direction, key, Some(*increase));
+        }
+        assert_eq!(fixture.cache.total_counters(), counters, "{keys:?}");
+        assert_eq!(fixture.table.scans.get(), scans, "{keys:?}");
+    }
+}
+
+#[test]
 fn eviction_waits_while_nearly_all_counters_are_staged() {
     for (others, kept) in [(2, 64), (3, 61)] {
         let mut fixture = Fixture::new(64, usize::MAX);
@@ -201,25 +245,21 @@ fn used_and_staged_counters_outlive_others_and_eviction_publishes() {
 }
 
 #[test]
-fn table_is_scanned_only_for_stored_counters_that_are_needed() {
+fn table_is_scanned_only_for_uncached_stored_counters() {
     let mut fixture = Fixture::new(2, 1000);
     fixture.preload("/STATS/decr/first/b/0", 1);
     fixture.preload("/STATS/incr/second/b/0", 2);
     fixture.preload("/STATS/incr/stored/b/0", 5);
     fixture.preload("/STATS/incr/first/b/0", 3);
-    assert_eq!(fixture.fetch("first", true).sums(), Some([3, 1]));
+    assert_eq!(fixture.fetch("first").sums(), Some([3, 1]));
     let is_absent =
         ["first", "stored", "other"].map(|key| fixture.cache.is_absent(&DataKey::new(key)));
     assert_eq!(is_absent, [false, false, true]);
     (0..10).for_each(|key| assert_eq!(fixture.read(&key.to_string()), 0));
     fixture.add("stored", 1);
-    assert_eq!(fixture.cache.get("stored").unwrap().sums(), None);
-    assert_eq!(
-        (fixture.table.scans.get(), fixture.cache.new_paths().count()),
-        (0, 0)
-    );
+    assert_eq!(fixture.cache.new_paths().count(), 0);
     assert_eq!([fixture.read("stored"), fixture.read("stored")], [6, 6]);
-    assert_eq!(fixture.table.scans.take(), 2);
+    assert_eq!(fixture.table.scans.take(), 1);
     assert_eq!((fixture.read("second"), fixture.table.scans.take()), (2, 1));
     let key = DataKey::new("stored");
     fixture.cache.raise(Direction::Incr, &key, Some(10));
@@ -398,6 +438,47 @@ fn start(folder: &Path, name: &str, cache: usize, peer: Option<&Node>) -> Node {
     Node::start_with(config, options, |_| ()).unwrap()
 }
 
+/// Returns the sorted paths of all pages from `cursor` on.
+fn list_from(requests: &Requests, cursor: Cursor) -> Vec<String> {
+    let mut paths = Vec::new();
+    let mut next = Some(cursor);
+    while let Some(cursor) = next {
+        let page = requests.list(&cursor, 10).unwrap();
+        paths.extend(page.paths);
+        next = page.next;
+    }
+    paths.sort();
+    paths
+}
+
+#[test]
+fn listing_publishes_in_slices_and_survives_the_first_eviction_and_a_restart() {
+    let folder = TempDir::new().unwrap();
+    let node = start(folder.path(), "a", 50_000, None);
+    let mut requests = node.requests();
+    let keys = Vec::from_iter((1000..1600).map(|key| key.to_string()));
+    for key in &keys[..100] {
+        requests.increment(key).unwrap();
+    }
+    assert_eq!(list_from(&requests, Cursor::Start), keys[..100]);
+    let first = requests.list(&Cursor::Start, 10).unwrap();
+    assert_eq!(first.paths, keys[..10]);
+    let second = first.next.unwrap();
+    let restarted = killed(folder.path(), "copy");
+    assert_eq!(
+        list_from(&restarted.requests(), second.clone()),
+        keys[..100]
+    );
+    for key in &keys[100..] {
+        requests.increment(key).unwrap();
+    }
+    let publishing = requests.list(&second, 10).unwrap().next.unwrap();
+    assert!(matches!(publishing, Cursor::Publishing(..)));
+    assert_eq!(list_from(&requests, publishing), keys);
+    restarted.shutdown().unwrap();
+    node.shutdown().unwrap();
+}
+
 #[test]
 fn requests_match_a_map_across_evictions_folds_merges_and_restarts() {
     let rng = &mut ChaCha8Rng::seed_from_u64(seed());
@@ -441,6 +522,14 @@ fn requests_match_a_map_across_evictions_folds_merges_and_restarts() {
                 let wrong = counts
                     .find(|(key, count)| requests.read(key).unwrap() as i64 != 0.max(**count));
                 wrong.map_or(Ok(()), |wrong| Err(format!("seed {}: {wrong:?}", seed())))
+            });
+            until(|| {
+                let mut listed = list_from(requests, Cursor::Start);
+                listed.dedup();
+                let counted = requests.count_counters().unwrap();
+                (counted == listed.len() as u64)
+                    .then_some(())
+                    .ok_or(format!("seed {}: {counted} counters", seed()))
             });
         }
         drop((requests, writer));
@@ -602,7 +691,7 @@ fn transaction_is_neither_committed_in_part_nor_interrupted_by_a_merge() {
         assert_eq!(stored("during"), 0);
         assert_eq!(requests.get("remote").unwrap(), None);
         assert_eq!(requests.count_counters().unwrap(), 100);
-        assert_eq!(requests.list("", 10).unwrap().paths.len(), 100);
+        assert_eq!(list_from(&requests, Cursor::Start).len(), 100);
         true
     });
     requests.flush().unwrap();

@@ -132,9 +132,9 @@ impl Node {
         }
     }
 
-    fn fetch(&mut self, index: usize, needs_sums: bool) -> transfer::Cached<'_> {
+    fn fetch(&mut self, index: usize) -> transfer::Cached<'_> {
         self.make_room(index);
-        let Ok(cached) = self.cache.fetch(&counter(index).1, needs_sums, &self.table);
+        let Ok(cached) = self.cache.fetch(&counter(index).1, &self.table);
         cached
     }
 
@@ -177,7 +177,7 @@ impl Node {
         if self.cache.is_absent(&counter(index).1) {
             return Some([0; 2]);
         }
-        self.fetch(index, true).sums()
+        self.fetch(index).sums()
     }
 }
 
@@ -380,7 +380,7 @@ impl Pair for Cached {
         match action {
             Action::Add(index) => {
                 let (direction, key) = counter(index);
-                node.fetch(index, false).add(direction, amount);
+                node.fetch(index).add(direction, amount);
                 *reference.staged.entry((direction, key)).or_default() += amount;
             }
             Action::Read(index) => {

@@ -230,7 +230,7 @@ impl Host {
             cache.preload(key, *version);
         }
         let (direction, key) = counter(key);
-        let Ok(mut cached) = cache.fetch(&key, false, &self.disk.table);
+        let Ok(mut cached) = cache.fetch(&key, &self.disk.table);
         cached.add(direction, amount);
         cache.commit(self.replica.log_height(), &mut Record::default());
         let update = self

@@ -71,6 +71,7 @@ impl Node {
         }
         let blocks = (*store.database.blocks).clone();
         let storage = Storage::new(store);
+        let Ok(()) = cache.end_preload(&storage);
         let Ok(mut replica) = Replica::open(config, blocks, &storage);
         replica.set_summary(summary(entries.iter_from("")));
         Self {
@@ -129,9 +130,7 @@ impl Node {
         if self.cache.get(&path).is_none() {
             self.make_room()?;
         }
-        let Ok(mut cached) = self
-            .cache
-            .fetch(&DataKey::new(&path), false, &*self.storage);
+        let Ok(mut cached) = self.cache.fetch(&DataKey::new(&path), &*self.storage);
         let total = cached.add(direction, amount);
         let sums = cached.sums();
         if amount > 0 {
@@ -315,7 +314,9 @@ impl Node {
         if !self.replica.is_logging() && !entries.is_empty() {
             let mut record = Record::default();
             record.push_entries(entries);
-            self.storage.store.append(record, expected.clone(), true)?;
+            // A node syncs before it replies. Here any later step may do so, which allows more power failures.
+            let syncs = self.deployment.feature != Feature::PeriodicSync;
+            self.storage.store.append(record, expected.clone(), syncs)?;
             self.storage.memtable.insert(entries.clone());
         } else {
             self.close_log()?;
@@ -380,6 +381,7 @@ impl Node {
     }
 
     pub(super) fn apply_merge(&mut self, update: &Update<u64>, expected: &Versions) -> Outcome {
+        let Ok(()) = self.cache.count_new(&update.changes, &*self.storage);
         self.write(update, expected)?;
         for ((direction, key), increase) in &update.changes.increases {
             let is_exact = self

@@ -47,8 +47,8 @@ impl Node {
         if sums.is_none() {
             self.make_room()?;
             if !self.cache.is_absent(&key) {
-                let Ok(cached) = self.cache.fetch(&key, true, &*self.storage);
-                sums = Some(cached.sums().expect("the sums were requested"));
+                let Ok(cached) = self.cache.fetch(&key, &*self.storage);
+                sums = Some(cached.sums().expect("a fetch loads the sums"));
             }
         }
         self.check_sums(path, sums.unwrap_or_default())?;
@@ -73,6 +73,7 @@ impl Node {
             listed.extend(page.paths);
             cursor = page.next;
         }
+        let cached = self.cache.list(&mut self.cache.positions(), usize::MAX);
         let mut stored = 0;
         let mut counted = 0;
         for path in (0..self.deployment.keys).map(path) {
@@ -90,16 +91,17 @@ impl Node {
             let is_new = is_counted && self.committed.sums(&path) == [0; 2];
             let is_listed = listed.iter().any(|other| *other == path);
             let is_listed_as_new = self.cache.new_paths().any(|other| other == path);
-            // A cache that lacks counters may not know that a staged one is new.
+            let is_listed_as_cached = cached.iter().any(|other| *other == path);
             let is_exact = is_listed == is_stored
-                && (is_listed_as_new == is_new || (is_new && !self.cache.has_all()));
+                && is_listed_as_new == is_new
+                && (is_listed_as_cached == is_counted || !self.cache.has_all());
             ensure!(
                 READS_ARE_EXACT,
                 is_exact,
-                "{name} lists /{path} as stored: {is_listed}, and as new: {is_listed_as_new}"
+                "{name} lists /{path} as stored: {is_listed}, as new: {is_listed_as_new}, and as cached: {is_listed_as_cached}"
             );
             stored += u64::from(is_stored);
-            counted += usize::from(is_counted);
+            counted += u64::from(is_counted);
         }
         let Ok(count) = Listing::count(&*self.storage, page_len);
         ensure!(
@@ -109,7 +111,7 @@ impl Node {
         );
         ensure!(
             READS_ARE_EXACT,
-            !self.cache.has_all() || self.cache.counters() == counted,
+            self.cache.total_counters() == counted,
             "the cache of {name} miscounts its {counted} counters"
         );
         // Cached counters go first, since the other reads evict them.
@@ -125,7 +127,7 @@ impl Node {
     pub(super) fn try_counts(&self) -> Outcome {
         let mut cache = (*self.cache).clone();
         for path in (0..self.deployment.keys).map(path) {
-            let Ok(mut cached) = cache.fetch(&DataKey::new(&path), false, &*self.storage);
+            let Ok(mut cached) = cache.fetch(&DataKey::new(&path), &*self.storage);
             for direction in DIRECTIONS {
                 let key = store_key(direction, &path, &self.writer);
                 let total = self.committed.get(&key).total + self.staged.get(&key).total;

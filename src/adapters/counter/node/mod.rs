@@ -709,6 +709,50 @@ mod tests {
     }
 
     #[test]
+    fn merge_syncs_before_its_reply_and_under_the_lock_only_if_clients_do() {
+        let message = |total| Message::Merge {
+            entries: [(
+                "/STATS/incr/k/b/0",
+                Version {
+                    priority: total,
+                    total,
+                },
+            )]
+            .into_iter()
+            .collect(),
+            depth: None,
+        };
+        let never = Duration::from_secs(3600);
+        for durability in [
+            Durability::EachIncrement,
+            Durability::Every(never),
+            Durability::OnDemand,
+        ] {
+            let (node, _folder, _events) = start(durability, never);
+            let is_synced = || {
+                node.counter()
+                    .locked()
+                    .storage
+                    .disk
+                    .unsynced_log()
+                    .is_none()
+            };
+            assert!(
+                node.counter()
+                    .locked()
+                    .receive(("b", 0, 0), message(1))
+                    .is_ok()
+            );
+            assert_eq!(is_synced(), durability == Durability::EachIncrement);
+            let session = Session::open(&node.shared, "b");
+            assert!(node.shared.merge(&session, 0, message(2)).is_ok());
+            assert!(is_synced(), "{durability:?}");
+            drop(session);
+            node.shutdown().expect("nothing is left to commit");
+        }
+    }
+
+    #[test]
     fn failed_merge_is_the_cause_of_later_refusals() {
         let (node, _folder, _events) = start(Durability::EachIncrement, Duration::from_secs(3600));
         let counter = node.counter();

@@ -3,7 +3,6 @@
 use std::io;
 use std::sync::{Arc, MutexGuard};
 
-use concord_systems::counter::transfer::Listing;
 use concord_systems::counter::{DataKey, Direction, MAX_AMOUNT, saturate};
 use concord_systems::stats::{Op, Returns};
 use serde_json::{Value, json};
@@ -16,6 +15,7 @@ use crate::counter::archive::Store;
 use crate::counter::commit::CommitError;
 use crate::counter::engine::{Engine, Sum};
 use crate::counter::failure::CallError;
+use crate::counter::listing::{Cursor, Page};
 use crate::counter::shared::Durability;
 
 /// An error from a request to a node.
@@ -226,16 +226,46 @@ impl Requests {
         self.has_staged = true;
     }
 
-    /// Returns a page of the node's counters: see [`Listing::read`].
+    /// Returns a page of the node's counters.
     #[doc(hidden)]
-    pub fn list(&self, cursor: &str, count: usize) -> Result<Listing, RequestError> {
+    pub fn list(&self, cursor: &Cursor, count: usize) -> Result<Page, RequestError> {
         Ok(self.engine_with_all_keys()?.list(cursor, count)?)
     }
 
     /// Returns the number of counters that have counts.
     #[doc(hidden)]
     pub fn count_counters(&self) -> Result<u64, RequestError> {
-        Ok(self.engine_with_all_keys()?.count_counters()?)
+        Ok(self
+            .engine_with_all_keys()?
+            .staging
+            .cache()
+            .total_counters())
+    }
+
+    /// Returns whether a request for this many keys may read the disk, and the cache could keep all of them.
+    #[doc(hidden)]
+    pub fn should_prefetch(&self, keys: usize) -> bool {
+        let cache = self.recorded.counter.staging.cache();
+        !cache.has_all() && keys < cache.positions().len()
+    }
+
+    /// Loads a counter into the cache. One without counts gets a place only if `will_count` is set.
+    #[doc(hidden)]
+    pub fn prefetch(&self, key: &str, will_count: bool) -> Result<(), RequestError> {
+        let counter = &self.recorded.counter;
+        let is_cached = counter.staging.cache().get(key).is_some();
+        if is_cached {
+            return Ok(());
+        }
+        let key = DataKey::new(key);
+        if will_count {
+            counter
+                .locked()
+                .stage(Some(((Direction::Incr, key), 0)), None)?;
+        } else {
+            counter.locked().sums(&key)?;
+        }
+        Ok(())
     }
 
     /// Locks the engine, once it knows every key.

@@ -7,6 +7,7 @@ use std::convert::Infallible;
 use std::io;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, PoisonError};
+use std::thread;
 use std::time::{Duration, Instant};
 
 use concord_systems::counter::transfer::{Incarnation, Lag, Message, Reply};
@@ -15,7 +16,7 @@ use super::namesakes::Process;
 use super::wire::{self, Handshake};
 use super::{Event, Recorder, Shared};
 use crate::counter::failure::CallError;
-use crate::counter::publication::SLICE_PAUSE;
+use crate::counter::signals::SLICE_PAUSE;
 use crate::net::tls::{ConnectionError, failed};
 use crate::peers::{Attempt, Link};
 use crate::threads::locked;
@@ -236,6 +237,7 @@ impl Shared {
                 return Ok(());
             }
             drop(guard);
+            self.counter.signals.yield_to_waiters();
             guard = self.counter.locked();
         }
     }
@@ -294,7 +296,7 @@ impl Shared {
                 return Ok(());
             }
             drop(guard);
-            std::thread::sleep(SLICE_PAUSE);
+            self.counter.signals.yield_to_waiters();
         }
     }
 
@@ -306,7 +308,7 @@ impl Shared {
     }
 
     /// Handles one message, and records it in the statistics.
-    fn merge(
+    pub(super) fn merge(
         &self,
         session: &Session<'_>,
         peer: Incarnation,
@@ -327,12 +329,27 @@ impl Shared {
         let mut reply = Reply::new();
         let mut merged = 0_u64;
         for slice in message.into_slices() {
-            self.prefetch(session, &slice)?;
-            let receive = || self.counter.locked().receive(origin, slice);
+            self.counter.signals.yield_to_waiters();
+            if slice.entry_count() > 0 {
+                self.prefetch(session, &slice)?;
+                self.prepare_merge(&slice)?;
+            }
+            let receive = || {
+                let (changed, received) = self.counter.locked().receive(origin, slice)?;
+                // A replay expects every recorded merge to survive a crash.
+                if self.trace.is_some() && !changed.is_empty() {
+                    self.counter.sync_log()?;
+                }
+                Ok::<_, CallError>((changed, received))
+            };
             let _between_transactions = self.counter.staging.exclude_transactions();
             let (differs, commits) = Recorder::merge(self.trace.as_deref(), receive)?;
             reply.extend(differs);
             merged = merged.saturating_add(commits);
+        }
+        // The peer may rely on its entries being durable once it has the reply (CTR-22).
+        if entries > 0 {
+            self.counter.sync_log()?;
         }
         self.end_repair();
         let differing = range_lens
@@ -345,6 +362,24 @@ impl Shared {
         Ok(reply)
     }
 
+    /// Waits for room in the memtable, and publishes the counts that a message brings back (CTR-38). The merge itself
+    /// would do both without releasing the lock.
+    fn prepare_merge(&self, message: &Message) -> Result<(), CallError> {
+        let end = self.counter.staging.cache().sweep_end();
+        loop {
+            let mut engine = self.counter.locked();
+            engine.ensure_running()?;
+            let has_room = engine.fold_if_full()?;
+            let has_swept = engine.staging.cache().has_swept(end);
+            if has_room && (has_swept || !engine.must_publish_before(message)?) {
+                return Ok(());
+            }
+            engine.publish_slice()?;
+            drop(engine);
+            thread::sleep(SLICE_PAUSE);
+        }
+    }
+
     /// Waits briefly until all connected peers have acknowledged all entries.
     pub(super) fn drain(&self) {
         let changed = &self.counter.signals.changed;
@@ -354,7 +389,7 @@ impl Shared {
             let has_unpublished = engine.staging.cache().unpublished_bytes() > 0;
             if has_unpublished && !engine.replica.is_congested() {
                 // A failure stops the counter, and the next start recovers the counts from the log.
-                let _ = engine.publish_slice();
+                let _ = engine.publish_slice().and_then(|_| engine.throttle());
             } else if has_unpublished || !engine.replica.is_drained() {
                 (engine, _) = changed
                     .wait_timeout(engine, timeout)

@@ -10,12 +10,13 @@
 //!
 //! The model `counter/cache` compares this with [`Replica::commit`](super::Replica::commit).
 
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 
 use super::defect::Defect;
-use super::entries::{ENTRY_OVERHEAD, Entries, Version};
+use super::entries::{Changes, ENTRY_OVERHEAD, Entries, Version};
 use super::faulty;
 use super::filter::Filter;
+use super::listing::{self, Listing};
 use super::record::Record;
 use super::replica::Config;
 use super::slot::{Counts, Slot};
@@ -30,6 +31,10 @@ const DIRECTIONS: [Direction; 2] = [Direction::Incr, Direction::Decr];
 /// The maximum number of counters that are evicted together, unless they free too little. A batch shares one insertion
 /// into the table.
 const EVICTED_TOGETHER: usize = 4096;
+
+/// The maximum number of counters that one eviction spares because they were used. Without it, the hand could go round
+/// the whole cache three times.
+const MAX_SPARED: usize = 8 * EVICTED_TOGETHER;
 
 /// The sizes of a [`Cache`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -75,8 +80,8 @@ pub struct Cache {
     sweep: Sweep,
     /// The directions in which uncached counters may have entries. It is `None` as long as the cache has all counters.
     uncached: Option<Filter>,
-    /// Whether the table may have an entry of this generation for a counter that is not cached.
-    pub(super) has_uncached_own: bool,
+    /// The number of counters that have counts, whether or not they are cached.
+    total_counters: u64,
     pub(super) defect: Option<Defect>,
 }
 
@@ -116,7 +121,7 @@ pub struct Published {
 }
 
 impl Cache {
-    /// Creates an empty cache. Pass every stored entry to [`Cache::preload`].
+    /// Creates an empty cache. Pass every stored entry to [`Cache::preload`], and then call [`Cache::end_preload`].
     pub fn new(config: &Config, capacity: Capacity) -> Self {
         Self {
             writer: config.writer(),
@@ -130,7 +135,7 @@ impl Cache {
             unpublished_bytes: 0,
             sweep: Sweep::default(),
             uncached: None,
-            has_uncached_own: false,
+            total_counters: 0,
             defect: config.defect,
         }
     }
@@ -143,8 +148,8 @@ impl Cache {
             return;
         };
         let is_own = key[prefix.len()..] == self.writer;
-        let Some(position) = self.find_or_admit(direction, path) else {
-            self.has_uncached_own |= is_own;
+        let cached = self.slots.find(path);
+        let Some(position) = cached.or_else(|| self.admit(direction, path)) else {
             return;
         };
         let index = direction as usize;
@@ -158,11 +163,62 @@ impl Cache {
         });
     }
 
+    /// Counts the stored counters. Reads the whole table again, unless all of them are cached.
+    ///
+    /// # Errors
+    /// If the table cannot be read.
+    pub fn end_preload<T: Table>(&mut self, table: &T) -> Result<(), T::Error> {
+        self.total_counters = if self.has_all() {
+            self.counters() as u64
+        } else {
+            Listing::count(table, usize::MAX)?
+        };
+        Ok(())
+    }
+
+    /// Counts the uncached counters to which a merge gives their first entries. Call it before `table` has the changes,
+    /// and fetch or evict nothing until they are [raised](Cache::raise).
+    ///
+    /// # Errors
+    /// If the table cannot be read.
+    pub fn count_new<T: Table>(&mut self, changes: &Changes, table: &T) -> Result<(), T::Error> {
+        for path in self.possibly_new(changes) {
+            let stored = self.read(path, self.may_be_stored(path), table)?;
+            self.total_counters += u64::from(stored == Counts::default());
+        }
+        Ok(())
+    }
+
+    /// Returns the distinct paths of the uncached counters that may have had no entries before a merge.
+    fn possibly_new<'a>(&self, changes: &'a Changes) -> Vec<&'a str> {
+        let Changes { entries, increases } = changes;
+        // A sum that rose by less than its new totals had counts before. This spares most merges the reads of the table.
+        let totals = (!self.has_all())
+            .then(|| entries.increases_over(&vec![Version::default(); entries.len()]));
+        let mut paths = Vec::new();
+        for (index, ((_, key), increase)) in increases.iter().enumerate() {
+            let path = &key.as_str()[1..];
+            let had_counts = totals
+                .as_ref()
+                .is_some_and(|totals| totals[index].1 != *increase);
+            if !had_counts && self.slots.find(path).is_none() {
+                paths.push(path);
+            }
+        }
+        paths.sort_unstable();
+        paths.dedup();
+        paths
+    }
+
     /// Records that a merge raised a sum of a counter. If the exact `increase` is unknown, the sums are loaded again.
     ///
     /// The increase is added to the other generations' sum, so it must not include a count that this cache committed.
     pub fn raise(&mut self, direction: Direction, key: &DataKey, increase: Option<u64>) {
-        let Some(position) = self.find_or_admit(direction, &key.as_str()[1..]) else {
+        let path = &key.as_str()[1..];
+        let cached = self.slots.find(path);
+        self.total_counters +=
+            u64::from(cached.is_some_and(|position| self.slots[position].is_zero()));
+        let Some(position) = cached.or_else(|| self.admit(direction, path)) else {
             return;
         };
         match increase {
@@ -173,12 +229,8 @@ impl Cache {
         }
     }
 
-    /// Returns the position of a counter that gets an entry. If it is not cached, adds it only if this is its first
-    /// entry and there is room.
-    fn find_or_admit(&mut self, direction: Direction, path: &str) -> Option<u32> {
-        if let Some(position) = self.slots.find(path) {
-            return Some(position);
-        }
+    /// Adds an uncached counter that gets an entry, if this is its first one and there is room. Returns its position.
+    fn admit(&mut self, direction: Direction, path: &str) -> Option<u32> {
         // The sums of a counter with other stored entries would be incomplete without a read of the table.
         if self.is_full() || self.may_be_stored(path) != [false; 2] {
             self.note_uncached(direction, self.slots.hash(path.as_bytes()));
@@ -223,6 +275,34 @@ impl Cache {
             .count()
     }
 
+    /// Returns the number of counters that have counts, cached or not, including staged ones.
+    pub fn total_counters(&self) -> u64 {
+        self.total_counters
+    }
+
+    /// Returns the positions of all cached counters. A counter keeps its position until it is evicted.
+    pub fn positions(&self) -> Range<u32> {
+        0..self.slots.positions() as u32
+    }
+
+    /// Removes up to `count` of the first `positions`, and returns the sorted paths of the counters there that have counts.
+    pub fn list(&self, positions: &mut Range<u32>, count: usize) -> Vec<String> {
+        let mut paths = Vec::new();
+        let mut bytes = 0;
+        for position in positions.take(count) {
+            let slot = &self.slots[position];
+            if !slot.is_free() && !slot.is_zero() {
+                bytes += slot.path().len();
+                paths.push(path_of(slot).to_owned());
+            }
+            if bytes >= listing::MAX_BYTES {
+                break;
+            }
+        }
+        paths.sort_unstable();
+        paths
+    }
+
     /// Returns the paths of the counters that are known to have no other counts than staged ones.
     pub fn new_paths(&self) -> impl Iterator<Item = &str> {
         let staged = self.staged.iter();
@@ -252,20 +332,15 @@ impl Cache {
         })
     }
 
-    /// Returns a counter, after adding it to the cache if necessary, even if that [is full](Cache::is_full). If
-    /// `needs_sums` is set, [`Cached::sums`] is known.
+    /// Returns a counter, after adding it to the cache if necessary, even if that [is full](Cache::is_full).
+    /// Its [sums](Cached::sums) are known.
     ///
     /// # Errors
     /// If the table cannot be read.
-    pub fn fetch<T: Table>(
-        &mut self,
-        key: &DataKey,
-        needs_sums: bool,
-        table: &T,
-    ) -> Result<Cached<'_>, T::Error> {
+    pub fn fetch<T: Table>(&mut self, key: &DataKey, table: &T) -> Result<Cached<'_>, T::Error> {
         let path = &key.as_str()[1..];
         let position = match self.slots.find(path) {
-            Some(position) if needs_sums && !self.slots[position].is_loaded() => {
+            Some(position) if !self.slots[position].is_loaded() => {
                 let stored = self.read(path, [true; 2], table)?;
                 self.change(position, |counts| counts.others = stored.others);
                 self.slots[position].set_loaded(true);
@@ -273,11 +348,8 @@ impl Cache {
             }
             Some(position) => position,
             None => {
-                let directions = self.may_be_stored(path);
-                // A count alone needs only the sub-counter of this generation.
-                let loads = needs_sums || self.has_uncached_own || directions == [false; 2];
-                let stored = self.read(path, directions.map(|has| has && loads), table)?;
-                self.insert(path, stored, loads)
+                let stored = self.read(path, self.may_be_stored(path), table)?;
+                self.insert(path, stored)
             }
         };
         Ok(Cached {
@@ -287,13 +359,13 @@ impl Cache {
     }
 
     /// Adds an uncached counter with its stored state, and returns its position.
-    pub(super) fn insert(&mut self, path: &str, stored: Counts, is_loaded: bool) -> u32 {
+    pub(super) fn insert(&mut self, path: &str, stored: Counts) -> u32 {
         if self.defect == Some(Defect::EvictedTotalForgotten) {
-            return faulty::insert(self, path, stored, is_loaded);
+            return faulty::insert(self, path, stored);
         }
         let position = self.slots.insert(path);
         self.change(position, |counts| *counts = stored);
-        self.slots[position].set_loaded(is_loaded);
+        self.slots[position].set_loaded(true);
         position
     }
 
@@ -449,16 +521,16 @@ impl Cache {
     /// Evicts some counters that were not used lately, until the cache is not full, unless nearly all are staged. Returns
     /// their unpublished versions.
     pub fn evict(&mut self) -> Published {
-        if self.defect == Some(Defect::EvictedTotalForgotten) {
-            return faulty::evict(self);
-        }
         let mut published = Published::default();
         // During a large transaction, the hand would go round the whole cache for each of the few other counters.
         if self.slots.len() - self.staged.len() <= self.slots.len() / 32 {
             return published;
         }
         let kept = self.slots.len() - EVICTED_TOGETHER.min(self.slots.len() / 16);
-        while (self.slots.len() > kept || self.is_full()) && self.slots.len() > self.staged.len() {
+        let mut spared = 0;
+        while ((self.slots.len() > kept && spared < MAX_SPARED) || self.is_full())
+            && self.slots.len() > self.staged.len()
+        {
             let position = self.hand;
             self.hand = (position + 1) % self.slots.positions() as u32;
             let slot = &mut self.slots[position];
@@ -466,7 +538,9 @@ impl Cache {
             if slot.is_free() || slot.staged().is_some() {
                 continue;
             }
-            if !slot.age() {
+            if slot.age() && spared < MAX_SPARED {
+                spared += 1;
+            } else {
                 self.evict_counter(position, &mut published);
             }
         }
@@ -480,11 +554,10 @@ impl Cache {
         let hash = self.slots.remove(position);
         for (index, direction) in DIRECTIONS.into_iter().enumerate() {
             let has_own = counts.own[index] != Version::default();
-            // A counter whose sums were never loaded may have entries in either direction.
+            // A counter whose sums are not loaded may have entries in either direction.
             if has_own || counts.others[index] > 0 || !is_loaded {
                 self.note_uncached(direction, hash);
             }
-            self.has_uncached_own |= has_own;
         }
     }
 }
@@ -525,6 +598,7 @@ impl Cached<'_> {
         let bytes = entry_bytes(slot.path().len(), &cache.writer);
         let index = slot.staged().unwrap_or(cache.staged.len());
         if index == cache.staged.len() {
+            cache.total_counters += u64::from(slot.is_zero());
             cache.staged.push(Staged {
                 position: *position,
                 counts: slot.counts(),
@@ -568,6 +642,7 @@ impl Cached<'_> {
             cache
                 .slots
                 .resize(position, |slot| slot.set_counts(&counts));
+            cache.total_counters -= u64::from(cache.slots[position].is_zero());
             if let Some(moved) = cache.staged.get(index) {
                 cache
                     .slots

@@ -188,7 +188,10 @@ provable!(
             }
 
             /// Returns the amounts by which the sums of counters rise when these versions replace `previous`.
-            fn increases_over(&self, previous: &[Version]) -> Vec<((Direction, DataKey), u64)> {
+            pub(super) fn increases_over(
+                &self,
+                previous: &[Version],
+            ) -> Vec<((Direction, DataKey), u64)> {
                 let mut increases: Vec<((Direction, DataKey), u64)> = Vec::new();
                 // The sub-counters of a counter are mostly adjacent, so its key is parsed once.
                 let mut prefix = None;

@@ -325,25 +325,12 @@ pub(super) fn export<A: BlockAddress, T: Table>(
     Ok(update)
 }
 
-/// Forgets that the evicted counters have entries of this generation.
+/// Drops the stored totals of this generation when a counter returns to the cache.
 #[cold]
-pub(super) fn evict(cache: &mut Cache) -> Published {
-    let had_uncached_own = cache.has_uncached_own;
+pub(super) fn insert(cache: &mut Cache, path: &str, mut stored: Counts) -> u32 {
+    (stored.own, stored.published) = Default::default();
     let defect = cache.defect.take();
-    let published = cache.evict();
-    cache.defect = defect;
-    cache.has_uncached_own = had_uncached_own;
-    published
-}
-
-/// Drops the stored totals of this generation that [`evict`] forgot, even if a read has found them.
-#[cold]
-pub(super) fn insert(cache: &mut Cache, path: &str, mut stored: Counts, is_loaded: bool) -> u32 {
-    if !cache.has_uncached_own {
-        (stored.own, stored.published) = Default::default();
-    }
-    let defect = cache.defect.take();
-    let position = cache.insert(path, stored, is_loaded);
+    let position = cache.insert(path, stored);
     cache.defect = defect;
     position
 }

@@ -7,7 +7,7 @@ use crate::counter::Direction;
 use crate::counter::space::{prefix_of, push_prefix};
 
 /// The total length of the keys at which a page is full, in bytes.
-const MAX_BYTES: usize = 1 << 16;
+pub(super) const MAX_BYTES: usize = 1 << 16;
 
 /// Some of the stored counters.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

@@ -5,13 +5,14 @@ use std::time::Instant;
 
 use super::keys::{self, MAX_KEY};
 use super::names::Command;
+use super::prefetch::prefetch;
 use super::savepoint::Savepoint;
 use super::scan::Cursors;
 use super::session::{NO_PASSWORDS, Session, select, short};
 use super::settings::{Settings, info};
 use super::transaction::Transaction;
 use crate::adapters::counter::{CallError, RequestError};
-use crate::adapters::resp::Replies;
+use crate::adapters::resp::{Outcome, Replies};
 use crate::commands::nodes::counter::requests::{CounterHandler, DECREMENT, INCREMENT, READ};
 use crate::commands::nodes::serving::Failure;
 use crate::systems::counter::Direction;
@@ -103,15 +104,16 @@ impl Service {
         self.fatal.take()
     }
 
-    /// Performs a request, which has at least a name, and writes its reply.
+    /// Performs a request, which has at least a name, and writes its reply unless it defers the request.
     pub(super) fn perform(
         &mut self,
         node: &mut CounterHandler,
         session: &mut Session,
         request: &[&[u8]],
         replies: &mut Replies,
-    ) {
+    ) -> Outcome {
         self.commands += 1;
+        let mut outcome = Outcome::Quick;
         let arguments = &request[1..];
         let result = Command::find(request[0], arguments).and_then(|command| {
             match &mut session.transaction {
@@ -123,13 +125,24 @@ impl Service {
                 {
                     queue(transaction, command, arguments, replies)
                 }
-                _ => self.run(node, session, command, arguments, replies),
+                _ if command.is_count() || matches!(command, Command::Get) => {
+                    self.run(node, session, command, arguments, replies)
+                }
+                _ => {
+                    outcome = prefetch(&node.requests, session, command, arguments);
+                    if outcome == Outcome::Deferred {
+                        self.commands -= 1;
+                        return Ok(());
+                    }
+                    self.run(node, session, command, arguments, replies)
+                }
             }
         });
         if let Err(refusal) = result {
             session.abort_transaction();
             self.refuse(node, "", refusal, replies);
         }
+        outcome
     }
 
     /// Replies with an error that begins with `prefix`, unless the refusal is fatal.

@@ -3,6 +3,7 @@
 mod commands;
 mod keys;
 mod names;
+mod prefetch;
 mod savepoint;
 mod scan;
 mod session;
@@ -86,7 +87,7 @@ fn serve(
         };
         service.begin_round(server.clients(), Instant::now());
         server.perform(&mut |session, arguments, replies| {
-            service.perform(handler, session, arguments, replies);
+            service.perform(handler, session, arguments, replies)
         });
         let flushed = handler.flush();
         let failure = service.take_fatal().or(flushed.err());

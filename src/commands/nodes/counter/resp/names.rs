@@ -47,6 +47,15 @@ pub(super) enum Command {
 }
 
 impl Command {
+    /// Returns those of the command's arguments that are keys.
+    pub(super) fn keys<T>(self, arguments: &[T]) -> &[T] {
+        match self {
+            Self::Get | Self::Mget | Self::Exists => arguments,
+            _ if self.is_count() => &arguments[..1],
+            _ => &[],
+        }
+    }
+
     /// Returns the command of a request, if it has a valid number of arguments. A subcommand is the first argument.
     #[inline]
     pub(super) fn find(name: &[u8], arguments: &[&[u8]]) -> Result<Self, Refusal> {

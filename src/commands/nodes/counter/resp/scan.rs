@@ -1,6 +1,6 @@
 //! The command `SCAN`.
 //!
-//! A scan continues at a key, but clients expect its cursor to be a number. So the server remembers the latest ones.
+//! A scan continues at a key or in the cache, but clients expect its cursor to be a number. So the server remembers the latest ones.
 
 use std::collections::VecDeque;
 use std::hash::{BuildHasher as _, RandomState};
@@ -8,7 +8,7 @@ use std::hash::{BuildHasher as _, RandomState};
 use super::commands::{Refusal, integer};
 use super::keys;
 use super::session::short;
-use crate::adapters::counter::Requests;
+use crate::adapters::counter::{Cursor, Requests};
 use crate::adapters::resp::Replies;
 
 const DEFAULT_COUNT: usize = 10;
@@ -16,14 +16,14 @@ const DEFAULT_COUNT: usize = 10;
 /// The maximum number of counters per direction that one call visits, so that other clients do not wait long.
 const MAX_COUNT: usize = 1000;
 
-/// The maximum memory for cursors, in bytes. It holds about 40,000 with short keys.
-const MAX_BYTES: usize = 2 << 20;
+/// The maximum memory for cursors, in bytes. It holds over 40,000 with short keys.
+const MAX_BYTES: usize = 3 << 20;
 
 /// The positions at which scans continue, numbered consecutively.
 pub(super) struct Cursors {
     /// The number of the first position. It starts at random, so that a cursor of an earlier process is invalid.
     first: u64,
-    positions: VecDeque<String>,
+    positions: VecDeque<Cursor>,
     bytes: usize,
 }
 
@@ -80,19 +80,22 @@ impl Cursors {
         Ok(())
     }
 
-    fn position(&self, cursor: u64) -> Option<&str> {
+    fn position(&self, cursor: u64) -> Option<&Cursor> {
         match cursor {
-            0 => Some(""),
+            0 => Some(&Cursor::Start),
             number => {
                 let index = usize::try_from(number.checked_sub(self.first)?).ok()?;
-                self.positions.get(index).map(String::as_str)
+                self.positions.get(index)
             }
         }
     }
 
     /// Returns the cursor for a position, and forgets the oldest ones if necessary.
-    fn remember(&mut self, position: String) -> u64 {
-        let size = |position: &String| size_of::<String>() + position.len();
+    fn remember(&mut self, position: Cursor) -> u64 {
+        let size = |position: &Cursor| match position {
+            Cursor::Stored(key) => size_of::<Cursor>() + key.len(),
+            _ => size_of::<Cursor>(),
+        };
         self.bytes += size(&position);
         while self.bytes > MAX_BYTES
             && let Some(oldest) = self.positions.pop_front()
@@ -112,11 +115,12 @@ mod tests {
     #[test]
     fn only_the_oldest_cursors_expire() {
         let mut cursors = Cursors::new();
-        let positions = ["a", "b", "c"].map(|letter| letter.repeat(MAX_BYTES * 2 / 5));
+        let positions =
+            ["a", "b", "c"].map(|letter| Cursor::Stored(letter.repeat(MAX_BYTES * 2 / 5)));
         let numbers = positions.clone().map(|position| cursors.remember(position));
         let found = numbers.map(|number| cursors.position(number));
-        assert!(found == [None, Some(&*positions[1]), Some(&*positions[2])]);
-        assert_eq!(cursors.position(0), Some(""));
+        assert!(found == [None, Some(&positions[1]), Some(&positions[2])]);
+        assert_eq!(cursors.position(0), Some(&Cursor::Start));
         assert_eq!(cursors.position(u64::MAX), None);
     }
 }

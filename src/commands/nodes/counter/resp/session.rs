@@ -25,6 +25,8 @@ pub(super) struct Session {
     /// Whether a `WATCH` was refused. A client that has pipelined its transaction after it expects a conditional one,
     /// so that transaction must not count.
     pub(super) has_watched: bool,
+    /// The number of keys of a deferred request that were loaded into the cache.
+    pub(super) prefetched: usize,
 }
 
 impl resp::Session for Session {

@@ -30,6 +30,7 @@ pub(super) struct Transaction {
     bytes: Vec<u8>,
     /// The number of commands.
     len: usize,
+    keys: usize,
     /// The size that [`MAX_BYTES`] limits.
     argument_bytes: usize,
     /// Whether `EXEC` must fail. The queue is then empty.
@@ -51,6 +52,7 @@ impl Transaction {
             )));
         }
         self.len += 1;
+        self.keys += command.keys(arguments).len();
         self.argument_bytes = argument_bytes;
         reserve(&mut self.bytes, added);
         reserve(&mut self.headers, arguments.len().max(1));
@@ -84,6 +86,11 @@ impl Transaction {
 
     pub(super) fn len(&self) -> usize {
         self.len
+    }
+
+    /// Returns the number of keys that the commands name, including repeated ones.
+    pub(super) fn keys(&self) -> usize {
+        self.keys
     }
 
     /// Returns the size of the queue. It omits spare capacity, which a client can neither know nor avoid.
