@@ -17,7 +17,7 @@ use crate::net::sockets::Permit;
 use crate::net::tls::{ConnectionError, failed};
 
 /// The maximum size of a frame, in bytes.
-const MAX_FRAME: usize = 16 << 20;
+pub(crate) const MAX_FRAME: usize = 16 << 20;
 
 /// The maximum number of bytes that one call reads from a socket.
 const READ_BYTES: usize = 32 << 10;

@@ -34,7 +34,7 @@ use crate::net::tls::failed;
 use crate::threads::{Stop, join_all, locked};
 use calls::Calls;
 pub(crate) use dialer::Attempt;
-pub(crate) use link::Link;
+pub(crate) use link::{Link, MAX_FRAME};
 use listeners::Listeners;
 
 /// The configuration of a node's peer connections.

@@ -16,6 +16,7 @@ mod node;
 mod node_traces;
 mod overflow;
 mod own_entries;
+mod pieces;
 mod protocol;
 mod pruning;
 mod ranges;

@@ -23,8 +23,6 @@ use crate::node::{KEY, add, config, start};
 /// A real peer also opens a connection on which the node sends. The node then publishes its commits, which would race
 /// with the merge.
 fn send(node: &Node, entries: &Entries) -> io::Result<()> {
-    let mut socket = TcpStream::connect(node.address())?;
-    socket.set_read_timeout(Some(Duration::from_secs(60)))?;
     // The tag of a merge without a depth.
     let mut merge = vec![2];
     for (key, version) in entries.iter() {
@@ -32,18 +30,31 @@ fn send(node: &Node, entries: &Entries) -> io::Result<()> {
         merge.extend(version.priority.to_be_bytes());
         merge.extend(version.total.to_be_bytes());
     }
-    // The dialing node sends, and has the incarnation 1.
-    let handshake = b"concord-state/1\x01\0\0\0\0\0\0\0\x01b";
-    for request in [&b"concord-peers/1 ask"[..], handshake, &merge] {
-        socket.write_all(&framed(request))?;
-        let mut len = [0; 4];
-        socket.read_exact(&mut len)?;
-        socket.read_exact(&mut vec![0; u32::from_be_bytes(len) as usize])?;
-    }
-    Ok(())
+    ask(&connect(node)?, &merge).map(drop)
 }
 
-fn framed(bytes: &[u8]) -> Vec<u8> {
+/// Opens a connection on which a node receives from its peer `b`.
+pub(crate) fn connect(node: &Node) -> io::Result<TcpStream> {
+    let socket = TcpStream::connect(node.address())?;
+    socket.set_read_timeout(Some(Duration::from_secs(60)))?;
+    // The dialing node sends, and has the incarnation 1.
+    let handshake = b"concord-state/1\x01\0\0\0\0\0\0\0\x01b";
+    ask(&socket, b"concord-peers/1 ask")?;
+    ask(&socket, handshake)?;
+    Ok(socket)
+}
+
+/// Sends a frame, and returns the reply.
+pub(crate) fn ask(mut socket: &TcpStream, request: &[u8]) -> io::Result<Vec<u8>> {
+    socket.write_all(&framed(request))?;
+    let mut len = [0; 4];
+    socket.read_exact(&mut len)?;
+    let mut reply = vec![0; u32::from_be_bytes(len) as usize];
+    socket.read_exact(&mut reply)?;
+    Ok(reply)
+}
+
+pub(crate) fn framed(bytes: &[u8]) -> Vec<u8> {
     [&u32::try_from(bytes.len()).unwrap().to_be_bytes(), bytes].concat()
 }
 

@@ -114,6 +114,9 @@ impl Shared {
         while self.stop.pause(period) {
             self.counter.locked().ensure_running()?;
             self.counter.locked().replica.elapse(period);
+            // A sender notices a break late, and only then begins to wait for the next connection.
+            self.reassembly
+                .expire(2 * self.limits.connections.timeouts.idle);
             if self.announcer.peers.has_listeners(TOPIC) {
                 self.postpone_pruning();
             }

@@ -5,6 +5,7 @@
 //! decides only when timers fire and which peer is asked first; see section 12 of `docs/spec/counter.md`.
 
 mod namesakes;
+mod pieces;
 mod posts;
 mod recorder;
 mod repair;
@@ -45,6 +46,7 @@ use crate::merkle::MerkleTables;
 use crate::peers::{self, Identity, Link, Peer, Peers, PeersError, Served, Upgrade};
 use crate::threads::{Stop, locked, spawn};
 use namesakes::Namesakes;
+use pieces::Reassembly;
 use requests::TracedCounter;
 use wire::Handshake;
 
@@ -299,6 +301,7 @@ pub(super) struct Shared {
     /// Raised under the counter's lock to make every sender check at once whether its peer is alive.
     probes: AtomicU64,
     namesakes: Namesakes,
+    pub(super) reassembly: Reassembly,
     pub(super) inbox: Inbox<Vec<u8>>,
     /// The earliest time at which the block log may be pruned.
     pub(super) prune_at: Mutex<Instant>,
@@ -391,6 +394,7 @@ impl Node {
             sessions: AtomicU64::new(0),
             probes: AtomicU64::new(0),
             namesakes: Namesakes::default(),
+            reassembly: Reassembly::default(),
             inbox: Inbox::with_capacity(limits.announcements),
             // By then, every running peer has dialed again.
             prune_at: Mutex::new(Instant::now() + 2 * limits.connections.longest_pause),

@@ -13,8 +13,8 @@ use std::time::{Duration, Instant};
 use concord_systems::counter::transfer::{Incarnation, Lag, Message, Reply};
 
 use super::namesakes::Process;
-use super::wire::{self, Handshake};
-use super::{Event, Recorder, Shared};
+use super::wire::{self, Handshake, Piece};
+use super::{Event, Recorder, Shared, pieces};
 use crate::counter::failure::CallError;
 use crate::counter::signals::SLICE_PAUSE;
 use crate::net::tls::{ConnectionError, failed};
@@ -156,6 +156,7 @@ impl Shared {
         loop {
             let heartbeat_at = Instant::now() + limits.heartbeat;
             let mut engine = self.counter.locked();
+            let mut is_kept = false;
             let message = loop {
                 if !is_active
                     && engine.staging.cache().has_swept(earlier)
@@ -163,6 +164,10 @@ impl Shared {
                 {
                     is_active = true;
                     on_start();
+                    if let Some(kept) = engine.replica.take_kept_message(peer) {
+                        is_kept = true;
+                        break Ok(Some(kept));
+                    }
                 }
                 let publish_at = if is_active {
                     engine.publish_if_due()
@@ -197,8 +202,9 @@ impl Shared {
             drop(engine);
             let message = message.map_err(|error| self.fail(&error))?;
             let asked_at = Instant::now();
-            link.write(&message.as_ref().map(wire::encode).unwrap_or_default())?;
-            let reply = link.read()?.unwrap_or_default();
+            let Some(reply) = self.round_trip(link, process, message.as_ref(), is_kept)? else {
+                continue;
+            };
             if process.confirm(asked_at) {
                 (self.tell)(Event::DuplicateName(process.name));
             }
@@ -212,6 +218,40 @@ impl Shared {
                     .map_err(|error| self.fail(&error))?;
             }
         }
+    }
+
+    /// Sends a message or a heartbeat, and returns the reply. A message that was kept from a broken connection goes in
+    /// pieces (CTR-45). If the peer knows none, takes that message back and returns `None`.
+    fn round_trip(
+        &self,
+        link: &mut Link,
+        process: &Process<'_>,
+        message: Option<&Message>,
+        is_kept: bool,
+    ) -> Result<Option<Vec<u8>>, ConnectionError> {
+        let peer = process.incarnation;
+        let frame = message.map(wire::encode).unwrap_or_default();
+        let reply = if is_kept {
+            pieces::send(link, &frame)
+        } else {
+            let read = link.write(&frame).and_then(|()| link.read());
+            read.map(|reply| Some(reply.unwrap_or_default()))
+        };
+        match (&reply, message) {
+            (Err(_), Some(lost)) => {
+                let mut engine = self.counter.locked();
+                engine.replica.keep_if_oversized(peer, lost, frame.len());
+            }
+            (Ok(None), _) => {
+                let mut engine = self.counter.locked();
+                engine
+                    .replica
+                    .suspend_sending(process.name, peer, Duration::ZERO);
+                engine.replica.start_sending_slowly(peer);
+            }
+            _ => {}
+        }
+        reply
     }
 
     /// Passes a reply to the replica, and prepares the next message in slices, between which the lock is free.
@@ -261,6 +301,16 @@ impl Shared {
                 }
                 waiting_since = Instant::now();
             });
+            if read.is_ok() && frame == wire::OFFER_PIECES {
+                link.write(&[wire::ACCEPT_PIECES])?;
+                continue;
+            }
+            let mut reply = Vec::new();
+            // The start of a truncated piece is a valid piece too.
+            if let Some(piece) = Piece::decode(&frame) {
+                let complete = self.reassembly.add(session.peer, &piece, &mut reply)?;
+                frame = complete.unwrap_or_default();
+            }
             // An older node repeats a message that is too large for its link, less the entries that have arrived.
             let message = if read.is_err() || frame.is_empty() {
                 wire::decode_truncated(&frame)
@@ -268,15 +318,15 @@ impl Shared {
                 Some(wire::decode(&frame).ok_or_else(|| malformed("digests or entries"))?)
             };
             lag.note_message(message.as_ref());
-            let mut reply = Vec::new();
             if let Some(message) = message {
-                reply = self
+                let differs = self
                     .merge(session, peer, message)
                     .map_err(|error| self.fail(&error))?;
+                reply.append(&mut wire::encode_reply(&differs));
                 lag.note_work(waiting_since.elapsed());
             }
             read?;
-            link.write(&wire::encode_reply(&reply))?;
+            link.write(&reply)?;
         }
     }
 
@@ -433,7 +483,7 @@ impl Shared {
     }
 }
 
-fn malformed(expected: &'static str) -> ConnectionError {
+pub(super) fn malformed(expected: &'static str) -> ConnectionError {
     ConnectionError::Malformed {
         found: "a frame that cannot be decoded".to_owned(),
         expected,

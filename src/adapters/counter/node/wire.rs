@@ -4,6 +4,8 @@ use concord_systems::counter::transfer::{
     Entries, Incarnation, Message, RangeDigest, Reply, Version,
 };
 
+use crate::peers::MAX_FRAME;
+
 /// The prefix of the handshake that switches a connection to state transfer. An older node treats the handshake as a
 /// request for an unknown block.
 const PROTOCOL: &[u8] = b"concord-state/1";
@@ -11,6 +13,11 @@ const PROTOCOL: &[u8] = b"concord-state/1";
 const COMPARE: u8 = 1;
 const MERGE: u8 = 2;
 const MERGE_WITH_DEPTH: u8 = 3;
+const PIECE: u8 = 4;
+
+/// Asks whether the receiver knows pieces. An older node takes it for a comparison of no ranges, whose reply is empty.
+pub(super) const OFFER_PIECES: &[u8] = &[COMPARE];
+pub(super) const ACCEPT_PIECES: u8 = 1;
 
 /// The first request on a state transfer connection. The response is the incarnation id of the other node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -38,6 +45,39 @@ impl<'a> Handshake<'a> {
             sends: take(&mut rest)? == [1],
             incarnation: number(&mut rest)?,
             name: str::from_utf8(rest).ok().filter(|name| name.len() <= 255)?,
+        })
+    }
+}
+
+/// A part of a frame. Its reply is the number of the frame's bytes that have arrived, followed by the reply to the
+/// frame if that is complete.
+pub(super) struct Piece<'a> {
+    /// The XXH3-128 hash of the whole frame, which identifies it.
+    pub(super) digest: u128,
+    pub(super) frame_len: usize,
+    pub(super) offset: usize,
+    pub(super) bytes: &'a [u8],
+}
+
+impl<'a> Piece<'a> {
+    pub(super) fn encode(&self) -> Vec<u8> {
+        [
+            &[PIECE][..],
+            &self.digest.to_be_bytes(),
+            &(self.frame_len as u64).to_be_bytes(),
+            &(self.offset as u64).to_be_bytes(),
+            self.bytes,
+        ]
+        .concat()
+    }
+
+    pub(super) fn decode(bytes: &'a [u8]) -> Option<Self> {
+        let mut rest = bytes.strip_prefix(&[PIECE])?;
+        Some(Self {
+            digest: u128::from_be_bytes(take(&mut rest)?),
+            frame_len: length(&mut rest)?,
+            offset: length(&mut rest)?,
+            bytes: rest,
         })
     }
 }
@@ -142,6 +182,12 @@ fn take<const N: usize>(rest: &mut &[u8]) -> Option<[u8; N]> {
 
 fn number(rest: &mut &[u8]) -> Option<u64> {
     take(rest).map(u64::from_be_bytes)
+}
+
+/// Reads a number of bytes that is at most the maximum size of a frame.
+pub(super) fn length(rest: &mut &[u8]) -> Option<usize> {
+    let len = usize::try_from(number(rest)?).ok()?;
+    (len <= MAX_FRAME).then_some(len)
 }
 
 fn text<'a>(rest: &mut &'a [u8]) -> Option<&'a str> {

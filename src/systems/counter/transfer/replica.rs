@@ -459,6 +459,21 @@ impl<A: BlockAddress> Replica<A> {
         }
     }
 
+    /// Keeps a lost message of `bytes` bytes in flight during the next suspension, unless a smaller one can replace it
+    /// (CTR-45).
+    #[doc(hidden)]
+    pub fn keep_if_oversized(&mut self, peer: Incarnation, lost: &Message, bytes: usize) {
+        if let Some(sender) = self.senders.get_mut(&peer) {
+            sender.keep_if_oversized(lost, bytes);
+        }
+    }
+
+    /// Returns the message that has stayed in flight, if any. It must be the first one on the new connection.
+    #[doc(hidden)]
+    pub fn take_kept_message(&mut self, peer: Incarnation) -> Option<Message> {
+        self.senders.get_mut(&peer)?.take_kept()
+    }
+
     fn retain_suspended(&mut self, keeps: &dyn Fn(&mut Suspension) -> bool) {
         self.senders
             .retain(|_, sender| sender.suspension.as_mut().is_none_or(keeps));

@@ -52,6 +52,9 @@ pub(super) struct Sender {
     /// The depth that the last message of the batch reports.
     pub(super) batch_depth: Option<u8>,
     pub(super) in_flight: Option<InFlight>,
+    /// The message in flight, while it waits for the next connection (CTR-45).
+    #[serde(skip)]
+    kept: Option<Box<Message>>,
     /// Whether the pass goes before the queue. They take turns, so that neither starves the other.
     is_turn_of_pass: bool,
     /// The depth (hops caught up, CTR-25) that was last reported to the peer.
@@ -174,12 +177,32 @@ impl Sender {
         self.needs_pass |= has_lost_source;
     }
 
-    /// Takes back the message in flight, and forgets the state that the peer keeps only for a connection.
+    pub(super) fn keep_if_oversized(&mut self, lost: &Message, bytes: usize) {
+        if self.window.is_oversized(bytes) {
+            let mut kept = lost.clone();
+            // A depth holds only on the connection for which it was computed (CTR-25).
+            if let Message::Merge { depth, .. } = &mut kept {
+                *depth = None;
+            }
+            self.kept = Some(Box::new(kept));
+        }
+    }
+
+    pub(super) fn take_kept(&mut self) -> Option<Message> {
+        let kept = *self.kept.take()?;
+        // A report holds on the connection that completes it. Repeating it there would starve all other messages.
+        if let Message::Compare(ranges) = &kept {
+            self.last_report = Report::decode(ranges);
+        }
+        Some(kept)
+    }
+
+    /// Takes back the message in flight unless it is kept, and forgets the state that the peer has only for a connection.
     pub(super) fn suspend(&mut self, suspension: Suspension) {
         if self.in_flight.is_some() {
             self.window.note_lost();
         }
-        match self.in_flight.take() {
+        match self.in_flight.take_if(|_| self.kept.is_none()) {
             Some(InFlight::Summary) => self.needs_pass = true,
             Some(InFlight::CoarseRanges(spans)) => self.cursor = Some(spans[0].first.clone()),
             Some(InFlight::Page(ranges)) => {

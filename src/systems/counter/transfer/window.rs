@@ -38,6 +38,12 @@ impl Window {
         self.is_narrowed && self.bytes < FAST_BYTES
     }
 
+    /// Returns whether a smaller window would not help a lost message of this size, because the message far exceeds the
+    /// window, or the window is about to reach its minimum.
+    pub(super) fn is_oversized(self, bytes: usize) -> bool {
+        bytes / 2 > self.bytes || (bytes > MIN_BYTES && self.bytes / 2 <= MIN_BYTES)
+    }
+
     /// Begins a connection with small messages, as in TCP's slow start.
     pub(super) fn restart(&mut self) {
         self.bytes = self.bytes.min(INITIAL_BYTES);
