@@ -116,7 +116,8 @@ impl Explored {
         }
         let mut full = None;
         // The current source state, and the index of its first step.
-        let (mut parent, mut begun) = (0, 0);
+        let mut parent = 0;
+        let mut begun = 0;
         for (at, place) in steps.places.iter().enumerate() {
             while *place >= begun + steps.counts[parent] {
                 begun += steps.counts[parent];
