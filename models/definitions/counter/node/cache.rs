@@ -27,7 +27,16 @@ pub fn model() -> Precompiled<impl Checkable> {
 /// The counters. The second is nested below the first.
 const KEYS: [&str; 2] = ["a", "a/b"];
 
-const PEER: (&str, u64, u64) = ("b", 0, 0);
+const PEER: &str = "b";
+const PEER_CONNECTION: u64 = 0;
+
+/// The counts of the transaction that is rolled back, each with the index of its counter. Taking them back in this order
+/// first leaves one direction of a counter staged, and then moves another staged counter into its place.
+const TRANSACTION: &[(usize, Direction)] = &[
+    (0, Direction::Decr),
+    (0, Direction::Incr),
+    (1, Direction::Decr),
+];
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -44,6 +53,8 @@ pub(super) enum Action {
     Merge,
     /// Merges the entries of the snapshot with this index, which a peer got from a copy of the store.
     MergeSnapshot(usize),
+    /// Stages the counts of [`TRANSACTION`], and takes them back (CTR-42). No other step can come in between.
+    RollBack,
 }
 
 /// The parts of a node that its requests pass through.
@@ -138,6 +149,30 @@ impl Node {
         cached
     }
 
+    fn roll_back(&mut self, amount: u64) -> Comparison {
+        let counters = self.cache.total_counters();
+        let new_counters = self.cache.new_paths().count();
+        let staged_bytes = self.cache.staged_bytes();
+        for &(index, direction) in TRANSACTION {
+            self.fetch(index).add(direction, amount);
+        }
+        for &(index, direction) in TRANSACTION {
+            let cached = self.cache.get(KEYS[index]);
+            cached
+                .ok_or("a staged counter was evicted")?
+                .unstage(direction, amount);
+        }
+        let cache = &self.cache;
+        compare!("the number of counters", cache.total_counters(), counters);
+        compare!(
+            "the number of new counters",
+            cache.new_paths().count(),
+            new_counters
+        );
+        compare!("the staged bytes", cache.staged_bytes(), staged_bytes);
+        Ok(())
+    }
+
     fn end_checkpoint_if_due(&mut self) {
         if let Some((records, _)) = self
             .checkpoint
@@ -154,13 +189,15 @@ impl Node {
             entries,
             depth: None,
         };
-        let (_, connection, _) = PEER;
-        let Ok(_) = self.replica.prefetch(connection, &message, &self.table);
+        let Ok(_) = self
+            .replica
+            .prefetch(PEER_CONNECTION, &message, &self.table);
         let Ok(must_publish) = self.replica.must_publish_before(&message, &self.table);
         if must_publish {
             self.publish(usize::MAX);
         }
-        let Ok((update, _)) = self.replica.receive(PEER, message, &self.table, address);
+        let sender = (PEER, PEER_CONNECTION, 0);
+        let Ok((update, _)) = self.replica.receive(sender, message, &self.table, address);
         let is_forked = self.replica.is_forked(&update.changes.entries);
         let mut record = Record::default();
         record.push_entries(&update.changes.entries);
@@ -267,7 +304,7 @@ impl Pair for Cached {
     const NAME: &str = "counter/cache";
     const STATEMENT: &str = "Counting through a cache that evicts gives the sums, entries and summary of \
         direct commits, even if its own entries return from a snapshot, and its log records restore every committed \
-        entry.";
+        entry. A transaction that is rolled back has no effect.";
     const WITNESS: (&str, &str) = ("evicted", "A counter with committed counts is evicted.");
     const VARIANTS: &[SeededBug<Self::Strategies>] = &[
         SeededBug {
@@ -296,14 +333,22 @@ impl Pair for Cached {
         "checkpoint",
         "merge",
         "merge_snapshot",
+        "roll_back",
     ];
     const STEPS: u8 = 4;
-    const RESTRICTIONS: &[&str] = &["the cache has room for one counter"];
+    const RESTRICTIONS: &[&str] = &[
+        "the cache has room for one counter",
+        "at most one transaction is rolled back",
+    ];
 
     fn new(setup: &str, defect: Option<Defect>) -> Self {
         let mut config = Config::new("a", generation(1));
         config.is_resumed = setup == "resumed";
-        config.defect = defect;
+        // This defect drops the own totals of every counter that is loaded. Only in a new generation does that take an
+        // eviction, since a resumed one starts with stored totals.
+        if !(config.is_resumed && defect == Some(Defect::EvictedTotalForgotten)) {
+            config.defect = defect;
+        }
         let capacity = Capacity {
             counters: 1,
             bytes: usize::MAX,
@@ -355,6 +400,9 @@ impl Pair for Cached {
         let may_checkpoint = !self.node.log.is_empty() && self.node.checkpoint.is_none();
         actions.extend(may_checkpoint.then_some(Action::Checkpoint));
         actions.extend((0..self.snapshots.len()).map(Action::MergeSnapshot));
+        if !self.history.1.contains(&Action::RollBack) {
+            actions.push(Action::RollBack);
+        }
         actions
     }
 
@@ -367,6 +415,7 @@ impl Pair for Cached {
             Action::Checkpoint => "checkpoint",
             Action::Merge => "merge",
             Action::MergeSnapshot(_) => "merge_snapshot",
+            Action::RollBack => "roll_back",
         }
     }
 
@@ -391,6 +440,7 @@ impl Pair for Cached {
                 reference.commit();
                 self.snapshots.push(reference.entries());
             }
+            Action::RollBack => node.roll_back(amount)?,
             Action::Publish => node.publish(1),
             Action::Checkpoint => node.checkpoint = Some((node.log.len(), node.cache.sweep_end())),
             Action::Merge => {
@@ -398,7 +448,7 @@ impl Pair for Cached {
                     priority: amount,
                     total: amount,
                 };
-                let entries = Entries::from_iter([(store_key(0, PEER.0), version)]);
+                let entries = Entries::from_iter([(store_key(0, PEER), version)]);
                 reference.store(&entries);
                 compare!("the fork check", node.merge(entries), false);
             }
@@ -436,6 +486,7 @@ impl Pair for Cached {
                 format!("merge a snapshot of the store after commit {}", index + 1)
             }
             Action::Checkpoint => "begin a checkpoint".to_owned(),
+            Action::RollBack => "roll back a transaction on both counters".to_owned(),
             Action::Commit | Action::Publish => Self::kind(action).to_owned(),
         }
     }
