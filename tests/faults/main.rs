@@ -91,7 +91,8 @@ fn required_magnitudes<S: System>() -> &'static [Magnitude] {
 /// Returns the schedules of consecutive seeds, enough of them to contain every required fault. The first seed and every
 /// tenth after it also get a catch-up over breaking connections.
 fn schedules<S: System>() -> Vec<(u64, Vec<Step>)> {
-    let (mut schedules, mut faults) = (Vec::new(), BTreeSet::new());
+    let mut schedules = Vec::new();
+    let mut faults = BTreeSet::new();
     for seed in seed().. {
         let steps = schedule::generate(seed);
         faults.extend(steps.iter().filter_map(Step::fault));

@@ -165,7 +165,9 @@ fn leaked_connections_keep_out_neither_store_nor_scrape_nor_peer() {
         // A node that closes one of these has seen a full listener. Its peer must stay connected.
         let late = leak(&ready["listen"], 40, "");
         late[0].set_read_timeout(Some(PATIENCE)).unwrap();
-        let _ = io::read_to_string(&late[0]);
+        if let Err(error) = io::copy(&mut &late[0], &mut io::sink()) {
+            assert_eq!(error.kind(), io::ErrorKind::ConnectionReset);
+        }
         home.write(&mut b, 3);
         home.await_writes(&mut a, 3);
         let lost = |line: &str| line.starts_with("note: peer") && !line.ends_with("is reached");

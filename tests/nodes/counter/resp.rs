@@ -563,9 +563,12 @@ fn rollback_keeps_the_counts_of_other_clients_and_peers() {
             scope.spawn(move || {
                 for _ in 0..ROUNDS {
                     client.send(requests).unwrap();
-                    let [count, .., last] = [(); 6].map(|()| client.reply().unwrap());
+                    let count = client.reply().unwrap();
                     assert!(count.as_u64().unwrap() < 1000, "{count}");
-                    assert_aborted(&last, "expired");
+                    for expected in ["OK", "QUEUED", "QUEUED", "QUEUED"] {
+                        assert_eq!(client.reply().unwrap(), expected);
+                    }
+                    assert_aborted(&client.reply().unwrap(), "expired");
                 }
             });
         }
@@ -585,14 +588,15 @@ fn transactions_may_fill_the_bound_on_all_buffers() {
     let served = Served::start(&folder, &[]);
     // Each transaction has a fifth of 24 MiB, less one command for the incomplete request of a client.
     let request = ["INCR", &"k".repeat(4092)];
-    let clients = [(); 5].map(|()| {
+    let mut clients = Vec::new();
+    for _ in 0..5 {
         let mut client = served.client();
         assert_eq!(
             queue(&mut client, &request, (24 << 20) / 4096 / 5 - 1),
             "QUEUED"
         );
-        client
-    });
+        clients.push(client);
+    }
     for mut client in clients {
         assert_eq!(client.words("DISCARD"), "OK");
     }

@@ -122,7 +122,7 @@ fn breaking_connections_waste_little_traffic() {
     let home = Home::new();
     let (mut source, listen) = home.source();
     generate(&mut source, 500, 1);
-    let [unbroken, broken] = [("first", None), ("second", Some(64 << 10))].map(|(name, quota)| {
+    let mut pull = |name: &'static str, quota: Option<usize>| {
         let link = Link::default();
         link.set_target(listen.parse().ok());
         link.set_quota(quota);
@@ -132,7 +132,9 @@ fn breaking_connections_waste_little_traffic() {
         let bytes = link.bytes();
         puller.close();
         bytes
-    });
+    };
+    let unbroken = pull("first", None);
+    let broken = pull("second", Some(64 << 10));
     assert!(broken <= unbroken * 5 / 3, "{broken} against {unbroken}");
     source.close();
 }

@@ -277,9 +277,17 @@ fn mesh_of_nodes_relays_only_while_a_link_is_slow() {
         });
     };
     await_direct_transfer();
+    let before = b.traffic().entries_sent();
     rate.store(1000, SeqCst);
     count_many(&a);
     reads(&c, a.counter().read(KEY));
+    // The slow link alone could also deliver the entries before that wait times out.
+    until(|| {
+        let has_relayed = b.traffic().entries_sent() > before;
+        has_relayed
+            .then_some(())
+            .ok_or("b has relayed nothing".to_owned())
+    });
     rate.store(u64::MAX, SeqCst);
     await_direct_transfer();
     for node in [a, b, c] {

@@ -240,6 +240,7 @@ fn store_keeps_only_its_latest_epochs() {
         begun.extend(epochs.last().cloned());
         assert_eq!(epochs, begun[begun.len().saturating_sub(EPOCHS)..]);
     }
+    assert!(begun.len() > EPOCHS);
 }
 
 /// Removing the tables that were added later gives a file of the first release.
