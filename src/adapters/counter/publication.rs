@@ -104,11 +104,12 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N> Engine<B, N> {
         self.insert(published).map(drop)
     }
 
-    /// Waits briefly if the memtable is full.
+    /// Waits briefly if the memtable is close to its maximum.
     pub(super) fn throttle(&mut self) -> Result<(), CallError<B::Error>> {
         let end = Instant::now() + THROTTLE;
         loop {
-            let has_room = self.fold_if_full()?;
+            let has_room = self.fold_if_full()?
+                || self.storage.memtable_bytes() < self.budget.throttled_unfolded();
             if has_room || Instant::now() >= end {
                 return Ok(());
             }
@@ -217,7 +218,10 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N> Engine<B, N> {
         // The sweep must be faster than the commits, or new counters would keep it from reaching its end.
         let slices = 1 + 2 * committed_bytes / self.budget.slice();
         for _ in 0..slices.min(MAX_SLICES_PER_COMMIT) {
-            if self.staging.cache().has_swept(end) {
+            // During a fold, most of the memtable is left to evictions, which would otherwise be throttled.
+            let must_pause = self.storage.is_folding()
+                && self.storage.memtable_bytes() > self.budget.unfolded() / 4;
+            if must_pause || self.staging.cache().has_swept(end) {
                 break;
             }
             self.publish_slice()?;

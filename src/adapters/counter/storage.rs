@@ -209,6 +209,11 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Storage<B> {
         self.on_store(|store| store.begin_fold(Box::new(apply), checkpoint))
     }
 
+    /// Returns whether a fold has begun that [`Storage::end_fold`] has not ended.
+    pub(super) fn is_folding(&self) -> bool {
+        self.folding.is_some()
+    }
+
     /// Returns whether no fold is in progress, after waiting for it if `waits` is set.
     pub(super) fn end_fold(&mut self, waits: bool) -> Result<bool, B::Error> {
         if self.folding.is_some() && self.on_store(|store| store.end_fold(waits))? {

@@ -19,7 +19,7 @@ use crate::threads::locked;
 
 /// The size of the database's writes after which they are synced, if the file has a log. A durable append would
 /// otherwise wait in the disk's queue behind all pages of a fold.
-const BYTES_PER_SYNC: usize = 3 << 20;
+const BYTES_PER_SYNC: usize = 1 << 20;
 
 /// A storage that may hold a log. Clones share it.
 #[derive(Clone, Debug)]
