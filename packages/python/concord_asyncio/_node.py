@@ -7,6 +7,7 @@ import gc
 import inspect
 import os
 from collections.abc import Callable, Coroutine
+from dataclasses import dataclass
 from typing import Any
 
 from concord_node import Body, _copy, _show
@@ -34,10 +35,24 @@ _PURPOSES = {
 }
 
 
+@dataclass
+class Machine:
+    """The facts about a node that outlast its processes."""
+
+    node: int
+    nodes: int
+    settings: Body
+    """The field `machine` of the start. It is empty for a counterexample of an earlier release."""
+    boot_seed: int
+    """The seed of the first start, or of the restart after the last power loss."""
+    incarnation: int = -1
+
+
 class Node:
     """Applies inputs to the program's object."""
 
-    def __init__(self, program: Program, node: int, nodes: int, incarnation: int) -> None:
+    def __init__(self, program: Program, machine: Machine) -> None:
+        node, nodes, incarnation = machine.node, machine.nodes, machine.incarnation
         _addresses.assign(node, nodes)
         _entropy.identify(node, incarnation)
         _sockets.skip_ports(incarnation)

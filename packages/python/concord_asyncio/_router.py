@@ -15,11 +15,12 @@ import concord_node
 from concord_node import Body, _reserve_stdout
 
 from . import _entropy, _guard, _storage, _wire
-from ._node import Node
+from ._node import Machine, Node
 from ._process import Handler, Process, decode_line, encode_line, private_descriptors, write
 from ._program import Program
 
 _FAILURES = (b'{"error"', b'{"assertion"', b'{"unsupported"')
+_CRASH = b'{"crashed"'
 _NEEDS_SIMULATION = "an asyncio program needs a clock, which a search lacks; use `concord simulate`"
 
 
@@ -45,7 +46,7 @@ def serve(program: Program) -> None:
 @dataclass
 class _Instance:
     directory: str
-    incarnation: int = -1
+    machine: Machine
     process: Process | None = None
     # After a failure, this answers every request that resumes the instance.
     failure: bytes | None = None
@@ -81,8 +82,11 @@ class _Router:
             if event.get("time") is None:
                 return encode_line({"unsupported": _NEEDS_SIMULATION})
         if not request.get("resume"):
-            self._erase(number)
-            inputs = [{"type": "restart", "time": 0, "seed": request.get("seed") or 0}, *inputs]
+            seed = request.get("seed") or 0
+            settings = request.get("machine") or {}
+            self._erase(number, Machine(request["node"], request["nodes"], settings, seed))
+            start = {"type": "restart", "time": 0, "date": request.get("date", 0), "seed": seed}
+            inputs = [start, *inputs]
         elif len(inputs) <= 1:
             # Nearly all requests take this path, which saves their encoding.
             return self._run(request, line)
@@ -91,13 +95,13 @@ class _Router:
             self._run({**request, "inputs": [event], "skip": ["view", "ops"]})
         return self._run({**request, "inputs": inputs[-1:]})
 
-    def _erase(self, number: int | None) -> None:
+    def _erase(self, number: int | None, machine: Machine) -> None:
         if number in self._instances:
             self._instances[number].crash()
         # All paths have one length, which a program could observe.
         directory = os.path.join(self._root, f"{number!s:_>8}")
         _storage.make_empty(directory)
-        self._instances[number] = _Instance(directory)
+        self._instances[number] = _Instance(directory, machine)
 
     def _run(self, request: Body, line: bytes | None = None) -> bytes:
         """Answers a request that has at most one input. `line` is its encoding, if known."""
@@ -105,18 +109,25 @@ class _Router:
         if instance.failure:
             return instance.failure
         if request["inputs"] and request["inputs"][0]["type"] == "restart":
-            instance.crash()
-            instance.incarnation += 1
-            identity = request["node"], request["nodes"], instance.incarnation
-            instance.process = Process(
-                instance.directory, lambda: Node(self._program, *identity).answer
-            )
-        assert instance.process is not None
+            self._restart(instance, request["inputs"][0])
+        if instance.process is None:
+            # The node has crashed inside a step, and concord reads it once more before its restart.
+            return encode_line({"instance": request.get("instance")})
         answer = instance.process.ask(line or encode_line(request))
         if answer.startswith(_FAILURES):
             instance.failure = answer
             instance.crash()
+        elif answer.startswith(_CRASH):
+            instance.crash()
         return answer
+
+    def _restart(self, instance: _Instance, event: Body) -> None:
+        instance.crash()
+        machine = instance.machine
+        machine.incarnation += 1
+        if event.get("power_loss"):
+            machine.boot_seed = event.get("seed", 0)
+        instance.process = Process(instance.directory, lambda: Node(self._program, machine).answer)
 
     def _observe(self, line: bytes) -> bytes:
         if self._observer is None:
