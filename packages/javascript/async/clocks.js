@@ -5,21 +5,18 @@
 const { current, refuse } = require("./incarnation.js");
 const { replace, whenLoaded, wrap } = require("./patch.js");
 
-/** The date at which a node's clock is zero. */
-const EPOCH = Date.UTC(2025, 0, 1);
 const MAX_READS_PER_STEP = 1_000_000;
 
-/** Returns the node's clock in milliseconds. It stands still during a step. */
+/** Returns the node's clock in milliseconds. */
 function now() {
   const incarnation = current();
   if (++incarnation.clockReads > MAX_READS_PER_STEP) refuse("a loop that waits for the clock");
-  return incarnation.now;
+  return incarnation.clock.read();
 }
 
-const dateNow = () => EPOCH + Math.floor(now());
-const uptime = () => now() - current().startedAt;
-// An hour is added because a real monotonic clock is never zero, and programs use zero for "never".
-const nanoseconds = () => BigInt(Math.round((now() + 3_600_000) * 1e6));
+const dateNow = () => current().clock.date(now());
+const uptime = () => now() - current().clock.startedAt;
+const nanoseconds = () => BigInt(Math.round((now() - current().clock.bootedAt) * 1e6));
 
 /** @param {[number, number]} since */
 function hrtime([seconds, nanos] = [0, 0]) {
@@ -57,7 +54,7 @@ function installPerformance() {
   replace(performance, {
     now: uptime,
     get timeOrigin() {
-      return EPOCH + current().startedAt;
+      return current().clock.timeOrigin;
     },
     eventLoopUtilization: () => ({ idle: 0, active: 0, utilization: 0 }),
   });
@@ -95,4 +92,4 @@ function install() {
   });
 }
 
-module.exports = { EPOCH, install };
+module.exports = { install };

@@ -9,11 +9,11 @@ const os = require("node:os");
 const path = require("node:path");
 const { fileURLToPath } = require("node:url");
 const { nameOf } = require("./addresses.js");
-const { EPOCH } = require("./clocks.js");
 const { current, isRunning, refuse } = require("./incarnation.js");
 const { replace, wrap } = require("./patch.js");
 const { realPid } = require("./process.js");
 const { below } = require("./random.js");
+const { EPOCH } = require("./time.js");
 
 const PREFIX = "concord-async-";
 const HOUR = 3_600_000;
@@ -97,7 +97,7 @@ class Directory {
 
   /** Notes that a file is about to change. */
   noteChange() {
-    const date = EPOCH + Math.floor(current().now);
+    const date = current().clock.date();
     if (date !== this.#changedAt) this.#stamp();
     this.#changedAt = date;
   }

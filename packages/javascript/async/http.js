@@ -70,7 +70,7 @@ function useVirtualRequestTimeouts() {
   /** @this {{ active: () => any[] }} @param {number} headersTimeout @param {number} requestTimeout */
   function expired(headersTimeout, requestTimeout) {
     const late = this.active().filter((parser) => {
-      const age = current().now - (starts.get(parser) ?? Infinity);
+      const age = current().clock.now - (starts.get(parser) ?? Infinity);
       const hasHeaders = parser.incoming && !parser.incoming.complete;
       return (requestTimeout > 0 && age > requestTimeout) || (headersTimeout > 0 && age > headersTimeout && !hasHeaders);
     });
@@ -82,7 +82,7 @@ function useVirtualRequestTimeouts() {
     // Only a server passes its list of connections.
     const connections = args.find((arg) => arg?.expired);
     if (connections) {
-      const begin = () => void starts.set(parser, current().now);
+      const begin = () => void starts.set(parser, current().clock.now);
       begin();
       parser[HTTPParser.kOnMessageBegin] = begin;
       replace(connections, { expired });

@@ -15,8 +15,6 @@ const EXPECTED_RESOURCES = new Set(["PipeWrap", "TTYWrap"]);
 let running;
 
 class Incarnation {
-  /** The node's clock, in milliseconds. */
-  now = 0;
   /** The seed of the current step, and the numbers of draws from it by the program and for latencies. */
   entropy = { seed: 0, draws: 0, latencyDraws: 0 };
   /** Whether the main script is being evaluated. */
@@ -43,14 +41,14 @@ class Incarnation {
    * @param {number} nodes
    * @param {import("./files.js").Directory} directory
    * @param {number} number The number of earlier incarnations with this directory.
-   * @param {number} time
+   * @param {import("./time.js").Clock} clock
    */
-  constructor(node, nodes, directory, number, time) {
+  constructor(node, nodes, directory, number, clock) {
     this.node = node;
     this.nodes = nodes;
     this.directory = directory;
     this.number = number;
-    this.startedAt = time;
+    this.clock = clock;
   }
 
   /**

@@ -107,11 +107,11 @@ function createHost() {
 /**
  * Prepares an incarnation for the step of an input.
  * @param {Incarnation} incarnation
- * @param {{ time: number, seed?: number }} input
+ * @param {{ time: number, date?: number, seed?: number }} input
  */
-function beginStep(incarnation, { time, seed }) {
-  // A timer that fired early has moved the clock ahead of concord's.
-  incarnation.now = Math.max(incarnation.now, time);
+function beginStep(incarnation, { time, date, seed }) {
+  incarnation.clock.follow({ time, date });
+  incarnation.clock.isPaused = false;
   // Nodes differ even if their seeds are equal or missing.
   if (typeof seed === "number" || incarnation.entropy.seed === 0)
     incarnation.entropy = { seed: random(seed ?? 0, incarnation.node), draws: 0, latencyDraws: 0 };
@@ -121,10 +121,11 @@ function beginStep(incarnation, { time, seed }) {
 
 /**
  * @param {Incarnation} incarnation
- * @param {{ time: number, seed?: number }} input
+ * @param {{ time: number, date?: number, seed?: number, power_loss?: boolean }} input
  */
 function* start(incarnation, input) {
   beginStep(incarnation, input);
+  incarnation.clock.startProcess(incarnation.entropy.seed, incarnation.number === 0 || input.power_loss === true);
   yield* load(incarnation);
   yield* runTask(incarnation, () =>
     supervise(() => {
@@ -191,6 +192,7 @@ function readView() {
  */
 function observe(skip) {
   const { app } = program();
+  current().clock.isPaused = true;
   /** @type {Record<string, unknown>} */
   const fields = app?.view && !skip.includes("view") ? readView() : {};
   if (skip.includes("ops")) return fields;

@@ -8,6 +8,7 @@ const { Directory } = require("./files.js");
 const { undoChanges } = require("./globals.js");
 const { Incarnation, current } = require("./incarnation.js");
 const { apply, load, observe, program, runTask, start } = require("./program.js");
+const { Clock } = require("./time.js");
 const { schedule } = require("./timers.js");
 
 /**
@@ -50,7 +51,7 @@ function discard(incarnation) {
 }
 
 /** @param {any} request */
-function* step({ node, nodes, inputs, instance, resume, seed, skip, time = 0 }) {
+function* step({ node, nodes, inputs, instance, resume, seed, skip, time, date, machine }) {
   if (inputs.some((/** @type {any} */ input) => typeof input.time !== "number")) {
     return { unsupported: "an asynchronous program needs a clock, which a search does not have; use `concord simulate`" };
   }
@@ -59,23 +60,22 @@ function* step({ node, nodes, inputs, instance, resume, seed, skip, time = 0 }) 
   instances.delete(instance);
   if (!resume) {
     discard(incarnation);
-    incarnation = new Incarnation(node, nodes, new Directory(node), 0, 0);
-    yield* start(incarnation, { time: 0, seed });
+    incarnation = new Incarnation(node, nodes, new Directory(node), 0, new Clock(machine));
+    yield* start(incarnation, { time: 0, date, seed });
   }
   if (!incarnation) return { error: "an earlier step of this instance has failed" };
   for (const input of inputs) {
     if (incarnation.failure) break;
     if (input.type === "restart") {
       incarnation.crash();
-      const now = Math.max(incarnation.now, input.time);
-      incarnation = new Incarnation(node, nodes, incarnation.directory, incarnation.number + 1, now);
-      yield* start(incarnation, { ...input, time: now });
+      incarnation = new Incarnation(node, nodes, incarnation.directory, incarnation.number + 1, incarnation.clock);
+      yield* start(incarnation, input);
     } else {
       yield* apply(incarnation, input);
     }
   }
   // concord advances the clock of an idle node whose view reads it.
-  incarnation.now = Math.max(incarnation.now, time);
+  incarnation.clock.follow({ time, date });
   /** @type {Record<string, unknown>} */
   const fields = { instance, ordered: true };
   yield* runTask(incarnation, () => report(fields, skip ?? [], { isStart: !resume, hasStep: !resume || inputs.length > 0 }));
@@ -123,7 +123,7 @@ function features() {
  */
 function* withOptions(evaluate) {
   if (!observer) {
-    observer = new Incarnation(0, MAX_NODES, new Directory(0), 0, 0);
+    observer = new Incarnation(0, MAX_NODES, new Directory(0), 0, new Clock());
     yield* load(observer);
   }
   const incarnation = observer;

@@ -27,7 +27,7 @@ class Schedule {
   durations() {
     /** @type {Record<string, number>} Without a prototype, V8 creates no hidden class for each order of names. */
     const durations = Object.create(null);
-    for (const [name, timeout] of this.pending) durations[name] = timeout.delay;
+    for (const [name, timeout] of this.pending) durations[name] = timeout.delay + timeout.lateness;
     return durations;
   }
 
@@ -37,13 +37,14 @@ class Schedule {
   }
 
   /**
-   * Advances the clock to a timer's deadline, and queues all timeouts that are due.
+   * Advances the clock to a timer's deadline, and queues all timeouts that are due. After a late one, those can be several.
    * @param {string} name
    */
   fire(name) {
     const incarnation = current();
-    incarnation.now = Math.max(incarnation.now, this.pending.get(name)?.deadline ?? 0);
-    const due = [...this.pending.values()].filter((timeout) => timeout.deadline <= incarnation.now);
+    const fired = this.pending.get(name);
+    if (fired) incarnation.clock.advance(fired.deadline + fired.lateness);
+    const due = [...this.pending.values()].filter((timeout) => timeout.deadline <= incarnation.clock.now);
     for (const timeout of due.sort((a, b) => a.deadline - b.deadline)) incarnation.defer(() => timeout.expire());
   }
 }
@@ -106,6 +107,9 @@ class Immediate extends Scheduled {
 class Timeout extends Scheduled {
   id = ++schedule().lastId;
   deadline = Infinity;
+  /** concord waits this much longer, so other inputs can come after the deadline and before the callback. */
+  lateness = 0;
+  #lead = 0;
   /** @type {string | undefined} */
   #name;
   #isCleared = false;
@@ -135,15 +139,20 @@ class Timeout extends Scheduled {
     let serial = 0;
     while (pending.has(`${this.#word}:${serial}`)) serial++;
     this.#name = `${this.#word}:${serial}`;
-    this.deadline = current().now + this.delay;
+    const { clock, entropy } = current();
+    this.deadline = clock.now + this.delay;
+    this.lateness = clock.lateness(entropy.seed, started.size);
+    this.#lead = clock.lead;
     pending.set(this.#name, this);
     started.add(this.#name);
     return this;
   }
 
   expire() {
+    const { clock } = current();
     // An earlier callback of this step may have cleared or refreshed it.
-    if (this.#isCleared || this.deadline > current().now) return;
+    if (this.#isCleared || this.deadline > clock.now) return;
+    clock.wake(this.deadline, this.#lead);
     this.#unset();
     try {
       this.invoke();
