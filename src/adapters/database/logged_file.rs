@@ -6,7 +6,7 @@
 use std::fs::File;
 use std::io;
 use std::ops::{Bound, Range};
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 
 use concord_systems::counter::wal::{self, Checkpoint, Config, Recovered, Wal};
@@ -17,9 +17,9 @@ use super::pages::PAGE_SIZE;
 use crate::integrity::is_media_error;
 use crate::threads::locked;
 
-/// The size of the database's writes after which they are synced, if the file has a log. A durable append would
-/// otherwise wait in the disk's queue behind all pages of a fold.
-const BYTES_PER_SYNC: usize = 1 << 20;
+/// The size of the database's writes after which they are synced, if the log is in use. A durable append would
+/// otherwise wait in the disk's queue behind all pages of a fold. More syncs would write more pages twice.
+const BYTES_PER_SYNC: usize = 3 << 20;
 
 /// A storage that may hold a log. Clones share it.
 #[derive(Clone, Debug)]
@@ -39,6 +39,8 @@ struct Inner {
     writing_durably: Mutex<()>,
     /// The size of the database's writes since the last sync.
     unsynced_bytes: AtomicUsize,
+    /// Whether a record was appended since the database's writes last caused a sync.
+    has_appended: AtomicBool,
 }
 
 impl Inner {
@@ -74,6 +76,7 @@ impl LoggedFile {
             syncing: Mutex::default(),
             writing_durably: Mutex::default(),
             unsynced_bytes: AtomicUsize::new(0),
+            has_appended: AtomicBool::new(false),
             wal: Mutex::default(),
             failure: Failure::default(),
         };
@@ -113,10 +116,12 @@ impl LoggedFile {
     }
 
     pub(super) fn append(&self, payload: &[u8]) -> io::Result<()> {
+        self.0.has_appended.store(true, Relaxed);
         self.change(|wal, file| wal.as_mut().expect("a log exists").append(file, payload))
     }
 
     pub(super) fn append_unsynced(&self, payload: &[u8]) -> io::Result<()> {
+        self.0.has_appended.store(true, Relaxed);
         self.change(|wal, file| {
             wal.as_mut()
                 .expect("a log exists")
@@ -295,7 +300,7 @@ impl StorageBackend for LoggedFile {
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         self.0.storage.write(offset, data)?;
         let unsynced_bytes = self.0.unsynced_bytes.fetch_add(data.len(), Relaxed);
-        if unsynced_bytes >= BYTES_PER_SYNC && self.has_log() {
+        if unsynced_bytes >= BYTES_PER_SYNC && self.0.has_appended.swap(false, Relaxed) {
             self.0.sync_storage()?;
         }
         Ok(())
