@@ -9,7 +9,7 @@ from collections.abc import Callable
 
 from concord_node import Body, _random
 
-from . import _wire
+from . import _addresses, _wire
 
 # One in this many segments arrives in two parts.
 _SPLIT_ODDS = 8
@@ -112,9 +112,11 @@ class LocalStream(Stream):
 class Connection(Stream):
     """One end of a connection of concord."""
 
-    def __init__(self, number: int) -> None:
+    def __init__(self, number: int, node: int) -> None:
         super().__init__()
         self._number = number
+        self._is_remote = node != _addresses.own_node
+        self._has_written = False
         self._keeps_alive = False
         # The second part of a split segment, and the function that cancels its timer.
         self._tail = b""
@@ -123,7 +125,7 @@ class Connection(Stream):
 
     @classmethod
     def open(cls, node: int, port: int) -> Connection:
-        end = cls(next(number for number in itertools.count(0, 2) if number not in _ends))
+        end = cls(next(number for number in itertools.count(0, 2) if number not in _ends), node)
         end.is_connected = False
         end._command("connect", to=node, port=port)
         return end
@@ -138,9 +140,7 @@ class Connection(Stream):
             self.has_ended = True
         elif event["type"] == "reset":
             self._release()
-            lost = errno.EPIPE if self.has_ended else errno.ECONNRESET
-            failed = errno.ECONNREFUSED if event.get("refused") else errno.ETIMEDOUT
-            self.error = lost if self.is_connected else failed
+            self.error = self._error_of(event)
         else:
             data, seed = _wire.decode(event["body"]), event.get("seed", 0)
             if _random(seed, 0) % _SPLIT_ODDS == 0:
@@ -160,11 +160,20 @@ class Connection(Stream):
             self._command("reset" if abort or self.unread or self._tail else "close")
             self._release()
 
+    def _error_of(self, reset: Body) -> int:
+        if not self.is_connected:
+            return errno.ECONNREFUSED if reset.get("refused") else errno.ETIMEDOUT
+        # Only retransmissions and keepalive probes time out, and the own machine always answers.
+        if reset.get("timed_out") and self._is_remote and (self._has_written or self._keeps_alive):
+            return errno.ETIMEDOUT
+        return errno.EPIPE if self.has_ended else errno.ECONNRESET
+
     def _deliver_tail(self) -> None:
         self.unread += self._tail
         self._tail = b""
 
     def _transmit(self, data: bytes) -> None:
+        self._has_written = True
         if self._number not in _writes:
             _writes[self._number] = self._command("write", body="")
         _writes[self._number]["body"] += _wire.encode(data)

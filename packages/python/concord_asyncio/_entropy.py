@@ -12,7 +12,7 @@ import uuid
 import weakref
 from typing import Any
 
-from ._failures import is_user_code, stack
+from ._failures import is_importing_user_code
 from ._patch import replace
 
 real_bytes = os.urandom
@@ -66,8 +66,7 @@ def fork() -> int:
 def _random_bytes(size: int, flags: int = 0) -> bytes:
     global is_used_by_import
     if not _identity:
-        modules = [code for _, code in stack() if code.co_name == "<module>"]
-        is_used_by_import |= bool(modules) and is_user_code(modules[0].co_filename)
+        is_used_by_import |= is_importing_user_code()
     return hashlib.shake_128(b"%d" % _next_seed()).digest(size)
 
 

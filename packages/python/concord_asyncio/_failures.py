@@ -51,8 +51,13 @@ def refusal(subject: str, advice: str = "") -> Callable[..., NoReturn]:
 def failure(error: BaseException) -> Body:
     """Returns the answer that reports an exception."""
     frames = reversed(list(traceback.walk_tb(error.__traceback__)))
-    text = _with_frames(f"{type(error).__name__}: {error}", frames)
+    text = _with_frames(summary(error), frames)
     return {"assertion" if isinstance(error, AssertionError) else "error": text}
+
+
+def summary(error: BaseException) -> str:
+    """Returns the class and the message of an exception."""
+    return _with_frames(f"{type(error).__name__}: {error}", ())
 
 
 def leaves(error: BaseException) -> Iterator[BaseException]:
@@ -82,6 +87,12 @@ def is_user_code(file: str) -> bool:
     if file.startswith((_RUNTIME, "<frozen ")) or file == _node_library:
         return False
     return not file.startswith(_STANDARD_LIBRARY) or "-packages" + os.sep in file
+
+
+def is_importing_user_code() -> bool:
+    """Returns whether the innermost running module belongs to the program or its libraries."""
+    files = (code.co_filename for _, code in stack() if code.co_name == "<module>")
+    return is_user_code(next(files, _RUNTIME))
 
 
 def _with_frames(text: str, frames: Iterable[tuple[FrameType, int]]) -> str:

@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-import _thread
 import contextlib
 import enum
 import importlib
 import signal
 import sys
-import threading
-import time
 from typing import Any
 
 from . import _files
@@ -34,8 +31,6 @@ _EVENTS = {*_ESCAPES, *_COMMANDS, *_files.EVENTS, "os.chdir", "import", "ctypes.
 
 native_packages: set[str] = set()
 """The packages through which the program has loaded code that no guard can see."""
-
-_wait = threading.Condition.wait
 
 
 class _Phase(enum.Enum):
@@ -81,24 +76,7 @@ def _audit(event: str, arguments: tuple[Any, ...]) -> None:
         refuse("a subprocess" if event in _COMMANDS else "changing the working directory")
 
 
-def _sleep(seconds: float) -> None:
-    if seconds > 0:
-        refuse("time.sleep", "use `await asyncio.sleep`")
-
-
-def _wait_for_thread(self: threading.Condition, timeout: float | None = None) -> bool:
-    if timeout is None or timeout > 0:
-        refuse("waiting for a thread")
-    return _wait(self, timeout)
-
-
 def install() -> None:
-    replace(time, sleep=_sleep)
-    # Threads have no audit event before Python 3.12.
-    thread = refusal("a thread")
-    replace(_thread, start_new=thread, start_new_thread=thread, start_joinable_thread=thread)
-    threading.Thread.start = thread  # type: ignore[method-assign]
-    threading.Condition.wait = _wait_for_thread  # type: ignore[method-assign]
     replace(
         signal,
         signal=lambda number, _: signal.getsignal(number),

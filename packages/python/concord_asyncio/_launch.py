@@ -21,6 +21,7 @@ _REIMPORTED = ("asyncio", "sqlite3", "ssl")
 _PARTS = (
     "_hashing",
     "_watchdog",
+    "_loading",
     "_clock",
     "_entropy",
     "_addresses",
@@ -31,6 +32,8 @@ _PARTS = (
     "_sqlite",
     "_waiters",
     "_loop",
+    "_unhandled",
+    "_threads",
 )
 
 _is_installed = False

@@ -13,29 +13,33 @@ import sys
 import threading
 from collections import deque
 from collections.abc import Callable
-from typing import Any, NoReturn
+from typing import Any
 
-from . import _clock, _polling, _waiters
-from ._failures import is_user_code, leaves, refusal, refuse, stack
+from concord_node import _random
+
+from . import _clock, _polling
+from ._failures import is_user_code, refusal, refuse, stack
 from ._patch import replace
 
 # A step may run this many rounds of ready callbacks.
 _MAX_ROUNDS = 20_000
 # concord's longest duration is ten years. A timer beyond it never fires.
 _MAX_MILLISECONDS = 10 * 365 * 24 * 3600 * 1000
+# One in this many timers is late.
+_LATE_ODDS = 4
 _NOT_IN_WORD = re.compile(r"\W", re.ASCII)
 # Names such as `<lambda>`, `__aenter__` or a library's `sleep` say less than that of the caller.
 _VAGUE_NAME = re.compile(r"<.*>|__.*__|sleep")
 _SECOND_RUN = "running an event loop", "await the coroutine in `start`"
 
-_set_exception = asyncio.Future.set_exception
-
 
 class _Timer(asyncio.TimerHandle):
-    __slots__ = ("serial", "name", "milliseconds")
+    __slots__ = ("serial", "name", "wake_time", "milliseconds")
     _when: float
     serial: int
     name: str
+    # The loop wakes at this time, and then runs all timers that are due.
+    wake_time: float
     milliseconds: float
 
     def __lt__(self, other: Any) -> bool:
@@ -73,9 +77,14 @@ class Loop(asyncio.selector_events.BaseSelectorEventLoop):
     def __init__(self) -> None:
         super().__init__(_Selector())
         self._serial = 0
+        self._max_lateness = 0.0
+        # The seed of the runtime's own random decisions in this incarnation.
+        self.seed = 0
+        # This is false for a counterexample of an earlier release, which needs the earlier rules.
+        self.has_machine = False
         # The exceptions to report after this step, and the failed tasks that may be unhandled.
         self.failures: list[BaseException | asyncio.Future[Any]] = []
-        # The assertions, or groups with one, that have ended tasks in this step, with tracebacks.
+        # The assertions, or groups with one, that no task has caught in this step, with tracebacks.
         self.assertions: list[tuple[BaseException, object]] = []
 
     def enter(self) -> None:
@@ -85,43 +94,53 @@ class Loop(asyncio.selector_events.BaseSelectorEventLoop):
         asyncio._set_running_loop(self)
         sys.set_asyncgen_hooks(self._asyncgen_firstiter_hook, self._asyncgen_finalizer_hook)
 
+    def configure(self, settings: dict[str, Any], seed: int) -> None:
+        """Applies the field `machine` of the protocol, and the seed of this start."""
+        self.has_machine = bool(settings)
+        self._max_lateness = settings.get("max_lateness", 0) / 1000
+        self.seed = seed
+
     def run_until_idle(self) -> None:
         """Runs until every task waits. A round has the order of asyncio's `_run_once`."""
-        ready, scheduled, now = self._ready, self._scheduled, self.time()
+        ready = self._ready
+        scheduled = self._scheduled
         for _ in range(_MAX_ROUNDS):
             if events := self._selector.select():
                 self._process_events(events)
-            while scheduled and scheduled[0]._when <= now:
+            while scheduled and scheduled[0]._when <= _clock.now:
                 ready.append(heapq.heappop(scheduled))
             if not ready:
-                self._drop_cancelled_timers()
+                self.drop_cancelled_timers()
                 return
             for _ in range(len(ready)):
                 handle = ready.popleft()
                 if not handle._cancelled:
                     handle._run()
+                    if self.assertions:
+                        self._forget_caught_assertions(handle)
             # The handle may hold the last reference to a socket, which must close in this step.
             del handle
         # A real loop would go on, and its timers would fire, so this is no fault of the program.
         refuse(f"busy waiting in {self._busy_task()}", "wait for an event, or sleep longer than 0")
 
-    def take_unhandled(self) -> list[BaseException]:
-        """Returns the exceptions that nothing has handled, and that nothing is waiting for."""
-        # A waiter may drop an assertion or never end, so one counts unless it was raised again.
-        dropped = (
-            error for error, traceback in self.assertions if error.__traceback__ is traceback
-        )
-        errors = [leaf for error in dropped for leaf in _assertions(error)]
-        self.assertions.clear()
-        failures, self.failures = self.failures, []
-        for failure in failures:
-            if isinstance(failure, BaseException):
-                errors.append(failure)
-            elif failure._log_traceback and _waiters.is_awaited(failure):
-                self.failures.append(failure)
-            elif failure._log_traceback and (error := failure.exception()):
-                errors.append(error)
-        return errors
+    def _forget_caught_assertions(self, handle: Any) -> None:
+        """Forgets the assertions that a task has raised again. If it fails, they are added anew."""
+        # A callback raises one only to log it, as with `task.result()`.
+        is_task = isinstance(getattr(handle._callback, "__self__", None), asyncio.Task)
+        may_catch = is_task or not self.has_machine
+        self.assertions = [
+            (error, error.__traceback__)
+            for error, traceback in self.assertions
+            if error.__traceback__ is traceback or not may_catch
+        ]
+
+    def watch(self, future: asyncio.Future[Any]) -> None:
+        """Makes it a failure if nothing retrieves the exception of this future."""
+        # A weak set would lose the future before its destructor runs.
+        vars(future)["_is_watched"] = True
+
+    def is_watched(self, future: object) -> bool:
+        return hasattr(future, "_is_watched")
 
     def timers(self) -> dict[str, float]:
         """Returns the whole duration of each pending timer, by name."""
@@ -135,25 +154,44 @@ class Loop(asyncio.selector_events.BaseSelectorEventLoop):
         """Advances the clock to a timer's deadline, which concord may not have reached."""
         for timer in self._scheduled:
             if timer.name == name:
-                _clock.advance(timer._when)
+                _clock.advance(timer.wake_time)
 
     def hold_segment(self, deliver: Callable[[], None]) -> Callable[[], None]:
         """Delays the second part of a segment. Returns the function that cancels the timer."""
-        return self._schedule(_Timer(self.time() + 0.001, deliver, (), self), "segment").cancel
+        return self.call_after(0.001, deliver, "segment").cancel
+
+    def call_after(self, delay: float, callback: Callable[[], None], word: str) -> _Timer:
+        """Sets a timer of the runtime, which is never late. `word` begins its name."""
+        return self._schedule(_Timer(_clock.now + delay, callback, (), self), word, 0.0)
 
     def call_at(  # type: ignore[override]
         self, when: float, callback: Callable[..., object], *args: Any, context: Any = None
     ) -> asyncio.TimerHandle:
-        return self._schedule(_Timer(when, callback, args, self, context), _owner(callback))
+        timer = _Timer(when, callback, args, self, context)
+        return self._schedule(timer, _owner(callback), self._lateness())
 
-    def _schedule(self, timer: _Timer, word: str) -> _Timer:
+    def call_later(  # type: ignore[override]
+        self, delay: float, callback: Callable[..., object], *args: Any, context: Any = None
+    ) -> asyncio.TimerHandle:
+        # Only an import has to read the clock, so that the nodes keep its origin.
+        now = _clock.now if self.has_machine else self.time()
+        return self.call_at(now + delay, callback, *args, context=context)
+
+    def _lateness(self) -> float:
+        # It depends on the timer's name and not on its step, which shrinking may replace.
+        bits = _random(self.seed, self._serial)
+        return self._max_lateness * bits / 2**32 if bits % _LATE_ODDS == 0 else 0.0
+
+    def _schedule(self, timer: _Timer, word: str, lateness: float) -> _Timer:
         self._serial += 1
         timer.serial, timer.name = self._serial, f"{word}:{self._serial}"
-        timer.milliseconds = round((timer._when - self.time()) * 1000, 3)
+        timer.wake_time = timer._when + lateness
+        # The duration includes the time that this step has taken, so concord's clock catches up.
+        timer.milliseconds = round((timer.wake_time - _clock.step_time) * 1000, 3)
         heapq.heappush(self._scheduled, timer)
         return timer
 
-    def _drop_cancelled_timers(self) -> None:
+    def drop_cancelled_timers(self) -> None:
         pending = [timer for timer in self._scheduled if not timer._cancelled]
         if len(pending) < len(self._scheduled):
             heapq.heapify(pending)
@@ -173,8 +211,9 @@ class Loop(asyncio.selector_events.BaseSelectorEventLoop):
         return "a task"
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
-        # A future reports here when it is collected. `take_unhandled` covers those that matter.
-        if "exception" in context and "future" not in context:
+        # The program's own handler is never called, since it could only hide a failure.
+        future = context.get("future")
+        if "exception" in context and (future is None or self.is_watched(future)):
             self.failures.append(context["exception"])
 
     async def getaddrinfo(self, host: Any, port: Any, **options: Any) -> Any:
@@ -192,7 +231,7 @@ class Loop(asyncio.selector_events.BaseSelectorEventLoop):
         return True
 
     def _make_self_pipe(self) -> None:
-        """No thread or signal has to wake this loop."""
+        """This loop never sleeps, so nothing has to wake it."""
 
     def _write_to_self(self) -> None:
         pass
@@ -200,8 +239,10 @@ class Loop(asyncio.selector_events.BaseSelectorEventLoop):
     def __del__(self) -> None:
         """This loop ends with its process."""
 
-    def run_in_executor(self, executor: object, func: object, *args: object) -> NoReturn:
-        refuse("an executor", "call the function directly")
+    def run_in_executor(self, executor: Any, func: Callable[..., Any], *args: Any) -> Any:  # type: ignore[override]
+        future = super().run_in_executor(executor, func, *args)
+        self.watch(future)
+        return future
 
     subprocess_exec = subprocess_shell = refusal("a subprocess")
     create_unix_connection = create_unix_server = refusal("a Unix socket", "use TCP")
@@ -234,32 +275,10 @@ def _owner(callback: object) -> str:
     return "timeout"
 
 
-def _record_failure(self: asyncio.Future[Any], exception: Any) -> None:
-    # A group raises its tasks' assertions again, but without extending their tracebacks.
-    may_be_dropped = _assertions(exception) and not _is_in_task_group(self)
-    _set_exception(self, exception)
-    # The result of `gather` takes over the exceptions of its tasks.
-    if isinstance(self, asyncio.Task) or type(self).__name__ == "_GatheringFuture":
-        loop.failures.append(self)
-        if may_be_dropped:
-            loop.assertions.append((exception, exception.__traceback__))
-
-
-def _assertions(error: BaseException) -> list[BaseException]:
-    return [leaf for leaf in leaves(error) if isinstance(leaf, AssertionError)]
-
-
-def _is_in_task_group(future: Any) -> bool:
-    """Returns whether a `TaskGroup` of asyncio or of a library, such as anyio, awaits a task."""
-    names = (getattr(callback, "__qualname__", "") for callback, _ in future._callbacks)
-    return any(name.startswith("TaskGroup.") for name in names)
-
-
 loop = Loop()
 
 
 def install() -> None:
-    asyncio.Future.set_exception = _record_failure  # type: ignore[method-assign]
     for name in "run_forever", "run_until_complete":
         setattr(asyncio.BaseEventLoop, name, refusal(*_SECOND_RUN))
     replace(asyncio, run=refusal("asyncio.run", _SECOND_RUN[1]), new_event_loop=lambda: loop)

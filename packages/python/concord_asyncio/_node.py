@@ -12,17 +12,31 @@ from typing import Any
 
 from concord_node import Body, _copy, _show
 
-from . import _addresses, _clock, _connections, _entropy, _guard, _hashing, _sockets
-from ._failures import failure, leaves, unsupported
+from . import (
+    _addresses,
+    _clock,
+    _connections,
+    _entropy,
+    _guard,
+    _hashing,
+    _loading,
+    _sockets,
+    _unhandled,
+)
+from ._failures import failure, leaves, summary, unsupported
 from ._loop import loop
 from ._program import Host, Program
 
 # The collector runs after this many inputs, which is the same point in every replay.
 _COLLECTION_PERIOD = 500
+# Maelstrom's code for a call that may or may not have taken effect.
+_UNKNOWN_OUTCOME = 13
 
 _RESTRICTIONS = [
     "ready tasks run in asyncio's order",
-    "a pending gather or wait hides exceptions other than assertions",
+    "a job of an executor runs without interruption until it waits",
+    _unhandled.RESTRICTION,
+    "a pending gather, wait or later await hides exceptions other than assertions",
     "a task group hides its tasks' exceptions until it ends",
     "files keep unsynced writes",
     "file times are real",
@@ -56,7 +70,9 @@ class Node:
         _addresses.assign(node, nodes)
         _entropy.identify(node, incarnation)
         _sockets.skip_ports(incarnation)
+        _clock.start(machine.boot_seed if machine.settings else None, node)
         loop.enter()
+        self._settings = machine.settings
         self._program = program
         self._host = Host(
             node=node,
@@ -85,13 +101,13 @@ class Node:
                 if unhandled := self._unhandled():
                     return unhandled
             if "time" in request:
-                _clock.advance(_clock.from_protocol(request["time"]))
+                _clock.synchronize(request)
             _clock.is_read = False
             for name in "view", "ops":
                 if name not in skip and hasattr(self._app, name):
                     answer[name] = _copy(getattr(self._app, name)(), name)
         except BaseException as error:
-            return failure(error)
+            return self._failure(error)
         if _clock.is_read:
             answer["view_reads_clock"] = True
         if not hasattr(self._app, "call"):
@@ -113,7 +129,8 @@ class Node:
 
     def _step(self, event: Body) -> None:
         seed = event.get("seed", 0)
-        _clock.advance(_clock.from_protocol(event["time"]))
+        _clock.synchronize(event)
+        _clock.begin_step()
         _entropy.reseed(seed, self._host.node)
         _hashing.reseed(seed)
         self._inputs += 1
@@ -121,21 +138,27 @@ class Node:
             gc.collect()
         self._dispatch(event)
         loop.run_until_idle()
+        _clock.end_step()
 
     def _unhandled(self) -> Body | None:
         """Returns the answer that reports a failed task or callback, if there is one."""
-        for unhandled in loop.take_unhandled():
-            for error in leaves(unhandled):
-                if not isinstance(error, self._program.tolerate):
-                    answer = failure(error)
-                    if "error" in answer:
-                        answer["error"] += "\nif a task may fail like this, see `tolerate` of `run`"
-                    return answer
-        return None
+        error = _unhandled.take(self._program.tolerate)
+        if error is None:
+            return None
+        answer = self._failure(error)
+        if "error" in answer:
+            answer["error"] += "\nif a task may fail like this, see `tolerate` of `run`"
+        return answer
+
+    def _failure(self, error: BaseException) -> Body:
+        if loop.has_machine and _loading.is_load_error(error, self._host.incarnation > 0):
+            return _loading.load_failure(error)
+        return failure(error)
 
     def _dispatch(self, event: Body) -> None:
         match event["type"]:
             case "restart":
+                loop.configure(self._settings, event.get("seed", 0))
                 self._app = self._program.app()
                 self._spawn(self._invoke("start", self._host))
             case "call":
@@ -165,7 +188,14 @@ class Node:
         return await result if inspect.isawaitable(result) else result
 
     async def _call(self, call: int, body: Any) -> None:
-        reply = _copy(await self._invoke("call", body), "the reply")
+        try:
+            result = await self._invoke("call", body)
+        except BaseException as error:
+            is_tolerated = all(isinstance(leaf, self._program.tolerate) for leaf in leaves(error))
+            if not (is_tolerated and loop.has_machine):
+                raise
+            result = {"type": "error", "code": _UNKNOWN_OUTCOME, "text": summary(error)}
+        reply = _copy(result, "the reply")
         self._replies.append((call, reply))
 
     def _send(self, to: int, body: Any) -> None:
@@ -183,6 +213,8 @@ def _features(program: Program) -> Body:
     if _guard.native_packages:
         names = ", ".join(sorted(_guard.native_packages))
         restrictions.append(f"native code may use real clocks, randomness and files ({names})")
+    if _clock.is_used_by_import:
+        restrictions.append("monotonic clocks have one origin, because an import reads them")
     if _entropy.is_used_by_import:
         restrictions.append("random values from the time of import are equal on all nodes")
     return {

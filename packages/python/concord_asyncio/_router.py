@@ -84,6 +84,9 @@ class _Router:
         if not request.get("resume"):
             seed = request.get("seed") or 0
             settings = request.get("machine") or {}
+            if number is None and not inputs:
+                # This start only probes the program, and must not fail where a walk would not.
+                settings = {"max_lateness": 0, "power_loss": False}
             self._erase(number, Machine(request["node"], request["nodes"], settings, seed))
             start = {"type": "restart", "time": 0, "date": request.get("date", 0), "seed": seed}
             inputs = [start, *inputs]

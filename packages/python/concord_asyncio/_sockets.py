@@ -10,7 +10,7 @@ import struct
 import weakref
 from collections import deque
 from collections.abc import Iterable
-from typing import Any, NoReturn
+from typing import Any, NamedTuple, NoReturn
 
 from concord_node import Body
 
@@ -40,6 +40,19 @@ messages: list[tuple[int, Body]] = []
 """The messages of this step, each with its recipient."""
 
 
+class _Route(NamedTuple):
+    """The addresses of a TCP connection, and the family in which it was opened."""
+
+    source: str
+    host: str
+    port: int
+    family: int
+
+
+# concord passes on only a port. For a connection within this node, that is a key of this table.
+_local_routes: dict[int, _Route] = {}
+
+
 def skip_ports(incarnation: int) -> None:
     """Keeps a restarted node off its earlier ephemeral ports, to which replies may be in flight."""
     global _port_counter
@@ -48,17 +61,19 @@ def skip_ports(incarnation: int) -> None:
 
 def accept(number: int, node: int, port: int) -> None:
     """Hands a new connection to the listener on this port, or refuses it."""
-    connection = Connection(number)
-    for source, host in _routes(node, port):
-        for listener in _reachable(socket.SOCK_STREAM, host, port):
-            if listener._backlog is not None:
-                accepted = Socket(listener.family)
-                accepted._options = listener._options.copy()
-                accepted._local = (host, port)
-                # concord does not tell the port of the other end.
-                accepted._attach(connection, (source, _ephemeral_port()))
-                listener._backlog.append(accepted)
-                return
+    connection = Connection(number, node)
+    route = _Route(_addresses.address(node), _own_address(), port, socket.AF_INET)
+    if node == _addresses.own_node:
+        route = _local_routes.get(port, route)
+    for listener in _reachable(socket.SOCK_STREAM, route.host, route.port, route.family):
+        if listener._backlog is not None:
+            accepted = Socket(listener.family)
+            accepted._options = listener._options.copy()
+            accepted._local = (route.host, route.port)
+            # concord does not tell the port of the other end.
+            accepted._attach(connection, (route.source, _ephemeral_port()))
+            listener._backlog.append(accepted)
+            return
     connection.close(abort=True)
 
 
@@ -85,19 +100,15 @@ def _send_datagram(source: tuple[str, int], destination: tuple[str, int], **fiel
     messages.append((_addresses.node_of(destination[0]), body))
 
 
-def _routes(node: int, port: int) -> list[tuple[str, str]]:
-    """Returns the hosts from and to which a new connection may lead.
-
-    concord tells only the node. If that is this one, its connecting sockets tell the rest.
-    """
-    routes = [
-        (it._source_host(it._remote[0]), it._remote[0])
-        for it in by_descriptor.values()
-        if it._stream and not it._stream.is_connected and not it._stream.is_broken
-        if it._remote and it._remote[1] == port
-        if node == _addresses.own_node == _addresses.node_of(it._remote[0])
-    ]
-    return routes or [(_addresses.address(node), _own_address())]
+def _route_key(route: _Route) -> int:
+    """Returns the port that concord gets. Only a different local connect in progress changes it."""
+    key = route.port
+    if _addresses.node_of(route.host) == _addresses.own_node:
+        pending = [other._route for other in by_descriptor.values() if other._is_connecting()]
+        while _local_routes.get(key, route) != route and _local_routes[key] in pending:
+            key = (key + 1) % 65536
+        _local_routes[key] = route
+    return key
 
 
 def _own_address() -> str:
@@ -108,9 +119,9 @@ def _bound(kind: int, port: int) -> list[Socket]:
     return [it for it in by_descriptor.values() if it._bound_port == port and it.type == kind]
 
 
-def _reachable(kind: int, host: str, port: int) -> list[Socket]:
+def _reachable(kind: int, host: str, port: int, family: int = socket.AF_INET) -> list[Socket]:
     """Returns the sockets that may get the traffic for an address, the best match first."""
-    sockets = sorted(_bound(kind, port), key=lambda it: it.family)
+    sockets = sorted(_bound(kind, port), key=lambda bound: bound.family != family)
     return [it for name in (host, WILDCARD) for it in sockets if it._local == (name, port)]
 
 
@@ -147,6 +158,7 @@ class Socket:
         # An accepted socket has a local address, but does not occupy its port.
         self._bound_port: int | None = None
         self._remote: tuple[str, int] | None = None
+        self._route: _Route | None = None
         self._stream: Stream | None = None
         self._backlog: deque[Socket] | None = None
         self._datagrams: deque[tuple[bytes, Address]] = deque()
@@ -282,7 +294,9 @@ class Socket:
             return errno.EISCONN if stream.is_connected else errno.EALREADY
         if self.getblocking():
             self._block("connect")
-        self._attach(Connection.open(_addresses.node_of(remote[0]), remote[1]), remote)
+        self._route = _Route(self._source_host(remote[0]), *remote, self.family)
+        key = _route_key(self._route)
+        self._attach(Connection.open(_addresses.node_of(remote[0]), key), remote)
         return errno.EINPROGRESS
 
     def send(self, data: Any, flags: int = 0) -> int:
@@ -373,6 +387,10 @@ class Socket:
         self._stream, self._remote = stream, remote
         if self._options.get(_KEEPALIVE):
             stream.keep_alive()
+
+    def _is_connecting(self) -> bool:
+        stream = self._stream
+        return stream is not None and not stream.is_connected and not stream.is_broken
 
     def _bind_implicitly(self, host: str) -> int:
         """Binds the socket unless it is bound, and returns its port."""

@@ -49,7 +49,7 @@ def _count_cpu_second(*_: object) -> None:
     # The first of these seconds may have begun before the step.
     if _is_in_step and _cpu_seconds > _MAX_CPU_SECONDS:
         subject = f"a task that runs for {_MAX_CPU_SECONDS} seconds without waiting"
-        refuse(subject, "the clock stands still during a step")
+        refuse(subject, "nothing else runs until it awaits")
 
 
 def _check_progress(*_: object) -> None:

@@ -12,7 +12,6 @@ REFUSALS = {
     "threading.Thread(target=int).start()": "a thread",
     "import _thread; _thread.start_new_thread(int, ())": "a thread",
     "threading.Event().wait(1)": "waiting for a thread",
-    "await asyncio.to_thread(int)": "an executor",
     "subprocess.run(['true'])": "a subprocess",
     "os.system('true')": "a subprocess",
     "os.fork() or os._exit(0)": "a subprocess",

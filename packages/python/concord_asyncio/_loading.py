@@ -1,0 +1,48 @@
+"""Reports a failure to load the program as an error of the setup, which is no violation."""
+
+from __future__ import annotations
+
+import sys
+import traceback
+from types import TracebackType
+
+from concord_node import Body
+
+from . import _failures
+
+_print_exception = sys.excepthook
+
+
+def is_load_error(error: BaseException, has_crashed: bool) -> bool:
+    """Returns whether a node's exception comes from an import."""
+    if isinstance(error, ImportError):
+        return True
+    if isinstance(error, SyntaxError) and (error.filename or "").endswith(".py"):
+        return True
+    # A module may fail on the files that a crash has left, which is a bug of the program.
+    if has_crashed or isinstance(error, AssertionError):
+        return False
+    frames = (frame for frame, _ in traceback.walk_tb(error.__traceback__))
+    return any(
+        frame.f_code.co_name == "<module>" and "__spec__" in frame.f_globals for frame in frames
+    )
+
+
+def load_failure(error: BaseException) -> Body:
+    """Returns the answer that reports a failed import, with advice."""
+    [text] = _failures.failure(error).values()
+    advice = "fix the module, so that the interpreter of `--node` can import it"
+    if isinstance(error, ModuleNotFoundError):
+        advice = "install it for the interpreter of `--node`, or add its folder to PYTHONPATH"
+    return {"unsupported": f"the program cannot be loaded: {text}\n{advice}"}
+
+
+def _report(kind: type[BaseException], error: BaseException, trace: TracebackType | None) -> None:
+    # Once `run` has been called, an exception is the runtime's own.
+    if isinstance(error, Exception) and f"{__package__}._router" not in sys.modules:
+        _failures.exit_with(load_failure(error))
+    _print_exception(kind, error, trace)
+
+
+def install() -> None:
+    sys.excepthook = _report

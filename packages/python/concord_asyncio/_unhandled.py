@@ -1,0 +1,150 @@
+"""Decides when the exception of a task or a job counts as unhandled.
+
+asyncio reports it only when the task is destroyed, which never happens if the program keeps it.
+Here it also counts once no coroutine has been about to await the task for a grace period.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import concurrent.futures
+import gc
+import weakref
+from dataclasses import dataclass
+from typing import Any
+
+from . import _waiters
+from ._failures import leaves
+from ._loop import loop
+
+# The period ends at the first of these limits. With a fast tick, a walk never reaches the time.
+_GRACE_SECONDS = 60
+_GRACE_STEPS = 200
+
+RESTRICTION = f"a kept task's exception counts after {_GRACE_SECONDS} s or {_GRACE_STEPS} steps"
+
+_set_exception = asyncio.Future.set_exception
+_set_job_exception = concurrent.futures.Future.set_exception
+
+
+@dataclass
+class _Failure:
+    reference: weakref.ref[asyncio.Future[Any]]
+    blocker: asyncio.Future[Any] | None = None
+    """The future after which a coroutine may go on to await the failed one."""
+    grace: asyncio.TimerHandle | None = None
+    steps_left: int = _GRACE_STEPS
+
+    def end_grace(self) -> None:
+        self.steps_left = 0
+
+    def cancel_grace(self) -> None:
+        if self.grace is not None:
+            self.grace.cancel()
+        self.grace = None
+        self.steps_left = _GRACE_STEPS
+
+    def may_be_retrieved(self, future: asyncio.Future[Any]) -> bool:
+        """Counts one step, and returns whether the program still has time."""
+        self.steps_left -= 1
+        if self.blocker is not None and not self.blocker.done():
+            return True
+        if self.grace is not None and self.steps_left > 0:
+            return True
+        self.blocker = _waiters.find_blocker(future)
+        if self.blocker is None and self.grace is not None:
+            return False
+        self.cancel_grace()
+        if self.blocker is None:
+            self.grace = loop.call_after(_GRACE_SECONDS, self.end_grace, "unawaited")
+        return True
+
+
+# The failures of earlier steps that the program may still retrieve.
+_pending: list[_Failure] = []
+
+
+def take(tolerated: tuple[type[BaseException], ...]) -> BaseException | None:
+    """Ends a step, and returns an exception that the program has not handled."""
+    if not (loop.assertions or loop.failures or _pending):
+        return None
+    errors = [leaf for error, _ in loop.assertions for leaf in _assertions(error)]
+    loop.assertions.clear()
+    known = len(_pending)
+    errors += _take_failures(tolerated)
+    if loop.has_machine and len(_pending) > known:
+        # A traceback often leads back to its task, which the program has dropped all the same.
+        gc.collect()
+        errors += _take_failures(tolerated)
+    errors += _take_overdue()
+    loop.drop_cancelled_timers()
+    members = (leaf for error in errors for leaf in leaves(error))
+    return next((leaf for leaf in members if not isinstance(leaf, tolerated)), None)
+
+
+def _take_failures(tolerated: tuple[type[BaseException], ...]) -> list[BaseException]:
+    """Returns the loop's exceptions, and starts to watch its failed futures."""
+    failures = loop.failures
+    loop.failures = []
+    errors = []
+    for failure in failures:
+        if isinstance(failure, BaseException):
+            errors.append(failure)
+        elif failure._log_traceback and (error := failure._exception):
+            if all(isinstance(leaf, tolerated) for leaf in leaves(error)):
+                failure.exception()
+            elif loop.has_machine or _waiters.is_awaited(failure):
+                loop.watch(failure)
+                _pending.append(_Failure(weakref.ref(failure)))
+            else:
+                errors.append(error)
+    return errors
+
+
+def _take_overdue() -> list[BaseException]:
+    errors = []
+    pending = []
+    for failure in _pending:
+        future = failure.reference()
+        if future is None or not future._log_traceback:
+            failure.cancel_grace()
+        elif _waiters.is_awaited(future) or loop.has_machine and failure.may_be_retrieved(future):
+            pending.append(failure)
+        elif error := future.exception():
+            errors.append(error)
+    _pending[:] = pending
+    return errors
+
+
+def _record_failure(self: asyncio.Future[Any], exception: Any) -> None:
+    # A group raises its tasks' assertions again, but without extending their tracebacks.
+    may_be_dropped = _assertions(exception) and not _is_in_task_group(self)
+    _set_exception(self, exception)
+    # The result of `gather` takes over the exceptions of its tasks.
+    is_gathering = type(self).__name__ == "_GatheringFuture"
+    if isinstance(self, asyncio.Task) or is_gathering or loop.is_watched(self):
+        loop.failures.append(self)
+        if may_be_dropped:
+            loop.assertions.append((exception, exception.__traceback__))
+
+
+def _record_job_failure(self: Any, exception: BaseException | None) -> None:
+    # The worker may pause before it tells the loop, so the assertion is recorded only afterwards.
+    _set_job_exception(self, exception)
+    if exception is not None and _assertions(exception):
+        loop.assertions.append((exception, exception.__traceback__))
+
+
+def _assertions(error: BaseException) -> list[BaseException]:
+    return [leaf for leaf in leaves(error) if isinstance(leaf, AssertionError)]
+
+
+def _is_in_task_group(future: Any) -> bool:
+    """Returns whether a `TaskGroup` of asyncio or of a library, such as anyio, awaits a task."""
+    names = (getattr(callback, "__qualname__", "") for callback, _ in future._callbacks)
+    return any(name.startswith("TaskGroup.") for name in names)
+
+
+def install() -> None:
+    asyncio.Future.set_exception = _record_failure  # type: ignore[method-assign]
+    concurrent.futures.Future.set_exception = _record_job_failure  # type: ignore[method-assign]
