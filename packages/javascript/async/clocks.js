@@ -67,6 +67,7 @@ function installPerformance() {
   for (const entryType of ["mark", "measure"]) {
     wrap(performance, entryType, (_, [name]) => ({ name, entryType, startTime: uptime(), duration: 0, detail: null }));
   }
+  wrap(performance, "markResourceTiming", () => {});
   wrap(performance, "timerify", (_, [timed]) => timed);
 }
 

@@ -9,6 +9,9 @@ const { inspect } = require("node:util");
 const MAX_FRAMES = 5;
 const RUNTIME = [__dirname + path.sep, `${pathToFileURL(__dirname)}/`, path.join(__dirname, "..", "concord_node.js")];
 
+/** @type {WeakMap<object, string>} The errors of the setup, each with its remedy. */
+const remedies = new WeakMap();
+
 /**
  * Returns whether a file name or a line of a stack belongs to the program, and not to Node.js or to this runtime.
  * @param {string} location
@@ -38,6 +41,20 @@ function isAssertion(error) {
 }
 
 /**
+ * Marks and returns an error that keeps the program from loading. Unless the program catches it, it ends the check, and
+ * is no violation.
+ * @param {Error} error
+ * @param {string} remedy An earlier one stays, because it is more specific.
+ */
+function setupError(error, remedy) {
+  if (!remedies.has(error)) remedies.set(error, remedy);
+  return error;
+}
+
+/** @type {(error: any) => boolean} */
+const isSetupError = (error) => remedies.has(error);
+
+/**
  * Returns the answer that reports an error.
  * @param {unknown} error
  * @returns {Record<string, string>}
@@ -45,6 +62,7 @@ function isAssertion(error) {
 function failure(error) {
   if (!(error instanceof Error)) return { error: typeof error === "string" ? error : inspect(error) };
   const text = [`${error.name}: ${error.message}`, ...frames(error.stack)].join("\n");
+  if (isSetupError(error)) return { unsupported: `the program cannot be loaded; ${remedies.get(error)}\n${text}` };
   return { [isAssertion(error) ? "assertion" : "error"]: text };
 }
 
@@ -69,4 +87,4 @@ function abortError(signal) {
   return Object.assign(new Error("The operation was aborted", { cause: signal.reason }), { name: "AbortError", code: "ABORT_ERR" });
 }
 
-module.exports = { abortError, callers, failure, frames, isAssertion };
+module.exports = { abortError, callers, failure, frames, isAssertion, isSetupError, setupError };

@@ -101,8 +101,7 @@ function undoChanges() {
     if (changes.size > 0) changed.set(target, changes);
     else changed.delete(target);
     for (const key of changes.keys()) {
-      // Node.js itself defines permanent globals when it loads `undici`.
-      if (put(target, key, original.get(key)) || String(key).startsWith("Symbol(undici.")) continue;
+      if (put(target, key, original.get(key))) continue;
       owner.unsupported(`the permanent property ${String(key)} of a built-in object cannot be private to a node`);
     }
   }

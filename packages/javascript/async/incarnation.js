@@ -2,7 +2,7 @@
 // An incarnation is a node from a start to the next crash. It has its own event loop, which runs only during its steps.
 "use strict";
 
-const { callers, failure, frames } = require("./errors.js");
+const { callers, failure, frames, isSetupError } = require("./errors.js");
 
 const { getActiveResourcesInfo } = /** @type {any} */ (process);
 const MAX_TASKS_PER_STEP = 100_000;
@@ -125,8 +125,8 @@ class Incarnation {
    * @param {any} error
    */
   fail(error) {
-    if (this.tolerated.some((kind) => (typeof kind === "string" ? error?.code === kind : error instanceof kind))) return;
-    this.failure ??= failure(error);
+    const isTolerated = this.tolerated.some((kind) => (typeof kind === "string" ? error?.code === kind : error instanceof kind));
+    if (!isTolerated || isSetupError(error)) this.failure ??= failure(error);
   }
 
   /**

@@ -23,6 +23,7 @@ require("./addresses.js").install();
 require("./udp.js").install();
 require("./tcp.js").install();
 require("./http.js").install();
+require("./fetch.js").install();
 require("./files.js").install();
 require("./thread_pool.js").install();
 require("./refusals.js").install();

@@ -6,13 +6,18 @@ const fs = require("node:fs");
 const Module = /** @type {any} */ (require("node:module"));
 const path = require("node:path");
 const { fileURLToPath, pathToFileURL } = require("node:url");
+const { inspect } = require("node:util");
 const vm = /** @type {any} */ (require("node:vm"));
+const { isAssertion, setupError } = require("./errors.js");
 const { compareAll, track } = require("./globals.js");
 const { current, isRunning, refuse } = require("./incarnation.js");
 const { loadBuiltin, replace, wrap } = require("./patch.js");
 
 const { createRequire, isBuiltin } = Module;
 const PARAMETERS = ["exports", "require", "module", "__filename", "__dirname"];
+const TRANSFORMS_TYPES = [process.env.NODE_OPTIONS, ...process.execArgv].join(" ").includes("--experimental-transform-types");
+const COMPILE_FIRST = "compile the program to JavaScript, for example with tsc, and run the result";
+const INSTALL = "install the module, or correct the import";
 
 /**
  * @typedef {object} Source
@@ -62,6 +67,20 @@ function memoize(compute) {
   };
 }
 
+/**
+ * Runs a part of the loader, whose errors are errors of the setup.
+ * @template T
+ * @param {string} remedy
+ * @param {() => T} work
+ */
+function withRemedy(remedy, work) {
+  try {
+    return work();
+  } catch (/** @type {any} */ error) {
+    throw setupError(error, remedy);
+  }
+}
+
 /** @type {(folder: string) => string | undefined} Returns the field `type` of the nearest package.json. */
 const packageType = memoize((folder) => {
   const manifest = path.join(folder, "package.json");
@@ -71,9 +90,12 @@ const packageType = memoize((folder) => {
 
 /** @type {(file: string) => Source} */
 const compile = memoize((file) => {
-  let text = fs.readFileSync(file, "utf8").replace(/^\uFEFF/, "");
+  let text = withRemedy(INSTALL, () => fs.readFileSync(file, "utf8")).replace(/^\uFEFF/, "");
   if (file.endsWith(".json")) return { format: "json", text };
-  if (/\.[cm]?ts$/.test(file)) text = Module.stripTypeScriptTypes(text);
+  if (/\.[cm]?ts$/.test(file)) {
+    const remedy = `Node.js cannot strip the types of ${path.basename(file)}, so ${COMPILE_FIRST}`;
+    text = withRemedy(remedy, () => Module.stripTypeScriptTypes(text, { mode: TRANSFORMS_TYPES ? "transform" : "strip" }));
+  }
   const declared = /\.m[jt]s$/.test(file) ? "module" : /\.c[jt]s$/.test(file) ? "commonjs" : packageType(path.dirname(file));
   if (declared === "module") return { format: "module", text };
   const importModuleDynamically = (/** @type {string} */ specifier) => importModule(specifier, pathToFileURL(file).href);
@@ -88,16 +110,21 @@ const compile = memoize((file) => {
 /** @param {string} file */
 function sourceOf(file) {
   if (file.endsWith(".node")) refuse(`the native addon ${path.basename(file)}`);
-  if (/\.[cm]?ts$/.test(file) && !Module.stripTypeScriptTypes) refuse(`before Node.js 22.13, the TypeScript file ${path.basename(file)}`);
-  return compile(file);
+  if (/\.[cm]?ts$/.test(file) && !Module.stripTypeScriptTypes) {
+    const error = new Error(`the TypeScript file ${path.basename(file)} needs Node.js 22.13`);
+    current().fail(setupError(error, COMPILE_FIRST));
+    throw error;
+  }
+  return withRemedy("correct the syntax", () => compile(file));
 }
 
 /** Returns the real `require` of a file, and its cached resolver. */
 const requireResolver = memoize((file) => {
   const real = createRequire(file);
-  return { real, resolve: memoize(real.resolve), folder: path.dirname(file), paths: Module._nodeModulePaths(path.dirname(file)) };
+  const resolve = memoize((name) => withRemedy(INSTALL, () => real.resolve(name)));
+  return { real, resolve, folder: path.dirname(file), paths: Module._nodeModulePaths(path.dirname(file)) };
 });
-const importResolver = memoize((parent) => memoize((specifier) => resolveImport(specifier, parent)));
+const importResolver = memoize((parent) => memoize((specifier) => withRemedy(INSTALL, () => resolveImport(specifier, parent))));
 
 /** @param {string} name */
 function builtin(name) {
@@ -187,14 +214,15 @@ function createEsModule(url) {
     loadBuiltin("v8").setFlagsFromString("--no-compilation-cache");
     isV8Caching = false;
   }
-  const module = new vm.SourceTextModule(source.text, {
+  const options = {
     identifier: url,
     cachedData: source.cachedData,
     importModuleDynamically: (/** @type {string} */ specifier) => importModule(specifier, url),
     initializeImportMeta(/** @type {object} */ meta) {
       Object.assign(meta, { url, filename: file, dirname: path.dirname(file), main: file === mainFile, resolve: importResolver(url) });
     },
-  });
+  };
+  const module = withRemedy(`correct the syntax of ${path.basename(file)}`, () => new vm.SourceTextModule(source.text, options));
   // Before Node.js 22, cached code loses the handler of its dynamic imports.
   if (!source.cachedData && !/\bimport\s*\(/.test(source.text)) source.cachedData = module.createCachedData();
   return module;
@@ -219,7 +247,12 @@ async function importModule(specifier, parent) {
   // Two graphs that share a module cannot be linked at once.
   const module = await current().exclusively(async () => {
     const root = dependency(specifier, { identifier: parent });
-    if (root.status === "unlinked") await root.link(dependency);
+    try {
+      if (root.status === "unlinked") await root.link(dependency);
+    } catch (error) {
+      // Linking also evaluates CommonJS modules, whose exceptions are the program's.
+      throw error instanceof SyntaxError && /requested module/.test(error.message) ? setupError(error, "correct the import") : error;
+    }
     return root;
   });
   compareAll();
@@ -238,7 +271,7 @@ function requireEsModule(file) {
     module.linkRequests(dependencies);
     for (const next of dependencies) graph.add(next);
   }
-  if (root.status === "unlinked") root.instantiate();
+  if (root.status === "unlinked") withRemedy("correct the import", () => root.instantiate());
   if (root.hasAsyncGraph?.())
     throw Object.assign(new Error(`${path.basename(file)} has a top-level await`), { code: "ERR_REQUIRE_ASYNC_MODULE" });
   compareAll();
@@ -253,8 +286,15 @@ function requireEsModule(file) {
 /** Evaluates the main script for the current incarnation. */
 async function loadMain() {
   const url = pathToFileURL(mainFile).href;
-  if (sourceOf(mainFile).format === "module") await importModule(url, url);
-  else requireFile(mainFile, null);
+  try {
+    if (sourceOf(mainFile).format === "module") await importModule(url, url);
+    else requireFile(mainFile, null);
+  } catch (error) {
+    // A script that fails only after a crash has a bug in its recovery.
+    if (current().number > 0 || isAssertion(error)) throw error;
+    const cause = error instanceof Error ? error : new Error(inspect(error));
+    throw setupError(cause, "correct the top level of its modules, which has thrown an exception");
+  }
 }
 
 /** @param {string} script The absolute path of the main script, which may lack its extension. */

@@ -5,11 +5,15 @@
 const { writeFileSync } = require("node:fs");
 const { Readable, Writable } = require("node:stream");
 const { runCallback } = require("./coroutine.js");
-const { failure } = require("./errors.js");
+const { failure, isAssertion, isSetupError } = require("./errors.js");
 const { current, isRunning, refuse } = require("./incarnation.js");
 const { replace, whenLoaded, wrap } = require("./patch.js");
 
 const realPid = process.pid;
+/** Whether a flag lets Node.js go on after an unhandled rejection. */
+const SURVIVES_REJECTIONS = /--unhandled-rejections[= ](warn|none)(?!.*--unhandled-rejections)/.test(
+  [process.env.NODE_OPTIONS, ...process.execArgv].join(" "),
+);
 
 /** Returns a stream to standard error, since standard output carries the answers. */
 function createOutput() {
@@ -79,8 +83,10 @@ function makeChannelsPrivate({ Channel: { prototype } }) {
  * @param {unknown[]} args
  */
 function emitUnhandled(emit, [event, error, origin]) {
+  // Many programs only log these events, which must not hide such errors.
+  if (isAssertion(error) || isSetupError(error)) current().fail(error);
   try {
-    if (event === "unhandledRejection" && emit(event, error, origin)) return true;
+    if (event === "unhandledRejection" && (emit(event, error, origin) || SURVIVES_REJECTIONS)) return true;
     if (!emit("uncaughtException", error, event)) current().fail(error);
   } catch (listenerError) {
     current().fail(listenerError);

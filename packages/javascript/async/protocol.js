@@ -23,7 +23,7 @@ const RESTRICTIONS = [
   "a file operation takes effect all at once when it completes",
   "a crash never leaves a write half done or loses a completed one, even without fsync",
   "nodes share state inside built-in objects",
-  "accepted sockets see an invented remote port",
+  "accepted sockets see an invented remote port, and a node's address without ::ffff:",
 ];
 
 /** @type {Map<number, Incarnation>} */

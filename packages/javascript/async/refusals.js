@@ -27,6 +27,7 @@ const EXPORTS = {
   ],
   fs: ["openAsBlob", "watch", "watchFile"],
   "fs/promises": ["glob", "watch"],
+  http: ["setGlobalProxyFromEnv"],
   http2: ["connect", "createSecureServer", "createServer"],
   https: ["createServer", "get", "request"],
   inspector: ["open"],
@@ -59,14 +60,16 @@ function install() {
     if (["fs/promises", "process"].includes(module)) patch(require(`node:${module}`));
     else whenLoaded(module, patch);
   }
-  // Reading the real ones would load all of `undici`.
-  for (const name of ["fetch", "EventSource", "WebSocket", ...MESSAGING].filter((name) => name in globalThis)) {
+  // Reading the real ones would load their modules.
+  for (const name of MESSAGING) {
     replace(globalThis, {
       [name]: function () {
         refuse(name);
       },
     });
   }
+  // These would load the real undici, which all nodes would share.
+  refuseCalls(Reflect.get(globalThis, "WebAssembly"), ["compileStreaming", "instantiateStreaming"], (name) => `WebAssembly.${name}`);
   refuseCalls(Atomics, ["wait", "waitAsync"], (name) => `Atomics.${name}`);
   refuseCalls(crypto.webcrypto.subtle, ["generateKey"], () => "crypto.subtle.generateKey");
   for (const type of [crypto.DiffieHellman, crypto.DiffieHellmanGroup, crypto.ECDH]) {

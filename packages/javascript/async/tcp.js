@@ -2,7 +2,8 @@
 // TCP sockets. Each one is an end of a connection of concord.
 "use strict";
 
-const { Ports, addressOf, endpoint, nodeAt, reaches } = require("./addresses.js");
+const { isDeepStrictEqual } = require("node:util");
+const { Ports, endpoint, nodeAt, routeFrom, routeTo, usesLoopback } = require("./addresses.js");
 const { Handle, addMethods, uv } = require("./handle.js");
 const { current } = require("./incarnation.js");
 const { binding, replace } = require("./patch.js");
@@ -17,14 +18,31 @@ const ENCODINGS = /** @type {const} */ ({ Utf8: "utf8", Ascii: "ascii", Latin1: 
 const { streamBaseState, kReadBytesOrError, kArrayBufferOffset, kBytesWritten, kLastWriteWasAsync } = binding("stream_wrap");
 
 /** @typedef {{ oncomplete: (...args: any[]) => void }} Request */
+/** @typedef {import("./addresses.js").Endpoint} Endpoint */
+/** @typedef {import("./addresses.js").Route & { port: number }} Target */
 
 const createTables = () => ({
   /** @type {Ports<TCP>} */
   listeners: new Ports(),
   /** @type {Map<number, TCP>} The ends that are not released. */
   ends: new Map(),
+  /** @type {Map<number, Target>} The targets of connections within the node, by the port that concord passes on. */
+  targets: new Map(),
 });
 const tables = () => current().local(createTables);
+
+/**
+ * Returns the port that stands for a target within the node. An `accept` has no addresses, so a second route to the
+ * same port needs an alias.
+ * @param {Target} target
+ */
+function register(target) {
+  const { targets } = tables();
+  let alias = target.port;
+  for (let next = 65535; !isDeepStrictEqual(targets.get(alias) ?? target, target); next--) alias = next;
+  targets.set(alias, target);
+  return alias;
+}
 
 class TCP extends Handle {
   bytesRead = 0;
@@ -38,6 +56,7 @@ class TCP extends Handle {
   #end;
   /** @type {Request | undefined} */
   #connecting;
+  #bindFlags = 0;
   #keepsAlive = false;
   #isReading = false;
   /** @type {Uint8Array | undefined} */
@@ -47,6 +66,8 @@ class TCP extends Handle {
   /** @type {number | undefined} The end of the stream or the error that follows the unread bytes. */
   #readError;
   #hasReadError = false;
+  /** The result of a write once the end is released. */
+  #writeError = uv.UV_EPIPE;
   /** @type {{ bytes: string, timeout: Timeout } | undefined} The second part of a split segment. */
   #tail;
 
@@ -54,19 +75,16 @@ class TCP extends Handle {
    * @param {string} address
    * @param {number} port
    */
-  bind(address, port) {
-    const error = tables().listeners.bindError(address, port);
-    // libuv reports a port that is in use only in `listen`.
-    if (error && error !== uv.UV_EADDRINUSE) return error;
+  bind(address, port, flags = 0) {
+    if (nodeAt(address) !== current().node) return uv.UV_EADDRNOTAVAIL;
+    this.#bindFlags = flags;
     this.local = endpoint(address, port || tables().listeners.ephemeral());
     return 0;
   }
 
   listen() {
-    const { port } = /** @type {{ port: number }} */ (this.local);
-    if (tables().listeners.has(port)) return uv.UV_EADDRINUSE;
-    tables().listeners.set(port, this);
-    return 0;
+    // libuv reports a port that is in use here, and not in `bind`.
+    return tables().listeners.add(this, /** @type {Endpoint} */ (this.local), this.#bindFlags) ? 0 : uv.UV_EADDRINUSE;
   }
 
   /**
@@ -76,34 +94,54 @@ class TCP extends Handle {
    */
   connect(request, address, port) {
     const to = nodeAt(address);
-    if (!reaches(this.local, to)) return uv.UV_EINVAL;
+    const route = routeTo(this.local, this.#fallsBackToIpv6(address, port) ? "::1" : address);
+    if (!route) return uv.UV_EINVAL;
     let end = 0;
     while (tables().ends.has(end)) end += 2;
-    this.#attach(end, this.local?.port ?? tables().listeners.ephemeral(), endpoint(address, port));
+    const { family } = endpoint(address, port);
+    const local = endpoint(route.from, this.local?.port ?? tables().listeners.ephemeral(), family);
+    this.#attach(end, local, endpoint(route.to, port, family));
     this.#connecting = request;
-    this.#command("connect", { to, port });
+    this.#command("connect", { to, port: to === current().node ? register({ ...route, port }) : port });
     if (this.#keepsAlive) this.#command("keepalive");
     return 0;
   }
 
+  /**
+   * Returns whether a connect to `localhost` succeeds only at `::1`. Node.js tries both addresses of that name, but the
+   * virtual lookup returns one, which saves a timer and a refusal.
+   * @param {string} address
+   * @param {number} port
+   */
+  #fallsBackToIpv6(address, port) {
+    const listens = (/** @type {string} */ to) => tables().listeners.matching(to, port).length > 0;
+    if (address !== "127.0.0.1" || listens(address) || !listens("::1")) return false;
+    // A handle has its socket under a private symbol.
+    return Object.getOwnPropertySymbols(this).some((key) => Object(this)[key]?._host === "localhost");
+  }
+
   /** @param {{ connection: number, from: number, port: number }} input */
   static accept({ connection, from, port }) {
-    const listener = tables().listeners.get(port);
+    const { listeners, targets } = tables();
+    const target = (from === current().node && targets.get(port)) || { ...routeFrom(from), port };
+    const [listener] = listeners.matching(target.to, target.port);
+    // The addresses of nodes stay unmapped, because programs look them up in `host.addresses`.
+    const family = usesLoopback(target) ? listener?.local?.family : undefined;
     const client = new TCP();
     // The protocol does not carry the port of the opening end.
-    client.#attach(connection, port, endpoint(addressOf(from), tables().listeners.ephemeral()));
-    if (listener && reaches(listener.local, from)) listener.resource.runInAsyncScope(() => listener.onconnection?.(0, client));
+    client.#attach(connection, endpoint(target.to, target.port, family), endpoint(target.from, listeners.ephemeral(), family));
+    if (listener) listener.resource.runInAsyncScope(() => listener.onconnection?.(0, client));
     else client.reset();
   }
 
   /**
    * @param {number} end
-   * @param {number} port
-   * @param {import("./addresses.js").Endpoint} remote
+   * @param {Endpoint} local
+   * @param {Endpoint} remote
    */
-  #attach(end, port, remote) {
+  #attach(end, local, remote) {
     this.#end = end;
-    this.local = endpoint(addressOf(current().node), port);
+    this.local = local;
     this.remote = remote;
     tables().ends.set(end, this);
   }
@@ -121,8 +159,8 @@ class TCP extends Handle {
     if (this.#end !== undefined) current().outputs.connections.push({ type, connection: this.#end, ...fields });
   }
 
-  /** @param {{ type: string, body?: string, refused?: boolean }} input */
-  receive({ type, body = "", refused }) {
+  /** @param {{ type: string, body?: string, refused?: boolean, timed_out?: boolean }} input */
+  receive({ type, body = "", refused, timed_out }) {
     if (type === "reset") this.#release();
     if (type === "connected") return this.#finishConnect(0);
     if (this.#connecting) return this.#finishConnect(refused ? uv.UV_ECONNREFUSED : uv.UV_ETIMEDOUT);
@@ -133,8 +171,14 @@ class TCP extends Handle {
       if (length < body.length) {
         this.#tail = { bytes: body.slice(length), timeout: new Timeout(() => this.#releaseTail(), 1, { word: "rest_of_segment" }) };
       }
+    } else if (type === "end") {
+      this.#readError ??= uv.UV_EOF;
     } else {
-      this.#readError ??= type === "end" ? uv.UV_EOF : uv.UV_ECONNRESET;
+      // Only retransmissions and keepalive probes can go unanswered.
+      const error = timed_out && (this.bytesWritten > 0 || this.#keepsAlive) ? uv.UV_ETIMEDOUT : uv.UV_ECONNRESET;
+      // Linux turns a reset after the end of the stream into EPIPE.
+      if (error === uv.UV_ETIMEDOUT || this.#readError !== uv.UV_EOF) this.#writeError = error;
+      this.#readError ??= error;
     }
     this.#deferRead();
   }
@@ -198,7 +242,7 @@ class TCP extends Handle {
   writeBuffer(_request, bytes) {
     streamBaseState[kBytesWritten] = bytes.length;
     streamBaseState[kLastWriteWasAsync] = 0;
-    if (this.#end === undefined) return this.#readError === uv.UV_ECONNRESET ? uv.UV_ECONNRESET : uv.UV_EPIPE;
+    if (this.#end === undefined) return this.#writeError;
     this.bytesWritten += bytes.length;
     const body = bytes.toString("latin1");
     // An earlier end may have had this number in the same step.
@@ -242,8 +286,7 @@ class TCP extends Handle {
 
   /** @param {() => void} [callback] */
   close(callback) {
-    const { listeners } = tables();
-    if (this.local && listeners.get(this.local.port) === this) listeners.delete(this.local.port);
+    tables().listeners.delete(this);
     this.#command(this.#unread || this.#tail ? "reset" : "close");
     this.#release();
     this.#tail?.timeout.close();

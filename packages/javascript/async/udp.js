@@ -2,7 +2,7 @@
 // UDP sockets. A datagram is a message of concord.
 "use strict";
 
-const { Ports, addressOf, endpoint, nodeAt, reaches } = require("./addresses.js");
+const { Ports, destination, endpoint, nodeAt, routeFrom, routeTo, usesLoopback } = require("./addresses.js");
 const { Handle, addMethods, uv } = require("./handle.js");
 const { current, refuse } = require("./incarnation.js");
 const { binding, replace } = require("./patch.js");
@@ -14,6 +14,7 @@ const MAX_DATAGRAM_BYTES = 65507;
  * @property {number} source
  * @property {number} port
  * @property {string} data Each character is a byte.
+ * @property {import("./addresses.js").Route} [route] It is present only if it uses loopback.
  * @property {true} [connected] The sending socket is connected. Only such a socket learns that a port is unreachable.
  * @property {true} [unreachable] This is the ICMP error for a datagram to the port `source`.
  */
@@ -31,11 +32,11 @@ class UDP extends Handle {
    * @param {string} address
    * @param {number} port
    */
-  bind(address, port) {
-    const error = ports().bindError(address, port);
-    if (error) return error;
-    this.local = endpoint(address, port || ports().ephemeral());
-    ports().set(this.local.port, this);
+  bind(address, port, flags = 0) {
+    if (nodeAt(address) !== current().node) return uv.UV_EADDRNOTAVAIL;
+    const local = endpoint(address, port || ports().ephemeral());
+    if (!ports().add(this, local, flags)) return uv.UV_EADDRINUSE;
+    this.local = local;
     return 0;
   }
 
@@ -66,8 +67,10 @@ class UDP extends Handle {
     const data = Buffer.concat(chunks).toString("latin1");
     if (data.length > MAX_DATAGRAM_BYTES) return uv.UV_EMSGSIZE;
     const to = nodeAt(target.address);
-    if (!reaches(this.local, to)) return uv.UV_EINVAL;
-    current().outputs.sends.push([to, { source: this.local?.port, port: target.port, data, ...(this.remote && { connected: true }) }]);
+    const route = routeTo(this.local, target.address);
+    if (!route) return uv.UV_EINVAL;
+    const optional = { ...(usesLoopback(route) && { route }), ...(this.remote && { connected: true }) };
+    current().outputs.sends.push([to, { source: this.local?.port, port: target.port, data, ...optional }]);
     // This tells `dgram` that the send has finished.
     return data.length + 1;
   }
@@ -80,7 +83,7 @@ class UDP extends Handle {
 
   /** @param {() => void} [callback] */
   close(callback) {
-    if (this.local) ports().delete(this.local.port);
+    ports().delete(this);
     super.close(callback);
   }
 }
@@ -90,26 +93,19 @@ class UDP extends Handle {
  * @param {number} sender
  * @param {Datagram} datagram
  */
-function receive(sender, { source, port, data, connected, unreachable }) {
-  const socket = ports().get(port);
-  if (!socket || !accepts(socket, sender, source)) {
-    if (connected) current().outputs.sends.push([sender, { source: port, port: source, data: "", unreachable: true }]);
+function receive(sender, { source, port, data, route = routeFrom(sender), connected, unreachable }) {
+  const sockets = ports().matching(route.to, port);
+  const isPeer = (/** @type {UDP} */ { remote }) => remote?.port === source && destination(remote.address) === route.from;
+  const socket = sockets.find(isPeer) ?? sockets.find(({ remote }) => !remote);
+  if (!socket) {
+    const back = usesLoopback(route) && { route: { from: route.to, to: route.from } };
+    if (connected) current().outputs.sends.push([sender, { source: port, port: source, data: "", unreachable: true, ...back }]);
   } else if (unreachable) {
     if (socket.remote) socket.defer(() => socket.onmessage?.(uv.UV_ECONNREFUSED, socket));
   } else {
-    const address = (socket.local?.family === "IPv6" ? "::ffff:" : "") + addressOf(sender);
-    socket.defer(() => socket.onmessage?.(data.length, socket, Buffer.from(data, "latin1"), endpoint(address, source)));
+    const remote = endpoint(route.from, source, socket.local?.family);
+    socket.defer(() => socket.onmessage?.(data.length, socket, Buffer.from(data, "latin1"), remote));
   }
-}
-
-/**
- * Returns whether a socket takes datagrams from a port of a node.
- * @param {UDP} socket
- * @param {number} sender
- * @param {number} source
- */
-function accepts({ local, remote }, sender, source) {
-  return reaches(local, sender) && (!remote || (nodeAt(remote.address) === sender && remote.port === source));
 }
 
 function install() {

@@ -232,13 +232,15 @@ test("a socket that is bound to loopback exchanges packets only with its own nod
         globalThis.heard = [];
         require("net").createServer((socket) => heard.push(socket.remoteAddress)).listen(80, "${address}");
         globalThis.udp = require("dgram").createSocket("${address === "::1" ? "udp6" : "udp4"}").bind(80, "${address}");
-        udp.on("message", (data) => heard.push(String(data)));`),
+        udp.on("message", (data) => heard.push(String(data)));
+        require("net").connect(80, "${address}");`),
       ...[1, 0].map((from) => step({ type: "accept", connection: 1, from, port: 80 })),
-      ...[1, 0].map((from) => step({ type: "receive", from, body: { source: 1, port: 80, data: `from ${from}` } })),
+      step({ type: "receive", from: 1, body: { source: 1, port: 80, data: "from 1" } }),
+      step({ type: "receive", from: 0, body: { source: 1, port: 80, data: "from 0", route: { from: address, to: address } } }),
       call(`return [...heard, await new Promise((resolve) => udp.send("x", 80, "${peer}", (error) => resolve(error?.code)))]`),
     ]);
     assert.deepEqual(answers[2].connections, [{ type: "reset", connection: 1 }]);
-    assert.deepEqual(replyOf(answers[6]), ["127.1.0.1", "from 0", "EINVAL"]);
+    assert.deepEqual(replyOf(answers[6]), [address, "from 0", "EINVAL"]);
   }
 });
 

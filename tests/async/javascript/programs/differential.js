@@ -4,7 +4,7 @@
 
 const { run } = require("../../../../packages/javascript/concord_async.js");
 const assert = require("node:assert/strict");
-const behaviours = require("./behaviours.js");
+const behaviours = { ...require("./behaviours.js"), ...require("./exchanges.js") };
 
 run(
   class {

@@ -1,0 +1,56 @@
+// @ts-check
+// Sockets and `fetch`, where the differential test cannot compare them with the real ones.
+"use strict";
+
+const assert = require("node:assert/strict");
+const { test } = require("node:test");
+const { call, converse, replyOf, start, step } = require("./drivers.js");
+
+const connected = step({ type: "connected", connection: 0 });
+
+test("an open connection times out only by silence, after a write or with keepalive", () => {
+  const cases = [
+    { use: 'write("a")', timed_out: true, code: "ETIMEDOUT" },
+    { use: "setKeepAlive(true)", timed_out: true, code: "ETIMEDOUT" },
+    { use: "resume()", timed_out: true, code: "ECONNRESET" },
+    { use: 'write("a")', code: "ECONNRESET" },
+  ];
+  const requests = cases.flatMap(({ use, timed_out }) => [
+    start(),
+    call(`return new Promise((resolve) => require("net").connect(80, "127.1.0.2").on("error", ({ code }) => resolve(code)).${use})`),
+    connected,
+    step({ type: "reset", connection: 0, timed_out }),
+  ]);
+  const answers = converse("probe.js", requests);
+  for (const [index, { code }] of cases.entries()) assert.equal(replyOf(answers[4 * index + 3]), code);
+});
+
+test("the wildcard :: takes IPv4 unless it is ipv6Only, and localhost reaches ::1", () => {
+  const answers = converse("probe.js", [
+    start(),
+    call(`
+      const net = require("net");
+      for (const options of [{ port: 1 }, { port: 2, host: "::", ipv6Only: true }, { port: 3, host: "::1" }]) {
+        net.createServer((socket) => this.received.push(socket.remoteAddress)).listen(options);
+      }
+      await new Promise(setImmediate);
+      net.connect(1, "127.0.0.1"); net.connect(2, "127.0.0.1"); net.connect(3, "localhost");`),
+    step({ type: "timer", name: "lookup:0" }),
+    ...[1, 2, 3].map((port) => step({ type: "accept", connection: 2 * port - 1, from: 0, port })),
+  ]);
+  assert.deepEqual(answers.at(-1).view, ["::ffff:127.0.0.1", "::1"]);
+});
+
+test("fetch is loaded at its first use, and no start sees the connections or classes of another", () => {
+  const isLoaded = call('require("http"); typeof WebSocket; typeof Headers; return Symbol.for("undici.globalDispatcher.1") in globalThis');
+  const request = call(`
+    Response.uses = (Response.uses ?? 0) + 1;
+    return [(await fetch("http://127.1.0.2")).status, Response.uses, performance.getEntries().length];`);
+  const response = step({ type: "data", connection: 0, body: "HTTP/1.1 204 No Content\r\n\r\n" });
+  const walk = [start(), isLoaded, request, connected, response, request, response, isLoaded];
+  const answers = converse("probe.js", [...walk, ...walk]);
+  const first = answers.slice(0, walk.length);
+  assert.deepEqual(answers.slice(walk.length), first);
+  assert.deepEqual(first.filter(({ replies }) => replies?.length !== 0).map(replyOf), [false, [204, 1, 0], [204, 2, 0], true]);
+  assert.equal(first.flatMap(({ connections }) => connections).filter(({ type }) => type === "connect").length, 1);
+});
