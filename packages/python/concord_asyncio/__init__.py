@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterable, Mapping
 from concord_node import HistoryInvariant, Invariant
 
 from . import _launch
-from ._program import App, Host, Program
+from ._program import App, Files, Host, Program
 
 __all__ = ["App", "Host", "run"]
 
@@ -31,6 +31,7 @@ def run(
     history_invariants: Mapping[str, HistoryInvariant] | None = None,
     describe: Callable[[bytes], str] | None = None,
     tolerate: Iterable[type[BaseException]] = (),
+    files: Files | None = None,
 ) -> None:
     """Answers concord's requests until standard input ends.
 
@@ -40,11 +41,15 @@ def run(
         history_invariants: Predicates on the calls so far and the views.
         describe: Returns the text that reports show for the bytes of a segment or a datagram.
         tolerate: The exceptions with which a task or a callback may fail.
+        files: The files that a node finds at its first start and after a data loss: the path of a
+            folder, or a mapping from relative names to text or bytes.
     """
     if "CONCORD_NODE" not in os.environ:
         sys.exit("this program is a node; run it with `concord simulate --node COMMAND`")
     _launch.require_runtime()
-    # This import needs the runtime.
+    # These imports need the runtime.
     from ._router import serve
+    from ._setup import end_import
 
+    end_import({} if files is None else files)
     serve(Program(app, invariants or {}, history_invariants or {}, describe, tuple(tolerate)))

@@ -24,7 +24,7 @@ def assign(node: int, nodes: int) -> None:
     own_node = node
     _nodes.update(dict.fromkeys(_LOCAL, node))
     for index in range(nodes):
-        _nodes[address(index)] = _nodes[_name(index)] = index
+        _nodes[address(index)] = _nodes[name_of(index)] = index
 
 
 def require_node(subject: str) -> None:
@@ -61,7 +61,7 @@ def socket_address(family: int, host: str, port: int) -> tuple[Any, ...]:
     return {LOOPBACK: "::1", WILDCARD: "::"}.get(host, _MAPPED + host), port, 0, 0
 
 
-def _name(node: int) -> str:
+def name_of(node: int) -> str:
     return chr(ord("a") + node)
 
 
@@ -85,11 +85,11 @@ def _getaddrinfo(
 
 
 def _gethostname() -> str:
-    return _name(own_node) if _nodes else "localhost"
+    return name_of(own_node) if _nodes else "localhost"
 
 
 def _gethostbyaddr(host: str) -> tuple[str, list[str], list[str]]:
-    return "localhost" if host in _LOCAL else _name(node_of(host)), [], [resolve(host)]
+    return "localhost" if host in _LOCAL else name_of(node_of(host)), [], [resolve(host)]
 
 
 def _getnameinfo(target: tuple[Any, ...], flags: int) -> tuple[str, str]:

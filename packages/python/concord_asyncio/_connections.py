@@ -9,7 +9,7 @@ from collections.abc import Callable
 
 from concord_node import Body, _random
 
-from . import _addresses, _wire
+from . import _addresses, _crashes, _wire
 
 # One in this many segments arrives in two parts.
 _SPLIT_ODDS = 8
@@ -118,6 +118,7 @@ class Connection(Stream):
         self._is_remote = node != _addresses.own_node
         self._has_written = False
         self._keeps_alive = False
+        self._peer = _addresses.name_of(node)
         # The second part of a split segment, and the function that cancels its timer.
         self._tail = b""
         self._cancel_timer: Callable[[], None] = lambda: None
@@ -127,7 +128,7 @@ class Connection(Stream):
     def open(cls, node: int, port: int) -> Connection:
         end = cls(next(number for number in itertools.count(0, 2) if number not in _ends), node)
         end.is_connected = False
-        end._command("connect", to=node, port=port)
+        end._signal("connecting", "connect", to=node, port=port)
         return end
 
     def apply(self, event: Body, delay: Callable[[Callable[[], None]], Callable[[], None]]) -> None:
@@ -157,7 +158,8 @@ class Connection(Stream):
     def close(self, abort: bool) -> None:
         self._cancel_timer()
         if not self.is_broken:
-            self._command("reset" if abort or self.unread or self._tail else "close")
+            kind = "reset" if abort or self.unread or self._tail else "close"
+            self._signal("closing a connection", kind)
             self._release()
 
     def _error_of(self, reset: Body) -> int:
@@ -174,12 +176,24 @@ class Connection(Stream):
 
     def _transmit(self, data: bytes) -> None:
         self._has_written = True
+        _crashes.point()
+        _crashes.point_inside(data, range(1, len(data)), self._append, self._peer)
+        self._append(data)
+        _crashes.done(f"after writing to {self._peer}")
+
+    def _append(self, data: bytes) -> None:
         if self._number not in _writes:
             _writes[self._number] = self._command("write", body="")
         _writes[self._number]["body"] += _wire.encode(data)
 
     def _transmit_end(self) -> None:
-        self._command("shutdown")
+        self._signal("closing a connection", "shutdown")
+
+    def _signal(self, action: str, kind: str, **fields: object) -> None:
+        """Gives a command without data that the other end can notice."""
+        _crashes.point()
+        self._command(kind, **fields)
+        _crashes.done(f"after {action} to {self._peer}")
 
     def _release(self) -> None:
         self.is_broken = True

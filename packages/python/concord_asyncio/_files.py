@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
+import contextlib
 import fcntl
 import os
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from stat import S_ISREG
 from typing import Any
-from urllib.parse import parse_qsl, unquote, urlsplit
 
 from ._failures import refuse
 from ._patch import replace
 
 _WRITE_FLAGS = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC
-_STREAMS = (os.devnull, "/dev/stdout", "/dev/stderr")
+STREAMS = (os.devnull, "/dev/stdout", "/dev/stderr")
 # For each audit event, the positions of a changed path and of its `dir_fd`. The events of the first
 # table change an entry of a directory, and those of the second the file that a link leads to.
 _ENTRY_CHANGES = {
@@ -31,11 +32,18 @@ _FILE_CHANGES = {
     "os.utime": (0, 3),
     **dict.fromkeys(["os.truncate", "os.setxattr", "os.removexattr"], (0, None)),
 }
-EVENTS = {*_ENTRY_CHANGES, *_FILE_CHANGES, "open", "sqlite3.connect"}
+EVENTS = {*_ENTRY_CHANGES, *_FILE_CHANGES, "open"}
 
 _real_open = os.open
 # This is empty while the program is imported.
 _directory = ""
+_changed: set[str] = set()
+
+is_guarded = True
+"""Whether changes of files come from the program, and not from the runtime."""
+
+observe_event: Callable[[str, tuple[Any, ...]], None] = lambda *_: None  # noqa: E731
+"""Gets each audit event that has passed its check."""
 
 
 def confine(directory: str) -> None:
@@ -44,30 +52,65 @@ def confine(directory: str) -> None:
     _directory = directory + os.sep
 
 
+@contextlib.contextmanager
+def unguarded() -> Iterator[None]:
+    """Lets the runtime itself change files, which is neither checked nor observed."""
+    global is_guarded
+    was_guarded = is_guarded
+    is_guarded = False
+    try:
+        yield
+    finally:
+        is_guarded = was_guarded
+
+
 def check_event(event: str, arguments: tuple[Any, ...]) -> None:
     """Refuses one of the audit events in `EVENTS`, if it would escape."""
+    if not is_guarded:
+        return
     if event == "open":
         _check_open(arguments[0], arguments[2])
-    elif event == "sqlite3.connect":
-        check_database(os.fsdecode(arguments[0]))
-    for path, dir_fd in _ENTRY_CHANGES.get(event, ()):
-        _check_entry(_locate(arguments[path], arguments[dir_fd]))
+    for entry in changed_entries(event, arguments):
+        _check_entry(entry)
     if event in _FILE_CHANGES:
         path, base = _FILE_CHANGES[event]
         # Only a descriptor that is open for writing can truncate, and that was checked.
         if not (event == "os.truncate" and isinstance(arguments[path], int)):
-            _check_file(_locate(arguments[path], arguments[base] if base else None))
+            check_file(locate(arguments[path], arguments[base] if base else None))
+    observe_event(event, arguments)
 
 
-def check_database(name: str) -> None:
-    """Refuses an SQLite file name or URI through which a write could escape."""
-    if name.startswith("file:"):
-        uri = urlsplit(name)
-        if dict(parse_qsl(uri.query)).get("mode") in ("ro", "memory"):
-            return
-        name = unquote(uri.path)
-    if name not in ("", ":memory:"):
-        _check_file(name)
+def changed_entries(event: str, arguments: tuple[Any, ...]) -> list[str]:
+    """Returns the paths that an audit event creates or removes."""
+    positions = _ENTRY_CHANGES.get(event, ())
+    return [locate(arguments[path], arguments[dir_fd]) for path, dir_fd in positions]
+
+
+def has_changed_entry(path: str) -> bool:
+    """Returns whether this process has tried to remove or rename a path, or to make it a folder."""
+    return resolve_entry(path) in _changed
+
+
+def resolve_entry(path: str) -> str:
+    """Returns the absolute path without symbolic links, except for its last part."""
+    parent, name = os.path.split(path)
+    return os.path.normpath(os.path.join(os.path.realpath(parent), name))
+
+
+def regular_files() -> dict[int, str]:
+    """Returns a path for each inode of the node's regular files, in the order of the paths."""
+    paths = (os.path.join(folder, name) for folder, _, names in os.walk(".") for name in names)
+    statuses = {os.path.normpath(path): os.lstat(path) for path in sorted(paths)}
+    return {status.st_ino: path for path, status in statuses.items() if S_ISREG(status.st_mode)}
+
+
+def content_of(path: str) -> bytes:
+    """Returns the bytes of a file, or none if it cannot be read."""
+    try:
+        with open(path, "rb", buffering=0) as file:
+            return file.readall()
+    except OSError:
+        return b""
 
 
 def _check_open(file: Any, flags: int) -> None:
@@ -77,17 +120,18 @@ def _check_open(file: Any, flags: int) -> None:
     path = os.fsdecode(file)
     if path in ("/dev/random", "/dev/urandom"):
         refuse(f"reading {path}", "use `os.urandom`")
-    if flags & _WRITE_FLAGS and path not in _STREAMS:
-        _check_file(path)
+    if flags & _WRITE_FLAGS and path not in STREAMS:
+        check_file(path)
 
 
-def _check_file(path: str) -> None:
+def check_file(path: str) -> None:
     _require_inside(path, os.path.realpath(path))
 
 
 def _check_entry(path: str) -> None:
-    parent, name = os.path.split(path)
-    _require_inside(path, os.path.normpath(os.path.join(os.path.realpath(parent), name)))
+    resolved = resolve_entry(path)
+    _require_inside(path, resolved)
+    _changed.add(resolved)
 
 
 def _require_inside(path: str, resolved: str) -> None:
@@ -97,7 +141,7 @@ def _require_inside(path: str, resolved: str) -> None:
         refuse(f"writing {path!r} outside the node's directory", "use `host.directory`")
 
 
-def _locate(file: Any, dir_fd: int | None) -> str:
+def locate(file: Any, dir_fd: int | None) -> str:
     """Returns a path for a descriptor, or for a path that may be relative to `dir_fd`."""
     if isinstance(file, int):
         return _path_of(file)
@@ -117,20 +161,19 @@ def _path_of(descriptor: int) -> str:
 def _open(path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | None = None) -> int:
     # The audit event lacks `dir_fd`.
     if dir_fd is not None and flags & _WRITE_FLAGS:
-        return _real_open(_locate(path, dir_fd), flags, mode)
+        return _real_open(locate(path, dir_fd), flags, mode)
     return _real_open(path, flags, mode, dir_fd=dir_fd)
 
 
 def _checked(create: Callable[..., None]) -> Callable[..., None]:
     def checked(path: Any, *arguments: object, **options: Any) -> None:
-        _check_entry(_locate(path, options.get("dir_fd")))
+        check_event("os.mkdir", (path, None, options.get("dir_fd")))
         create(path, *arguments, **options)
 
     return checked
 
 
 def install() -> None:
-    replace(os, fsync=lambda _: None, fdatasync=lambda _: None, sync=lambda: None)
-    # The last two have no audit event.
+    # The last two have no audit event, and change a directory as `mkdir` does.
     replace(os, open=_open, mkfifo=_checked(os.mkfifo), mknod=_checked(os.mknod))
     os.supports_dir_fd.update((os.open, os.mkfifo, os.mknod))

@@ -6,6 +6,7 @@ import asyncio
 import gc
 import inspect
 import os
+import traceback
 from collections.abc import Callable, Coroutine
 from dataclasses import dataclass
 from typing import Any
@@ -16,10 +17,13 @@ from . import (
     _addresses,
     _clock,
     _connections,
+    _crashes,
+    _disk,
     _entropy,
     _guard,
     _hashing,
     _loading,
+    _setup,
     _sockets,
     _unhandled,
 )
@@ -38,7 +42,8 @@ _RESTRICTIONS = [
     _unhandled.RESTRICTION,
     "a pending gather, wait or later await hides exceptions other than assertions",
     "a task group hides its tasks' exceptions until it ends",
-    "files keep unsynced writes",
+    "a power loss keeps the order of directory changes, and a sync covers its whole file",
+    "SQLite and other C libraries write atomically, and always sync",
     "file times are real",
     "accepted sockets see an invented remote port",
 ]
@@ -97,7 +102,11 @@ class Node:
         answer: Body = {}
         try:
             for event in request["inputs"]:
+                if points := event.get("crash"):
+                    _crashes.arm(points, event.get("seed", 0), lambda: self._outputs(request))
                 self._step(event)
+                _disk.settle()
+                _crashes.disarm()
                 if unhandled := self._unhandled():
                     return unhandled
             if "time" in request:
@@ -113,19 +122,23 @@ class Node:
         if not hasattr(self._app, "call"):
             # Without this field, concord would make its default calls.
             answer.setdefault("ops", [])
-        if request.get("instance") is not None:
-            answer["instance"] = request["instance"]
         if not request.get("resume"):
             answer.update(_features(self._program))
-        answer.update(
-            ordered=True,
-            timers=loop.timers(),
-            replies=self._replies,
-            sends=_sockets.messages,
-            connections=_connections.take_commands(),
-        )
-        self._replies, _sockets.messages = [], []
+        answer.update(self._outputs(request), timers=loop.timers())
         return answer
+
+    def _outputs(self, request: Body) -> Body:
+        """Takes the outputs of this step, which a crash inside it reports too."""
+        outputs = {
+            "ordered": True,
+            "replies": self._replies,
+            "sends": _sockets.messages,
+            "connections": _connections.take_commands(),
+        }
+        self._replies, _sockets.messages = [], []
+        if request.get("instance") is not None:
+            outputs["instance"] = request["instance"]
+        return outputs
 
     def _step(self, event: Body) -> None:
         seed = event.get("seed", 0)
@@ -151,14 +164,22 @@ class Node:
         return answer
 
     def _failure(self, error: BaseException) -> Body:
+        # A finalizer could still reach the crash point, and so hide the failure.
+        _crashes.disarm()
         if loop.has_machine and _loading.is_load_error(error, self._host.incarnation > 0):
             return _loading.load_failure(error)
+        start = getattr(getattr(self._app, "start", None), "__code__", None)
+        frames = traceback.walk_tb(error.__traceback__)
+        is_starting = self._inputs == 1 or any(frame.f_code is start for frame, _ in frames)
+        if is_starting and self._host.incarnation == 0:
+            return _setup.missing_file(error) or failure(error)
         return failure(error)
 
     def _dispatch(self, event: Body) -> None:
         match event["type"]:
             case "restart":
                 loop.configure(self._settings, event.get("seed", 0))
+                _setup.prepare_directory(event, self._host.incarnation == 0, self._settings)
                 self._app = self._program.app()
                 self._spawn(self._invoke("start", self._host))
             case "call":
@@ -196,12 +217,14 @@ class Node:
                 raise
             result = {"type": "error", "code": _UNKNOWN_OUTCOME, "text": summary(error)}
         reply = _copy(result, "the reply")
+        _crashes.point()
         self._replies.append((call, reply))
+        _crashes.done("after replying")
 
     def _send(self, to: int, body: Any) -> None:
         if not isinstance(to, int) or to not in range(self._host.nodes):
             raise ValueError(f"unknown recipient {_show(to)}; use the index of a node")
-        _sockets.messages.append((to, {"json": _copy(body, "body")}))
+        _sockets.send_message(to, {"json": _copy(body, "body")})
 
 
 def _features(program: Program) -> Body:

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Protocol
 
 from concord_node import HistoryInvariant, Invariant
+
+Files = str | os.PathLike[str] | Mapping[str, str | bytes]
 
 
 @dataclass(frozen=True)
@@ -24,7 +27,7 @@ class Host:
     addresses: list[str]
     """The IP addresses of all nodes, by index. Their host names are "a", "b" and so on."""
     directory: str
-    """The working directory. It survives a crash, and is empty after a data loss."""
+    """The working directory. It survives a crash, and has only `files` after a data loss."""
     incarnation: int
     """The number of crashes since the first start or the last data loss."""
     send: Callable[[int, Any], None] = field(repr=False)

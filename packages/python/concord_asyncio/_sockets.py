@@ -14,7 +14,7 @@ from typing import Any, NamedTuple, NoReturn
 
 from concord_node import Body
 
-from . import _addresses, _wire
+from . import _addresses, _crashes, _wire
 from ._addresses import LOOPBACK, WILDCARD
 from ._connections import Connection, LocalStream, Stream, os_error
 from ._failures import refusal, refuse
@@ -93,11 +93,17 @@ def deliver(node: int, datagram: Body) -> None:
         _send_datagram(destination, source, refused=True)
 
 
+def send_message(node: int, body: Body) -> None:
+    _crashes.point()
+    messages.append((node, body))
+    _crashes.done(f"after sending to {_addresses.name_of(node)}")
+
+
 def _send_datagram(source: tuple[str, int], destination: tuple[str, int], **fields: object) -> None:
     body: Body = {"ports": [source[1], destination[1]], **fields}
     if LOOPBACK in (hosts := [source[0], destination[0]]):
         body["hosts"] = hosts
-    messages.append((_addresses.node_of(destination[0]), body))
+    send_message(_addresses.node_of(destination[0]), body)
 
 
 def _route_key(route: _Route) -> int:

@@ -83,11 +83,13 @@ class Program:
 class Node:
     """A live instance. Creating it starts it, as after a data loss."""
 
-    def __init__(self, program: Program, index: int = 0, instance: int = 0, seed: int = 1) -> None:
+    def __init__(
+        self, program: Program, index: int = 0, instance: int = 0, seed: int = 1, **fields: object
+    ) -> None:
         self._program = program
         self._identity = {"node": index, "nodes": 2, "state": None, "instance": instance}
         self.time = 0.0
-        self.started = program.ask(**self._identity, inputs=[], seed=seed)
+        self.started = program.ask(**self._identity, inputs=[], seed=seed, **fields)
 
     def step(self, kind: str, **fields: object) -> Json:
         # The default seed splits no segment.

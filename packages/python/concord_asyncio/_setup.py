@@ -1,0 +1,187 @@
+"""Prepares a node's directory: its initial files, and the folders and logs of the import.
+
+All nodes share one import, so its folders and log files are postponed until each start.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+import sys
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from types import TracebackType
+from typing import Any
+
+from concord_node import Body
+
+from . import _failures, _files, _power
+from ._failures import failure, unsupported
+from ._patch import replace
+from ._program import Files
+
+_real_mkdir = os.mkdir
+_init_handler = logging.FileHandler.__init__
+_handle = logging.FileHandler.handle
+_print_exception = sys.excepthook
+
+
+@dataclass
+class _Log:
+    path: str
+    delay: bool
+    records: list[logging.LogRecord] = field(default_factory=list)
+
+
+_is_importing = True
+_initial_files: dict[str, bytes] = {}
+_initial_folders: list[str] = []
+_postponed_folders: list[str] = []
+_postponed_logs: dict[logging.FileHandler, _Log] = {}
+
+
+def end_import(files: Files) -> None:
+    """Reads the option `files`, and stops postponing."""
+    global _is_importing
+    _is_importing = False
+    if isinstance(files, Mapping):
+        for name, content in files.items():
+            _add_file(name, content)
+    elif isinstance(files, str | os.PathLike) and os.path.isdir(files):
+        for folder, folders, names in os.walk(files, followlinks=True):
+            # The order of creation can decide the order of a listing.
+            folders.sort()
+            _initial_folders.append(os.path.relpath(folder, files))
+            for name in sorted(names):
+                path = os.path.join(folder, name)
+                if os.path.isfile(path):
+                    with open(path, "rb") as file:
+                        _add_file(os.path.relpath(path, files), file.read())
+    else:
+        unsupported(f"`files` must be a mapping or the path of an existing folder, not {files!r}")
+
+
+def _add_file(name: object, content: object) -> None:
+    path = os.fsdecode(name) if isinstance(name, str | os.PathLike) else ""
+    parts = path.split(os.sep)
+    if os.path.isabs(path) or os.pardir in parts or parts[-1] in ("", os.curdir):
+        unsupported(f"invalid name {name!r} in `files`; use a relative path without `..`")
+    if not isinstance(content, str | bytes):
+        unsupported(f"the content of {name!r} in `files` must be text or bytes")
+    _initial_files[path] = content.encode() if isinstance(content, str) else content
+    _initial_folders.append(os.path.dirname(path) or os.curdir)
+
+
+def prepare_directory(restart: Body, is_first: bool, machine: Body) -> None:
+    """Brings the directory into the state in which the program finds it after this input."""
+    with _files.unguarded():
+        if is_first:
+            _create_initial_files()
+        _power.start(bool(machine.get("power_loss")), is_first)
+        if restart.get("power_loss"):
+            _power.lose(restart.get("seed", 0))
+    _create_postponed()
+
+
+def _create_initial_files() -> None:
+    try:
+        for folder in dict.fromkeys(_initial_folders):
+            os.makedirs(folder, exist_ok=True)
+        for path, content in _initial_files.items():
+            with open(path, "wb") as file:
+                file.write(content)
+    except OSError as error:
+        unsupported(f"cannot create {error.filename!r} of `files`: {error.strerror}")
+
+
+def _create_postponed() -> None:
+    """Creates the postponed folders and logs, as a real import would at every start."""
+    for folder in _postponed_folders:
+        os.makedirs(folder, exist_ok=True)
+    logs = _postponed_logs.copy()
+    _postponed_logs.clear()
+    for handler, log in logs.items():
+        handler.baseFilename = os.path.abspath(log.path)
+        handler.delay = log.delay
+        # The program may rely on a folder that it found at its import.
+        os.makedirs(os.path.dirname(handler.baseFilename), exist_ok=True)
+        if not log.delay:
+            handler.stream = handler._open()
+        for record in log.records:
+            handler.handle(record)
+
+
+def missing_file(error: BaseException) -> Body | None:
+    """Returns the answer for a failed import or first start, if the setup lacks a file."""
+    if not isinstance(error, FileNotFoundError):
+        return None
+    if not isinstance(error.filename, str | bytes | os.PathLike) or not error.filename:
+        return None
+    path = os.path.relpath(os.fsdecode(error.filename))
+    if path.split(os.sep)[0] == os.pardir or _files.has_changed_entry(path):
+        return None
+    if not _is_importing:
+        advice = "a node starts in an empty directory, so pass its files"
+    else:
+        advice = "put it into the folder where concord runs, or read it in `start` and pass it"
+    frames = failure(error)["error"].splitlines()[1:]
+    text = f"the file {path!r} is missing; {advice} in the option `files` of `run`"
+    return {"unsupported": "\n".join([text, *frames])}
+
+
+def _report_import(
+    kind: type[BaseException], error: BaseException, traceback: TracebackType | None
+) -> None:
+    if _is_importing and (answer := missing_file(error)):
+        _failures.exit_with(answer)
+    _print_exception(kind, error, traceback)
+
+
+def _in_project(path: Any) -> str | None:
+    """Returns a path relative to the working directory or the script's folder, if it is in one."""
+    for root in os.curdir, sys.path[0] or os.curdir:
+        relative = os.path.relpath(os.fsdecode(path), root)
+        if relative.split(os.sep)[0] != os.pardir:
+            return relative
+    return None
+
+
+def _mkdir(path: Any, mode: int = 0o777, *, dir_fd: int | None = None) -> None:
+    if _is_importing and dir_fd is None and path and (folder := _in_project(path)):
+        _postponed_folders.append(folder)
+    else:
+        _real_mkdir(path, mode, dir_fd=dir_fd)
+
+
+def _init_postponed(
+    self: logging.FileHandler,
+    filename: Any,
+    mode: str = "a",
+    encoding: str | None = None,
+    delay: bool = False,
+    errors: str | None = None,
+) -> None:
+    if _is_importing and os.fspath(filename) not in _files.STREAMS:
+        path = _in_project(filename) or os.path.basename(filename)
+        # No file can have this name, so a rotating handler ignores the user's real logs.
+        _init_handler(self, os.path.join(os.devnull, path), mode, encoding, True, errors)
+        _postponed_logs[self] = _Log(path, delay)
+    else:
+        _init_handler(self, filename, mode, encoding, delay, errors)
+
+
+def _handle_postponed(self: logging.FileHandler, record: logging.LogRecord) -> Any:
+    if not _postponed_logs or self not in _postponed_logs:
+        return _handle(self, record)
+    # Invariants run in a process that belongs to no node, so their records are dropped.
+    if _is_importing:
+        _postponed_logs[self].records.append(record)
+    return True
+
+
+def install() -> None:
+    sys.excepthook = _report_import
+    replace(os, mkdir=_mkdir)
+    os.supports_dir_fd.add(os.mkdir)
+    logging.FileHandler.__init__ = _init_postponed  # type: ignore[method-assign]
+    logging.FileHandler.handle = _handle_postponed  # type: ignore[method-assign, assignment]

@@ -1,0 +1,81 @@
+"""Initial files, the logs of the import, and SQLite's date."""
+
+import contextlib
+import os
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from driver import Node, Program, Tools
+
+TEMPLATE = """
+import concord_asyncio
+import logging, os
+{statements}
+class App:
+    async def start(self, host):
+        open(["etc/config", "absent"][host.node])
+        logging.warning("start %d", host.incarnation)
+    def call(self, source): return eval(source)
+concord_asyncio.run(App, files={files!r})
+"""
+LOGGING = """
+from logging.handlers import RotatingFileHandler
+os.makedirs("logs")
+logging.basicConfig(filename="all.log", format="%(message)s")
+logging.root.addHandler(RotatingFileHandler("logs/small", maxBytes=10, backupCount=1))
+logging.warning("import")
+"""
+
+
+def launch(tools: Tools, statements: str, files: object) -> contextlib.closing[Program]:
+    source = TEMPLATE.format(statements=statements, files=files)
+    return contextlib.closing(Program(tools, "-c", source))
+
+
+def test_missing_file_is_a_setup_error_only_at_a_first_start(tools: Tools, tmp_path: Path) -> None:
+    (tmp_path / "etc").mkdir()
+    (tmp_path / "etc/config").write_text("initial")
+    with launch(tools, "", os.path.relpath(tmp_path, tools.folder)) as program:
+        node = Node(program)
+        node.evaluate("os.remove('etc/config')")
+        assert node.step("restart")["error"].startswith("FileNotFoundError")
+        assert Node(program).evaluate("open('etc/config').read()") == "initial"
+        assert "error" in Node(program).execute("open('absent')")
+        text = Node(program, index=1).started["unsupported"]
+        assert "'absent' is missing" in text and "`files`" in text
+
+
+@pytest.mark.parametrize(("statements", "files"), [("open('./absent')", {}), ("", {"../a": ""})])
+def test_faulty_setup_names_the_option_files(tools: Tools, statements: str, files: object) -> None:
+    with launch(tools, statements, files) as program:
+        assert "`files`" in Node(program).started["unsupported"]
+
+
+def test_each_node_has_its_own_logs_from_the_import(tools: Tools, tmp_path: Path) -> None:
+    with launch(replace(tools, folder=tmp_path), LOGGING, {"etc/config": b""}) as program:
+        first = Node(program)
+        second = Node(program, instance=1)
+        first.step("restart")
+        assert first.evaluate("open('all.log').read()") == "import\nstart 0\nimport\nstart 1\n"
+        assert second.evaluate("open('all.log').read()") == "import\nstart 0\n"
+        assert second.evaluate("open('logs/small.1').read()") == "import\n"
+    assert list(tmp_path.iterdir()) == []
+
+
+def test_sqlite_has_the_virtual_date_and_randomness(node: Node) -> None:
+    node.evaluate("""
+        import sqlite3
+        db = sqlite3.connect('')
+        db.execute('PRAGMA trusted_schema = OFF')
+        db.execute('CREATE TABLE t (x DEFAULT CURRENT_TIMESTAMP)')
+        db.execute('CREATE INDEX i ON t (date(x))')
+        db.execute('INSERT INTO t DEFAULT VALUES')
+        def select(columns): return db.execute(f'SELECT {columns} FROM t').fetchone()
+    """)
+    node.time = 61_000
+    columns = "x, time(), date('NOW', '+1 day'), strftime('%Y'), date('2000-01-01'), date(NULL)"
+    dates = ["2024-01-01 00:00:00", "00:01:01", "2024-01-02", "2024", "2000-01-01", None]
+    assert node.evaluate(f"select({columns!r})") == dates
+    draws = [node.evaluate("select('random(), hex(randomblob(8))')", seed=n) for n in (1, 1, 2)]
+    assert draws[0] == draws[1] != draws[2]
