@@ -20,7 +20,7 @@ const ESCAPED_RESOURCE = /^(TCP|UDP|Process|Get(Addr|Name)Info)/;
  * @property {number[]} peers The indices of the other nodes.
  * @property {string} address The node's IP address.
  * @property {string[]} addresses The IP addresses of all nodes.
- * @property {string} directory The working directory. It survives a crash, and is empty after a data loss.
+ * @property {string} directory The working directory. It survives a crash, and has only the initial `files` after a data loss.
  * @property {number} incarnation The number of restarts since the first start or the last data loss.
  * @property {(to: number, body: unknown) => void} send Sends JSON data as a message to the `receive` of a node.
  */
@@ -47,6 +47,8 @@ const ESCAPED_RESOURCE = /^(TCP|UDP|Process|Get(Addr|Name)Info)/;
  * @property {Record<string, (calls: Operation[], views: any[]) => boolean | string>} [historyInvariants]
  * @property {(bytes: any) => string} [describe] Returns the text that reports show for the `Buffer` of a segment or datagram.
  * @property {readonly (string | Function)[]} [tolerate] The `code`s and classes of unhandled errors that are no violation.
+ * @property {string | Record<string, string | Uint8Array>} [files] The files in each node's directory at its first start: the path
+ *   of a folder, or contents by relative name. A file that is read before `run` must also be in the folder where concord starts.
  */
 
 /**

@@ -1,29 +1,19 @@
 // @ts-check
-// The node's directory, and the synchronous functions of `fs`, on which the asynchronous ones are built.
-//
-// The program sees its directory under a fixed path such as `/node-a`. The real one is a temporary folder.
+// Confines the synchronous functions of `fs`, on which all others are built, to the node's directory.
 "use strict";
 
 const fs = require("node:fs");
 const os = require("node:os");
 const path = require("node:path");
 const { fileURLToPath } = require("node:url");
-const { nameOf } = require("./addresses.js");
+const { ENTRY_EFFECTS, OpenFile, hasFlag } = require("./file_effects.js");
 const { current, isRunning, refuse } = require("./incarnation.js");
 const { replace, wrap } = require("./patch.js");
-const { realPid } = require("./process.js");
-const { below } = require("./random.js");
-const { EPOCH } = require("./time.js");
 
-const PREFIX = "concord-async-";
-const HOUR = 3_600_000;
 const { O_WRONLY, O_RDWR, O_CREAT, O_TRUNC } = fs.constants;
 const WRITE_FLAGS = O_WRONLY | O_RDWR | O_CREAT | O_TRUNC;
-const { cwd, kill } = process;
+const { cwd } = process;
 const temporaryFolder = os.tmpdir();
-
-/** @type {(flags: unknown) => boolean} */
-const opensForWriting = (flags) => (typeof flags === "number" ? (flags & WRITE_FLAGS) !== 0 : /[wa+]/.test(String(flags ?? "")));
 
 /** The functions that take paths. Each leading argument is read, written, opened with flags, or no path. */
 const PATH_ARGUMENTS = {
@@ -67,150 +57,57 @@ const WRITES = new Set([
  */
 function changesFiles(name, [file, options]) {
   if (file === 1 || file === 2) return false;
-  return WRITES.has(name) || (PATH_ARGUMENTS.open.includes(name) && opensForWriting(name === "open" ? options : options?.flag));
+  return WRITES.has(name) || (PATH_ARGUMENTS.open.includes(name) && hasFlag(name === "open" ? options : options?.flag, WRITE_FLAGS));
 }
 
-/** @type {string | undefined} The folder of all directories of this process. */
-let root;
 /** Whether a function of `fs` is running, whose nested calls already have real paths. */
 let isNested = false;
 
-class Directory {
-  /** @type {string | undefined} */
-  #realPath;
-  /** @type {number | undefined} The node's date at the changes that still have real times. */
-  #changedAt;
-  /** @type {Map<string, number>} The times of modification, by `identify`. */
-  #times = new Map();
+const isProgramCall = () => !isNested && isRunning();
 
-  /** @param {number} node */
-  constructor(node) {
-    this.path = path.resolve(`/node-${nameOf(node)}`);
-  }
-
-  /** Returns the path of the real folder. Creating it only now keeps the starts of most programs fast. */
-  realPath() {
-    root ??= createRoot();
-    this.#realPath ??= fs.mkdtempSync(root + path.sep);
-    return this.#realPath;
-  }
-
-  /** Notes that a file is about to change. */
-  noteChange() {
-    const date = current().clock.date();
-    if (date !== this.#changedAt) this.#stamp();
-    this.#changedAt = date;
-  }
-
-  /**
-   * Returns the virtual time of a file's last modification. It is constant for a file outside the directory.
-   * @param {fs.Stats} status
-   */
-  modifiedAt(status) {
-    this.#stamp();
-    return this.#times.get(identify(status)) ?? EPOCH;
-  }
-
-  /** Gives the changed files their virtual time. The real file system knows best which files a call has changed. */
-  #stamp() {
-    if (this.#changedAt === undefined || !this.#realPath) return;
-    this.#times.clear();
-    const files = [this.#realPath];
-    for (const file of files) {
-      const status = fs.lstatSync(file);
-      // `ctime` is always real, so an `mtime` near it comes from neither an earlier stamp nor the program's `utimes`.
-      const isReal = Math.abs(status.ctimeMs - status.mtimeMs) < HOUR;
-      const time = isReal ? this.#changedAt : Math.round(status.mtimeMs);
-      if (isReal) fs.lutimesSync(file, time / 1000, time / 1000);
-      this.#times.set(identify(status), time);
-      if (status.isDirectory()) files.push(...fs.readdirSync(file).map((name) => path.join(file, name)));
-    }
-    this.#changedAt = undefined;
-  }
-
-  /**
-   * Replaces the real path in a string, in an error, or in the entries of a folder.
-   * @param {any} value
-   * @returns {any}
-   */
-  conceal(value) {
-    if (typeof value === "string") return this.#realPath ? value.replaceAll(this.#realPath, this.path) : value;
-    if (Array.isArray(value)) return value.map((item) => this.conceal(item));
-    if (value instanceof Error || value instanceof fs.Dirent) {
-      for (const key of ["message", "path", "parentPath", "dest"]) {
-        if (Object.hasOwn(value, key)) Reflect.set(value, key, this.conceal(Reflect.get(value, key)));
-      }
-    }
-    if (value instanceof fs.Dir) replace(value, { path: this.conceal(value.path) });
-    return value;
-  }
-
-  remove() {
-    if (this.#realPath) removeFolder(this.#realPath);
-  }
-}
-
-/** @param {fs.Stats} status */
-function identify({ dev, ino }) {
-  return `${Number(dev)}:${Number(ino)}`;
-}
-
-/** @param {string} folder */
-function removeFolder(folder) {
-  fs.rmSync(folder, { recursive: true, force: true });
-}
-
-/** Creates the folder of this process, and removes those of processes that were killed. */
-function createRoot() {
-  for (const name of fs.readdirSync(temporaryFolder)) {
-    const owner = name.match(`^${PREFIX}(\\d+)-\\w{6}$`)?.[1];
-    try {
-      if (owner && !isAlive(Number(owner))) removeFolder(path.join(temporaryFolder, name));
-    } catch {
-      // The folder belongs to another user, or another process is removing it.
-    }
-  }
-  return fs.realpathSync(fs.mkdtempSync(path.join(temporaryFolder, `${PREFIX}${realPid}-`)));
-}
-
-/** @param {number} id */
-function isAlive(id) {
-  try {
-    return kill.call(process, id, 0);
-  } catch (error) {
-    return /** @type {NodeJS.ErrnoException} */ (error).code !== "ESRCH";
-  }
-}
-
-function removeDirectories() {
-  if (root) removeFolder(root);
+/**
+ * Returns a path as a string, which is empty for any other value.
+ * @param {unknown} file
+ */
+function pathOf(file) {
+  if (file instanceof URL) return fileURLToPath(file);
+  return typeof file === "string" || file instanceof Uint8Array ? Buffer.from(file).toString() : "";
 }
 
 /**
  * Returns the argument that the real function gets for a path or a file descriptor.
  * @param {unknown} file
- * @param {boolean} isWritten
+ * @param {"read" | "write" | "create" | "mkdir"} use
  */
-function toReal(file, isWritten) {
+function toReal(file, use) {
   if (typeof file === "number") return realDescriptor(file);
-  const name = file instanceof URL ? fileURLToPath(file) : Buffer.isBuffer(file) ? file.toString() : file;
-  if (typeof name !== "string" || name === "" || name === os.devNull) return file;
+  const name = pathOf(file);
+  if (name === "" || name === os.devNull) return file;
   if (name === "/dev/stdout" || name === "/dev/stderr") return "/dev/stderr";
   if (/^\/dev\/(stdin|u?random)$/.test(name)) refuse(`reading ${name}`);
-  const { directory } = current();
+  const { directory, isStarting } = current();
   const absolute = path.resolve(directory.path, name);
-  if (!(absolute + path.sep).startsWith(directory.path + path.sep)) {
-    return isWritten ? refuse(`writing to ${absolute}, outside the node's directory,`) : absolute;
-  }
-  return directory.realPath() + absolute.slice(directory.path.length);
+  // Loggers make sure that their folder exists, which changes nothing if it does.
+  if (use === "mkdir" && !directory.toReal(absolute) && fs.existsSync(absolute)) return absolute;
+  if (isStarting && (use === "create" || use === "mkdir")) directory.prepare(absolute);
+  return directory.toReal(absolute) ?? (use === "read" ? absolute : refuse(`writing to ${absolute}, outside the node's directory,`));
 }
 
-/** Returns the real descriptors by the program's own numbers, which do not depend on other nodes. */
+/** Returns the open files by the program's own numbers, which do not depend on other nodes. */
 function createDescriptors() {
-  /** @type {Map<number, { real: number, isOutside: boolean }>} */
+  /** @type {Map<number, { real: number }>} */
   const descriptors = new Map();
   current().cleanups.add(() => descriptors.forEach(({ real }) => fs.closeSync(real)));
   return descriptors;
+}
+
+/**
+ * Returns the file of a descriptor, if it is one of the node's own.
+ * @param {number} descriptor
+ */
+function ownFile(descriptor) {
+  const file = current().local(createDescriptors).get(descriptor);
+  return file instanceof OpenFile ? file : undefined;
 }
 
 /** @param {number} descriptor */
@@ -229,7 +126,7 @@ function realDescriptor(descriptor) {
  */
 function intercept(target, name, wrapper) {
   wrap(target, name, (call, args) => {
-    if (isNested || !isRunning()) return call(...args);
+    if (!isProgramCall()) return call(...args);
     const { directory } = current();
     isNested = true;
     try {
@@ -268,51 +165,131 @@ function realArguments(name, uses, args) {
     const use = uses[index];
     if (use === "target" && /^[/\\]|\.\./.test(String(arg))) refuse(`fs.${name} with an absolute target or ".."`);
     if (!use || use === "target") return arg;
-    return toReal(arg, use === "write" || (use === "open" && changesFiles(name, args)));
+    if (use !== "open") return toReal(arg, name === "mkdir" ? name : /** @type {"read" | "write"} */ (use));
+    if (!changesFiles(name, args)) return toReal(arg, "read");
+    return toReal(arg, name === "open" && hasFlag(args[1], O_CREAT) ? "create" : "write");
+  });
+}
+
+/**
+ * Opens a real path, and returns the program's descriptor.
+ * @param {() => number} action
+ * @param {any[]} args
+ */
+function open(action, [file, flags]) {
+  const descriptors = current().local(createDescriptors);
+  let descriptor = 3;
+  while (descriptors.has(descriptor)) descriptor++;
+  descriptors.set(descriptor, current().directory.owns(file) ? new OpenFile(file, flags, action) : { real: action() });
+  return descriptor;
+}
+
+/**
+ * @param {string} name
+ * @param {string[]} uses
+ */
+function interceptPaths(name, uses) {
+  intercept(fs, `${name}Sync`, (call, args) => {
+    const { directory } = current();
+    const actual = realArguments(name, uses, args);
+    const action = () => call(...actual);
+    const paths = changesFiles(name, args) ? actual.filter((_, index) => ["write", "open"].includes(uses[index])) : [];
+    const entryEffect = paths.every((file) => directory.owns(file)) && ENTRY_EFFECTS[name];
+    const result = name === "open" ? open(action, actual) : entryEffect ? entryEffect(action, ...actual) : action();
+    for (const file of paths) directory.written.add(directory.conceal(file));
+    const read = name === "readFile" && ownFile(args[0]);
+    if (read) read.position = Math.max(read.position, read.size());
+    const additions = name === "readdir" && directory.additionsTo(actual[0]);
+    if (!additions) return result;
+    return [...new Map([...result, ...call(additions, args[1])].map((entry) => [String(entry.name ?? entry), entry])).values()];
+  });
+}
+
+/** @type {(position: any) => number | undefined} Returns undefined if a transfer uses the descriptor's offset. */
+const toPosition = (position) => (["number", "bigint"].includes(typeof position) && position >= 0 ? Number(position) : undefined);
+
+/** @type {(view: ArrayBufferView) => Buffer} */
+const toBuffer = ({ buffer, byteOffset, byteLength }) => Buffer.from(buffer, byteOffset, byteLength);
+
+/**
+ * Returns the offset, length and position that follow the buffer of a read or a write, either directly or in an object.
+ * @param {any[]} args
+ */
+function rangeOf([offset, length, position]) {
+  return offset !== null && typeof offset === "object" ? offset : { offset, length, position };
+}
+
+/**
+ * Returns the bytes and the position of a write, or undefined if the real function rejects its arguments.
+ * @param {string} name
+ * @param {any[]} args Those after the descriptor.
+ */
+function parseWrite(name, [data, ...rest]) {
+  if (name === "writev") {
+    const areViews = Array.isArray(data) && data.every(ArrayBuffer.isView);
+    return areViews ? { bytes: Buffer.concat(data.map(toBuffer)), position: rest[0] } : undefined;
+  }
+  if (typeof data === "string") return { bytes: Buffer.from(data, Buffer.isEncoding(rest[1]) ? rest[1] : "utf8"), position: rest[0] };
+  if (!ArrayBuffer.isView(data)) return undefined;
+  const { offset, length, position } = rangeOf(rest);
+  const start = offset ?? 0;
+  const end = typeof length === "number" ? start + length : data.byteLength;
+  const isValid = Number.isInteger(start) && start >= 0 && start <= end && end <= data.byteLength;
+  return isValid ? { bytes: toBuffer(data).subarray(start, end), position } : undefined;
+}
+
+function interceptDescriptors() {
+  for (const name of ["write", "writev"]) {
+    intercept(fs, `${name}Sync`, (call, [descriptor, ...rest]) => {
+      const file = ownFile(descriptor);
+      const write = parseWrite(name, rest);
+      if (file && write?.bytes.length) return file.write(write.bytes, toPosition(write.position));
+      const { failure, isMuted } = current();
+      return write && (failure?.crashed || isMuted) ? write.bytes.length : call(realDescriptor(descriptor), ...rest);
+    });
+  }
+  for (const name of ["read", "readv"]) {
+    intercept(fs, `${name}Sync`, (call, [descriptor, buffer, ...rest]) => {
+      const length = call(realDescriptor(descriptor), buffer, ...rest);
+      const file = ownFile(descriptor);
+      if (file && toPosition(name === "read" ? rangeOf(rest).position : rest[0]) === undefined) file.position += length;
+      return length;
+    });
+  }
+  for (const name of METADATA_WRITES) {
+    intercept(fs, `${name}Sync`, (call, [descriptor, ...rest]) => {
+      const real = realDescriptor(descriptor);
+      const isOpen = real === 2 || current().local(createDescriptors).has(descriptor);
+      if (isOpen && !ownFile(descriptor)) refuse(`fs.${name} of a file outside the node's directory`);
+      return call(real, ...rest);
+    });
+  }
+  intercept(fs, "fstatSync", (call, [descriptor, options]) => call(realDescriptor(descriptor), options));
+  intercept(fs, "ftruncateSync", (call, [descriptor, length]) => {
+    const file = ownFile(descriptor);
+    return file ? file.truncate(length) : call(realDescriptor(descriptor), length);
+  });
+  for (const name of ["fsyncSync", "fdatasyncSync"]) {
+    intercept(fs, name, (_, [descriptor]) => {
+      const file = ownFile(descriptor);
+      // A real sync would be slow, so any other descriptor is only checked.
+      if (file) file.sync();
+      else fs.fstatSync(realDescriptor(descriptor));
+    });
+  }
+  intercept(fs, "closeSync", (close, [descriptor]) => {
+    if (descriptor > 2) close(realDescriptor(descriptor));
+    current().local(createDescriptors).delete(descriptor);
   });
 }
 
 function install() {
   const originals = { ...fs };
   for (const [uses, names] of Object.entries(PATH_ARGUMENTS)) {
-    for (const name of names) {
-      intercept(fs, `${name}Sync`, (call, args) => {
-        const actual = realArguments(name, uses.split(" "), args);
-        const result = call(...actual);
-        if (name !== "open") return result;
-        const descriptors = current().local(createDescriptors);
-        let descriptor = 3;
-        while (descriptors.has(descriptor)) descriptor++;
-        descriptors.set(descriptor, { real: result, isOutside: !root || !actual[0].startsWith(root + path.sep) });
-        return descriptor;
-      });
-    }
+    for (const name of names) interceptPaths(name, uses.split(" "));
   }
-  intercept(fs.realpathSync, "native", (call, [file, options]) => call(toReal(file, false), options));
-  for (const name of [...DESCRIPTOR_WRITES, "fstat", "read", "readv"]) {
-    intercept(fs, `${name}Sync`, (call, [descriptor, ...rest]) => {
-      const real = realDescriptor(descriptor);
-      const isOutside = real === 2 || current().local(createDescriptors).get(descriptor)?.isOutside;
-      if (isOutside && METADATA_WRITES.includes(name)) refuse(`fs.${name} of a file outside the node's directory`);
-      return call(real, ...rest);
-    });
-  }
-  // A sync only checks its descriptor.
-  for (const name of ["fsyncSync", "fdatasyncSync"])
-    intercept(fs, name, (_, [descriptor]) => void fs.fstatSync(realDescriptor(descriptor)));
-  intercept(fs, "closeSync", (close, [descriptor]) => {
-    if (descriptor > 2) close(realDescriptor(descriptor));
-    current().local(createDescriptors).delete(descriptor);
-  });
-  intercept(fs, "mkdtempSync", (_, [prefix]) => {
-    const folder =
-      prefix +
-      below(36 ** 6)
-        .toString(36)
-        .padStart(6, "0");
-    fs.mkdirSync(/** @type {string} */ (toReal(folder, true)));
-    return folder;
-  });
+  intercept(fs.realpathSync, "native", (call, [file, options]) => call(toReal(file, "read"), options));
+  interceptDescriptors();
   intercept(fs.Dir.prototype, "readSync", (call, args) => call(...args));
   // Any other function, such as one of a later release, could reach the real files.
   for (const [name, original] of Object.entries(originals)) {
@@ -322,4 +299,4 @@ function install() {
   replace(process, { cwd: () => (isRunning() ? current().directory.path : cwd()) });
 }
 
-module.exports = { Directory, changesFiles, install, removeDirectories };
+module.exports = { changesFiles, install, isProgramCall, pathOf };

@@ -19,6 +19,12 @@ class Incarnation {
   entropy = { seed: 0, draws: 0, latencyDraws: 0 };
   /** Whether the main script is being evaluated. */
   isLoading = false;
+  /** Whether this step is the start, continues the start's work in the thread pool, or rejects the promise of `start`. */
+  isStarting = true;
+  /** Whether prints are dropped. */
+  isMuted = false;
+  /** @type {{ points: number, lastEffect?: string } | undefined} The number of crash points up to this step's crash. */
+  plannedCrash;
   clockReads = 0;
   /** @type {readonly (string | Function)[]} */
   tolerated = [];
@@ -39,7 +45,7 @@ class Incarnation {
   /**
    * @param {number} node
    * @param {number} nodes
-   * @param {import("./files.js").Directory} directory
+   * @param {import("./directory.js").Directory} directory
    * @param {number} number The number of earlier incarnations with this directory.
    * @param {import("./time.js").Clock} clock
    */
@@ -134,7 +140,7 @@ class Incarnation {
    * @param {string} text
    */
   unsupported(text) {
-    if (!this.failure?.unsupported) this.failure = { unsupported: text };
+    if (!this.failure?.unsupported && !this.failure?.crashed) this.failure = { unsupported: text };
   }
 
   /** Stops the incarnation without running any of its code. */

@@ -12,6 +12,9 @@ const SLOW_ODDS = 8;
 /** One in this many operations that change no file ends in its own step, which keeps walks short. */
 const INSTANT_ODDS = 2;
 
+/** @type {() => Set<Timeout>} */
+const createPending = () => new Set();
+
 /**
  * Returns a number below `count` from a sequence of its own, so that the program's random numbers stay as they are.
  * @param {number} count
@@ -31,7 +34,22 @@ function afterLatency(word, finish, changesFiles = false) {
   // The main script may await an operation before it calls `run`, and no timer fires until then.
   if (!changesFiles && (current().isLoading || draw(INSTANT_ODDS) === 0)) return current().defer(finish);
   const max = draw(SLOW_ODDS) === 0 ? MAX_SLOW_MS : MAX_USUAL_MS;
-  new Timeout(finish, draw(max + 1), { word, minDelay: 0 });
+  const { isStarting } = current();
+  const pending = current().local(createPending);
+  const end = () => {
+    pending.delete(timeout);
+    current().isStarting ||= isStarting;
+    finish();
+  };
+  const timeout = new Timeout(end, draw(max + 1), { word, minDelay: 0 });
+  pending.add(timeout);
 }
 
-module.exports = { afterLatency };
+/** Ends the oldest pending operation at once, and returns whether there was one. */
+function finishOldest() {
+  const [timeout] = current().local(createPending);
+  timeout?.close().invoke();
+  return timeout !== undefined;
+}
+
+module.exports = { afterLatency, finishOldest };

@@ -24,11 +24,13 @@ require("./udp.js").install();
 require("./tcp.js").install();
 require("./http.js").install();
 require("./fetch.js").install();
+// It keeps the real `process.kill`, so it is loaded before the refusals.
+const { removeDirectories } = require("./directory.js");
 require("./files.js").install();
+require("./file_parts.js").install();
 require("./thread_pool.js").install();
 require("./refusals.js").install();
 
-const { removeDirectories } = require("./files.js");
 const { leave } = require("./incarnation.js");
 const modules = require("./modules.js");
 const { answer } = require("./protocol.js");

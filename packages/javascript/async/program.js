@@ -3,9 +3,11 @@
 "use strict";
 
 const { copy, random } = require("../concord_node.js").internal;
-const { addressOf } = require("./addresses.js");
+const { addressOf, nameOf } = require("./addresses.js");
+const { effect } = require("./crashes.js");
 const { redoChanges } = require("./globals.js");
 const { current, leave } = require("./incarnation.js");
+const { finishOldest } = require("./latency.js");
 const { loadMain, substitutes } = require("./modules.js");
 const tcp = require("./tcp.js");
 const { schedule } = require("./timers.js");
@@ -13,6 +15,7 @@ const udp = require("./udp.js");
 
 /** Maelstrom's error for a call whose outcome is unknown. */
 const UNKNOWN_OUTCOME = 13;
+const MAX_WRITES_BEFORE_RUN = 1000;
 const PURPOSES = { start: "which starts a node", call: "which handles the calls of clients", receive: "which gets messages of host.send" };
 
 /** @typedef {import("./incarnation.js").Incarnation} Incarnation */
@@ -33,13 +36,22 @@ const program = () => current().local(createProgram);
 
 /** @type {typeof import("../concord_async.js").run} */
 function run(App, options = {}) {
-  const unknown = Object.keys(options).find((key) => !["invariants", "historyInvariants", "describe", "tolerate"].includes(key));
+  const unknown = Object.keys(options).find((key) => !["invariants", "historyInvariants", "describe", "tolerate", "files"].includes(key));
   if (unknown) current().unsupported(`run has no option ${unknown}`);
   if (typeof App !== "function") current().unsupported("the first argument of run must be a class");
   const { tolerate = [] } = options;
   if (Array.isArray(tolerate) && tolerate.every((kind) => typeof kind === "string" || kind?.prototype)) current().tolerated = tolerate;
   else current().unsupported("tolerate must be an array of error classes and codes");
   Object.assign(program(), { App, options });
+}
+
+/**
+ * Returns the options of `run`, or undefined if the program has not called it.
+ * @param {Incarnation} incarnation
+ */
+function optionsOf(incarnation) {
+  const { App, options } = incarnation.local(createProgram);
+  return App && options;
 }
 
 substitutes.set(require.resolve("../concord_async.js"), Object.freeze({ run }));
@@ -79,6 +91,11 @@ function* load(incarnation) {
   yield;
   incarnation.isLoading = true;
   yield* runTask(incarnation, () => supervise(loadMain));
+  // The main script may await a change to a file, whose timer could fire only after the start.
+  for (let count = 0; count < MAX_WRITES_BEFORE_RUN && !optionsOf(incarnation); count++) {
+    const wasPending = yield* runTask(incarnation, finishOldest);
+    if (!wasPending) break;
+  }
   incarnation.isLoading = false;
   if (!incarnation.failure && !incarnation.local(createProgram).App)
     incarnation.unsupported("the main script must call run while it loads");
@@ -99,7 +116,8 @@ function createHost() {
     incarnation: number,
     send(to, body) {
       if (!indices.includes(to)) throw new RangeError(`the recipient must be a node's index below ${nodes}, not ${JSON.stringify(to)}`);
-      incarnation.outputs.sends.push([to, { json: copy(body, ["body"]) }]);
+      const json = copy(body, ["body"]);
+      effect(`sending to ${nameOf(to)}`, () => incarnation.outputs.sends.push([to, { json }]));
     },
   };
 }
@@ -107,15 +125,16 @@ function createHost() {
 /**
  * Prepares an incarnation for the step of an input.
  * @param {Incarnation} incarnation
- * @param {{ time: number, date?: number, seed?: number }} input
+ * @param {{ time: number, date?: number, seed?: number, crash?: number }} input
  */
-function beginStep(incarnation, { time, date, seed }) {
+function beginStep(incarnation, { time, date, seed, crash }) {
   incarnation.clock.follow({ time, date });
   incarnation.clock.isPaused = false;
   // Nodes differ even if their seeds are equal or missing.
   if (typeof seed === "number" || incarnation.entropy.seed === 0)
     incarnation.entropy = { seed: random(seed ?? 0, incarnation.node), draws: 0, latencyDraws: 0 };
   incarnation.clockReads = 0;
+  incarnation.plannedCrash = crash ? { points: crash } : undefined;
   incarnation.outputs = { sends: [], replies: [], connections: [] };
 }
 
@@ -131,7 +150,10 @@ function* start(incarnation, input) {
     supervise(() => {
       const state = program();
       state.app = state.App && new state.App();
-      return invoke("start", createHost());
+      return Promise.resolve(invoke("start", createHost())).catch((error) => {
+        incarnation.isStarting = true;
+        throw error;
+      });
     }),
   );
 }
@@ -156,7 +178,7 @@ async function call({ id, body }) {
     // The client gets this reply only if the error is tolerated.
     reply = { type: "error", code: UNKNOWN_OUTCOME, text: String(error) };
   }
-  current().outputs.replies.push([id, reply]);
+  effect("replying", () => current().outputs.replies.push([id, reply]));
 }
 
 /**
@@ -165,6 +187,7 @@ async function call({ id, body }) {
  * @param {any} input
  */
 function* apply(incarnation, input) {
+  incarnation.isStarting = false;
   beginStep(incarnation, input);
   yield* runTask(incarnation, () => {
     schedule().started.clear();
@@ -201,4 +224,4 @@ function observe(skip) {
   return fields;
 }
 
-module.exports = { apply, load, observe, program, runTask, start };
+module.exports = { apply, load, observe, optionsOf, program, runTask, start };

@@ -3,11 +3,12 @@
 "use strict";
 
 const { refuseRoundedInteger, verdict } = require("../concord_node.js").internal;
+const { Directory } = require("./directory.js");
 const { failure } = require("./errors.js");
-const { Directory } = require("./files.js");
 const { undoChanges } = require("./globals.js");
 const { Incarnation, current } = require("./incarnation.js");
-const { apply, load, observe, program, runTask, start } = require("./program.js");
+const { explainMissingFile, readInitialFiles } = require("./initial_files.js");
+const { apply, load, observe, optionsOf, program, runTask, start } = require("./program.js");
 const { Clock } = require("./time.js");
 const { schedule } = require("./timers.js");
 
@@ -20,8 +21,8 @@ const MAX_NODES = 8;
 const RESTRICTIONS = [
   "ready callbacks run in the runtime's order",
   "no input arrives between setImmediate and its callback",
-  "a file operation takes effect all at once when it completes",
-  "a crash never leaves a write half done or loses a completed one, even without fsync",
+  "an asynchronous system call on a file takes effect when it completes",
+  "a power loss keeps the order of directory changes, and a sync covers its whole file",
   "nodes share state inside built-in objects",
   "accepted sockets see an invented remote port, and a node's address without ::ffff:",
 ];
@@ -30,6 +31,8 @@ const RESTRICTIONS = [
 const instances = new Map();
 /** @type {Incarnation | undefined} A copy of the program that is loaded but not started, for its invariants and `describe`. */
 let observer;
+/** @type {{ files?: import("./initial_files.js").InitialFiles, unsupported?: string } | undefined} */
+let setup;
 
 /**
  * @param {string} line
@@ -38,6 +41,8 @@ let observer;
 function* answer(line) {
   const request = JSON.parse(line);
   if (request.protocol !== 1) throw new Error(`unsupported protocol version ${request.protocol}`);
+  setup ??= yield* findInitialFiles();
+  if (setup.unsupported) return setup;
   if ("describe" in request) return yield* describe(request.describe);
   const refusal = refuseRoundedInteger(line);
   if (refusal) return refusal;
@@ -50,6 +55,25 @@ function discard(incarnation) {
   incarnation?.directory.remove();
 }
 
+/** Loads a copy of the program only for its option `files`, because it may read those files before it calls `run`. */
+function* findInitialFiles() {
+  // The user's folder may hold the state of a real run, so it serves only a program that cannot load without it.
+  for (const borrowsFiles of [false, true]) {
+    const incarnation = new Incarnation(0, MAX_NODES, new Directory(0, { borrowsFiles }), 0, new Clock());
+    incarnation.isMuted = true;
+    yield* load(incarnation);
+    undoChanges();
+    discard(incarnation);
+    const options = optionsOf(incarnation);
+    try {
+      if (options) return { files: readInitialFiles(options.files) };
+    } catch (/** @type {any} */ error) {
+      return { unsupported: `invalid option \`files\` of \`run\`: ${error.message}` };
+    }
+  }
+  return {};
+}
+
 /** @param {any} request */
 function* step({ node, nodes, inputs, instance, resume, seed, skip, time, date, machine }) {
   if (inputs.some((/** @type {any} */ input) => typeof input.time !== "number")) {
@@ -60,28 +84,33 @@ function* step({ node, nodes, inputs, instance, resume, seed, skip, time, date, 
   instances.delete(instance);
   if (!resume) {
     discard(incarnation);
-    incarnation = new Incarnation(node, nodes, new Directory(node), 0, new Clock(machine));
+    incarnation = new Incarnation(node, nodes, new Directory(node, { files: setup?.files, machine }), 0, new Clock(machine));
     yield* start(incarnation, { time: 0, date, seed });
   }
   if (!incarnation) return { error: "an earlier step of this instance has failed" };
   for (const input of inputs) {
-    if (incarnation.failure) break;
+    if (incarnation.failure && !incarnation.failure.crashed) break;
     if (input.type === "restart") {
       incarnation.crash();
+      incarnation.directory.recover(input);
       incarnation = new Incarnation(node, nodes, incarnation.directory, incarnation.number + 1, incarnation.clock);
       yield* start(incarnation, input);
     } else {
       yield* apply(incarnation, input);
     }
   }
+  incarnation.plannedCrash = undefined;
   // concord advances the clock of an idle node whose view reads it.
   incarnation.clock.follow({ time, date });
   /** @type {Record<string, unknown>} */
   const fields = { instance, ordered: true };
   yield* runTask(incarnation, () => report(fields, skip ?? [], { isStart: !resume, hasStep: !resume || inputs.length > 0 }));
   undoChanges();
-  if (incarnation.failure || typeof instance !== "number") discard(incarnation);
+  explainMissingFile(incarnation, { hasCalledRun: optionsOf(incarnation) !== undefined, isFirstStep: !resume && inputs.length === 0 });
+  const hasFailed = incarnation.failure && !incarnation.failure.crashed;
+  if (hasFailed || typeof instance !== "number") discard(incarnation);
   else instances.set(instance, incarnation);
+  if (incarnation.failure?.crashed) return inputs.length > 0 ? { ...fields, ...incarnation.failure } : fields;
   return incarnation.failure ?? fields;
 }
 
@@ -123,7 +152,7 @@ function features() {
  */
 function* withOptions(evaluate) {
   if (!observer) {
-    observer = new Incarnation(0, MAX_NODES, new Directory(0), 0, new Clock());
+    observer = new Incarnation(0, MAX_NODES, new Directory(0, { files: setup?.files }), 0, new Clock());
     yield* load(observer);
   }
   const incarnation = observer;

@@ -3,7 +3,8 @@
 "use strict";
 
 const { isDeepStrictEqual } = require("node:util");
-const { Ports, endpoint, nodeAt, routeFrom, routeTo, usesLoopback } = require("./addresses.js");
+const { Ports, endpoint, nameOf, nodeAt, routeFrom, routeTo, usesLoopback } = require("./addresses.js");
+const { effect, writeEffect } = require("./crashes.js");
 const { Handle, addMethods, uv } = require("./handle.js");
 const { current } = require("./incarnation.js");
 const { binding, replace } = require("./patch.js");
@@ -156,7 +157,14 @@ class TCP extends Handle {
    * @param {object} [fields]
    */
   #command(type, fields) {
-    if (this.#end !== undefined) current().outputs.connections.push({ type, connection: this.#end, ...fields });
+    if (this.#end === undefined) return;
+    const add = () => current().outputs.connections.push({ type, connection: this.#end, ...fields });
+    if (type === "keepalive" || type === "write") add();
+    else effect(`${type === "connect" ? "connecting" : "closing a connection"} to ${this.#peer()}`, add);
+  }
+
+  #peer() {
+    return nameOf(nodeAt(/** @type {{ address: string }} */ (this.remote).address));
   }
 
   /** @param {{ type: string, body?: string, refused?: boolean, timed_out?: boolean }} input */
@@ -244,12 +252,16 @@ class TCP extends Handle {
     streamBaseState[kLastWriteWasAsync] = 0;
     if (this.#end === undefined) return this.#writeError;
     this.bytesWritten += bytes.length;
-    const body = bytes.toString("latin1");
+    writeEffect(this.#peer(), bytes, (part) => this.#append(part.toString("latin1")));
+    return 0;
+  }
+
+  /** @param {string} body */
+  #append(body) {
     // An earlier end may have had this number in the same step.
     const latest = current().outputs.connections.filter(({ type, connection }) => connection === this.#end && type !== "keepalive");
     if (latest.at(-1)?.type === "write") latest[latest.length - 1].body += body;
-    else if (body) this.#command("write", { body });
-    return 0;
+    else this.#command("write", { body });
   }
 
   /**

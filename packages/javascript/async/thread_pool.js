@@ -8,6 +8,7 @@ const { EventEmitter } = require("node:events");
 const fs = /** @type {any} */ (require("node:fs"));
 const { callbackify } = require("node:util");
 const { abortError } = require("./errors.js");
+const { Chunks, partsOf } = require("./file_parts.js");
 const { changesFiles } = require("./files.js");
 const { current, isRunning } = require("./incarnation.js");
 const { afterLatency } = require("./latency.js");
@@ -33,27 +34,38 @@ function attempt(work) {
 }
 
 /**
- * Runs a file operation at the end of its latency, and passes its result to a callback.
- * @param {() => unknown[]} work
- * @param {(error: any, ...results: any[]) => void} callback
+ * Runs each part of a function of `fs` at the end of a latency, and passes the result to a callback.
+ * @param {string} name
+ * @param {any[]} args
+ * @param {(error: any, result?: any) => void} callback
  */
-function submit(work, callback, isChange = false) {
+function submit(name, args, callback) {
   const complete = AsyncResource.bind(callback);
-  afterLatency("disk", () => complete(...attempt(work)), isChange);
+  const parts = runFileFunction(name, args);
+  const proceed = (resume = () => parts.next()) => {
+    let [error, part] = attempt(() => [resume()]);
+    while (!error && !part.done && !part.value && !current().directory.interleavesParts) [error, part] = attempt(() => [parts.next()]);
+    if (error || part.done) return complete(error, part?.value);
+    if (!part.value) return afterLatency("disk", proceed);
+    part.value.then(
+      (/** @type {unknown} */ value) => proceed(() => parts.next(value)),
+      (/** @type {unknown} */ reason) => proceed(() => parts.throw(reason)),
+    );
+  };
+  afterLatency("disk", proceed, changesFiles(name, args));
 }
 
 /**
- * @template T
- * @param {() => T} work
- * @returns {Promise<T>}
+ * Returns a promise of the result of work that changes no file.
+ * @param {() => unknown} work
  */
-function promise(work, isChange = false) {
+function promise(work) {
   return new Promise((resolve, reject) => {
-    submit(
-      () => [work()],
-      (error, result) => (error ? reject(error) : resolve(result)),
-      isChange,
-    );
+    afterLatency("disk", () => {
+      const [error, result] = attempt(() => [work()]);
+      if (error) reject(error);
+      else resolve(result);
+    });
   });
 }
 
@@ -79,14 +91,15 @@ function afterEarlier(owner, work) {
 }
 
 /**
- * Runs the synchronous form of a function of `fs` with the arguments of an asynchronous form.
+ * Runs the parts of a function of `fs` with the arguments of an asynchronous form.
  * @param {string} name
  * @param {any[]} args
  */
-function runFileFunction(name, args) {
+function* runFileFunction(name, args) {
   const signal = args.at(-1)?.signal;
   if (signal?.aborted) throw abortError(signal);
-  return fs[`${name}Sync`](...args.map((arg) => (arg instanceof FileHandle ? arg.fd : arg)));
+  const actual = args.map((arg) => (arg instanceof FileHandle ? arg.fd : arg));
+  return yield* partsOf(name, actual);
 }
 
 /**
@@ -95,7 +108,7 @@ function runFileFunction(name, args) {
  * @param {any[]} args
  */
 function filePromise(name, args) {
-  const operation = promise(() => runFileFunction(name, args), changesFiles(name, args));
+  const operation = new Promise((resolve, reject) => submit(name, args, (error, result) => (error ? reject(error) : resolve(result))));
   return args[0] instanceof FileHandle ? track(args[0], operation) : operation;
 }
 
@@ -113,13 +126,12 @@ function withBuffer([descriptor, ...rest]) {
  * @param {any[]} args The data may be a stream or another iterable.
  */
 async function writeFile(name, [file, data, options]) {
-  let whole = data;
-  if (typeof data === "object" && !ArrayBuffer.isView(data)) {
-    const chunks = [];
-    for await (const chunk of data) chunks.push(Buffer.from(chunk, options?.encoding ?? options));
-    whole = Buffer.concat(chunks);
-  }
-  return filePromise(name, [file, whole, options]);
+  const isIterable = typeof data === "object" && !ArrayBuffer.isView(data) && (data?.[Symbol.asyncIterator] || data?.[Symbol.iterator]);
+  if (!isIterable) return filePromise(name, [file, data, options]);
+  if (current().directory.interleavesParts) return filePromise(name, [file, new Chunks(data), options]);
+  const chunks = [];
+  for await (const chunk of data) chunks.push(Buffer.from(chunk, options?.encoding ?? options));
+  return filePromise(name, [file, Buffer.concat(chunks), options]);
 }
 
 /** The result of `fs.promises.open`. */
@@ -194,12 +206,11 @@ function installFileCallbacks() {
       // Only `close` may lack a callback.
       const callback = typeof args.at(-1) === "function" ? args.pop() : () => {};
       const actual = name === "read" ? withBuffer(args) : args;
-      const work = () => {
-        const result = runFileFunction(name, actual);
-        if (TRANSFERS.includes(name)) return [result, actual[1]];
-        return result === undefined ? [] : [result];
-      };
-      submit(work, callback, changesFiles(name, actual));
+      submit(name, actual, (error, result) => {
+        if (error || result === undefined) callback(error);
+        else if (TRANSFERS.includes(name)) callback(null, result, actual[1]);
+        else callback(null, result);
+      });
     });
   }
   // Its form for `promisify` calls this function again.

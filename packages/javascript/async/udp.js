@@ -2,7 +2,8 @@
 // UDP sockets. A datagram is a message of concord.
 "use strict";
 
-const { Ports, destination, endpoint, nodeAt, routeFrom, routeTo, usesLoopback } = require("./addresses.js");
+const { Ports, destination, endpoint, nameOf, nodeAt, routeFrom, routeTo, usesLoopback } = require("./addresses.js");
+const { effect } = require("./crashes.js");
 const { Handle, addMethods, uv } = require("./handle.js");
 const { current, refuse } = require("./incarnation.js");
 const { binding, replace } = require("./patch.js");
@@ -70,7 +71,8 @@ class UDP extends Handle {
     const route = routeTo(this.local, target.address);
     if (!route) return uv.UV_EINVAL;
     const optional = { ...(usesLoopback(route) && { route }), ...(this.remote && { connected: true }) };
-    current().outputs.sends.push([to, { source: this.local?.port, port: target.port, data, ...optional }]);
+    const datagram = { source: this.local?.port, port: target.port, data, ...optional };
+    effect(`sending to ${nameOf(to)}`, () => current().outputs.sends.push([to, datagram]));
     // This tells `dgram` that the send has finished.
     return data.length + 1;
   }

@@ -20,11 +20,12 @@ const temporaryFolder = () => fs.mkdtempSync(scratch + path.sep);
  * Sends requests to a new process of a program, and returns its answers.
  * @param {string} program
  * @param {object[]} requests
- * @param {{ env?: object, flags?: string[] }} options
+ * @param {{ cwd?: string, env?: object, flags?: string[] }} options
  * @returns {any[]}
  */
-function converse(program, requests, { env, flags = [] } = {}) {
-  const result = spawnSync(process.execPath, [...flags, path.join(PROGRAMS, program)], {
+function converse(program, requests, { cwd, env, flags = [] } = {}) {
+  const result = spawnSync(process.execPath, [...flags, path.resolve(PROGRAMS, program)], {
+    cwd,
     input: requests.map((request) => `${JSON.stringify({ protocol: 1, ...request })}\n`).join(""),
     env: { ...process.env, CONCORD_NODE: "1", ...env },
     encoding: "utf8",
