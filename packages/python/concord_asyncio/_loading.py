@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import os
 import sys
 import traceback
 from types import TracebackType
 
 from concord_node import Body
 
-from . import _failures
+from . import _failures, _files
 
 _print_exception = sys.excepthook
 
@@ -37,10 +38,28 @@ def load_failure(error: BaseException) -> Body:
     return {"unsupported": f"the program cannot be loaded: {text}\n{advice}"}
 
 
+def missing_file(error: BaseException, is_in_node: bool) -> Body | None:
+    """Returns the answer for a failed import or first start, if the setup lacks a file."""
+    if not isinstance(error, FileNotFoundError):
+        return None
+    if not isinstance(error.filename, str | bytes | os.PathLike) or not error.filename:
+        return None
+    path = os.path.relpath(os.fsdecode(error.filename))
+    if path.split(os.sep)[0] == os.pardir or _files.has_changed_entry(path):
+        return None
+    if is_in_node:
+        advice = "a node starts in an empty directory, so pass its files"
+    else:
+        advice = "put it into the folder where concord runs, or read it in `start` and pass it"
+    frames = _failures.failure(error)["error"].splitlines()[1:]
+    text = f"the file {path!r} is missing; {advice} in the option `files` of `run`"
+    return {"unsupported": "\n".join([text, *frames])}
+
+
 def _report(kind: type[BaseException], error: BaseException, trace: TracebackType | None) -> None:
     # Once `run` has been called, an exception is the runtime's own.
     if isinstance(error, Exception) and f"{__package__}._router" not in sys.modules:
-        _failures.exit_with(load_failure(error))
+        _failures.exit_with(missing_file(error, is_in_node=False) or load_failure(error))
     _print_exception(kind, error, trace)
 
 

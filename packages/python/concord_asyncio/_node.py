@@ -166,14 +166,21 @@ class Node:
     def _failure(self, error: BaseException) -> Body:
         # A finalizer could still reach the crash point, and so hide the failure.
         _crashes.disarm()
+        if self._is_of_first_start(error) and (
+            answer := _loading.missing_file(error, is_in_node=True)
+        ):
+            return answer
         if loop.has_machine and _loading.is_load_error(error, self._host.incarnation > 0):
             return _loading.load_failure(error)
-        start = getattr(getattr(self._app, "start", None), "__code__", None)
-        frames = traceback.walk_tb(error.__traceback__)
-        is_starting = self._inputs == 1 or any(frame.f_code is start for frame, _ in frames)
-        if is_starting and self._host.incarnation == 0:
-            return _setup.missing_file(error) or failure(error)
         return failure(error)
+
+    def _is_of_first_start(self, error: BaseException) -> bool:
+        if self._host.incarnation > 0:
+            return False
+        start = getattr(getattr(self._app, "start", None), "__code__", None)
+        codes = (frame.f_code for frame, _ in traceback.walk_tb(error.__traceback__))
+        # `start` takes several steps if it reads its files through an executor.
+        return self._inputs == 1 or loop.has_machine and start in codes
 
     def _dispatch(self, event: Body) -> None:
         match event["type"]:

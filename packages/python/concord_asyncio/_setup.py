@@ -10,20 +10,18 @@ import os
 import sys
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from types import TracebackType
 from typing import Any
 
 from concord_node import Body
 
-from . import _failures, _files, _power
-from ._failures import failure, unsupported
+from . import _files, _power
+from ._failures import unsupported
 from ._patch import replace
 from ._program import Files
 
 _real_mkdir = os.mkdir
 _init_handler = logging.FileHandler.__init__
 _handle = logging.FileHandler.handle
-_print_exception = sys.excepthook
 
 
 @dataclass
@@ -111,32 +109,6 @@ def _create_postponed() -> None:
             handler.handle(record)
 
 
-def missing_file(error: BaseException) -> Body | None:
-    """Returns the answer for a failed import or first start, if the setup lacks a file."""
-    if not isinstance(error, FileNotFoundError):
-        return None
-    if not isinstance(error.filename, str | bytes | os.PathLike) or not error.filename:
-        return None
-    path = os.path.relpath(os.fsdecode(error.filename))
-    if path.split(os.sep)[0] == os.pardir or _files.has_changed_entry(path):
-        return None
-    if not _is_importing:
-        advice = "a node starts in an empty directory, so pass its files"
-    else:
-        advice = "put it into the folder where concord runs, or read it in `start` and pass it"
-    frames = failure(error)["error"].splitlines()[1:]
-    text = f"the file {path!r} is missing; {advice} in the option `files` of `run`"
-    return {"unsupported": "\n".join([text, *frames])}
-
-
-def _report_import(
-    kind: type[BaseException], error: BaseException, traceback: TracebackType | None
-) -> None:
-    if _is_importing and (answer := missing_file(error)):
-        _failures.exit_with(answer)
-    _print_exception(kind, error, traceback)
-
-
 def _in_project(path: Any) -> str | None:
     """Returns a path relative to the working directory or the script's folder, if it is in one."""
     for root in os.curdir, sys.path[0] or os.curdir:
@@ -180,7 +152,6 @@ def _handle_postponed(self: logging.FileHandler, record: logging.LogRecord) -> A
 
 
 def install() -> None:
-    sys.excepthook = _report_import
     replace(os, mkdir=_mkdir)
     os.supports_dir_fd.add(os.mkdir)
     logging.FileHandler.__init__ = _init_postponed  # type: ignore[method-assign]
