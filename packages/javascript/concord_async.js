@@ -48,7 +48,7 @@ const ESCAPED_RESOURCE = /^(TCP|UDP|Process|Get(Addr|Name)Info)/;
  * @property {(bytes: any) => string} [describe] Returns the text that reports show for the `Buffer` of a segment or datagram.
  * @property {readonly (string | Function)[]} [tolerate] The `code`s and classes of unhandled errors that are no violation.
  * @property {string | Record<string, string | Uint8Array>} [files] The files in each node's directory at its first start: the path
- *   of a folder, or contents by relative name. A file that is read before `run` must also be in the folder where concord starts.
+ *   of a folder, or contents by relative name. The program may read them before it calls `run`.
  */
 
 /**

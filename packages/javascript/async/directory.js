@@ -173,12 +173,12 @@ class Directory {
    * @param {string} file
    */
   prepare(file) {
-    const { failure, number } = current();
     const folder = path.dirname(file);
     if (this.contains(file)) {
-      // After a crash, a missing folder may be the program's bug.
-      if (number === 0 && this.contains(folder) && fs.existsSync(this.#original(folder) + path.sep)) this.#provide(folder);
-    } else if (!failure && !this.toReal(file) && (!fs.existsSync(file) || fs.statSync(file).isFile())) {
+      // If the node has managed the folder itself, its absence may be the program's bug.
+      const isManaged = () => [...this.written].some((changed) => isWithin(folder, changed));
+      if (this.contains(folder) && fs.existsSync(this.#original(folder) + path.sep) && !isManaged()) this.#provide(folder);
+    } else if (!current().failure && !this.toReal(file) && (!fs.existsSync(file) || fs.statSync(file).isFile())) {
       this.#privatePaths.push(file);
       this.#provide(folder);
     }

@@ -136,6 +136,20 @@ function builtin(name) {
 }
 
 /**
+ * Requires a file of the node's directory, which the real resolver cannot see.
+ * @param {string} file
+ */
+function requireOwnFile(file) {
+  const { required } = registry();
+  if (required[file]) return required[file].exports;
+  const found = ["", ".js", ".json"].map((extension) => file + extension).find((name) => fs.existsSync(name));
+  if (!found) throw Object.assign(new Error(`Cannot find module '${file}'`), { code: "MODULE_NOT_FOUND" });
+  if (!found.endsWith(".json")) refuse(`requiring the code ${path.basename(found)} from the node's directory`);
+  required[file] = { exports: JSON.parse(fs.readFileSync(found, "utf8")) };
+  return required[file].exports;
+}
+
+/**
  * @param {string} file
  * @param {object} [parent]
  */
@@ -143,7 +157,10 @@ function requireFor(file, parent) {
   const { real, resolve } = requireResolver(file);
   const { required } = registry();
   /** @param {string} name */
-  const require = (name) => (isBuiltin(name) ? builtin(name) : requireFile(resolve(name), parent));
+  const require = (name) => {
+    if (isBuiltin(name)) return builtin(name);
+    return current().directory.contains(name) ? requireOwnFile(name) : requireFile(resolve(name), parent);
+  };
   require.resolve = real.resolve;
   require.cache = required;
   require.main = required[mainFile];

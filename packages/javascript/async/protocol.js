@@ -7,7 +7,7 @@ const { Directory } = require("./directory.js");
 const { failure } = require("./errors.js");
 const { undoChanges } = require("./globals.js");
 const { Incarnation, current } = require("./incarnation.js");
-const { explainMissingFile, readInitialFiles } = require("./initial_files.js");
+const { explainMissingFile, findInitialFiles } = require("./initial_files.js");
 const { apply, load, observe, optionsOf, program, runTask, start } = require("./program.js");
 const { Clock } = require("./time.js");
 const { schedule } = require("./timers.js");
@@ -41,7 +41,7 @@ let setup;
 function* answer(line) {
   const request = JSON.parse(line);
   if (request.protocol !== 1) throw new Error(`unsupported protocol version ${request.protocol}`);
-  setup ??= yield* findInitialFiles();
+  setup ??= yield* findInitialFiles(loadTrial);
   if (setup.unsupported) return setup;
   if ("describe" in request) return yield* describe(request.describe);
   const refusal = refuseRoundedInteger(line);
@@ -55,23 +55,17 @@ function discard(incarnation) {
   incarnation?.directory.remove();
 }
 
-/** Loads a copy of the program only for its option `files`, because it may read those files before it calls `run`. */
-function* findInitialFiles() {
-  // The user's folder may hold the state of a real run, so it serves only a program that cannot load without it.
-  for (const borrowsFiles of [false, true]) {
-    const incarnation = new Incarnation(0, MAX_NODES, new Directory(0, { borrowsFiles }), 0, new Clock());
-    incarnation.isMuted = true;
-    yield* load(incarnation);
-    undoChanges();
-    discard(incarnation);
-    const options = optionsOf(incarnation);
-    try {
-      if (options) return { files: readInitialFiles(options.files) };
-    } catch (/** @type {any} */ error) {
-      return { unsupported: `invalid option \`files\` of \`run\`: ${error.message}` };
-    }
-  }
-  return {};
+/**
+ * Loads a copy of the program only for the options that it passes to `run`.
+ * @param {import("./directory.js").DirectoryOptions} directoryOptions
+ */
+function* loadTrial(directoryOptions) {
+  const incarnation = new Incarnation(0, MAX_NODES, new Directory(0, directoryOptions), 0, new Clock());
+  incarnation.isMuted = true;
+  yield* load(incarnation);
+  undoChanges();
+  discard(incarnation);
+  return { incarnation, options: optionsOf(incarnation) };
 }
 
 /** @param {any} request */

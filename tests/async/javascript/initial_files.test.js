@@ -22,6 +22,7 @@ function runInProject(code, requests) {
   for (const name of ["initial", "logs"]) fs.mkdirSync(path.join(cwd, name));
   fs.writeFileSync(path.join(cwd, "config.json"), '"real"');
   fs.writeFileSync(path.join(cwd, "initial/config.json"), '"initial"');
+  fs.writeFileSync(path.join(cwd, "initial/peers.json"), '[{ "port": 80 }]');
   fs.writeFileSync(path.join(cwd, "app.mjs"), `import { run } from ${RUNTIME}; import fs from "node:fs"; ${code}`);
   const listing = () => [cwd, path.join(cwd, "logs")].map((folder) => fs.readdirSync(folder));
   const before = listing();
@@ -32,7 +33,9 @@ function runInProject(code, requests) {
 
 test("initial files exist before run is called, are synced, and return only after a data loss", () => {
   const code = `
+    import { createRequire } from "node:module";
     const config = JSON.parse(fs.readFileSync("./config.json"));
+    const [{ port }] = createRequire(import.meta.url)(process.cwd() + "/peers.json");
     run(class { start() {} call() { fs.rmSync("config.json") } view() { return config } }, { files: "initial" });`;
   const answers = runInProject(code, [boot, step({ type: "restart", power_loss: true }), call(0), step({ type: "restart" }), boot]);
   for (const index of [0, 1, 4]) assert.equal(answers[index].view, "initial");
@@ -60,11 +63,13 @@ test("a file that is missing at the import or in the first start is an error of 
 
 test("logs that are opened at the import belong to the node, wherever their paths point", () => {
   const code = `
+    const { mark = "" } = JSON.parse(fs.readFileSync("log.json"));
     const beside = (name) => new URL(name, import.meta.url);
     for (const name of ["logs", "new/logs"]) await fs.promises.mkdir(beside(name), { recursive: true });
     const names = ["logs/app.log", beside("logs/app.log"), beside("new/logs/app.log")];
-    for (const name of names) await new Promise((resolve) => fs.createWriteStream(name, { flags: "a" }).write("x", resolve));
-    run(class { start() {} view() { return [...names.map((name) => fs.readFileSync(name)), fs.readdirSync(beside("logs"))].join() } });`;
+    for (const name of names) await new Promise((resolve) => fs.createWriteStream(name, { flags: "a" }).write(mark, resolve));
+    const view = () => [...names.map((name) => fs.readFileSync(name)), fs.readdirSync(beside("logs"))].join();
+    run(class { start() {} view = view }, { files: { "log.json": '{ "mark": "x" }' } });`;
   assert.deepEqual(
     runInProject(code, [boot, step({ type: "restart" }), start(1)]).map((answer) => answer.view ?? answer),
     ["x,x,x,app.log", "xx,xx,xx,app.log", "x,x,x,app.log"],
