@@ -178,7 +178,7 @@ class Node:
         if self._host.incarnation > 0:
             return False
         start = getattr(getattr(self._app, "start", None), "__code__", None)
-        codes = (frame.f_code for frame, _ in traceback.walk_tb(error.__traceback__))
+        codes = [frame.f_code for frame, _ in traceback.walk_tb(error.__traceback__)]
         # `start` takes several steps if it reads its files through an executor.
         return self._inputs == 1 or loop.has_machine and start in codes
 
