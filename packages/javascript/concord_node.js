@@ -671,7 +671,8 @@ function copy(value, keys) {
   }
   if (!isPlainObject(value)) {
     ignoreRejection(value);
-    throw invalid(`is ${show(value)}`);
+    const isLive = keys[0] === "state" && typeof value === "object";
+    throw invalid(`is ${show(value)}${isLive ? "; check live objects, such as those of a CRDT library, with concord-check/async" : ""}`);
   }
   const symbol = Object.getOwnPropertySymbols(value).find((key) => Object.prototype.propertyIsEnumerable.call(value, key));
   if (symbol) throw invalid(`has the key ${String(symbol)}`);

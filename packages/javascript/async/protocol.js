@@ -11,6 +11,7 @@ const { explainMissingFile, findInitialFiles } = require("./initial_files.js");
 const { apply, load, observe, optionsOf, program, runTask, start } = require("./program.js");
 const { Clock } = require("./time.js");
 const { schedule } = require("./timers.js");
+const { withTimes } = require("./untimed.js");
 
 /**
  * @template [T=void]
@@ -46,7 +47,7 @@ function* answer(line) {
   if ("describe" in request) return yield* describe(request.describe);
   const refusal = refuseRoundedInteger(line);
   if (refusal) return refusal;
-  return yield* typeof request.invariant === "string" ? check(request) : step(request);
+  return yield* typeof request.invariant === "string" ? check(request) : withTimes(request, step);
 }
 
 /** @param {Incarnation | undefined} incarnation */
@@ -70,9 +71,6 @@ function* loadTrial(directoryOptions) {
 
 /** @param {any} request */
 function* step({ node, nodes, inputs, instance, resume, seed, skip, time, date, machine }) {
-  if (inputs.some((/** @type {any} */ input) => typeof input.time !== "number")) {
-    return { unsupported: "an asynchronous program needs a clock, which a search does not have; use `concord simulate`" };
-  }
   let incarnation = instances.get(instance);
   // An instance returns only after a step that succeeds, so requests after a failure fail too.
   instances.delete(instance);

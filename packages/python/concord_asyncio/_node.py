@@ -11,7 +11,7 @@ from collections.abc import Callable, Coroutine
 from dataclasses import dataclass
 from typing import Any
 
-from concord_node import Body, _copy, _show
+from concord_node import Body, _show
 
 from . import (
     _addresses,
@@ -28,6 +28,7 @@ from . import (
     _unhandled,
 )
 from ._failures import failure, leaves, summary, unsupported
+from ._lines import copy
 from ._loop import loop
 from ._program import Host, Program
 
@@ -92,7 +93,8 @@ class Node:
         )
         self._app: Any = None
         self._inputs = 0
-        self._replies: list[tuple[int, Any]] = []
+        # Only the answers to a call and to a crash need the field `replies` if it is empty.
+        self._replies: list[tuple[int, Any]] | None = None
         # The loop holds its tasks only weakly.
         self._tasks: set[asyncio.Task[None]] = set()
 
@@ -103,6 +105,7 @@ class Node:
         try:
             for event in request["inputs"]:
                 if points := event.get("crash"):
+                    self._replies = []
                     _crashes.arm(points, event.get("seed", 0), lambda: self._outputs(request))
                 self._step(event)
                 _disk.settle()
@@ -114,7 +117,7 @@ class Node:
             _clock.is_read = False
             for name in "view", "ops":
                 if name not in skip and hasattr(self._app, name):
-                    answer[name] = _copy(getattr(self._app, name)(), name)
+                    answer[name] = copy(getattr(self._app, name)(), name)
         except BaseException as error:
             return self._failure(error)
         if _clock.is_read:
@@ -124,18 +127,22 @@ class Node:
             answer.setdefault("ops", [])
         if not request.get("resume"):
             answer.update(_features(self._program))
-        answer.update(self._outputs(request), timers=loop.timers())
+        answer["timers"] = loop.timers()
+        answer.update(self._outputs(request))
         return answer
 
     def _outputs(self, request: Body) -> Body:
         """Takes the outputs of this step, which a crash inside it reports too."""
-        outputs = {
-            "ordered": True,
-            "replies": self._replies,
-            "sends": _sockets.messages,
-            "connections": _connections.take_commands(),
-        }
-        self._replies, _sockets.messages = [], []
+        # Most steps have no output, and concord would spend time on each empty field.
+        outputs: Body = {}
+        if _sockets.messages:
+            outputs.update(ordered=True, sends=_sockets.messages)
+            _sockets.messages = []
+        if commands := _connections.take_commands():
+            outputs["connections"] = commands
+        if self._replies is not None:
+            outputs["replies"] = self._replies
+            self._replies = None
         if request.get("instance") is not None:
             outputs["instance"] = request["instance"]
         return outputs
@@ -190,6 +197,7 @@ class Node:
                 self._app = self._program.app()
                 self._spawn(self._invoke("start", self._host))
             case "call":
+                self._replies = []
                 self._spawn(self._call(event["id"], event["body"]))
             case "timer":
                 loop.expire(event["name"])
@@ -223,15 +231,15 @@ class Node:
             if not (is_tolerated and loop.has_machine):
                 raise
             result = {"type": "error", "code": _UNKNOWN_OUTCOME, "text": summary(error)}
-        reply = _copy(result, "the reply")
+        reply = copy(result, "the reply")
         _crashes.point()
-        self._replies.append((call, reply))
+        self._replies = [*(self._replies or ()), (call, reply)]
         _crashes.done("after replying")
 
     def _send(self, to: int, body: Any) -> None:
         if not isinstance(to, int) or to not in range(self._host.nodes):
             raise ValueError(f"unknown recipient {_show(to)}; use the index of a node")
-        _sockets.send_message(to, {"json": _copy(body, "body")})
+        _sockets.send_message(to, {"json": copy(body, "body")})
 
 
 def _features(program: Program) -> Body:
@@ -248,6 +256,7 @@ def _features(program: Program) -> Body:
     if _entropy.is_used_by_import:
         restrictions.append("random values from the time of import are equal on all nodes")
     return {
+        "connections": [],
         "describes": True,
         "restrictions": restrictions,
         "invariants": sorted(program.invariants),

@@ -1,4 +1,4 @@
-"""Reads concord's requests, and passes each to the process of its node.
+"""Starts and ends the processes of the nodes, and answers the requests that they cannot.
 
 This process runs no code of the program after its import, so every start forks the same state.
 """
@@ -14,14 +14,13 @@ from dataclasses import dataclass
 import concord_node
 from concord_node import Body, _reserve_stdout
 
-from . import _entropy, _guard, _storage, _wire
+from . import _entropy, _guard, _storage, _untimed, _wire
+from ._lines import decode_line, encode_line
 from ._node import Machine, Node
-from ._process import Handler, Process, decode_line, encode_line, private_descriptors, write
+from ._polling import _real_select
+from ._process import FAILURES, Handler, Process, Role, write
 from ._program import Program
-
-_FAILURES = (b'{"error"', b'{"assertion"', b'{"unsupported"')
-_CRASH = b'{"crashed"'
-_NEEDS_SIMULATION = "an asyncio program needs a clock, which a search lacks; use `concord simulate`"
+from ._relay import CHUNK_BYTES, Relay, is_ordinary
 
 
 def serve(program: Program) -> None:
@@ -33,14 +32,14 @@ def serve(program: Program) -> None:
     # Each start would otherwise import these again.
     for encoding in "ascii", "idna", "latin-1":
         codecs.lookup(encoding)
-    output = _reserve_stdout().fileno()
-    with open(os.dup(0), "rb") as requests, _storage.temporary_root() as root:
-        with open(os.devnull) as null:
-            os.dup2(null.fileno(), 0)
-        private_descriptors.update((requests.fileno(), output))
-        with contextlib.closing(_Router(program, root)) as router:
-            for line in requests:
-                write(output, router.answer(line))
+    relay = Relay(os.dup(0), _reserve_stdout().fileno())
+    with open(os.devnull) as null:
+        os.dup2(null.fileno(), 0)
+    with (
+        _storage.temporary_root() as root,
+        contextlib.closing(_Router(program, root, relay)) as router,
+    ):
+        router.serve()
 
 
 @dataclass
@@ -49,16 +48,24 @@ class _Instance:
     machine: Machine
     process: Process | None = None
     # After a failure, this answers every request that resumes the instance.
-    failure: bytes | None = None
+    failure: Body | None = None
 
     def crash(self) -> None:
         if self.process is not None:
             self.process.kill()
             self.process = None
 
+    def record(self, answer: Body) -> None:
+        """Ends the process if this answer is its last."""
+        if not FAILURES.isdisjoint(answer):
+            self.failure = answer
+        if self.failure or "crashed" in answer:
+            self.crash()
+
 
 class _Router:
-    def __init__(self, program: Program, root: str) -> None:
+    def __init__(self, program: Program, root: str, relay: Relay) -> None:
+        self._relay = relay
         self._program = program
         self._root = root
         self._instances: dict[int | None, _Instance] = {}
@@ -71,28 +78,68 @@ class _Router:
         if self._observer is not None:
             self._observer.kill()
 
-    def answer(self, line: bytes) -> bytes:
+    def serve(self) -> None:
+        unread = bytearray()
+        while chunk := os.read(self._relay.requests, CHUNK_BYTES):
+            unread += chunk
+            if b"\n" not in chunk:
+                continue
+            while length := unread.find(b"\n") + 1:
+                line = bytes(unread[:length])
+                del unread[:length]
+                if not line.isspace():
+                    unread += self._serve_line(line, is_last=not unread)
+
+    def _serve_line(self, line: bytes, is_last: bool) -> bytes:
+        """Has a request answered. Returns the input that nodes have read, but not answered."""
         request = decode_line(line)
         if request["protocol"] != 1:
             sys.exit(f"unsupported protocol version {request['protocol']}")
-        if "inputs" not in request:
-            return self._observe(line)
-        inputs, number = request["inputs"], request.get("instance")
-        for event in inputs:
-            if event.get("time") is None:
-                return encode_line({"unsupported": _NEEDS_SIMULATION})
+        number = request.get("instance")
+        inbox = self._relay.inboxes.get(number)
+        fits = is_last and len(line) <= CHUNK_BYTES
+        if inbox and fits and is_ordinary(request) and self._instances[number].process:
+            write(inbox.writer, line)
+            return self._await_turn()
+        if "inputs" in request:
+            answer = _untimed.with_times(request, self._step)
+        else:
+            answer = self._observe(request)
+        write(self._relay.answers, encode_line(answer))
+        return b""
+
+    def _await_turn(self) -> bytes:
+        """Waits until a node passes on some input, which this returns, or until one ends."""
+        running = {}
+        # The router stands in for the instances that have no process.
+        readers = [self._relay.router.reader]
+        for number, inbox in self._relay.inboxes.items():
+            instance = self._instances.get(number)
+            if instance and instance.process:
+                running[instance.process.answers] = instance
+            else:
+                readers.append(inbox.reader)
+        ready = _real_select([*readers, *running], (), ())[0][0]
+        instance = running.get(ready)
+        if instance is None or instance.process is None:
+            return os.read(ready, CHUNK_BYTES)
+        answer = instance.process.receive()
+        instance.record(answer)
+        write(self._relay.answers, encode_line(answer))
+        return b""
+
+    def _step(self, request: Body) -> Body:
+        inputs = request["inputs"]
+        number = request.get("instance")
         if not request.get("resume"):
             seed = request.get("seed") or 0
             settings = request.get("machine") or {}
-            if number is None and not inputs:
-                # This start only probes the program, and must not fail where a walk would not.
+            if "seed" not in request:
+                # A probing start or the CRDT check must not fail where a walk would not.
                 settings = {"max_lateness": 0, "power_loss": False}
             self._erase(number, Machine(request["node"], request["nodes"], settings, seed))
             start = {"type": "restart", "time": 0, "date": request.get("date", 0), "seed": seed}
             inputs = [start, *inputs]
-        elif len(inputs) <= 1:
-            # Nearly all requests take this path, which saves their encoding.
-            return self._run(request, line)
         # Any input may be a restart, so they go one by one. Only the last one's answer counts.
         for event in inputs[:-1]:
             self._run({**request, "inputs": [event], "skip": ["view", "ops"]})
@@ -106,38 +153,36 @@ class _Router:
         _storage.make_empty(directory)
         self._instances[number] = _Instance(directory, machine)
 
-    def _run(self, request: Body, line: bytes | None = None) -> bytes:
-        """Answers a request that has at most one input. `line` is its encoding, if known."""
+    def _run(self, request: Body) -> Body:
+        """Answers a request that has at most one input."""
         instance = self._instances[request.get("instance")]
         if instance.failure:
             return instance.failure
         if request["inputs"] and request["inputs"][0]["type"] == "restart":
-            self._restart(instance, request["inputs"][0])
+            self._restart(request.get("instance"), request["inputs"][0])
         if instance.process is None:
             # The node has crashed inside a step, and concord reads it once more before its restart.
-            return encode_line({"instance": request.get("instance")})
-        answer = instance.process.ask(line or encode_line(request))
-        if answer.startswith(_FAILURES):
-            instance.failure = answer
-            instance.crash()
-        elif answer.startswith(_CRASH):
-            instance.crash()
+            return {"instance": request.get("instance")}
+        answer = instance.process.ask(request)
+        instance.record(answer)
         return answer
 
-    def _restart(self, instance: _Instance, event: Body) -> None:
+    def _restart(self, number: int | None, event: Body) -> None:
+        instance = self._instances[number]
         instance.crash()
         machine = instance.machine
         machine.incarnation += 1
         if event.get("power_loss"):
             machine.boot_seed = event.get("seed", 0)
-        instance.process = Process(instance.directory, lambda: Node(self._program, machine).answer)
+        role = Role(instance.directory, lambda: Node(self._program, machine).answer, number)
+        instance.process = Process(role, self._relay)
 
-    def _observe(self, line: bytes) -> bytes:
+    def _observe(self, request: Body) -> Body:
         if self._observer is None:
             directory = os.path.join(self._root, "observer")
             _storage.make_empty(directory)
-            self._observer = Process(directory, lambda: _observer(self._program))
-        return self._observer.ask(line)
+            self._observer = Process(Role(directory, lambda: _observer(self._program)), self._relay)
+        return self._observer.ask(request)
 
 
 def _observer(program: Program) -> Handler:

@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Callable
 
 # These are the real functions, because this module is imported before they are replaced.
 from signal import ITIMER_REAL, ITIMER_VIRTUAL, SIGALRM, SIGVTALRM, setitimer, signal
 from time import process_time
+
+from concord_node import Body
 
 from ._failures import refuse
 
@@ -32,15 +35,14 @@ def enable() -> None:
     setitimer(ITIMER_REAL, _TICK_SECONDS, _TICK_SECONDS)
 
 
-def begin_step() -> None:
+def run_step(handle: Callable[[Body], Body], request: Body) -> Body:
     global _is_in_step, _cpu_seconds, _last_cpu_time
-    _cpu_seconds, _last_cpu_time = 0, -math.inf
+    _cpu_seconds = 0
+    _last_cpu_time = -math.inf
     _is_in_step = True
-
-
-def end_step() -> None:
-    global _is_in_step
+    answer = handle(request)
     _is_in_step = False
+    return answer
 
 
 def _count_cpu_second(*_: object) -> None:

@@ -538,7 +538,9 @@ def _require_json(value: Any, path: str, lists: tuple[type, ...], *parents: int)
     else:
         is_number = isinstance(value, int) or isinstance(value, float) and math.isfinite(value)
         if not (value is None or is_number or _is_text(value)):
-            raise TypeError(f"not JSON data: {path} is {_show(value)}")
+            is_live = path.startswith("state") and not isinstance(value, float | str | tuple)
+            advice = "; check live objects, such as those of a CRDT library, with concord_asyncio"
+            raise TypeError(f"not JSON data: {path} is {_show(value)}{advice if is_live else ''}")
 
 
 def _is_text(value: object) -> bool:

@@ -74,7 +74,9 @@ class Program:
         assert self.process.stdin and self.process.stdout
         print(json.dumps({"protocol": 1, **request}), file=self.process.stdin, flush=True)
         answer: Json = json.loads(self.process.stdout.readline())
-        return answer
+        # The answer to a step omits its empty outputs.
+        is_step = "timers" in answer or "crashed" in answer
+        return {"sends": [], "connections": [], "replies": [], **answer} if is_step else answer
 
     def close(self) -> None:
         self.process.communicate()
