@@ -14,6 +14,7 @@ BUG_SECONDS = 60
 class Bug:
     """An entry of bugs.toml."""
 
+    group: str
     library: str
     report: str
     summary: str
