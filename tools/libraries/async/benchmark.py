@@ -5,9 +5,11 @@ import tomllib
 from dataclasses import dataclass, field
 
 from releases import HERE, Library, Release
-from simulation import Concord, Finding, Simulation
+from results import Outcome, Search, Survey
+from simulation import Concord, Finding
 
 BUG_SECONDS = 60
+SEEDS = (1, 2, 3)
 
 
 @dataclass(frozen=True)
@@ -29,6 +31,9 @@ class Bug:
     def name(self) -> str:
         return f"{self.library}#{self.report.rpartition('/')[2]}"
 
+    def search_name(self, seed: int) -> str:
+        return f"{self.name} seed {seed}"
+
 
 @dataclass(frozen=True)
 class OtherBug:
@@ -39,32 +44,9 @@ class OtherBug:
     summary: str
     signature: str
 
-
-@dataclass(frozen=True)
-class Search:
-    """The search for one listed bug."""
-
-    bug: Bug
-    finding: Finding | None
-    simulation: Simulation
-    """The last simulation."""
-    cpu_seconds: float
-    seeds: int
-
     @property
-    def is_shrunk(self) -> bool:
-        return self.finding is not None and self.finding.is_shrunk
-
-
-@dataclass(frozen=True)
-class Survey:
-    """The simulation of a fixed or current release."""
-
-    release: Release
-    walks: int
-    cpu_seconds: float
-    explained: list[Bug | OtherBug]
-    unexplained: list[str]
+    def name(self) -> str:
+        return self.program
 
 
 @dataclass(frozen=True)
@@ -77,17 +59,29 @@ class Benchmark:
     def release(self, bug: Bug, version: str) -> Release:
         return Release(self.libraries[bug.library], version)
 
-    def search(self, bug: Bug) -> Search:
-        """Tries one seed after another, while they end with other findings."""
-        spent, seed = 0.0, 0
+    @property
+    def fixed_releases(self) -> list[Release]:
+        return [self.release(bug, bug.fixed) for bug in self.bugs if bug.fixed]
+
+    @property
+    def current_releases(self) -> list[Release]:
+        return [Release(library, library.current) for library in self.libraries.values()]
+
+    def search(self, bug: Bug, seed: int) -> Search:
+        """Starts with this seed, and tries further ones while they end with other findings."""
+        spent = 0.0
         while True:
-            seed += 1
             flags = [*bug.flags, f"--seed={seed}"]
             run = self.concord.simulate(self.release(bug, bug.buggy), flags, BUG_SECONDS - spent)
             spent += run.cpu_seconds
-            finding = next((it for it in run.findings if self.shows(it, bug)), None)
-            if finding or run.error or spent >= BUG_SECONDS:
-                return Search(bug, finding, run, spent, seed)
+            for finding in run.findings:
+                if self.shows(finding, bug):
+                    outcome: Outcome = "shrunk" if finding.is_shrunk else "found"
+                    return Search(outcome, spent, finding.steps_to_find, len(finding.steps))
+            if run.error or spent >= BUG_SECONDS:
+                return Search("missed", spent, error=run.error)
+            # The searches for one bug must share no seed.
+            seed += len(SEEDS)
 
     def survey(self, release: Release, seconds: float) -> Survey:
         """Shrinks the first finding, and spends the remaining time on findings of other causes."""
@@ -99,11 +93,11 @@ class Benchmark:
         explained, unexplained = [], [run.error for run in runs if run.error]
         for finding in causes.values():
             if bug := self._explain(finding, release):
-                explained.append(bug)
+                explained.append(bug.name)
             else:
                 unexplained.append(f"`{finding.property}` {finding.cause}".strip())
         cpu_seconds = sum(run.cpu_seconds for run in runs)
-        return Survey(release, max(run.walks for run in runs), cpu_seconds, explained, unexplained)
+        return Survey(seconds, cpu_seconds, max(run.walks for run in runs), explained, unexplained)
 
     def shows(self, finding: Finding, bug: Bug) -> bool:
         if not finding.matches(bug.signature):

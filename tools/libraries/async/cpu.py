@@ -7,7 +7,6 @@ import resource
 import signal
 import subprocess
 import tempfile
-from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -24,8 +23,8 @@ class Measurement:
     interrupted: bool
 
 
-def measure(command: list[str], should_stop: Callable[[float], bool]) -> Measurement:
-    """Runs the command, and sends it the signal of Ctrl-C once its CPU seconds `should_stop` it."""
+def measure(command: list[str], max_cpu_seconds: float) -> Measurement:
+    """Runs the command, and sends it the signal of Ctrl-C once it has used up its time."""
     # Orphans then become children of this process, so that their time counts.
     if ctypes.CDLL(None).prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) != 0:
         raise OSError("cannot adopt orphaned processes")
@@ -33,7 +32,7 @@ def measure(command: list[str], should_stop: Callable[[float], bool]) -> Measure
     with tempfile.TemporaryFile("w+") as stdout, tempfile.TemporaryFile("w+") as stderr:
         process = subprocess.Popen(command, stdout=stdout, stderr=stderr)
         while process.returncode is None:
-            if not interrupted and should_stop(_descendant_seconds(os.getpid())):
+            if not interrupted and _descendant_seconds(os.getpid()) >= max_cpu_seconds:
                 process.send_signal(signal.SIGINT)
                 interrupted = True
             with contextlib.suppress(subprocess.TimeoutExpired):

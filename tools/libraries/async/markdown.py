@@ -3,8 +3,8 @@
 import statistics
 from collections.abc import Iterable
 
-from benchmark import BUG_SECONDS, Bug, OtherBug, Search, Survey
-from releases import Library
+from benchmark import BUG_SECONDS, SEEDS, Benchmark, Bug, OtherBug
+from results import Results, Search, Survey, median
 
 # The path from the report to this folder.
 _FOLDER = "../tools/libraries/async"
@@ -18,13 +18,16 @@ This file is the output of:
 
 Each library runs unmodified, through one file in [glue]({folder}/glue) and one in
 [scenarios]({folder}/scenarios). The glue offers ordinary operations, but its author had read the
-reports. [The bugs]({folder}/bugs.toml) were chosen before any run, among libraries that need no
-threads.
+reports. Each group of [bugs]({folder}/bugs.toml) was chosen before any of them ran, among libraries
+that need no threads. The second group was chosen with the simulated faults in mind.
 
 `concord simulate` runs on one thread with its default flags, except that only the CPU time limits
 it. That time includes all child processes. At the limit, concord is interrupted, and its report may
-take further seconds. If a run ends with another finding, the next seed gets the remaining time.
-Where listed bugs mask each other, `--property` selects one. Other seeds can give other results.
+take further seconds. If a run ends with another finding, a further seed gets the remaining time.
+Where listed bugs mask each other, `--property` selects one.
+
+Each bug has three searches, which start with the seeds 1, 2 and 3. Its row shows the median search,
+ordered by result and then by time. So a bug counts if at least two searches succeed.
 
 A finding counts as the reported bug if it matches the bug's signature, and if `concord rerun` does
 not reproduce it on the fixed release. It counts as *shrunk* only if the shrinker has ended by
@@ -37,24 +40,23 @@ release. Only the first walk of each cause is examined, so a real bug can hide a
 """
 
 
-def render(
-    libraries: list[Library],
-    searches: list[Search],
-    fixed: list[Survey],
-    current: list[Survey],
-    seconds: float,
-) -> str:
-    new = {bug for survey in current for bug in survey.explained if isinstance(bug, OtherBug)}
-    found = sum(search.finding is not None for search in searches)
-    shrunk = sum(search.is_shrunk for search in searches)
-    alarms = sum(len(survey.unexplained) for survey in fixed)
+def render(benchmark: Benchmark, results: Results) -> str:
+    libraries = benchmark.libraries.values()
+    fixed = {name: results.fixed[name] for name in map(str, benchmark.fixed_releases)}
+    current = {name: results.current[name] for name in map(str, benchmark.current_releases)}
+    groups: dict[str, list[Bug]] = {}
+    for bug in benchmark.bugs:
+        groups.setdefault(bug.group, []).append(bug)
+    known: list[Bug | OtherBug] = [*benchmark.bugs, *benchmark.other_bugs]
+    links = {bug.name: _link(bug) for bug in known}
+    explained = {name for survey in current.values() for name in survey.explained}
+    new = [bug for bug in benchmark.other_bugs if bug.name in explained]
+    seconds = min(survey.max_cpu_seconds for survey in fixed.values())
+    alarms = sum(len(survey.unexplained) for survey in fixed.values())
     code = statistics.median(library.code_lines for library in libraries)
     lines = statistics.median(len(library.lines) for library in libraries)
     summary: list[list[object]] = [
-        [
-            f"bugs found and shrunk within {BUG_SECONDS} CPU seconds",
-            f"{shrunk} of {len(searches)}; {found - shrunk} more found, but not fully shrunk",
-        ],
+        *(_group_row(group, bugs, results) for group, bugs in groups.items()),
         [
             "false alarms on the fixed releases",
             f"{alarms} on {len(fixed)} releases, in {seconds:g} CPU seconds each",
@@ -65,15 +67,11 @@ def render(
         ],
         ["new findings in current releases, confirmed by a plain program", len(new)],
     ]
-    surveyed = ["release", "CPU seconds", "walks", "findings"]
     sections = {
         "Summary": _table(["measure", "result"], summary),
-        "Bugs": _table(
-            ["bug", "buggy", "fixed", "result", "CPU seconds", "steps to find", "length", "note"],
-            map(search_row, searches),
-        ),
-        "Fixed releases": _table(surveyed, map(survey_row, fixed)),
-        "Current releases": _table(surveyed, map(survey_row, current)),
+        **{f"Bugs of {group}": _bug_table(bugs, results) for group, bugs in groups.items()},
+        "Fixed releases": _survey_table(fixed, links),
+        "Current releases": _survey_table(current, links),
         "New findings": _table(
             ["library", "program", "bug"],
             sorted([bug.library, _link(bug), bug.summary] for bug in new),
@@ -87,40 +85,60 @@ def render(
     return method + "".join(f"\n## {title}\n\n{text}" for title, text in sections.items())
 
 
-def search_row(search: Search) -> list[object]:
-    bug, finding = search.bug, search.finding
-    notes = [f"`{' '.join(bug.flags)}`"] if bug.flags else []
-    if search.seeds > 1:
-        notes.append(f"{search.seeds} seeds")
-    if search.simulation.error:
-        notes.append(search.simulation.error)
-    elif not finding:
-        notes.append(f"walks of the last seed: {search.simulation.walks}")
+def _searches(bug: Bug, results: Results) -> list[Search]:
+    return [results.bugs[bug.search_name(seed)] for seed in SEEDS]
+
+
+def _group_row(group: str, bugs: list[Bug], results: Results) -> list[object]:
+    outcomes = [median(_searches(bug, results)).outcome for bug in bugs]
+    text = f"{outcomes.count('shrunk')} of {len(bugs)}"
+    if "found" in outcomes:
+        text += f"; {outcomes.count('found')} more found, but not fully shrunk"
+    return [f"bugs of {group}, found and shrunk within {BUG_SECONDS} CPU seconds", text]
+
+
+def _bug_table(bugs: list[Bug], results: Results) -> str:
+    header = ["bug", "buggy", "fixed", "result", "CPU seconds", "steps to find", "length"]
+    rows = [_bug_row(bug, _searches(bug, results)) for bug in bugs]
+    return _table([*header, "seconds by seed", "note"], rows)
+
+
+def _bug_row(bug: Bug, searches: list[Search]) -> list[object]:
+    middle = median(searches)
+    flags = f"`{' '.join(bug.flags)}`" if bug.flags else ""
+    errors = sorted({search.error for search in searches if search.error})
     return [
         _link(bug),
         bug.buggy,
         bug.fixed or "none",
-        "shrunk" if search.is_shrunk else "found" if finding else "**missed**",
-        f"{search.cpu_seconds:.0f}",
-        f"{finding.steps_to_find:,}" if finding else "",
-        len(finding.steps) if finding else "",
-        "; ".join([*notes, bug.note] if bug.note else notes),
+        "**missed**" if middle.outcome == "missed" else middle.outcome,
+        f"{middle.cpu_seconds:.0f}",
+        f"{middle.steps_to_find:,}" if middle.steps_to_find else "",
+        middle.length or "",
+        ", ".join(
+            f"{search.cpu_seconds:.0f}" if search.outcome == "shrunk" else search.outcome
+            for search in searches
+        ),
+        "; ".join(filter(None, [flags, *errors, bug.note])),
     ]
 
 
-def survey_row(survey: Survey) -> list[object]:
-    findings = sorted(set(map(_link, survey.explained)))
-    findings += [f"**{text}**" for text in survey.unexplained]
-    seconds = f"{survey.cpu_seconds:.0f}"
-    return [survey.release, seconds, f"{survey.walks:,}", ", ".join(findings) or "none"]
+def _survey_table(surveys: dict[str, Survey], links: dict[str, str]) -> str:
+    rows = []
+    for release, survey in surveys.items():
+        findings = sorted({links[name] for name in survey.explained})
+        findings += [f"**{text}**" for text in survey.unexplained]
+        seconds = f"{survey.cpu_seconds:.0f}"
+        rows.append([release, seconds, f"{survey.walks:,}", ", ".join(findings) or "none"])
+    return _table(["release", "CPU seconds", "walks", "findings"], rows)
 
 
-def line(cells: Iterable[object]) -> str:
+def _line(cells: Iterable[object]) -> str:
     return "| " + " | ".join(" ".join(str(cell).split()) for cell in cells) + " |"
 
 
 def _table(header: list[str], rows: Iterable[Iterable[object]]) -> str:
-    return "\n".join([line(header), "|---" * len(header) + "|", *map(line, rows)]) + "\n"
+    return "\n".join([_line(header), "|---" * len(header) + "|", *map(_line, rows)]) + "\n"
 
 
 def _link(bug: Bug | OtherBug) -> str:

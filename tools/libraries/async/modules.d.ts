@@ -2,7 +2,10 @@
 declare module "@hocuspocus/*";
 declare module "@markwylde/*";
 declare module "@teamwork/*";
+declare module "axios";
+declare module "conf";
 declare module "memdown";
+declare module "nedb";
 declare module "server/*";
 declare module "sharedb";
 declare module "sharedb/*";

@@ -4,7 +4,7 @@ import json
 import re
 import shutil
 import subprocess
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from pathlib import Path
 
 from cpu import Measurement, measure
@@ -35,31 +35,21 @@ class Simulation:
 
 @dataclass(frozen=True)
 class Concord:
-    """Runs each simulation once, and keeps its files in the folder `runs`."""
+    """Runs simulations, and keeps their files in the folder `runs`."""
 
     path: Path
     runs: Path
 
-    def simulate(
-        self, release: Release, flags: list[str], max_cpu_seconds: float, shrink: bool = True
-    ) -> Simulation:
+    def simulate(self, release: Release, flags: list[str], max_cpu_seconds: float) -> Simulation:
         release.install()
         out = self.runs / "_".join([release.directory.name, *flags, f"{max_cpu_seconds:.0f}"])
-        saved = out / "measurement"
-        if saved.exists():
-            return _read(Measurement(**json.loads(saved.read_text())), out)
         shutil.rmtree(out, ignore_errors=True)
         out.mkdir(parents=True)
         command = [str(self.path), "simulate", "--threads=1", "--format=json", f"--out={out}"]
         # Without a timeout, the shrinking would end after 30 seconds of wall time.
         command += ["--timeout=86400", *flags, *release.node_flags]
-
-        def should_stop(cpu_seconds: float) -> bool:
-            # concord saves a counterexample soon after the shrinking has begun.
-            return cpu_seconds >= max_cpu_seconds or (not shrink and any(out.iterdir()))
-
-        measurement = measure(command, should_stop)
-        saved.write_text(json.dumps(asdict(measurement)))
+        measurement = measure(command, max_cpu_seconds)
+        (out / "stdout").write_text(measurement.stdout)
         return _read(measurement, out)
 
     def is_gone(self, finding: Finding, release: Release) -> bool:
