@@ -43,6 +43,18 @@ def wheel(release: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     return programs
 
 
+@pytest.fixture(scope="session")
+def npm_project(release: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """A folder in which npm has installed the packages. Copying it is faster than installing."""
+    project = new_project(tmp_path_factory.mktemp("npm") / "my app's ünit")
+    project.write("package.json", '{"name": "app"}')
+    offline = ["--offline", "--no-audit", "--no-fund"]
+    project.run("npm", "install", "--save-dev", *offline, *release.glob("*.tgz"))
+    # The lock file must be complete, although the packages of the other platforms are missing.
+    project.run("npm", "ci", *offline)
+    return project.folder
+
+
 def new_project(folder: Path) -> Project:
     folder.mkdir()
     paths = os.environ["PATH"].split(os.pathsep)

@@ -1,6 +1,7 @@
 """The npm packages, with `node:test`."""
 
 import json
+import shutil
 import sys
 from pathlib import Path
 
@@ -96,12 +97,11 @@ new Node().on(1, () => {});
 """
 
 
-def install(project: Project, release: Path, module_type: str) -> None:
-    project.write("package.json", json.dumps({"name": "app", "type": module_type}))
-    offline = ["--offline", "--no-audit", "--no-fund"]
-    project.run("npm", "install", "--save-dev", *offline, *release.glob("*.tgz"))
-    # The lock file must be complete, although the packages of the other platforms are missing.
-    project.run("npm", "ci", *offline)
+def install(project: Project, npm_project: Path, module_type: str) -> None:
+    modules = "node_modules"
+    shutil.copytree(npm_project / modules, project.folder / modules, symlinks=True)
+    manifest = json.loads((npm_project / "package.json").read_bytes())
+    project.write("package.json", json.dumps(manifest | {"type": module_type}))
 
 
 def concord(project: Project, *arguments: str, code: int = 0) -> str:
@@ -110,9 +110,9 @@ def concord(project: Project, *arguments: str, code: int = 0) -> str:
 
 @pytest.mark.parametrize(("module_type", "node"), [("commonjs", "node.js"), ("module", "node.cjs")])
 def test_node_test_finds_the_seeded_bug(
-    project: Project, release: Path, module_type: str, node: str
+    project: Project, npm_project: Path, module_type: str, node: str
 ) -> None:
-    install(project, release, module_type)
+    install(project, npm_project, module_type)
     printed = concord(project, "init", "--language=javascript", "--bug", "--test", "check")
     assert f'npx concord check --node "node {node}"' in printed
     assert_test_lifecycle(
@@ -123,17 +123,17 @@ def test_node_test_finds_the_seeded_bug(
     )
 
 
-def test_installed_helper_tells_the_outcomes_apart(project: Project, release: Path) -> None:
-    install(project, release, "commonjs")
+def test_installed_helper_tells_the_outcomes_apart(project: Project, npm_project: Path) -> None:
+    install(project, npm_project, "commonjs")
     concord(project, "init", "--language=javascript", ".")
     project.write("node.test.js", OUTCOMES)
     assert "# pass 5" in project.run("node", "--test", "--test-reporter=tap")
 
 
 def test_simulate_finds_and_replays_the_bug_of_an_asynchronous_program(
-    project: Project, release: Path
+    project: Project, npm_project: Path
 ) -> None:
-    install(project, release, "module")
+    install(project, npm_project, "module")
     project.write("app.js", ASYNC_APP)
     project.write("app.test.js", SIMULATION)
     project.write("scenario.toml", "calls = [[1], [1]]\nexpect = 2")
@@ -149,8 +149,8 @@ def test_simulate_finds_and_replays_the_bug_of_an_asynchronous_program(
     assert "the simulation has warnings" in project.run("node", "--test", code=1)
 
 
-def test_importing_a_node_leaves_the_streams_alone(project: Project, release: Path) -> None:
-    install(project, release, "commonjs")
+def test_importing_a_node_leaves_the_streams_alone(project: Project, npm_project: Path) -> None:
+    install(project, npm_project, "commonjs")
     concord(project, "init", "--language=javascript", ".")
     program = (
         "const { write } = process.stdout; require('./node.js'); require('concord-check');"
@@ -160,9 +160,9 @@ def test_importing_a_node_leaves_the_streams_alone(project: Project, release: Pa
 
 
 def test_es_module_receives_line_separators_in_long_requests(
-    project: Project, release: Path
+    project: Project, npm_project: Path
 ) -> None:
-    install(project, release, "module")
+    install(project, npm_project, "module")
     project.write("echo.js", ECHO)
     # The request takes several reads, and some of them end within a character.
     call = {"type": "echo", "text": "a\u2028\u2029" * 30_000}
@@ -172,8 +172,8 @@ def test_es_module_receives_line_separators_in_long_requests(
     assert "at echo.js:7" in report
 
 
-def test_modules_are_typed(project: Project, release: Path) -> None:
-    install(project, release, "commonjs")
+def test_modules_are_typed(project: Project, npm_project: Path) -> None:
+    install(project, npm_project, "commonjs")
     files = ["import.mts", "require.cts"]
     for file in files:
         project.write(file, TYPED)

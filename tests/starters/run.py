@@ -213,11 +213,16 @@ class Project:
         return replace(self, language=replace(self.language, command=command))
 
     def built(self) -> "Project":
-        """Returns the project with a node that starts fast, since a simulation starts it often."""
+        """Returns the project with a node that starts fast, since concord starts it often."""
         if self.language.build is None:
             return self
         subprocess.run(shlex.split(self.language.build), cwd=self.folder, check=True)
         return self.with_command("./node")
+
+    def with_fixture(self, folder: Path) -> "Project":
+        """Replaces the node with the one in the folder, and builds it."""
+        shutil.copy(folder / self.language.source, self.folder)
+        return self.built()
 
     def require(self, condition: bool, problem: str, output: str = "") -> None:
         if not condition:
@@ -268,9 +273,8 @@ def check_mistakes(project: Project) -> None:
         project.require(text in error, f"the error lacks {text!r}", error)
 
 
-def check_fixture(project: Project, folder: Path, cases: list[Case]) -> Counts:
+def check_fixture(project: Project, cases: list[Case]) -> Counts:
     source, counts = project.language.source, Counts()
-    shutil.copy(folder / source, project.folder)
     for case in cases:
         scenario = project.scenario(**case.scenario)
         if case.violates is None:
@@ -291,8 +295,6 @@ def check_rerun(project: Project, title: str, scenario: str) -> None:
 
 
 def check_live_objects(project: Project) -> None:
-    shutil.copy(LIVE_FIXTURES / project.language.source, project.folder)
-
     def expect(exit_code: int, text: str, calls: list[dict[str, str]], crashes: int = 0) -> None:
         scenario = project.scenario(calls=[calls, []], crashes=crashes)
         report = project.check(text, exit_code, scenario, "--out=found")
@@ -414,8 +416,7 @@ def check_pipelined_requests(project: Project) -> None:
 
 
 def check_values(project: Project) -> None:
-    shutil.copy(VALUE_FIXTURES / project.language.source, project.folder)
-    language = project.built().language
+    language = project.language
     failures = value_cases.failures(language.name, language.command, project.folder)
     project.require(not failures, "the library mishandles values or verdicts", "\n".join(failures))
 
@@ -471,17 +472,18 @@ def check_language(concord: Path, language: Language) -> Counts:
         check_simulated_counter(project)
         if language.name == "python":
             check_nondeterministic_walks(project)
-        counts |= check_fixture(project, FIXTURES, CASES)
-        check_simulated_choices(project.built())
-        counts |= check_fixture(project, TIMED_FIXTURES, TIMED_CASES)
-        check_simulated_timers(project.built())
-        check_live_objects(project)
-        shutil.copy(DEEP_FIXTURES / language.source, project.folder)
-        deep = project.built()
+        untimed = project.with_fixture(FIXTURES)
+        counts |= check_fixture(untimed, CASES)
+        check_simulated_choices(untimed)
+        timed = project.with_fixture(TIMED_FIXTURES)
+        counts |= check_fixture(timed, TIMED_CASES)
+        check_simulated_timers(timed)
+        check_live_objects(project.with_fixture(LIVE_FIXTURES))
+        deep = project.with_fixture(DEEP_FIXTURES)
         check_pipelined_requests(deep)
         check_time(deep)
         check_deep_bug(deep)
-        check_values(project)
+        check_values(project.with_fixture(VALUE_FIXTURES))
         if language.name == "python":
             check_twin(project)
         return counts
