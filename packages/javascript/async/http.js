@@ -91,11 +91,29 @@ function useVirtualRequestTimeouts() {
   });
 }
 
+/** A server lists its idle connections by their addresses in memory, and would close them in that order. */
+function listConnectionsByAge() {
+  const { HTTPParser } = loadBuiltin("_http_common");
+  const serial = Symbol("serial");
+  let count = 0;
+  wrap(HTTPParser.prototype, "initialize", (initialize, args, parser) => {
+    parser[serial] = count++;
+    const connections = args.find((arg) => arg?.expired);
+    if (connections && !Object.hasOwn(connections, "all")) {
+      /** @type {(list: () => any[]) => unknown} */
+      const sorted = (list) => list().sort((a, b) => a[serial] - b[serial]);
+      for (const name of ["all", "idle"]) wrap(connections, name, sorted);
+    }
+    return initialize(...args);
+  });
+}
+
 function install() {
   whenLoaded("http", (http) => {
     makeAgentPrivate(http);
     useVirtualDate(http);
     useVirtualRequestTimeouts();
+    listConnectionsByAge();
     closeParsersAtCrash();
   });
 }

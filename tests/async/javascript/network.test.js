@@ -41,6 +41,19 @@ test("the wildcard :: takes IPv4 unless it is ipv6Only, and localhost reaches ::
   assert.deepEqual(answers.at(-1).view, ["::ffff:127.0.0.1", "::1"]);
 });
 
+test("an HTTP server closes its connections in the order of their age", () => {
+  const ends = Array.from({ length: 16 }, (_, index) => 2 * index + 1);
+  const answers = converse("probe.js", [
+    start(),
+    call('this.server = require("http").createServer((_, response) => response.end()).listen(80)'),
+    ...ends.map((connection) => step({ type: "accept", connection, from: 1, port: 80 })),
+    ...ends.slice(1).map((connection) => step({ type: "data", connection, body: "GET / HTTP/1.1\r\nHost: a\r\n\r\n" })),
+    call("this.server.closeAllConnections()"),
+  ]);
+  const closed = answers.at(-1).connections.map((/** @type {any} */ { connection }) => connection);
+  assert.deepEqual(closed, ends);
+});
+
 test("fetch is loaded at its first use, and no start sees the connections or classes of another", () => {
   const isLoaded = call('require("http"); typeof WebSocket; typeof Headers; return Symbol.for("undici.globalDispatcher.1") in globalThis');
   const request = call(`

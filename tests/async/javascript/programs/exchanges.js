@@ -61,7 +61,8 @@ module.exports = {
     const echoed = await (await fetch(new Request(url, { method: "POST", body: form }))).formData();
     result.push(await /** @type {Blob} */ (echoed.get("file")).text());
     result.push(await fetch(`${url}/silent`, { signal: AbortSignal.timeout(10) }).catch(({ name }) => name));
-    server.close().closeAllConnections();
+    server.close();
+    server.closeAllConnections();
     return result;
   },
 
