@@ -18,7 +18,10 @@ const { EPOCH } = require("./time.js");
 const PREFIX = "concord-async-";
 const HOUR = 3_600_000;
 const { kill } = process;
-const temporaryFolder = os.tmpdir();
+const MEMORY_FOLDER = "/dev/shm";
+/** A full file system would cause false violations, and containers have a small one. */
+const MIN_FREE_BYTES = 2 ** 30;
+const temporaryFolder = !process.env.TMPDIR && hasRoom(MEMORY_FOLDER) ? MEMORY_FOLDER : os.tmpdir();
 /** The folder where concord was started. */
 const userFolder = process.cwd();
 const VIRTUAL_ROOT = path.resolve("/");
@@ -299,6 +302,17 @@ function identify({ dev, ino }) {
 /** @param {string} folder */
 function removeFolder(folder) {
   fs.rmSync(folder, { recursive: true, force: true });
+}
+
+/** @param {string} folder */
+function hasRoom(folder) {
+  try {
+    fs.accessSync(folder, fs.constants.W_OK);
+    const { bavail, bsize } = fs.statfsSync(folder);
+    return bavail * bsize >= MIN_FREE_BYTES;
+  } catch {
+    return false;
+  }
 }
 
 /** Creates the folder of this process, and removes those of processes that were killed. */

@@ -71,7 +71,8 @@ const isProgramCall = () => !isNested && isRunning();
  */
 function pathOf(file) {
   if (file instanceof URL) return fileURLToPath(file);
-  return typeof file === "string" || file instanceof Uint8Array ? Buffer.from(file).toString() : "";
+  if (file instanceof Uint8Array) return Buffer.from(file).toString();
+  return typeof file === "string" ? file : "";
 }
 
 /**

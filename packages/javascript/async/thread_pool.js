@@ -40,12 +40,12 @@ function attempt(work) {
  * @param {(error: any, result?: any) => void} callback
  */
 function submit(name, args, callback) {
-  const complete = AsyncResource.bind(callback);
+  const resource = new AsyncResource("FileOperation");
   const parts = runFileFunction(name, args);
   const proceed = (resume = () => parts.next()) => {
     let [error, part] = attempt(() => [resume()]);
     while (!error && !part.done && !part.value && !current().directory.interleavesParts) [error, part] = attempt(() => [parts.next()]);
-    if (error || part.done) return complete(error, part?.value);
+    if (error || part.done) return resource.runInAsyncScope(callback, undefined, error, part?.value);
     if (!part.value) return afterLatency("disk", proceed);
     part.value.then(
       (/** @type {unknown} */ value) => proceed(() => parts.next(value)),
