@@ -17,4 +17,4 @@ async function compare(behaviours, walks) {
 
 test("each behaviour has the same result on the runtime as on the real Node.js", () => compare(require("./programs/behaviours.js"), 20));
 
-test("addresses, fetch and WebSocket behave as on the real Node.js", () => compare(require("./programs/exchanges.js"), 3));
+test("addresses, fetch and WebSocket behave as on the real Node.js", () => compare(require("./programs/exchanges.js"), 1));

@@ -4,11 +4,12 @@
 
 const assert = require("node:assert/strict");
 const { test } = require("node:test");
-const { call, converse, replyOf, start, step } = require("./drivers.js");
+const { call, replyOf, start, step } = require("./drivers.js");
+const { ask } = require("./shared_probe.js");
 
 const connected = step({ type: "connected", connection: 0 });
 
-test("an open connection times out only by silence, after a write or with keepalive", () => {
+test("an open connection times out only by silence, after a write or with keepalive", async () => {
   const cases = [
     { use: 'write("a")', timed_out: true, code: "ETIMEDOUT" },
     { use: "setKeepAlive(true)", timed_out: true, code: "ETIMEDOUT" },
@@ -21,12 +22,12 @@ test("an open connection times out only by silence, after a write or with keepal
     connected,
     step({ type: "reset", connection: 0, timed_out }),
   ]);
-  const answers = converse("probe.js", requests);
+  const answers = await ask(requests);
   for (const [index, { code }] of cases.entries()) assert.equal(replyOf(answers[4 * index + 3]), code);
 });
 
-test("the wildcard :: takes IPv4 unless it is ipv6Only, and localhost reaches ::1", () => {
-  const answers = converse("probe.js", [
+test("the wildcard :: takes IPv4 unless it is ipv6Only, and localhost reaches ::1", async () => {
+  const answers = await ask([
     start(),
     call(`
       const net = require("net");
@@ -41,9 +42,9 @@ test("the wildcard :: takes IPv4 unless it is ipv6Only, and localhost reaches ::
   assert.deepEqual(answers.at(-1).view, ["::ffff:127.0.0.1", "::1"]);
 });
 
-test("an HTTP server closes its connections in the order of their age", () => {
+test("an HTTP server closes its connections in the order of their age", async () => {
   const ends = Array.from({ length: 16 }, (_, index) => 2 * index + 1);
-  const answers = converse("probe.js", [
+  const answers = await ask([
     start(),
     call('this.server = require("http").createServer((_, response) => response.end()).listen(80)'),
     ...ends.map((connection) => step({ type: "accept", connection, from: 1, port: 80 })),
@@ -54,14 +55,14 @@ test("an HTTP server closes its connections in the order of their age", () => {
   assert.deepEqual(closed, ends);
 });
 
-test("fetch is loaded at its first use, and no start sees the connections or classes of another", () => {
+test("fetch is loaded at its first use, and no start sees the connections or classes of another", async () => {
   const isLoaded = call('require("http"); typeof WebSocket; typeof Headers; return Symbol.for("undici.globalDispatcher.1") in globalThis');
   const request = call(`
     Response.uses = (Response.uses ?? 0) + 1;
     return [(await fetch("http://127.1.0.2")).status, Response.uses, performance.getEntries().length];`);
   const response = step({ type: "data", connection: 0, body: "HTTP/1.1 204 No Content\r\n\r\n" });
   const walk = [start(), isLoaded, request, connected, response, request, response, isLoaded];
-  const answers = converse("probe.js", [...walk, ...walk]);
+  const answers = await ask([...walk, ...walk]);
   const first = answers.slice(0, walk.length);
   assert.deepEqual(answers.slice(walk.length), first);
   assert.deepEqual(first.filter(({ replies }) => replies?.length !== 0).map(replyOf), [false, [204, 1, 0], [204, 2, 0], true]);

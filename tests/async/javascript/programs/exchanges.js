@@ -22,7 +22,7 @@ async function listen(server, port = 0, address = ADDRESSES[0]) {
 /** @type {Record<string, () => Promise<unknown>>} */
 module.exports = {
   async tcpPortOnTwoAddresses() {
-    const servers = ADDRESSES.map((name) => net.createServer((socket) => socket.end(`${name} ${socket.localAddress} ${socket.remoteAddress}`)));
+    const servers = ADDRESSES.map((name) => net.createServer((peer) => peer.end(`${name} ${peer.localAddress} ${peer.remoteAddress}`)));
     const port = await listen(servers[0]);
     const [refused] = await once(net.connect(port, ADDRESSES[1]), "error");
     await listen(servers[1], port, ADDRESSES[1]);
@@ -67,7 +67,8 @@ module.exports = {
   },
 
   async webSocketExchange() {
-    if (typeof WebSocket === "undefined") return null;
+    const { WebSocket } = /** @type {any} */ (globalThis);
+    if (!WebSocket) return null;
     const server = http.createServer().on("upgrade", ({ headers }, socket) => {
       const key = crypto.createHash("sha1").update(`${headers["sec-websocket-key"]}258EAFA5-E914-47DA-95CA-C5AB0DC85B11`).digest("base64");
       socket.write(`HTTP/1.1 101 OK\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Accept: ${key}\r\n\r\n`);
