@@ -98,6 +98,11 @@ impl ForeignNode {
             table, scenario, ..
         } = self;
         let features = Features::of(table, scenario)?;
+        if !features.has_machine && !features.has_failed {
+            scenario
+                .validate_without_machine()
+                .map_err(Error::Invalid)?;
+        }
         let mut models = Vec::new();
         if scenario.has_cluster() {
             let real = check(table, scenario, &features).diagnostics(self.diagnostics.clone());

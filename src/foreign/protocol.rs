@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
+use std::num::NonZeroU32;
+use std::time::Duration;
 
 use concord_checker::readable::visible_lines;
 use concord_node::ConnectionEvent;
 use concord_node::internal::{
-    Answer, Command, Evaluation, Event, Failure, Input, Json, MAX_OPTIONS, MAX_OUTPUTS, Moment,
-    NEEDS_TIME, Ordered, Status, Timer, Wanted, duration_from_millis, excerpt,
+    Answer, Command, Evaluation, Event, Failure, Input, Json, MAX_OPTIONS, MAX_OUTPUTS, Machine,
+    Moment, NEEDS_TIME, Ordered, Status, Timer, Wanted, duration_from_millis, excerpt,
 };
 use foldhash::HashMap;
 use serde::Serialize;
@@ -22,9 +24,16 @@ const VERSION: u64 = 1;
 pub(crate) struct StepRequest<'a> {
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     choices: &'a [u8],
+    #[serde(skip_serializing_if = "Option::is_none")]
+    crash: Option<NonZeroU32>,
+    /// In milliseconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    date: Option<f64>,
     inputs: Vec<InputFields<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     instance: Option<u8>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    machine: Option<Machine>,
     node: u8,
     nodes: u8,
     protocol: u64,
@@ -61,6 +70,11 @@ struct InputFields<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     connection: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    crash: Option<NonZeroU32>,
+    /// In milliseconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    date: Option<f64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     durable: Option<&'a Json>,
     #[serde(skip_serializing_if = "Option::is_none")]
     from: Option<u8>,
@@ -71,12 +85,16 @@ struct InputFields<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     port: Option<u16>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
+    power_loss: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
     refused: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     seed: Option<u32>,
     /// In milliseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     time: Option<f64>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    timed_out: bool,
     r#type: &'static str,
 }
 
@@ -85,7 +103,11 @@ impl<'a> InputFields<'a> {
         let mut fields = InputFields {
             choices: &input.choices,
             seed: moment.map(|moment| moment.seed),
-            time: moment.map(millis),
+            time: moment.map(|moment| millis(moment.time)),
+            date: moment.and_then(date),
+            crash: moment.and_then(|moment| moment.crash_point),
+            power_loss: moment.is_some_and(|moment| moment.has_lost_power),
+            timed_out: moment.is_some_and(|moment| moment.has_timed_out),
             ..InputFields::default()
         };
         fields.r#type = match &input.event {
@@ -143,6 +165,9 @@ impl<'a> StepRequest<'a> {
         inputs: impl Iterator<Item = (&'a Input, Option<Moment>)>,
     ) -> Self {
         let mut inputs = inputs.peekable();
+        let machine = inputs
+            .peek()
+            .and_then(|(_, moment)| moment.as_ref()?.machine);
         let start = inputs.next_if(|(input, _)| input.event == Event::Start);
         StepRequest {
             choices: start.map_or(&[], |(start, _)| &start.choices),
@@ -150,6 +175,9 @@ impl<'a> StepRequest<'a> {
                 .map(|(input, moment)| InputFields::new(input, moment))
                 .collect(),
             instance: None,
+            machine,
+            crash: start.and_then(|(_, moment)| moment?.crash_point),
+            date: start.and_then(|(_, moment)| date(moment?)),
             node,
             nodes,
             protocol: VERSION,
@@ -171,7 +199,11 @@ impl<'a> StepRequest<'a> {
             .collect();
         self.instance = Some(live.instance);
         self.resume = live.resume;
-        self.time = live.moment.map(millis);
+        self.machine = self.machine.filter(|_| !live.resume);
+        if let Some(moment) = live.moment {
+            self.time = Some(millis(moment.time));
+            self.date = date(moment);
+        }
         self
     }
 
@@ -180,8 +212,12 @@ impl<'a> StepRequest<'a> {
     }
 }
 
-fn millis(moment: Moment) -> f64 {
-    moment.time.as_nanos() as f64 / 1e6
+fn date(moment: Moment) -> Option<f64> {
+    moment.date.map(millis)
+}
+
+fn millis(time: Duration) -> f64 {
+    time.as_nanos() as f64 / 1e6
 }
 
 pub(crate) fn invariant_request(evaluation: &Evaluation) -> String {
@@ -284,7 +320,9 @@ pub(crate) fn parse_live_answer(
     };
     let instance = fields.take("instance", "the request's `instance`")?;
     let choices = fields.take("choices", "a list of numbers below 100")?;
+    let crashed: Option<String> = fields.take("crashed", "a string")?;
     let mut answer = parse_fields(fields, line, nodes, false)?;
+    answer.crashed = crashed.as_deref().map(excerpt);
     answer.choices = choices.unwrap_or_default();
     if let Some(ops) = ops {
         answer.status.ops = sorted_set(ops);
@@ -334,6 +372,7 @@ fn parse_fields(
     let mut answer = Answer {
         view_reads_clock: fields.take("view_reads_clock", "true or false")? == Some(true),
         has_ops: ops.is_some(),
+        has_machine: fields.take("machine", "true or false")? == Some(true),
         has_connections: commands.is_some(),
         commands: commands.unwrap_or_default(),
         describes: fields.take("describes", "true or false")? == Some(true),

@@ -110,7 +110,7 @@ pub mod internal {
     pub use crate::properties::table::with_facts;
     pub use crate::properties::{Features, Predicate, check};
     pub use crate::scenario::{CrdtOptions, Delivery, SPECIFICATIONS};
-    pub use crate::simulation::{Instance, LiveRuntime, Moment, NodeSimulator, Wanted};
+    pub use crate::simulation::{Instance, LiveRuntime, Machine, Moment, NodeSimulator, Wanted};
     pub use crate::snapshots::Snapshots;
     pub use crate::step::{
         Answer, Event, Failure, Input, MAX_CHOICES, MAX_OPTIONS, MAX_OUTPUTS, NEEDS_TIME, Status,

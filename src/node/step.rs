@@ -147,6 +147,10 @@ pub struct Answer {
     pub view_reads_clock: bool,
     pub has_ops: bool,
     pub has_connections: bool,
+    /// Whether a program simulates a machine, with a date and with crashes within steps.
+    pub has_machine: bool,
+    /// The place at which the node has crashed within this step, as a phrase.
+    pub crashed: Option<String>,
     /// Whether a program answers requests to describe a message.
     pub describes: bool,
     /// The ways in which the node's own environment is gentler than reality.

@@ -149,6 +149,14 @@ impl MoveKind {
 pub(crate) type Describe<'a> = &'a dyn Fn(&Json) -> String;
 
 impl Move {
+    /// Returns whether the end learns of a break, but neither from a segment nor from a refusal.
+    pub(crate) fn is_unanswered_reset(&self) -> bool {
+        matches!(
+            self.kind,
+            MoveKind::Break | MoveKind::Reset | MoveKind::FairReset
+        ) && !self.is_refusal
+    }
+
     /// Returns the event that the node `to` handles, if there is one.
     pub(crate) fn input(&self) -> Option<crate::step::Event> {
         (!self.kind.drops()).then(|| crate::step::Event::Connection {

@@ -48,7 +48,7 @@ enum Phase {
     Open(Connection),
     /// Released by `close`.
     Closed,
-    /// Released by a reset.
+    /// Released by a reset or a power loss.
     Aborted,
     /// Released by a crash, or closed before one.
     Crashed,
@@ -252,15 +252,34 @@ impl<T> Streams<T> {
 
     /// Breaks the connections that a node has opened or accepted.
     pub(crate) fn crash(&mut self, node: u8) {
+        self.release_all(node, Phase::Crashed);
+    }
+
+    /// Breaks the connections of a node such that no other end sees a hang-up.
+    pub(crate) fn lose_power(&mut self, node: u8) {
+        self.release_all(node, Phase::Aborted);
+    }
+
+    /// Returns whether a fault has made a queue of a move's connection drop its segments, and both ends still exist.
+    pub(crate) fn is_severed(&self, enabled: &Move) -> bool {
+        // Every other cause of a break releases an end.
+        self.0.iter().any(|stream| {
+            stream.name == enabled.name
+                && stream.is_broken
+                && !stream.ends.iter().any(End::is_released)
+        })
+    }
+
+    fn release_all(&mut self, node: u8, phase: Phase) {
         for stream in &mut self.0 {
             for side in [OPENER, ACCEPTOR] {
                 let end = &stream.ends[side];
                 // The data of an end that was closed may still have been in the node's buffers.
                 if end.node == node && end.phase == Phase::Closed {
                     stream.is_broken = true;
-                    stream.ends[side].phase = Phase::Crashed;
+                    stream.ends[side].phase = phase;
                 } else if end.node == node && end.connection().is_some() {
-                    stream.abandon(side, Phase::Crashed);
+                    stream.abandon(side, phase);
                 }
             }
         }

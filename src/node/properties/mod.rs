@@ -56,6 +56,7 @@ pub struct Features {
     /// Whether a start has failed, so that the nodes may have further features.
     pub has_failed: bool,
     pub(crate) has_connections: bool,
+    pub has_machine: bool,
     /// The ways in which the nodes' own environment is gentler than reality.
     pub(crate) restrictions: Vec<String>,
     pub predicates: Vec<Predicate>,
@@ -82,6 +83,7 @@ impl Features {
             features.has_offers |= !start.status.ops.is_empty();
             features.has_view |= start.status.view.is_some();
             features.has_connections |= start.has_connections;
+            features.has_machine |= start.has_machine;
             restrictions.extend(start.restrictions.iter().map(|text| excerpt(text)));
             invariants.extend(start.invariants.iter().cloned());
         }

@@ -79,7 +79,7 @@ fn of_key(place: Place, key: &str, value: &Value) -> Option<String> {
         ("faulty_nodes", _) => "a list of indices of nodes, such as [0, 1]",
         ("linearizable" | "causal" | "eventual", _) => r#"a data type, such as "register""#,
         ("timeout", _) => "a number of seconds",
-        ("max_delay", _) => "a number of milliseconds",
+        ("max_delay" | "clock_skew", _) => "a number of milliseconds",
         (_, "u8") => "a whole number from 0 to 255",
         (_, "usize") => "a whole number that is not negative",
         (_, "f64") => "a number",

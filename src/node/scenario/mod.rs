@@ -83,6 +83,7 @@ pub struct Scenario {
     duplicates: u8,
     partitions: u8,
     data_losses: u8,
+    pub(crate) power_loss: bool,
     faulty_nodes: Option<Vec<usize>>,
     order: Order,
     pub(crate) slow_timers: bool,
@@ -92,6 +93,8 @@ pub struct Scenario {
     pub(crate) clock_drift: Option<f64>,
     /// In milliseconds.
     max_delay: Option<f64>,
+    /// In milliseconds.
+    clock_skew: Option<f64>,
     #[serde(deserialize_with = "crate::json::present")]
     pub(crate) expect: Option<Json>,
     #[doc(hidden)]
@@ -168,6 +171,7 @@ impl Default for Scenario {
             duplicates: 0,
             partitions: 0,
             data_losses: 0,
+            power_loss: false,
             faulty_nodes: None,
             order: Order::Any,
             slow_timers: false,
@@ -176,6 +180,7 @@ impl Default for Scenario {
             timer_firings: Firings::default(),
             clock_drift: None,
             max_delay: None,
+            clock_skew: None,
             expect: None,
             converges: true,
             quiesces: false,
@@ -264,7 +269,27 @@ impl Scenario {
                     .to_owned(),
             );
         }
+        self.validate_without_machine()?;
         self.validate()
+    }
+
+    /// Checks the scenario of nodes that simulate no machine.
+    ///
+    /// # Errors
+    ///
+    /// If it has a key that would have no effect on them.
+    #[doc(hidden)]
+    pub fn validate_without_machine(&self) -> Result<(), String> {
+        let key = if self.power_loss {
+            "power_loss"
+        } else if self.clock_skew.is_some() {
+            "clock_skew"
+        } else {
+            return Ok(());
+        };
+        Err(format!(
+            "`{key}` needs a simulated machine, which the runtimes for asyncio and Node.js have, but this node does not; remove the key"
+        ))
     }
 
     fn validate(&self) -> Result<(), String> {
@@ -295,6 +320,8 @@ impl Scenario {
         )?;
         self.validate_levels()?;
         self.validate_timers()?;
+        let why = "`power_loss` turns some crashes into power losses, so it needs `crashes`";
+        ensure(!self.power_loss || self.crashes > 0, why.to_owned())?;
         let mut faulty = self.faulty_nodes.iter().flatten();
         let why = format!(
             "`faulty_nodes` must list indices of nodes, from 0 to {}",
@@ -318,6 +345,7 @@ impl Scenario {
             ("faulty_nodes", self.faulty_nodes.is_some()),
             ("clock_drift", self.clock_drift.is_some()),
             ("max_delay", self.max_delay.is_some()),
+            ("clock_skew", self.clock_skew.is_some()),
             ("timer_firings", !self.timer_firings.is_empty()),
         ];
         let other = others.iter().find(|(_, is_set)| *is_set);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
+use std::time::Duration;
 
 use serde::Deserialize;
 use serde_json::Value;
@@ -13,6 +14,8 @@ use crate::step::duration_from_millis;
 
 /// The name in `timer_firings` that stands for all other timers.
 pub(super) const OTHERS: &str = "*";
+/// The default of `clock_skew`, which NTP usually achieves even over the internet.
+const DEFAULT_SKEW: Duration = Duration::from_millis(100);
 
 /// The maximum number of firings by the stem of a timer's name, and by node. The last number applies to all further nodes.
 #[derive(Clone, Default, Deserialize)]
@@ -98,6 +101,10 @@ impl Scenario {
                 "`max_delay` must be a number of milliseconds, from 0 to ten years",
             ),
             (
+                duration_from_millis(self.clock_skew.unwrap_or_default()).is_none(),
+                "`clock_skew` must be a number of milliseconds, from 0 to ten years",
+            ),
+            (
                 max_delay.is_some() && self.fast_timers,
                 "`max_delay` excludes `fast_timers`",
             ),
@@ -126,6 +133,13 @@ impl Scenario {
             drift_ppm: (self.clock_drift.unwrap_or_default() * MILLION as f64).round() as u64,
             max_delay: self.max_delay.and_then(duration_from_millis),
         }
+    }
+
+    /// Returns the maximum difference between the dates of two machines.
+    pub(crate) fn max_skew(&self) -> Duration {
+        self.clock_skew
+            .and_then(duration_from_millis)
+            .unwrap_or(DEFAULT_SKEW)
     }
 
     /// Returns the number of times that a timer, together with those of the same [`stem`], may fire after a node's start.

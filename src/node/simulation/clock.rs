@@ -13,10 +13,23 @@ pub(super) struct Clock {
     drift: i32,
     /// The virtual time at which the clock showed zero.
     origin: i64,
+    /// The date at which the clock showed zero.
+    first_date: Duration,
     is_set: bool,
 }
 
 impl Clock {
+    /// Creates the clock of a machine that starts at the virtual time `now`.
+    pub(super) fn starting(now: u64, drift: i32, first_date: Duration) -> Self {
+        Clock {
+            deadlines: Vec::new(),
+            drift,
+            origin: now.try_into().unwrap_or(i64::MAX),
+            first_date,
+            is_set: true,
+        }
+    }
+
     /// Returns the length of a million nanoseconds of this clock.
     fn scale(&self) -> u128 {
         MILLION
@@ -36,12 +49,18 @@ impl Clock {
         Duration::from_nanos(nanos.try_into().unwrap_or(u64::MAX))
     }
 
-    /// Makes the clock show zero at the virtual time `now`.
+    /// Returns the date that follows from this clock alone at the virtual time `now`.
+    pub(super) fn free_date(&self, now: u64) -> Duration {
+        self.first_date + self.read(now)
+    }
+
+    /// Makes the clock show zero at the virtual time `now`, and keeps its date.
     pub(super) fn reset(&mut self, now: u64) {
+        self.first_date = self.free_date(now);
         self.origin = now.try_into().unwrap_or(i64::MAX);
     }
 
-    /// Returns whether [`Clock::set`] was called.
+    /// Returns whether the drift is chosen.
     pub(super) fn is_set(&self) -> bool {
         self.is_set
     }

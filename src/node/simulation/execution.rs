@@ -4,6 +4,7 @@
 //! That includes a timer that has used up its `timer_firings`, which would otherwise seem to be late.
 
 use std::cell::RefCell;
+use std::num::NonZeroU32;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -50,7 +51,11 @@ pub(super) struct Cluster {
     pub(super) last_wait: u64,
     /// The unit of latencies while no timer has a duration.
     pub(super) default_period: Duration,
-    step: u32,
+    /// The value of [`Setup::seed`].
+    pub(super) seed: u32,
+    pub(super) step: u32,
+    /// Whether the current event is a reset that is due to silence.
+    pub(super) has_timed_out: bool,
     /// Whether no event has happened, other than the setting of clocks.
     pub(super) is_new: bool,
     pub(super) operations: Operations,
@@ -103,6 +108,8 @@ pub(super) struct Host {
     /// The virtual time that the node has last been told.
     known_time: u64,
     pub(super) is_running: bool,
+    /// Whether the node is down after a power loss.
+    pub(super) has_lost_power: bool,
     /// Whether the next start is that of a new node.
     is_blank: bool,
     pub(super) starts: usize,
@@ -161,6 +168,7 @@ impl Cluster {
             first_view: None,
             known_time: 0,
             is_running: false,
+            has_lost_power: false,
             is_blank: true,
             starts: 0,
             firings: HashMap::default(),
@@ -177,7 +185,9 @@ impl Cluster {
             last_wait: 0,
             // The lower bits of the seed select the length of the watch.
             default_period: DEFAULT_PERIODS[(setup.seed >> 8) as usize % DEFAULT_PERIODS.len()],
+            seed: setup.seed,
             step: 0,
+            has_timed_out: false,
             is_new: true,
             operations: Operations::default(),
             used_fresh: HashSet::default(),
@@ -198,17 +208,33 @@ impl Cluster {
             purpose: setup.purpose,
             plan,
         };
-        for node in 0..setup.nodes {
-            let event = Event {
-                seed: setup.seed.wrapping_add(node.into()),
-                ..Event::new(EventKind::Start, node)
-            };
-            if !cluster.log.has_ended {
-                cluster.restart(&event);
+        if !cluster.is_booting() {
+            cluster.start_remaining();
+        }
+        cluster
+    }
+
+    /// Starts the nodes that have never run.
+    fn start_remaining(&mut self) {
+        for node in 0..self.count() {
+            if self.host(node).starts == 0 && !self.log.has_ended {
+                self.start_first(Event::new(EventKind::Clock, node));
             }
         }
-        cluster.check_views();
-        cluster
+        self.check_views();
+    }
+
+    /// Starts a node for the first time. Its seed and the ids of its messages do not depend on whether the event is a
+    /// step, so that shrinking can remove that step.
+    fn start_first(&mut self, mut event: Event) {
+        if self.plan.machine.is_some() {
+            self.host_mut(event.node).clock =
+                Clock::starting(self.now, event.drift, self.first_date(&event));
+        }
+        event.seed = self.seed.wrapping_add(event.node.into());
+        let step = std::mem::take(&mut self.step);
+        self.restart(&event);
+        self.step = step;
     }
 
     pub(super) fn count(&self) -> u8 {
@@ -264,13 +290,20 @@ impl Cluster {
             ops: matches!(self.plan.workload, Workload::Free(Call::Offered, _)),
             state: self.purpose == Purpose::Recording,
         };
+        let date = self.plan.machine.map(|_| self.date(node));
         let host = &mut self.hosts[usize::from(node)];
         let mut moment = None;
         if input.is_some() || host.answer.view_reads_clock {
             host.known_time = self.now;
+            let time = host.clock.read(self.now);
             moment = Some(Moment {
-                time: host.clock.read(self.now),
+                time,
                 seed: event.seed,
+                machine: self.plan.machine,
+                date: date.filter(|date| *date != time),
+                crash_point: NonZeroU32::new(event.crash_point),
+                has_lost_power: std::mem::take(&mut host.has_lost_power),
+                has_timed_out: self.has_timed_out,
             });
         }
         let answer = host.instance.step(input.clone(), moment, wanted);
@@ -281,7 +314,11 @@ impl Cluster {
             self.fail(node, failure);
             return false;
         }
-        host.view = wanted.view.then(|| answer.status.view.clone());
+        let has_crashed = answer.crashed.is_some();
+        if has_crashed && event.crash_point == 0 {
+            abort_check("the node's answer has `crashed`, but its input has no `crash`");
+        }
+        host.view = (wanted.view && !has_crashed).then(|| answer.status.view.clone());
         if let Some(view) = &host.view {
             activity::record_view(
                 &mut self.log.activity,
@@ -310,10 +347,10 @@ impl Cluster {
         );
         self.log.outputs.push((self.step, stable_hash(&outputs)));
         host.answer = Rc::clone(&answer);
-        let Some(event) = &input else {
+        let Some(input) = &input else {
             return false;
         };
-        activity::record_step(&mut self.log.activity, event, &answer);
+        activity::record_step(&mut self.log.activity, input, &answer);
         if self.plan.scenario.bounded_timers().next().is_some() {
             activity::record_timers(&mut self.log.activity, timers);
         }
@@ -322,14 +359,18 @@ impl Cluster {
         self.send(
             node,
             &Outputs {
-                event,
+                event: input,
                 sends: &sends,
                 commands,
             },
         );
-        match (&answer.replies, event) {
-            (None, step::Event::Call { id, .. }) => self.reply(*id, &Json::new(())),
+        match (&answer.replies, input) {
+            (None, step::Event::Call { id, .. }) if !has_crashed => self.reply(*id, &Json::new(())),
             _ => replies.iter().for_each(|(id, body)| self.reply(*id, body)),
+        }
+        if has_crashed {
+            self.budgets.spend(EventKind::Crash);
+            self.crash(event);
         }
         !(sends.is_empty() && commands.is_empty())
     }
@@ -386,10 +427,16 @@ impl Cluster {
         self.handle(event, Some(input));
     }
 
-    fn crash(&mut self, node: u8, loses_data: bool) {
-        self.network.streams.crash(node);
+    fn crash(&mut self, event: &Event) {
+        let node = event.node;
+        if event.is_power_loss {
+            self.network.streams.lose_power(node);
+        } else {
+            self.network.streams.crash(node);
+        }
         let host = &mut self.hosts[usize::from(node)];
         host.is_running = false;
+        host.has_lost_power = event.is_power_loss;
         host.clock.stop_timers();
         host.firings.clear();
         for client in &mut host.clients {
@@ -398,7 +445,7 @@ impl Cluster {
                 self.operations.abandon(&[id]);
             }
         }
-        if loses_data {
+        if event.kind == EventKind::LoseData {
             host.is_blank = true;
             host.answer = Rc::default();
             self.operations.end_session(node);
@@ -521,6 +568,7 @@ impl Cluster {
     fn try_take(&mut self, event: &mut Event, matching: Matching) -> Option<Subject> {
         if let Some(taken) = self.find_move(event, matching) {
             self.advance(event);
+            self.has_timed_out = self.times_out(event, &taken);
             self.network.streams.take(&taken);
             if let Some(input) = taken.input() {
                 self.handle(event, Some(input));
@@ -570,7 +618,7 @@ impl Cluster {
                 if host.is_running || kind == EventKind::LoseData && !host.is_blank =>
             {
                 self.advance(event);
-                self.crash(node, kind == EventKind::LoseData);
+                self.crash(event);
             }
             EventKind::Start if !host.is_running => {
                 self.advance(event);
@@ -593,6 +641,10 @@ impl Cluster {
                 self.advance(event);
                 self.network.heal();
             }
+            EventKind::Clock if host.starts == 0 => {
+                self.advance(event);
+                self.start_first(event.clone());
+            }
             EventKind::Clock if self.is_new && !host.clock.is_set() => {
                 self.step += 1;
                 let messages = self.network.deadlines_mut(node);
@@ -606,6 +658,12 @@ impl Cluster {
 }
 
 impl Execution for Cluster {
+    fn boot(&mut self) {
+        if self.is_booting() {
+            self.start_remaining();
+        }
+    }
+
     fn candidates(&self, candidates: &mut Vec<Candidate>) {
         self.add_candidates(candidates);
     }
@@ -625,6 +683,13 @@ impl Execution for Cluster {
 
     fn take(&mut self, event: &mut Event, matching: Matching) -> Effect {
         event.is_unread &= !self.reads_every_view();
+        if !self.may_crash_during(event) {
+            event.crash_point = 0;
+        }
+        event.is_power_loss &= self.plan.scenario.power_loss
+            && (event.crash_point > 0 || event.kind == EventKind::Crash);
+        self.has_timed_out = false;
+        let was_booting = self.is_booting();
         let before = self.now;
         let old_view = self.host(event.node).view.clone();
         let was_running = self.host(event.node).is_running;
@@ -634,7 +699,12 @@ impl Execution for Cluster {
         };
         self.budgets.spend(event.kind);
         let host = self.host(event.node);
-        let has_changed = host.view != old_view || host.is_running != was_running;
+        // The step may have had too few crash points.
+        if host.is_running {
+            event.crash_point = 0;
+            event.is_power_loss = false;
+        }
+        let has_changed = host.view != old_view || host.is_running != was_running || was_booting;
         let has_sent = matches!(subject, Subject::Call { has_sent: true, .. });
         let is_visible = has_changed || has_sent || host.view.is_none();
         let has_progressed = match (&old_view, &host.view) {
@@ -650,7 +720,8 @@ impl Execution for Cluster {
                 has_waited,
             });
         }
-        if self.refresh_views() || has_changed {
+        let has_new_views = self.refresh_views() || has_changed;
+        if has_new_views && !self.is_booting() {
             self.check_views();
         }
         if has_progressed && was_running && self.host(event.node).is_running {
@@ -707,7 +778,9 @@ impl Execution for Cluster {
     }
 
     fn check(&mut self, is_final: bool) {
-        self.check_calls(is_final);
+        if !self.is_booting() {
+            self.check_calls(is_final);
+        }
     }
 
     fn check_liveness(&mut self, limit: Option<usize>) {

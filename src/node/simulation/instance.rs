@@ -1,5 +1,6 @@
 //! A live node of a simulation, which is never copied or rebuilt.
 
+use std::num::NonZeroU32;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,6 +8,7 @@ use std::time::Duration;
 use concord_checker::checker::{DropGuard, abort_check, catch_panic};
 use concord_checker::simulator::Work;
 
+use super::Machine;
 use crate::context::TimerValues;
 use crate::executor::{Evaluation, Runtime, conclude, handle, observe};
 use crate::json::round_trip::SavedValues;
@@ -21,6 +23,16 @@ pub struct Moment {
     pub time: Duration,
     /// The seed of the step's random choices.
     pub seed: u32,
+    /// The parameters of the node's machine. Without one, the further fields are empty.
+    pub machine: Option<Machine>,
+    /// The node's date, unless it equals `time`.
+    pub date: Option<Duration>,
+    /// The number of the point at which the step crashes, if it has that many.
+    pub crash_point: Option<NonZeroU32>,
+    /// Whether a restart follows a power loss.
+    pub has_lost_power: bool,
+    /// Whether a reset is due to silence.
+    pub has_timed_out: bool,
 }
 
 impl Moment {

@@ -7,6 +7,7 @@ mod clock;
 mod connections;
 mod execution;
 mod instance;
+mod machine;
 mod network;
 mod pending;
 mod report;
@@ -24,6 +25,7 @@ use concord_checker::simulator::{
 
 pub(crate) use instance::Local;
 pub use instance::{Instance, LiveRuntime, Moment, Wanted};
+pub use machine::Machine;
 
 use self::execution::{Cluster, MAX_CALM_TIMEOUTS};
 use crate::Scenario;
@@ -64,6 +66,7 @@ struct Plan {
     scenario: Scenario,
     has_view: bool,
     has_connections: bool,
+    machine: Option<Machine>,
     properties: Vec<Property>,
     premises: Vec<Required>,
     workload: Workload,
@@ -241,6 +244,8 @@ impl NodeSimulator {
             scenario: scenario.clone(),
             has_view: self.features.has_view,
             has_connections: self.features.has_connections,
+            machine: Machine::of(scenario, scope, is_default_drift)
+                .filter(|_| self.features.has_machine),
             properties: self.properties.clone(),
             workload,
             faults: Budgets::new(model.bounds.faults, lifts),
@@ -304,11 +309,12 @@ impl Simulator for NodeSimulator {
             count => format!("{count} open calls per node"),
         });
         restrictions.extend_from_slice(&self.features.restrictions);
-        restrictions.extend(
-            kinds
-                .contains(&EventKind::Crash)
-                .then(|| ATOMIC_WRITES.to_owned()),
-        );
+        let has_crashes = kinds.contains(&EventKind::Crash);
+        if let Some(machine) = plan.machine {
+            restrictions.extend(machine.restrictions(scenario, has_crashes));
+        } else if has_crashes {
+            restrictions.push(ATOMIC_WRITES.to_owned());
+        }
         restrictions.extend(scenario.walk_restrictions(plan.drift_ppm, self.table.has_durations()));
         restrictions.push(format!(
             "a walk ends once its liveness properties have held for up to {MAX_CALM_TIMEOUTS} timeouts, or after an idle year"
@@ -329,6 +335,7 @@ impl Simulator for NodeSimulator {
             kinds,
             settle_steps,
             lifted,
+            recorded_bound: plan.machine.map(Machine::recorded_bound),
             premises: premises.map(|it| it.warning).collect(),
             is_audited: scenario.audit,
             restrictions,

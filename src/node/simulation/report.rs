@@ -40,7 +40,7 @@ impl Cluster {
         ];
         let nodes = hosts
             .clone()
-            .map(|(node, host)| (name(node), describe_host(host)));
+            .map(|(node, host)| (name(node), describe_host(host, self.plan.machine.is_some())));
         let others = others.map(|(name, part)| (name.to_owned(), part));
         let running = hosts.filter(|(_, host)| host.is_running);
         let views =
@@ -63,6 +63,7 @@ impl Cluster {
         let event = &last.event;
         let node = letter(event.node);
         let time = Duration::from_nanos(event.time);
+        let percent = f64::from(event.drift) / 1e4;
         let mut text = match (event.kind, &last.subject) {
             (_, Subject::Move(taken)) => taken.text(describe),
             (kind, Subject::Message(body)) => format!(
@@ -84,8 +85,20 @@ impl Cluster {
                 format!("partition {inside} {arrow} {outside}")
             }
             (EventKind::Heal, ..) => event.kind.name(),
+            (EventKind::Crash, ..) if event.is_power_loss => {
+                format!("crash {node} by a power loss")
+            }
+            (EventKind::Clock, ..) if self.plan.machine.is_some() => {
+                let mut text = format!("start {node}");
+                if event.skew > 0 {
+                    text += &format!(", its date {:?} ahead", Duration::from_nanos(event.skew));
+                }
+                if event.drift != 0 {
+                    text += &format!(", its timers off by {percent:+}%");
+                }
+                text
+            }
             (EventKind::Clock, ..) => {
-                let percent = f64::from(event.drift) / 1e4;
                 return format!(
                     "{node} has started {time:?} ago, and its timers are off by {percent:+}%"
                 );
@@ -105,7 +118,19 @@ impl Cluster {
         if has_handler && !choices.is_empty() && !self.log.has_ended {
             text += &format!(", choosing {choices:?}");
         }
-        if event.is_unread {
+        if self.has_timed_out {
+            text += ", by a timeout";
+        }
+        if let Some(place) = &self.host(event.node).answer.crashed
+            && event.crash_point > 0
+        {
+            let verb = if event.is_power_loss {
+                "loses power"
+            } else {
+                "crashes"
+            };
+            text += &format!(", and {node} {verb} {place}");
+        } else if event.is_unread {
             text += ", without a read";
         }
         if last.has_waited {
@@ -115,10 +140,12 @@ impl Cluster {
     }
 }
 
-fn describe_host(host: &Host) -> Value {
+fn describe_host(host: &Host, is_machine: bool) -> Value {
     let status = &host.answer.status;
     let (runs, memory) = if host.is_running {
         (format!("life {}", host.starts), displayed_status(status))
+    } else if host.starts == 0 && is_machine {
+        ("not yet".to_owned(), Value::Null)
     } else {
         ("no".to_owned(), "(lost)".into())
     };

@@ -20,7 +20,7 @@ pub(super) const DEFAULT_PERIODS: [Duration; 4] = [
     Duration::from_secs(30),
     Duration::from_hours(1),
 ];
-const SHORT_PERIOD: Duration = Duration::from_millis(100);
+pub(super) const SHORT_PERIOD: Duration = Duration::from_millis(100);
 /// The number of fair deliveries, beyond the backlog, after which a timer or a call gets its turn in an exchange that
 /// does not end.
 const MAX_TURN: usize = 64;
@@ -29,6 +29,21 @@ const IDLE_WAIT: u64 = 365 * 24 * 3_600 * 1_000_000_000;
 /// The number of fair steps between two pauses of a system whose time no timer advances. The steps between them take
 /// no time, as a node with a deadline may need.
 const PAUSE_INTERVAL: usize = 64;
+
+/// Returns whether an event of this kind gives an input to a running node.
+pub(super) fn is_input(kind: EventKind) -> bool {
+    matches!(
+        kind,
+        EventKind::Call
+            | EventKind::Deliver
+            | EventKind::Duplicate
+            | EventKind::Timer
+            | EventKind::Timeout
+            | EventKind::Break
+            | EventKind::Reset
+            | EventKind::Hangup
+    )
+}
 
 impl Cluster {
     /// Returns whether faults can affect any node of a bit mask.
@@ -65,6 +80,12 @@ impl Cluster {
     }
 
     pub(super) fn add_candidates(&self, candidates: &mut Vec<Candidate>) {
+        if self.is_booting() {
+            for node in (0..self.count()).filter(|node| self.host(*node).starts == 0) {
+                candidates.push(Candidate::new(EventKind::Clock, node));
+            }
+            return;
+        }
         self.add_local_candidates(candidates);
         self.add_move_candidates(candidates);
         let mut add = |kind, node, peer, count| {
@@ -178,21 +199,14 @@ impl Cluster {
             }
             _ => {}
         }
-        let is_input = matches!(
-            kind,
-            EventKind::Call
-                | EventKind::Deliver
-                | EventKind::Duplicate
-                | EventKind::Timer
-                | EventKind::Timeout
-                | EventKind::Break
-                | EventKind::Reset
-                | EventKind::Hangup
-        );
+        let is_input = is_input(kind);
         if is_input || kind == EventKind::Start {
             event.seed = scheduler.random().random();
         }
         event.is_unread = is_input && scheduler.skips_read(&[0.0, 0.5, 0.9, 1.0]);
+        if self.plan.machine.is_some() {
+            self.draw_machine_fields(&mut event, scheduler.random());
+        }
         event
     }
 

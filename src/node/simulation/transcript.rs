@@ -35,6 +35,9 @@ pub(super) fn append(transcript: &mut String, step: u32, node: u8, answer: &Answ
         let text = text.trim_end().replace(['\0', '\x01'], " ");
         transcript.extend(["\0", FAILURE, "\t", &text]);
     }
+    if let Some(place) = &answer.crashed {
+        transcript.extend(["\0the crash\t", place]);
+    }
     if let Some(view) = &answer.status.view {
         transcript.extend(["\0the view\t", view.text()]);
     }

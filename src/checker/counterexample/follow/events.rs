@@ -17,6 +17,8 @@ const MAX_STEPS: usize = 500_000;
 const GRACE_STEPS: usize = 256;
 /// The maximum number of deliveries between two timeouts, or before a message on an ordered link.
 const MAX_DELIVERIES: usize = 64;
+/// The maximum number of points by which an attempt postpones a crash within its step.
+const MAX_CRASH_SHIFT: u32 = 4;
 
 /// An execution that resembles a saved one.
 pub struct Followed {
@@ -44,6 +46,13 @@ pub fn follow(
             event.seed = (guesses.random)();
         }
     }
+    // A new effect in a step shifts its crash points.
+    for event in &mut script.events {
+        if event.crash_point > 0 && guesses.departs(2) {
+            event.crash_point =
+                1 + (guesses.random)() % event.crash_point.saturating_add(MAX_CRASH_SHIFT);
+        }
+    }
     let mut follower = Follower {
         run: system.start(&script, Purpose::Walk),
         timers: script
@@ -65,6 +74,13 @@ pub fn follow(
         has_all_inputs &= is_taken || !is_input(event);
         let number = follower.run.script.events.len() as u32;
         follower.numbers.push(is_taken.then_some(number));
+        // If the step no longer has that point, its node still runs, and crashes after it.
+        if event.crash_point > 0 && follower.continues() {
+            follower.take(Event {
+                is_power_loss: event.is_power_loss,
+                ..Event::new(EventKind::Crash, event.node)
+            });
+        }
         follower.run.execution.check(false);
     }
     // A substitute for the last timer may have expired earlier than the saved one.
@@ -131,13 +147,15 @@ impl Follower<'_, '_> {
 
     /// Takes a saved event or a substitute, and returns whether there was one.
     fn follow(&mut self, saved: &Event, text: &str) -> bool {
+        // That event sets a clock, and does not wait for its time.
+        if saved.kind == EventKind::Clock {
+            return self.take(saved.clone());
+        }
+        self.run.execution.boot();
         if is_timer(saved) {
             return self.fire(saved);
         }
-        // The time of that event is the lead of a clock.
-        if saved.kind != EventKind::Clock {
-            self.reach(saved.time);
-        }
+        self.reach(saved.time);
         for _ in 0..MAX_INSERTED {
             let is_taken = if saved.messages.is_empty() {
                 self.take(saved.clone())
@@ -369,5 +387,7 @@ fn is_fault(event: &Event) -> bool {
 }
 
 fn is_input(event: &Event) -> bool {
-    is_fault(event) || matches!(event.kind, EventKind::Call | EventKind::Apply)
+    is_fault(event)
+        || event.crash_point > 0
+        || matches!(event.kind, EventKind::Call | EventKind::Apply)
 }

@@ -198,6 +198,7 @@ impl Simulator for LiveSimulator {
             restrictions.push(format!("at most {ASCII_FRESH} fresh characters"));
         }
         Profile {
+            recorded_bound: None,
             nodes: replicas..=if is_open {
                 replicas.max(MAX_DRAWN_REPLICAS)
             } else {

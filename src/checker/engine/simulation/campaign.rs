@@ -455,6 +455,11 @@ impl Tally {
         covered.add(&walk.log.states, &kinds);
         let mut is_counted = [false; EventKind::COUNT];
         for event in events {
+            if event.crash_point > 0 {
+                let crashes = &mut covered.actions[EventKind::Crash as usize];
+                *crashes += 1;
+                actions.insert(EventKind::Crash.name(), *crashes);
+            }
             if !std::mem::replace(&mut is_counted[event.kind as usize], true) {
                 actions.insert(event.kind.name(), covered.actions[event.kind as usize]);
             }

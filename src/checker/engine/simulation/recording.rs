@@ -68,6 +68,9 @@ pub(super) fn save(
     bounds.retain(|name, _| !system.profile.lifted.contains(&name.as_str()));
     bounds.insert(REPLICAS.to_owned(), script.nodes.into());
     bounds.insert(SEED.to_owned(), script.seed.into());
+    if let Some((name, value)) = system.profile.recorded_bound {
+        bounds.insert(name.to_owned(), value.into());
+    }
     let recording = record(model, system, script, bounds, property);
     if recording.failure(property).is_none() {
         // Only a recording asks for the states, which a node may be unable to give.
@@ -255,10 +258,13 @@ fn record(
         };
         let mut events = script.events.iter();
         let rest = loop {
+            let next = events.next();
+            if next.is_none_or(|event| event.kind != EventKind::Clock) {
+                run.execution.boot();
+            }
             run.execution.check(true);
             recording.frames.push(run.execution.frame().into());
             recording.note(&run.execution.log().failures);
-            let next = events.next();
             let is_violated = run.execution.log().violates(property);
             match next {
                 Some(event)
@@ -444,7 +450,13 @@ impl Checkable for Recording {
     }
 
     fn marks(&self, _: &[Position], steps: &[Step]) -> Vec<Vec<Mark>> {
-        let marks = |step: &Step| self.marks_of(&step.event, &self.frames[step.index + 1]);
+        let marks = |step: &Step| {
+            let mut marks = self.marks_of(&step.event, &self.frames[step.index + 1]);
+            if step.event.crash_point > 0 {
+                marks.push(Mark::new(MarkKind::Crash, letter(step.event.node)));
+            }
+            marks
+        };
         steps.iter().map(marks).collect()
     }
 

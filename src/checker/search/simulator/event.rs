@@ -63,7 +63,7 @@ pub enum EventKind {
     Partition,
     /// All links are repaired.
     Heal,
-    /// Sets the drift of a node's clock, and the time since its start.
+    /// Sets the drift of a node's clock, and the time since its start. For a simulated machine, it is the first start.
     Clock,
     /// An end learns that its connection has broken, which counts as a loss.
     Break,
@@ -153,6 +153,15 @@ pub struct Event {
     /// The millionths by which the node's timers take longer.
     #[serde(default, skip_serializing_if = "is_default")]
     pub drift: i32,
+    /// The nanoseconds by which a machine's date is ahead at its first start.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub skew: u64,
+    /// The number of the point within this step at which the node crashes, from 1, or 0 if it does not crash.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub crash_point: u32,
+    /// Whether the event's crash is a power loss.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_power_loss: bool,
     /// The bit mask of one side of a partition.
     #[serde(default, skip_serializing_if = "is_default")]
     pub group: u8,
@@ -181,6 +190,9 @@ impl Event {
             seed: 0,
             time: 0,
             drift: 0,
+            skew: 0,
+            crash_point: 0,
+            is_power_loss: false,
             group: 0,
             is_one_way: false,
             is_unread: false,

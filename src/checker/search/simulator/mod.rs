@@ -68,6 +68,8 @@ pub struct Profile {
     pub settle_steps: usize,
     /// The names of the model's bounds that runs may exceed.
     pub lifted: Vec<&'static str>,
+    /// The name and the value of a further bound that a counterexample needs for its replay.
+    pub recorded_bound: Option<(&'static str, u64)>,
     /// Whether some runs are replayed, to check that the nodes are deterministic.
     pub is_audited: bool,
     /// The ways in which the runs are gentler than reality.
@@ -122,7 +124,7 @@ pub trait Simulator: Send + Sync {
         Vec::new()
     }
 
-    /// Starts all nodes.
+    /// Starts all nodes, except those that wait for [`Execution::boot`].
     fn start(&self, setup: Setup<'_>) -> Box<dyn Execution>;
 
     /// Aborts the check if a restriction, and not the system, may have caused a failure. `repeat` repeats the failing
@@ -132,6 +134,10 @@ pub trait Simulator: Send + Sync {
 
 /// A running system. Its methods unwind if the system cannot be checked.
 pub trait Execution {
+    /// Starts the nodes whose first start could have been an event of the kind [`EventKind::Clock`]. This must precede
+    /// any other event, and the end of the execution.
+    fn boot(&mut self) {}
+
     /// Appends the groups of events that are enabled.
     fn candidates(&self, candidates: &mut Vec<Candidate>);
 

@@ -266,6 +266,9 @@ fn repeat(run: &mut Run, walk: &Walk) -> Option<usize> {
             return run.difference(&walk.log).or(Some(number));
         }
     }
+    if !walk.is_truncated {
+        run.execution.boot();
+    }
     run.execution.check(true);
     let differs = !walk.is_truncated && run.execution.log().has_ended != walk.log.has_ended;
     run.difference(&walk.log)
@@ -326,6 +329,9 @@ impl<E: Execution + ?Sized> Run<E> {
 
     /// Takes an event, and appends it to the script if it is enabled.
     pub fn take(&mut self, mut event: Event, matching: Matching) -> Effect {
+        if event.kind != EventKind::Clock {
+            self.execution.boot();
+        }
         let is_valid = event.node.max(event.peer) < self.script.nodes;
         if !is_valid || event.kind == EventKind::Settle || self.execution.log().has_ended {
             return Effect::Disabled;
@@ -340,6 +346,7 @@ impl<E: Execution + ?Sized> Run<E> {
     /// Takes fair steps while `continues` holds: as many as the pending messages need, and `limit` more. A system
     /// that then [seems settled](Execution::seems_settled) goes on until it has settled, or shows that it has not.
     pub fn settle(&mut self, limit: usize, continues: &mut dyn FnMut(&mut Self) -> bool) -> End {
+        self.execution.boot();
         let mut random = Random::seed_from_u64(0);
         let limit = limit.saturating_add(self.execution.backlog());
         let mut steps = 0;

@@ -291,6 +291,7 @@ impl Shrinker<'_> {
             let is_taken = effect.is_some_and(|effect| effect != Effect::Disabled);
             numbers.push(is_taken.then_some(run.script.events.len() as u32));
         }
+        run.execution.boot();
         let scripted = run.script.events.len();
         run.execution.check(true);
         let mut end = End::Abandoned;
@@ -454,9 +455,12 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Restores the reads, and removes the delays and random seeds, that the failure does not depend on.
+    /// Restores the reads, and removes the faults within steps, delays and random seeds, that the failure does not depend on.
     fn simplify(&mut self) {
-        let simplifications: [fn(&mut Event); 3] = [
+        let simplifications: [fn(&mut Event); 6] = [
+            |event| event.crash_point = 0,
+            |event| event.is_power_loss = false,
+            |event| event.skew = 0,
             |event| event.is_unread = false,
             |event| event.time = 0,
             |event| event.seed = 0,

@@ -1,0 +1,159 @@
+//! The faults and the dates of programs that simulate a whole machine, as `docs/use/reference/machines.md` specifies.
+//!
+//! A program reads its date at its start, so that start cannot be moved into the past afterwards, as that of another
+//! node is. The first start of a machine is therefore an event, of the kind [`EventKind::Clock`].
+
+use std::time::Duration;
+
+use concord_checker::simulator::{Event, EventKind, Random, SEED, Scope};
+use rand::RngExt as _;
+use serde::Serialize;
+
+use super::execution::Cluster;
+use super::schedule::SHORT_PERIOD;
+use crate::Scenario;
+use crate::connections::{Move, MoveKind};
+use crate::json::stable_hash;
+
+/// The bound that marks the counterexample of a machine, and holds its maximum lateness.
+const MAX_LATENESS: &str = "max_lateness_ms";
+const DEFAULT_LATENESS_MS: u64 = 4;
+
+/// The maximums from which a crash point is drawn. Most steps have few points, and do not crash at a later one.
+const MAX_CRASH_POINTS: [u32; 8] = [2, 2, 4, 4, 8, 8, 32, 512];
+/// The step from which a walk draws crash points, if it does. An early start spends a small budget early.
+const FIRST_CRASH_STEPS: [u32; 8] = [0, 0, 0, 0, 30, 100, u32::MAX, u32::MAX];
+/// The number of further steps after which half of the inputs of one kind get a crash point. The share keeps falling,
+/// so that a short walk has some crashes, and a long one still makes progress.
+const CRASH_SPANS: [u32; 5] = [0, 0, 2, 8, 32];
+
+/// The parameters that a program gets at its start.
+#[derive(Clone, Copy, Hash, Serialize)]
+pub struct Machine {
+    /// The milliseconds by which the program may delay a timer.
+    max_lateness: u64,
+    power_loss: bool,
+}
+
+impl Machine {
+    /// Returns the machine of a scope, unless the scope is that of a counterexample that was found without one.
+    pub(super) fn of(scenario: &Scenario, scope: &Scope, is_default_drift: bool) -> Option<Self> {
+        let max_lateness = if scope.is_fixed(SEED) {
+            scope.bound(MAX_LATENESS)?
+        } else if is_default_drift {
+            DEFAULT_LATENESS_MS
+        } else {
+            0
+        };
+        Some(Machine {
+            max_lateness,
+            power_loss: scenario.power_loss,
+        })
+    }
+
+    pub(super) fn recorded_bound(self) -> (&'static str, u64) {
+        (MAX_LATENESS, self.max_lateness)
+    }
+
+    pub(super) fn restrictions(self, scenario: &Scenario, has_crashes: bool) -> Vec<String> {
+        let skew = scenario.max_skew();
+        let mut restrictions = vec![format!(
+            "dates differ by at most {skew:?} (clock_skew), and never go back"
+        )];
+        if self.max_lateness > 0 {
+            let millis = self.max_lateness;
+            restrictions.push(format!("a due timer runs at most {millis}ms late"));
+        }
+        if has_crashes && !self.power_loss {
+            restrictions.push("no crash loses unsynced writes (power_loss)".to_owned());
+        }
+        restrictions
+    }
+}
+
+impl Cluster {
+    /// Returns whether some node awaits its first start. No other event can happen then, and no property is checked.
+    pub(super) fn is_booting(&self) -> bool {
+        self.plan.machine.is_some() && self.hosts.iter().any(|host| host.starts == 0)
+    }
+
+    /// Returns the dates that the nodes would show if nothing kept them together.
+    fn free_dates(&self) -> impl Iterator<Item = Duration> {
+        let started = self.hosts.iter().filter(|host| host.starts > 0);
+        started.map(|host| host.clock.free_date(self.now))
+    }
+
+    /// Returns the earliest date that is within the skew of all others.
+    fn min_date(&self) -> Duration {
+        let latest = self.free_dates().max().unwrap_or_default();
+        latest.saturating_sub(self.plan.scenario.max_skew())
+    }
+
+    /// Returns a node's date. The fastest clock pulls the others along: if they held it back instead, its node would
+    /// see a sleep end early.
+    pub(super) fn date(&self, node: u8) -> Duration {
+        let free = self.host(node).clock.free_date(self.now);
+        free.max(self.min_date())
+    }
+
+    /// Returns the date of a first start, which is as far ahead as its event asks and the other dates allow.
+    pub(super) fn first_date(&self, event: &Event) -> Duration {
+        let min = self.min_date();
+        let wanted = Duration::from_nanos(self.now.saturating_add(event.skew));
+        let earliest = self.free_dates().min().unwrap_or(wanted).max(min);
+        wanted.clamp(min, earliest + self.plan.scenario.max_skew())
+    }
+
+    /// Returns whether an event may crash its node in the middle of its step.
+    pub(super) fn may_crash_during(&self, event: &Event) -> bool {
+        let is_start = matches!(event.kind, EventKind::Start | EventKind::Clock);
+        self.plan.machine.is_some()
+            && (is_start || super::schedule::is_input(event.kind))
+            && self.is_faulty(1 << event.node)
+            && self.budgets.left(EventKind::Crash) != Some(0)
+    }
+
+    /// Returns whether the end of a move learns of a break by silence. That takes a fault.
+    pub(super) fn times_out(&self, event: &Event, taken: &Move) -> bool {
+        // A router may answer with a reset where the peer cannot, so the seed decides.
+        self.plan.machine.is_some()
+            && event.seed % 2 == 1
+            && taken.is_unanswered_reset()
+            && (taken.kind == MoveKind::Break
+                || self.network.is_cut(taken.from, taken.to)
+                || self.network.is_cut(taken.to, taken.from)
+                || self.host(taken.from).has_lost_power
+                || self.network.streams.is_severed(taken))
+    }
+
+    /// Draws the fields of an event that only machines have.
+    pub(super) fn draw_machine_fields(&self, event: &mut Event, random: &mut Random) {
+        if event.kind == EventKind::Clock {
+            let max = self.plan.scenario.max_skew().as_nanos() as u64;
+            let skews = [0, 0, max, max, random.random_range(0..=max)];
+            event.skew = skews[random.random_range(0..skews.len())];
+            let soon = self.now + SHORT_PERIOD.as_nanos() as u64;
+            event.time = if self.is_new || random.random_ratio(1, 4) {
+                self.now
+            } else {
+                random.random_range(self.now..=self.deadline().unwrap_or(soon))
+            };
+        }
+        let first = self.parameter(EventKind::Crash, &FIRST_CRASH_STEPS);
+        let span = self.parameter(event.kind, &CRASH_SPANS);
+        if let Some(steps) = self.step.checked_sub(first)
+            && self.may_crash_during(event)
+            && random.random_ratio(span, span + steps + 1)
+        {
+            let max = MAX_CRASH_POINTS[random.random_range(0..MAX_CRASH_POINTS.len())];
+            event.crash_point = random.random_range(1..=max);
+        }
+        event.is_power_loss = self.plan.scenario.power_loss && random.random_ratio(2, 3);
+    }
+
+    /// Returns one of `options`, which is the same for a kind of event throughout a walk.
+    fn parameter(&self, kind: EventKind, options: &[u32]) -> u32 {
+        let hash = stable_hash(&[u64::from(self.seed), kind as u64]);
+        options[(hash % options.len() as u64) as usize]
+    }
+}
