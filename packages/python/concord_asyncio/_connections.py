@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import functools
 import itertools
 import os
 from collections.abc import Callable
@@ -14,6 +15,9 @@ from . import _addresses, _crashes, _wire
 # One in this many segments arrives in two parts.
 _SPLIT_ODDS = 8
 
+# Every read that would block has an error, and the C library looks for a translation each time.
+_describe_error = functools.cache(os.strerror)
+
 _commands: list[Body] = []
 _ends: dict[int, Connection] = {}
 # The `write` command of this step, for each end that has written in it.
@@ -21,7 +25,7 @@ _writes: dict[int, Body] = {}
 
 
 def os_error(code: int) -> OSError:
-    return OSError(code, os.strerror(code))
+    return OSError(code, _describe_error(code))
 
 
 def take_commands() -> list[Body]:

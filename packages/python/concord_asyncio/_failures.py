@@ -7,7 +7,7 @@ import os
 import re
 import sys
 import traceback
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Container, Iterable, Iterator
 from functools import cache
 from types import CodeType, FrameType
 from typing import NoReturn
@@ -17,7 +17,7 @@ from concord_node import __file__ as _node_library
 
 _RUNTIME = os.path.dirname(__file__) + os.sep
 _STANDARD_LIBRARY = os.path.dirname(os.__file__) + os.sep
-_ROUTER = _RUNTIME + "_router.py"
+_ROUTER = f"{__package__}._router"
 _MAX_FRAMES = 5
 _ADDRESS = re.compile(r" at 0x[0-9a-f]+")
 
@@ -70,14 +70,15 @@ def leaves(error: BaseException) -> Iterator[BaseException]:
         yield error
 
 
-def stack() -> Iterator[tuple[FrameType, CodeType]]:
+def stack(skipped_packages: Container[str | None] = ()) -> Iterator[tuple[FrameType, CodeType]]:
     """Yields the running frames from the innermost one, without the callers of `run`.
 
     Each comes with its code, because every read of `f_code` calls the audit hook.
     """
     frame: FrameType | None = sys._getframe(1)
-    while frame is not None and (code := frame.f_code).co_filename != _ROUTER:
-        yield frame, code
+    while frame is not None and (names := frame.f_globals).get("__name__") != _ROUTER:
+        if names.get("__package__") not in skipped_packages:
+            yield frame, frame.f_code
         frame = frame.f_back
 
 

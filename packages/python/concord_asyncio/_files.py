@@ -93,6 +93,8 @@ def has_changed_entry(path: str) -> bool:
 
 def resolve_entry(path: str) -> str:
     """Returns the absolute path without symbolic links, except for its last part."""
+    if _is_plain_name(path):
+        return _directory + path
     parent, name = os.path.split(path)
     return os.path.normpath(os.path.join(os.path.realpath(parent), name))
 
@@ -125,7 +127,13 @@ def _check_open(file: Any, flags: int) -> None:
 
 
 def check_file(path: str) -> None:
-    _require_inside(path, os.path.realpath(path))
+    if not _is_plain_name(path) or os.path.islink(path):
+        _require_inside(path, os.path.realpath(path))
+
+
+def _is_plain_name(path: str) -> bool:
+    """Returns whether a path is directly in the node's directory, which spares a slow lookup."""
+    return bool(_directory) and os.sep not in path and path not in ("", os.curdir, os.pardir)
 
 
 def _check_entry(path: str) -> None:

@@ -32,6 +32,8 @@ def decode_line(line: bytes) -> Body:
 
 def copy(value: Any, name: str) -> Any:
     """Returns a deep copy. Rejects values that JSON would change, such as the key 1."""
+    if type(value) is str and value.isascii():
+        return value
     try:
         result = _scan("".join(_encode_parts(value, 0)), 0)[0]
         if result == value:

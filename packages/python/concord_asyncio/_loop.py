@@ -269,7 +269,7 @@ def _owner(callback: object) -> str:
     """Names a timer after its callback, or else after the function that sets it."""
     if word := _user_name(callback):
         return word
-    for _, code in stack():
+    for _, code in stack(skipped_packages=(__package__, "asyncio")):
         if word := _timer_word(code.co_name, code.co_filename):
             return word
     return "timeout"

@@ -110,8 +110,8 @@ class Node:
                 self._step(event)
                 _disk.settle()
                 _crashes.disarm()
-                if unhandled := self._unhandled():
-                    return unhandled
+                if (unhandled := _unhandled.take(self._program.tolerate)) is not None:
+                    return self._task_failure(unhandled)
             if "time" in request:
                 _clock.synchronize(request)
             _clock.is_read = False
@@ -160,11 +160,8 @@ class Node:
         loop.run_until_idle()
         _clock.end_step()
 
-    def _unhandled(self) -> Body | None:
-        """Returns the answer that reports a failed task or callback, if there is one."""
-        error = _unhandled.take(self._program.tolerate)
-        if error is None:
-            return None
+    def _task_failure(self, error: BaseException) -> Body:
+        """Returns the answer that reports a failed task or callback."""
         answer = self._failure(error)
         if "error" in answer:
             answer["error"] += "\nif a task may fail like this, see `tolerate` of `run`"

@@ -27,6 +27,9 @@ _MAX_DATAGRAM = 65507
 _BUFFER_SIZE = 212992
 _KEEPALIVE = (socket.SOL_SOCKET, socket.SO_KEEPALIVE)
 _REUSEPORT = (socket.SOL_SOCKET, socket.SO_REUSEPORT)
+# Operators on the members of an enum are slow.
+_PEEK = int(socket.MSG_PEEK)
+_DONTWAIT = int(socket.MSG_DONTWAIT)
 _NONBLOCK = getattr(socket, "SOCK_NONBLOCK", 0)
 _TYPE_FLAGS = _NONBLOCK | getattr(socket, "SOCK_CLOEXEC", 0)
 
@@ -351,7 +354,7 @@ class Socket:
 
     def recvfrom(self, size: int, flags: int = 0) -> tuple[bytes, Any]:
         self._require_open()
-        peek = bool(flags & socket.MSG_PEEK)
+        peek = bool(flags & _PEEK)
         if self.type == socket.SOCK_STREAM:
             data = self._connected_stream().read(size, peek)
             if data is not None:
@@ -434,7 +437,7 @@ class Socket:
             raise os_error(errno.EBADF)
 
     def _block(self, operation: str, flags: int = 0) -> NoReturn:
-        if self.getblocking() and not flags & socket.MSG_DONTWAIT:
+        if self.getblocking() and not flags & _DONTWAIT:
             refuse(f"a blocking socket.{operation}", "use asyncio, or `setblocking(False)`")
         raise os_error(errno.EAGAIN)
 
