@@ -70,14 +70,14 @@ function* loadTrial(directoryOptions) {
 }
 
 /** @param {any} request */
-function* step({ node, nodes, inputs, instance, resume, seed, skip, time, date, machine }) {
+function* step({ node, nodes, inputs, instance, resume, seed, skip, time, date, crash, machine }) {
   let incarnation = instances.get(instance);
   // An instance returns only after a step that succeeds, so requests after a failure fail too.
   instances.delete(instance);
   if (!resume) {
     discard(incarnation);
     incarnation = new Incarnation(node, nodes, new Directory(node, { files: setup?.files, machine }), 0, new Clock(machine));
-    yield* start(incarnation, { time: 0, date, seed });
+    yield* start(incarnation, { time: 0, date, seed, crash });
   }
   if (!incarnation) return { error: "an earlier step of this instance has failed" };
   for (const input of inputs) {
@@ -96,13 +96,14 @@ function* step({ node, nodes, inputs, instance, resume, seed, skip, time, date, 
   incarnation.clock.follow({ time, date });
   /** @type {Record<string, unknown>} */
   const fields = { instance, ordered: true };
-  yield* runTask(incarnation, () => report(fields, skip ?? [], { isStart: !resume, hasStep: !resume || inputs.length > 0 }));
+  const hasStep = !resume || inputs.length > 0;
+  yield* runTask(incarnation, () => report(fields, skip ?? [], { isStart: !resume, hasStep }));
   undoChanges();
   explainMissingFile(incarnation, { hasCalledRun: optionsOf(incarnation) !== undefined, isFirstStep: !resume && inputs.length === 0 });
   const hasFailed = incarnation.failure && !incarnation.failure.crashed;
   if (hasFailed || typeof instance !== "number") discard(incarnation);
   else instances.set(instance, incarnation);
-  if (incarnation.failure?.crashed) return inputs.length > 0 ? { ...fields, ...incarnation.failure } : fields;
+  if (incarnation.failure?.crashed) return hasStep ? { ...fields, ...incarnation.failure } : fields;
   return incarnation.failure ?? fields;
 }
 
@@ -131,6 +132,7 @@ function features() {
   const tolerated = tolerate.map((kind) => (typeof kind === "string" ? kind : kind.name));
   return {
     describes: true,
+    machine: true,
     invariants: Object.keys(invariants).sort(),
     history_invariants: Object.keys(historyInvariants).sort(),
     restrictions: tolerated.length > 0 ? [...RESTRICTIONS, `unhandled ${tolerated.join(", ")} tolerated`] : RESTRICTIONS,

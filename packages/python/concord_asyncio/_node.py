@@ -255,6 +255,7 @@ def _features(program: Program) -> Body:
     return {
         "connections": [],
         "describes": True,
+        "machine": True,
         "restrictions": restrictions,
         "invariants": sorted(program.invariants),
         "history_invariants": sorted(program.history_invariants),

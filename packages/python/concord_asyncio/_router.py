@@ -139,7 +139,7 @@ class _Router:
                 settings = {"max_lateness": 0, "power_loss": False}
             self._erase(number, Machine(request["node"], request["nodes"], settings, seed))
             start = {"type": "restart", "time": 0, "date": request.get("date", 0), "seed": seed}
-            inputs = [start, *inputs]
+            inputs = [{**start, "crash": request.get("crash")}, *inputs]
         # Any input may be a restart, so they go one by one. Only the last one's answer counts.
         for event in inputs[:-1]:
             self._run({**request, "inputs": [event], "skip": ["view", "ops"]})
