@@ -67,7 +67,9 @@ class Release:
     def node_flags(self) -> list[str]:
         """The flags that make concord run this release."""
         node = shlex.join(self.command(HERE / "glue" / self.library.glue))
-        return ["--node", node, "--scenario", str(HERE / f"scenarios/{self.library.name}.toml")]
+        scenario = HERE / f"scenarios/{self.library.name}.toml"
+        # The timeout is wall time, and a busy machine must not change a result.
+        return ["--node", node, "--scenario", str(scenario), "--node-timeout=120"]
 
     def install(self) -> None:
         """Installs the release, unless the cache has exactly its packages."""
