@@ -1,0 +1,70 @@
+"""A machine that speaks the node protocol itself, to test concord's side without a runtime.
+
+Its argument names the situation in which it fails an assertion.
+"""
+
+import json
+import sys
+from typing import Any
+
+Json = dict[str, Any]
+
+FORBIDDEN = sys.argv[1]
+DAY = 86_400_000
+ROUNDING = 0.001
+
+
+class Machine:
+    def __init__(self, request: Json) -> None:
+        self.peer = 1 - request["node"]
+        self.parameters = request.get("machine", {})
+        self.lead = request.get("date", 0)
+        self.crash = ""
+
+    def step(self, event: Json) -> Json:
+        kind = event["type"]
+        time = event.get("time", 0)
+        date = event.get("date", time)
+        distance = abs(date - event["body"]) if kind == "receive" else 0
+        situations = {
+            self.crash: kind == "restart",
+            "power-loss": event.get("power_loss"),
+            "timeout": event.get("timed_out"),
+            "call-without-machine": kind == "call" and not self.parameters,
+            "call-without-lateness": kind == "call" and not self.parameters.get("max_lateness"),
+            "any-skew": distance > 0,
+            "full-skew": distance > 100 - ROUNDING,
+            "bad-date": distance > 100 + ROUNDING or date - time < self.lead - ROUNDING,
+        }
+        if situations.get(FORBIDDEN):
+            return {"assertion": FORBIDDEN}
+        self.lead = date - time
+        if event.get("crash", 4) <= 3:
+            self.crash = f"crash-{kind}-{event['crash']}"
+            return {"crashed": f"at point {event['crash']}", "replies": []}
+        sends = [[self.peer, date]] if kind == "call" else []
+        return {"sends": sends, "connections": self.commands(event)}
+
+    def commands(self, event: Json) -> list[Json]:
+        """Writes to an end that gets closed, which breaks the connection without a fault."""
+        if event["type"] == "start" and FORBIDDEN == "timeout":
+            return [{"type": "connect", "connection": 0, "to": self.peer}]
+        if event["type"] == "connected":
+            return [{"type": "write", "connection": 0, "body": 1}] * 2
+        if event["type"] == "data":
+            return [{"type": "close", "connection": event["connection"]}]
+        return []
+
+
+machines: dict[int | None, Machine] = {}
+for request in map(json.loads, sys.stdin):
+    instance = request.get("instance")
+    answer: Json = {}
+    if not request.get("resume"):
+        machines[instance] = Machine(request)
+        answer = machines[instance].step({**request, "type": "start"})
+        answer["machine"] = "--plain" not in sys.argv
+    for event in request["inputs"]:
+        answer = machines[instance].step(event)
+    timers = {"daily": DAY} if "--timer" in sys.argv else {}
+    print(json.dumps({**answer, "instance": instance, "timers": timers}), flush=True)

@@ -1,0 +1,86 @@
+"""The dates and the faults that concord gives to a simulated machine."""
+
+from pathlib import Path
+
+import pytest
+from driver import NOTHING_FOUND, UNUSABLE, VIOLATED, Json, Tools
+
+BASE = {"nodes": 2, "calls": 3, "converges": False, "audit": False}
+
+
+def find(tools: Tools, situation: str, keys: Json, *flags: str) -> str:
+    program = f"bare_machine.py {situation}"
+    return tools.simulate(program, BASE | keys, "--walks=2000", *flags, code=VIOLATED)
+
+
+def miss(tools: Tools, situation: str, keys: Json) -> str:
+    program = f"bare_machine.py {situation}"
+    return tools.simulate(program, BASE | keys, "--walks=20", "--depth=20", code=NOTHING_FOUND)
+
+
+def rerun(tools: Tools, situation: str, keys: Json, *arguments: str | Path, code: int = 0) -> str:
+    options = tools.options(f"bare_machine.py {situation}", BASE | keys)
+    return tools.run(tools.concord, "rerun", *options, *arguments, code=code)
+
+
+@pytest.mark.parametrize(("kind", "steps"), [("start", 2), ("restart", 3)])
+def test_crash_within_a_step_is_found_and_shrunk(tools: Tools, kind: str, steps: int) -> None:
+    keys = {"crashes": 2, "faulty_nodes": [1], "power_loss": True}
+    report = find(tools, f"crash-{kind}-2", keys)
+    assert ", and b crashes at point 2" in report
+    assert f"violated in {steps} steps" in report
+
+
+def test_crash_within_a_step_spends_the_budget(tools: Tools) -> None:
+    report = miss(tools, "crash-restart-1", {"crashes": 1})
+    assert "(power_loss)" in report
+    assert "precede its crash" not in report
+
+
+def test_shifted_crash_point_is_no_fix(tools: Tools, tmp_path: Path) -> None:
+    keys = {"crashes": 1}
+    find(tools, "crash-call-1", keys, f"--out={tmp_path}")
+    rerun(tools, "crash-call-1", keys, tmp_path)
+    rerun(tools, "crash-call-3", keys, tmp_path, "--expect=holds", code=VIOLATED)
+
+
+def test_power_loss_needs_its_key(tools: Tools) -> None:
+    report = find(tools, "power-loss", {"crashes": 1, "power_loss": True})
+    assert "by a power loss" in report or "loses power" in report
+    miss(tools, "power-loss", {"crashes": 1})
+
+
+def test_connection_times_out_only_after_a_fault(tools: Tools) -> None:
+    assert "by a timeout" in find(tools, "timeout", {"partitions": 1})
+    miss(tools, "timeout", {})
+
+
+def test_dates_reach_their_skew_and_stay_within_it(tools: Tools) -> None:
+    assert "its date 100ms ahead" in find(tools, "full-skew", {"max_delay": 0, "clock_drift": 0})
+    keys = {"max_delay": 0, "crashes": 1, "data_losses": 2}
+    miss(tools, "bad-date --timer", keys)
+    miss(tools, "any-skew --timer", keys | {"clock_skew": 0})
+
+
+def test_counterexample_without_a_machine_reruns_without_one(tools: Tools, tmp_path: Path) -> None:
+    find(tools, "call-without-machine --plain", {}, f"--out={tmp_path}")
+    rerun(tools, "call-without-machine", {}, tmp_path)
+
+
+def test_explicit_drift_ends_lateness_also_in_a_rerun(tools: Tools, tmp_path: Path) -> None:
+    miss(tools, "call-without-lateness", {})
+    find(tools, "call-without-lateness", {}, "--bound=clock_drift_ppm=5", f"--out={tmp_path}")
+    rerun(tools, "call-without-lateness", {}, tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("keys", "error"),
+    [
+        ({"clock_skew": 5}, "`clock_skew` needs a simulated machine"),
+        ({"clock_skew": -1}, "`clock_skew` must be a number of milliseconds"),
+        ({"power_loss": True, "crashes": 1}, "`power_loss` needs a simulated machine"),
+        ({"power_loss": True}, "it needs `crashes`"),
+    ],
+)
+def test_key_that_cannot_apply_is_refused(tools: Tools, keys: Json, error: str) -> None:
+    assert error in tools.simulate("bare_machine.py none --plain", keys, code=UNUSABLE)
