@@ -199,3 +199,35 @@ def test_host_sends_json(program: Program, node: Node) -> None:
 )
 def test_description_falls_back_to_escaped_text(program: Program, segment: str, text: str) -> None:
     assert program.ask(describe=segment) == {"text": text}
+
+
+@pytest.mark.parametrize(
+    ("peer", "action", "timed_out", "error"),
+    [
+        ("b", "writer.write(b'x')", True, "TimeoutError"),
+        ("b", "raw.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)", True, "TimeoutError"),
+        ("b", "writer.write(b'x')", False, "ConnectionResetError"),
+        ("b", "pass", True, "ConnectionResetError"),
+        ("localhost", "writer.write(b'x')", True, "ConnectionResetError"),
+    ],
+)
+def test_open_connection_times_out_only_if_it_awaits_an_acknowledgement(
+    node: Node, peer: str, action: str, timed_out: bool, error: str
+) -> None:
+    node.execute(f"reader, writer = await asyncio.open_connection({peer!r}, 80)")
+    node.step("connected", connection=0)
+    node.execute(f"raw = writer.get_extra_info('socket'); {action}; await reader.read()")
+    assert node.step("reset", connection=0, timed_out=timed_out)["error"].startswith(error)
+
+
+def test_concurrent_local_connects_reach_their_own_listeners(node: Node) -> None:
+    hosts = ["127.0.0.1", "127.1.0.1", "::1"]
+    answer = node.execute(f"""
+        def record(_, writer): log.append(writer.get_extra_info("peername")[0])
+        server = await asyncio.start_server(record, {hosts}, 80)
+        await asyncio.gather(*(asyncio.open_connection(name, 80) for name in {hosts}))
+    """)
+    for command in reversed(answer["connections"]):
+        number = command["connection"] + 1
+        answer = node.step("accept", connection=number, port=command["port"], **{"from": 0})
+    assert answer["view"] == hosts[::-1]

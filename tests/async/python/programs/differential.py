@@ -6,7 +6,10 @@ node whose call runs them, and whose view has their results.
 
 import asyncio
 import contextlib
+import contextvars
 import json
+import threading
+from concurrent.futures import ThreadPoolExecutor
 import socket
 import struct
 import sys
@@ -221,6 +224,44 @@ async def socket_pair(log: Log) -> None:
     writer.close()
 
 
+async def jobs(log: Log) -> None:
+    loop = asyncio.get_running_loop()
+    variable = contextvars.ContextVar("variable", default="unset")
+    variable.set("set")
+
+    async def fail() -> None:
+        await asyncio.to_thread(log.index, None)
+
+    def ask_loop() -> str:
+        return asyncio.run_coroutine_threadsafe(outcome(fail()), loop).result()
+
+    log.append(await asyncio.to_thread(variable.get))
+    log.append(await loop.run_in_executor(None, variable.get))
+    log.append(await outcome(asyncio.to_thread(asyncio.get_running_loop)))
+    log.append(await asyncio.to_thread(ask_loop))
+    log.append(await asyncio.to_thread(threading.Event().wait, 0.001))
+    local = threading.local()
+    with ThreadPoolExecutor(1, "pool", setattr, (local, "value", 1)) as pool:
+        log.append(pool.submit(lambda: [local.value, threading.current_thread().name]).result())
+    log.append(vars(local))
+
+
+async def cancelled_jobs(log: Log) -> None:
+    loop = asyncio.get_running_loop()
+    started = asyncio.Event()
+    released = threading.Event()
+
+    def block() -> None:
+        loop.call_soon_threadsafe(started.set)
+        log.append(released.wait())
+
+    with ThreadPoolExecutor(1) as pool:
+        futures = [pool.submit(block), pool.submit(block)]
+        await started.wait()
+        log.append([future.cancel() for future in futures])
+        released.set()
+
+
 CASES: list[Callable[[Log], Awaitable[None]]] = [
     callback_order,
     cancellation,
@@ -234,6 +275,8 @@ CASES: list[Callable[[Log], Awaitable[None]]] = [
     protocol_events,
     datagrams,
     socket_pair,
+    jobs,
+    cancelled_jobs,
 ]
 
 

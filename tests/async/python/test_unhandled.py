@@ -1,0 +1,127 @@
+"""Which exceptions are violations, and which are errors of the setup."""
+
+import contextlib
+
+import pytest
+from driver import Program, Tools
+from test_launch import TEMPLATE, start_after
+from timeline import TimedNode
+
+PRELUDE = """
+from asyncio import Event, create_task, sleep
+async def fail(error=KeyError): raise error
+class Service: pass
+async def main(self):
+    try:
+        {}
+    except KeyError: log.append("caught")
+service = Service()
+await main(service)
+"""
+
+
+def in_method(body: str) -> str:
+    return PRELUDE.format(body.replace("\n", "\n        "))
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        "task = create_task(fail()); await sleep(900); await task",
+        "task = create_task(fail()); await sleep(900); await sleep(900); task.result()",
+        "for task in [create_task(sleep(900)), create_task(fail())]: await task",
+        "for _, task in enumerate([create_task(sleep(900)), create_task(fail())]): await task",
+        "self.jobs = {1: create_task(fail())}; await sleep(900); job = self.jobs.pop(1); await job",
+        "task = create_task(fail())\ntry: await sleep(900); await task\nfinally: task.cancel()",
+        "self.task = create_task(fail()); await sleep(30); await getattr(self, 'task')",
+        "job = asyncio.get_running_loop().run_in_executor(None, {}.pop, 1)\n"
+        "await sleep(900); await job",
+    ],
+)
+def test_task_that_is_awaited_later_is_handled(program: Program, body: str) -> None:
+    answer = TimedNode(program).finish(in_method(body))
+    assert answer.get("view") == ["caught"] and answer["replies"]
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        "self.task = create_task(fail())",
+        "task = create_task(fail()); await Event().wait()",
+        "self.task = create_task(fail())\nwhile True: await sleep(0.001)",
+        "self.all = []\nwhile True: self.all.append(create_task(fail())); await Event().wait()",
+        "task = create_task(fail())\ntry: await Event().wait()\nfinally: task.cancel(); await task",
+        "task = create_task(fail()); await sleep(900)\nif log: await task",
+        "asyncio.get_running_loop().run_in_executor(None, {}.pop, 1)",
+    ],
+)
+def test_task_that_is_never_awaited_is_an_error(program: Program, body: str) -> None:
+    assert TimedNode(program).finish(in_method(body))["error"].startswith("KeyError")
+
+
+@pytest.mark.parametrize("body", ["create_task(fail())", "t = create_task(fail()); t.cycle = t"])
+def test_dropped_task_is_an_error_at_once(program: Program, body: str) -> None:
+    assert TimedNode(program).execute(in_method(body))["error"].startswith("KeyError")
+
+
+def test_probing_start_follows_the_rules_of_walks(tools: Tools) -> None:
+    source = "async def fail(): raise KeyError\nkept = asyncio.get_event_loop().create_task(fail())"
+    with contextlib.closing(Program(tools, "-c", TEMPLATE.format(source))) as program:
+        assert "error" not in program.ask(node=0, nodes=1, inputs=[])
+
+
+@pytest.mark.parametrize(
+    ("logger", "is_caught"),
+    [
+        ("asyncio.get_running_loop().set_exception_handler(lambda *_: None)", False),
+        ("task.add_done_callback(lambda task: task.exception())", False),
+        ("task.add_done_callback(report)", False),
+        ("task.add_done_callback(report); await catch()", True),
+    ],
+)
+def test_only_a_task_catches_an_assertion(program: Program, logger: str, is_caught: bool) -> None:
+    answer = TimedNode(program).execute(f"""
+        async def fail(): assert False
+        async def catch():
+            try: await task
+            except Exception: pass
+        def report(task):
+            try: task.result()
+            except Exception: pass
+        task = asyncio.create_task(fail())
+        {logger}
+    """)
+    assert ("view" if is_caught else "assertion") in answer
+
+
+def test_tolerated_exception_of_a_call_is_an_unknown_outcome(program: Program) -> None:
+    reply = TimedNode(program).evaluate("raise Tolerated('busy')")
+    assert reply == {"type": "error", "code": 13, "text": "Tolerated: busy"}
+
+
+def test_missing_module_is_an_error_of_the_setup(tools: Tools) -> None:
+    text = start_after(tools, "import absent")["unsupported"]
+    assert "No module named 'absent'" in text and "install it" in text
+
+
+@pytest.mark.parametrize(
+    ("module", "has_crashed", "field"),
+    [
+        ("import absent", True, "unsupported"),
+        ("def", False, "unsupported"),
+        ("int('')", False, "unsupported"),
+        ("int('')", True, "error"),
+        ("assert False", False, "assertion"),
+    ],
+)
+def test_failed_import_of_a_node_is_classified(
+    program: Program, module: str, has_crashed: bool, field: str
+) -> None:
+    node = TimedNode(program)
+    if has_crashed:
+        node.step("restart")
+    assert field in node.execute(f"""
+        with open("late.py", "w") as file: file.write({module!r})
+        sys.path.append(os.getcwd())
+        import late
+    """)
