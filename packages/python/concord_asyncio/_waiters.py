@@ -10,7 +10,7 @@ import gc
 import weakref
 from collections import deque
 from collections.abc import Collection, Iterable, Iterator
-from types import CodeType, MemberDescriptorType
+from types import CodeType, FunctionType, MemberDescriptorType
 from typing import Any
 
 from ._failures import is_user_code
@@ -66,8 +66,18 @@ def _leads_to(coroutine: Any, future: object) -> bool:
     for _ in range(_MAX_DEPTH):
         if any(value is future for value in values):
             return True
-        values = [part for value in values for part in _parts(value, names)]
+        names |= _names_of_methods(values, names)
+        parts = {id(part): part for value in values for part in _parts(value, names)}
+        values = list(parts.values())
     return False
+
+
+def _names_of_methods(values: list[object], names: frozenset[str]) -> set[str]:
+    """Returns the names that the named methods await, as `self.join()` may await `self.task`."""
+    classes = {base for value in values for base in type(value).__mro__}
+    members = (vars(base).get(name) for base in classes for name in names)
+    methods = (member.__code__ for member in members if type(member) is FunctionType)
+    return {name for code in methods for name in _awaited_names(code, 0)}
 
 
 def _is_iterator(value: object) -> bool:

@@ -80,3 +80,20 @@ def test_assertion_of_a_job_is_reported(node: TimedNode, source: str) -> None:
 )
 def test_job_that_cannot_fit_is_refused(node: TimedNode, source: str, subject: str) -> None:
     assert node.finish(source)["unsupported"].startswith(subject)
+
+
+def test_blocked_job_is_refused(node: TimedNode) -> None:
+    answer = node.finish("""
+        import _signal
+        def block(): _signal.setitimer(signal.ITIMER_REAL, 0.05, 0.05); os.read(os.pipe()[0], 1)
+        await asyncio.to_thread(block)
+    """)
+    assert answer["unsupported"].startswith("a blocking call")
+
+
+def test_crash_strikes_inside_a_job(node: TimedNode) -> None:
+    answer = node.execute("await asyncio.to_thread(lambda: (os.mkdir('x'), os.mkdir('y')))")
+    while "crashed" not in answer:
+        answer = node.step("timer", name=min(answer["timers"]), crash=1)
+    node.step("restart")
+    assert node.evaluate("os.listdir()") == ["x"]

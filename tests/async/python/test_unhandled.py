@@ -10,7 +10,9 @@ from timeline import TimedNode
 PRELUDE = """
 from asyncio import Event, create_task, sleep
 async def fail(error=KeyError): raise error
-class Service: pass
+class Service:
+    async def join(self): await self.task
+    async def stop(self): self.task.cancel(); await self.task
 async def main(self):
     try:
         {}
@@ -34,6 +36,7 @@ def in_method(body: str) -> str:
         "self.jobs = {1: create_task(fail())}; await sleep(900); job = self.jobs.pop(1); await job",
         "task = create_task(fail())\ntry: await sleep(900); await task\nfinally: task.cancel()",
         "self.task = create_task(fail()); await sleep(30); await getattr(self, 'task')",
+        "self.task = create_task(fail()); await sleep(900); await self.join()",
         "job = asyncio.get_running_loop().run_in_executor(None, {}.pop, 1)\n"
         "await sleep(900); await job",
     ],
@@ -49,6 +52,7 @@ def test_task_that_is_awaited_later_is_handled(program: Program, body: str) -> N
         "self.task = create_task(fail())",
         "task = create_task(fail()); await Event().wait()",
         "self.task = create_task(fail())\nwhile True: await sleep(0.001)",
+        "self.task = create_task(fail()); await Event().wait(); await self.stop()",
         "self.all = []\nwhile True: self.all.append(create_task(fail())); await Event().wait()",
         "task = create_task(fail())\ntry: await Event().wait()\nfinally: task.cancel(); await task",
         "task = create_task(fail()); await sleep(900)\nif log: await task",

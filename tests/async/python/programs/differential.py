@@ -8,12 +8,12 @@ import asyncio
 import contextlib
 import contextvars
 import json
-import threading
-from concurrent.futures import ThreadPoolExecutor
 import socket
 import struct
 import sys
+import threading
 from collections.abc import AsyncIterator, Awaitable, Callable
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import concord_asyncio
