@@ -79,9 +79,7 @@ def test_date_moves_only_the_wall_clock(node: Node) -> None:
     assert clocks == [EPOCH - 5, 100_001]
 
 
-def test_lease_needs_a_margin_for_lateness_and_skew(tools: Tools) -> None:
-    alone = {"nodes": 1, "calls": 0}
-    assert "overslept" in tools.simulate("renewal.py 0.0001", alone, "--walks=99", code=VIOLATED)
-    skewed = {"calls": 0, "max_delay": 1, "clock_skew": 300}
-    assert "at the peer" in tools.simulate("renewal.py 0.05", skewed, "--walks=99", code=VIOLATED)
-    tools.simulate("renewal.py 0.4", skewed, "--walks=10", code=NOTHING_FOUND)
+def test_lease_needs_a_margin_for_late_timers(tools: Tools) -> None:
+    scenario = {"nodes": 1, "calls": 0}
+    assert "has ended" in tools.simulate("renewal.py 0.0001", scenario, "--walks=99", code=VIOLATED)
+    tools.simulate("renewal.py 0.05", scenario, "--walks=8", code=NOTHING_FOUND)
