@@ -7,16 +7,20 @@ from typing import Any
 
 import concord_asyncio
 
+# The date at which every simulation begins.
+EPOCH = 1_704_067_200
+
 
 class Holder:
     until = 0.0
 
     async def start(self, host: concord_asyncio.Host) -> None:
         await asyncio.sleep(host.node * float(sys.argv[1]))
-        self.until = time.monotonic() + 3
+        # The first node may start long after the other, so its lease ends at a fixed date.
+        self.until = (time.time() if host.node else EPOCH) + 3
 
     def view(self) -> bool:
-        return time.monotonic() < self.until
+        return time.time() < self.until
 
 
 def exclusive(views: list[Any]) -> bool:
