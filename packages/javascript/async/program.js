@@ -140,7 +140,7 @@ function beginStep(incarnation, { time, date, seed, crash }) {
 
 /**
  * @param {Incarnation} incarnation
- * @param {{ time: number, date?: number, seed?: number, power_loss?: boolean }} input
+ * @param {{ time: number, date?: number, seed?: number, crash?: number, power_loss?: boolean }} input
  */
 function* start(incarnation, input) {
   beginStep(incarnation, input);
