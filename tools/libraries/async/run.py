@@ -19,10 +19,10 @@ from results import Result, Results, Store
 from simulation import Concord
 
 PARTS = ["bugs", "fixed", "current"]
-# Their counterexamples are short, so they are shrunk long before the time limit. The check is
-# therefore deterministic.
 QUICK_BUGS = ["anyio#728", "conf#12"]
 QUICK_WALKS = 5
+# Short walks are shrunk long before the time limit, so the quick check is deterministic.
+QUICK_DEPTH = "--depth=30"
 
 
 @dataclass(frozen=True)
@@ -98,8 +98,8 @@ def check_quickly(benchmark: Benchmark, name: str) -> bool:
     """Returns whether concord finds the bug, and nothing in a few walks of the fixed release."""
     bug = next(bug for bug in benchmark.bugs if bug.name == name)
     assert bug.fixed is not None
-    search = benchmark.search(bug, SEEDS[0])
-    flags = [f"--walks={QUICK_WALKS}"]
+    search = benchmark.search(replace(bug, flags=[QUICK_DEPTH]), SEEDS[0])
+    flags = [QUICK_DEPTH, f"--walks={QUICK_WALKS}"]
     fixed = benchmark.concord.simulate(benchmark.release(bug, bug.fixed), flags, BUG_SECONDS)
     is_found = search.outcome != "missed"
     is_fixed = fixed.walks == QUICK_WALKS and not fixed.findings

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import os
 import pickle
 import zlib
 from typing import Any
@@ -25,6 +26,9 @@ class App:
         conf = SyncObjConf(autoTick=False, useFork=False, journalFile="log", fullDumpFile="dump")
         # A walk has at most 2,000 steps, which idle ticks would use up.
         conf.autoTickPeriod, conf.connectionRetryTime = conf.appendEntriesPeriod, 0
+        # The library cannot open an empty journal, and that bug would mask the listed ones.
+        if os.path.exists("log") and os.path.getsize("log") == 0:
+            os.remove("log")
         raft = SyncObj(names[host.node], names, conf, [self.register])
         while True:
             raft.doTick()
