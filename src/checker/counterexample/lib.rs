@@ -16,4 +16,5 @@ pub mod sequence;
 #[cfg(test)]
 mod tests;
 pub mod text;
+mod ticks;
 pub mod walk;

@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::abbreviations::Abbreviations;
 use super::explanation::Explanation;
 use super::format::Counterexample;
+use super::ticks;
 
 /// Maximum length of an initial state that is printed with [`States::Changes`].
 const MAX_START: usize = 100;
@@ -43,6 +44,8 @@ pub enum Line {
     Then(String),
     /// A line of [`Explanation::conclusion`].
     Conclusion(String),
+    /// A summary in place of several steps of a walk, in which periodic timers fire without visible output.
+    Ticks(String),
 }
 
 impl Display for Line {
@@ -62,6 +65,7 @@ impl Display for Line {
             Line::State(text) => write!(f, "         {text}"),
             Line::Then(text) => write!(f, "       {text}"),
             Line::Conclusion(text) => write!(f, "    {text}"),
+            Line::Ticks(text) => write!(f, "    …  {text}"),
         }
     }
 }
@@ -137,7 +141,23 @@ pub fn tell_path(
     let violating = violates.map(|property| format!(", violating {property}"));
     let violating = violating.as_deref().unwrap_or_default();
     let mut lines: Vec<Line> = state_at(0).collect();
+    let foldable = explanation.filter(|_| found.is_simulated() && states != States::Full);
+    let is_tick = foldable.map_or_else(Vec::new, |explanation| ticks::find(found, explanation));
+    let mut folded = 0..0;
     for (at, step) in found.steps.iter().enumerate() {
+        if folded.contains(&at) {
+            continue;
+        }
+        let count = is_tick
+            .iter()
+            .skip(at)
+            .take_while(|is_tick| **is_tick)
+            .count();
+        if count >= ticks::MIN_FOLDED {
+            folded = at..at + count;
+            lines.push(Line::Ticks(ticks::summary(&found.steps[folded.clone()])));
+            continue;
+        }
         if found.cycle_start == Some(at) {
             let heading = format!("cycle (repeats forever{violating}):");
             lines.push(Line::Then(heading));

@@ -114,8 +114,9 @@ pub(super) fn unwitnessed(
 }
 
 /// Returns the warning for a property that every walk has left undecided.
-pub(super) fn undecided(property: &str) -> String {
-    format!("no walk has decided `{property}`, because each has reached a bound first")
+pub(super) fn undecided(property: &str, advice: Option<&str>) -> String {
+    let reason = advice.unwrap_or("each has reached a bound first");
+    format!("no walk has decided `{property}`, because {reason}")
 }
 
 impl Findings {

@@ -157,6 +157,11 @@ impl Move {
         ) && !self.is_refusal
     }
 
+    /// Returns a number for the end at which the move happens. That of the other end differs only in the lowest bit.
+    pub(crate) fn end(&self) -> u32 {
+        self.name.number << 9 | u32::from(self.name.opener) << 1 | u32::from(self.is_opener)
+    }
+
     /// Returns the event that the node `to` handles, if there is one.
     pub(crate) fn input(&self) -> Option<crate::step::Event> {
         (!self.kind.drops()).then(|| crate::step::Event::Connection {

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use concord_checker::checker::{Kind, abort_check};
 use concord_checker::readable::counted;
 
-use super::Workload;
 use super::execution::{Cluster, MAX_TIME};
+use super::{Workload, fast_forward};
 use crate::consistency::{Consistency, Level};
 use crate::executor::Evaluation;
 use crate::json::{Json, stable_hash};
@@ -152,13 +152,18 @@ impl Cluster {
             && self.plan.properties.iter().any(is_unmet)
     }
 
-    /// Checks the liveness properties at the end of a fair schedule, which was cut off if `limit` is given.
-    pub(super) fn check_goals(&mut self, limit: Option<usize>) {
+    /// Returns whether a bound keeps a timer from firing.
+    pub(super) fn is_starved(&self) -> bool {
         let is_out_of_time = self.deadline() > Some(MAX_TIME);
-        let is_starved = (0..self.count()).any(|node| {
+        (0..self.count()).any(|node| {
             let mut timers = self.host(node).timers().iter();
             timers.any(|timer| is_out_of_time || self.is_exhausted(node, timer))
-        });
+        })
+    }
+
+    /// Checks the liveness properties at the end of a fair schedule, which was cut off if `limit` is given.
+    pub(super) fn check_goals(&mut self, limit: Option<usize>) {
+        let is_starved = self.is_starved();
         // A bounded workload must have run to its end.
         let is_unfinished =
             self.has_calls() && !matches!(self.plan.workload, Workload::Free(_, None));
@@ -171,10 +176,19 @@ impl Cluster {
         self.log
             .undecided
             .extend(levels.filter_map(Level::final_property));
+        let lasting = match limit {
+            Some(steps) if self.has_awaited_slow_timer() => self.fast_forward(steps),
+            _ => unmet.iter().map(|(property, _)| *property).collect(),
+        };
         for (property, why) in unmet {
             // That property is about the time after the last firing.
             if is_starved && property != QUIESCES || is_unfinished && property == EXPECTED_VALUE {
                 self.log.undecided.push(property);
+                continue;
+            }
+            if !lasting.contains(&property) {
+                self.log.undecided.push(property);
+                self.log.advice = Some(fast_forward::ADVICE);
                 continue;
             }
             let text = match limit {

@@ -1,5 +1,6 @@
 //! The clock of a live node, and the deadlines of its timers. All times are virtual, in nanoseconds.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use crate::clocks::MILLION;
@@ -93,6 +94,25 @@ impl Clock {
     /// Returns each running timer that has a duration, with its deadline.
     pub(super) fn deadlines(&self) -> &[(Timer, u64)] {
         &self.deadlines
+    }
+
+    /// Returns the time from the start of each running timer to its deadline.
+    pub(super) fn spans(&self) -> impl Iterator<Item = Range<u64>> {
+        self.deadlines.iter().map(|(timer, deadline)| {
+            deadline.saturating_sub(self.real_nanos(timer.duration.unwrap_or_default()))..*deadline
+        })
+    }
+
+    /// Lets a time pass in which no timer fires, and in which only those that are longer than `slow` run.
+    pub(super) fn skip(&mut self, skipped: &Range<u64>, slow: u64) {
+        let spans = Vec::from_iter(self.spans());
+        for ((_, deadline), span) in self.deadlines.iter_mut().zip(spans) {
+            *deadline = if span.end - span.start > slow {
+                span.end.max(skipped.end)
+            } else {
+                span.end.saturating_add(skipped.end - skipped.start)
+            };
+        }
     }
 
     pub(super) fn deadline_of(&self, timer: &Timer) -> Option<u64> {

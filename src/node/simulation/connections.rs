@@ -7,8 +7,8 @@ use concord_checker::simulator::{Candidate, Event, EventKind, Matching, MessageI
 use super::execution::Cluster;
 use crate::connections::{Conditions, Move, MoveKind};
 
-/// The label that tells the candidates of connections apart from those of other messages.
-pub(super) const LABEL: u64 = 1;
+/// The label that gives the faults of connections other weights than those of messages.
+const LABEL: u64 = 1;
 
 impl Cluster {
     /// Returns the enabled moves, each with its event.
@@ -37,14 +37,23 @@ impl Cluster {
     }
 
     pub(super) fn add_move_candidates(&self, candidates: &mut Vec<Candidate>) {
-        for (event, _) in self.moves() {
+        for (event, enabled) in self.moves() {
             candidates.push(Candidate {
                 peer: event.peer,
                 label: LABEL,
+                end: Some(enabled.end()),
                 budget: self.budgets.left(event.kind),
                 ..Candidate::new(event.kind, event.node)
             });
         }
+    }
+
+    /// Returns the event of a candidate at the end of a connection.
+    pub(super) fn move_event(&self, candidate: &Candidate) -> Event {
+        let found = self.moves().into_iter().find(|(event, enabled)| {
+            event.kind == candidate.kind && Some(enabled.end()) == candidate.end
+        });
+        found.expect("a candidate is enabled").0
     }
 
     /// Returns the delivery of the first segment of the queue in which an event's segment waits.

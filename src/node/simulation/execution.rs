@@ -19,6 +19,7 @@ use foldhash::{HashMap, HashSet};
 use super::chatter::Chatter;
 use super::clients::Client;
 use super::clock::Clock;
+use super::fast_forward::Waits;
 use super::network::{Network, Outputs, Packet};
 use super::schedule::DEFAULT_PERIODS;
 use super::{Budgets, Instance, Moment, Plan, Wanted, Workload, transcript};
@@ -72,6 +73,7 @@ pub(super) struct Cluster {
     /// The number of those after which the system counts as settled.
     pub(super) max_calm_timeouts: usize,
     pub(super) chatter: Chatter,
+    pub(super) waits: Waits,
     /// The length of the history when its consistency was last checked.
     pub(super) checked_records: usize,
     /// The levels whose check of the history a limit has ended.
@@ -201,6 +203,7 @@ impl Cluster {
                 _ => CALM_TIMEOUTS[setup.seed as usize % CALM_TIMEOUTS.len()],
             },
             chatter: Chatter::default(),
+            waits: Waits::default(),
             checked_records: 0,
             unchecked_levels: RefCell::default(),
             log: Log::default(),

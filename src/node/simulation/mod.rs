@@ -6,6 +6,7 @@ mod clients;
 mod clock;
 mod connections;
 mod execution;
+mod fast_forward;
 mod instance;
 mod machine;
 mod network;

@@ -6,8 +6,8 @@ use concord_checker::simulator::{Candidate, Event, EventKind, Random, Scheduler,
 use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 
+use super::Workload;
 use super::execution::{Cluster, Host, MAX_TIME};
-use super::{Workload, connections};
 use crate::cluster::Call;
 use crate::json::stable_hash;
 use crate::scenario::stem;
@@ -25,7 +25,7 @@ pub(super) const SHORT_PERIOD: Duration = Duration::from_millis(100);
 /// does not end.
 const MAX_TURN: usize = 64;
 /// The nanoseconds for which an idle system waits if a view reads the clock. Whatever expires has done so in a year.
-const IDLE_WAIT: u64 = 365 * 24 * 3_600 * 1_000_000_000;
+pub(super) const IDLE_WAIT: u64 = 365 * 24 * 3_600 * 1_000_000_000;
 /// The number of fair steps between two pauses of a system whose time no timer advances. The steps between them take
 /// no time, as a node with a deadline may need.
 const PAUSE_INTERVAL: usize = 64;
@@ -96,6 +96,7 @@ impl Cluster {
                     node,
                     peer,
                     label: 0,
+                    end: None,
                     count,
                     budget,
                 });
@@ -157,13 +158,10 @@ impl Cluster {
         let unit = period.unwrap_or(self.default_period).as_nanos() as f64;
         event.time = self.now.saturating_add((scheduler.latency() * unit) as u64);
         match kind {
-            _ if candidate.label == connections::LABEL => {
-                let mut moves = self.moves();
-                moves.retain(|(it, _)| (it.kind, it.node, it.peer) == (kind, node, peer));
-                let (drawn, _) = moves.swap_remove(scheduler.random().random_range(0..moves.len()));
+            _ if candidate.end.is_some() => {
                 event = Event {
                     time: event.time,
-                    ..drawn
+                    ..self.move_event(candidate)
                 };
             }
             EventKind::Deliver | EventKind::Duplicate | EventKind::Lose | EventKind::Drop => {
@@ -287,6 +285,7 @@ impl Cluster {
     /// Returns the next fair event. Nodes may poll the clock, so time passes even if no timer has a duration.
     pub(super) fn next_fair_event(&mut self, random: &mut Random) -> Option<Event> {
         let mut event = self.pick_fair_event(random)?;
+        self.record_wait();
         self.fair_steps += 1;
         let is_timed = |host: &Host| !host.clock.deadlines().is_empty();
         if self.fair_steps.is_multiple_of(PAUSE_INTERVAL) && !self.hosts.iter().any(is_timed) {

@@ -64,6 +64,7 @@ impl LiveExecution {
                     label,
                     count,
                     budget,
+                    end: None,
                 });
             }
         };

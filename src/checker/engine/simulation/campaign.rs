@@ -45,7 +45,7 @@ const DEFAULT_SHRINK_TIME: Duration = Duration::from_secs(30);
 const WALK_SHARE: f64 = 0.75;
 /// The share of the user's timeout that the audit of the walks may take.
 const AUDIT_SHARE: f64 = 0.25;
-/// The number of whole replays after the last attempt to shrink: one confirms the script, and one records it.
+/// The number of whole replays that may follow the last attempt to shrink, to confirm the script and to record it.
 const FINAL_REPLAYS: u32 = 2;
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -86,6 +86,8 @@ struct Tally {
     passed: Vec<Walk>,
     /// The virtual time of the latest firing of a timer with a duration, in nanoseconds.
     latest_timeout: Option<u64>,
+    /// The reason why a walk is undecided, with the remedy.
+    advice: Option<&'static str>,
     /// Why the system cannot be checked any further.
     error: Option<String>,
 }
@@ -177,6 +179,12 @@ impl Campaign<'_> {
                 let time = Duration::from_nanos(nanos);
                 format!("the depth lets timers fire only in the first {time:.1?} of virtual time")
             }));
+        if let Some(advice) = tally.advice {
+            sample
+                .sampling
+                .restrictions
+                .push(format!("a walk is undecided if {advice}"));
+        }
         if self.simulation.is_alone {
             sample.sampling.warnings = self.warnings(system, &sample);
         }
@@ -184,7 +192,10 @@ impl Campaign<'_> {
             self.simulation.is_alone || sample.sampling.walks >= MIN_UNDECIDED_WALKS;
         if has_enough_walks && sample.sampling.findings.is_empty() {
             for property in &sample.undecided {
-                sample.sampling.warnings.push(vacuity::undecided(property));
+                sample
+                    .sampling
+                    .warnings
+                    .push(vacuity::undecided(property, tally.advice));
             }
         }
         let time = limits
@@ -219,6 +230,7 @@ impl Campaign<'_> {
                 clock,
                 deadline,
                 best: Mutex::default(),
+                recorded: Mutex::default(),
             };
             match catch_mistake(|| shrinking.run(observer)) {
                 Ok(mut saved) => {
@@ -416,6 +428,7 @@ impl Tally {
             failures: Vec::new(),
             passed: Vec::new(),
             latest_timeout: None,
+            advice: None,
             error: None,
         }
     }
@@ -431,6 +444,7 @@ impl Tally {
             ..
         } = &mut self.sample;
         self.error = self.error.take().or_else(|| walk.error.clone());
+        self.advice = self.advice.or(walk.log.advice);
         let events = &walk.script.events;
         let last_timeout = events.iter().rfind(|it| it.kind == EventKind::Timeout);
         self.latest_timeout = self.latest_timeout.max(last_timeout.map(|it| it.time));

@@ -174,7 +174,7 @@ impl ModelWalks<'_> {
                 {
                     sampling
                         .warnings
-                        .push(vacuity::undecided(property.doc.name));
+                        .push(vacuity::undecided(property.doc.name, None));
                 }
             }
         }

@@ -54,15 +54,14 @@ struct Position {
     frame: Arc<Frame>,
 }
 
-/// Returns the counterexample of a script that is shrunk from `walk`. Unwinds unless it violates `property` on new nodes.
+/// Returns the counterexample of a script. If it does not violate `property` on new nodes, returns its other failures.
 pub(super) fn save(
     model: &Description<'_>,
     system: &System<'_>,
     job: Job<'_>,
-    walk: &Walk,
     script: &Script,
     property: &str,
-) -> Saved {
+) -> Result<Saved, Vec<Failure>> {
     let mut bounds = system.scope.bounds.clone();
     // A walk may exceed the bounds of the search.
     bounds.retain(|name, _| !system.profile.lifted.contains(&name.as_str()));
@@ -73,14 +72,11 @@ pub(super) fn save(
     }
     let recording = record(model, system, script, bounds, property);
     if recording.failure(property).is_none() {
-        // Only a recording asks for the states, which a node may be unable to give.
-        if let Some((_, other)) = recording.failures.first() {
-            refuse(format_args!(
-                "no verdict: `{property}` is violated, but repeating those steps with all states shown fails first: {}",
-                other.text
-            ));
-        }
-        refuse_unrepeatable(system, walk, &format!("`{property}` is violated"));
+        return Err(recording
+            .failures
+            .into_iter()
+            .map(|(_, failure)| failure)
+            .collect());
     }
     let choices = vec![0; recording.frames.len()];
     let model = &recording.describe(model);
@@ -91,10 +87,10 @@ pub(super) fn save(
     let counterexample = Counterexample::new(model, &job.origin(), property, &path, None);
     let mut explanation = explain_violation(model, &path, &counterexample);
     explanation.statement = property.doc.statement.to_owned();
-    Saved {
+    Ok(Saved {
         counterexample,
         explanation: Some(explanation),
-    }
+    })
 }
 
 pub(super) fn refuse_unrepeatable(system: &System<'_>, walk: &Walk, violation: &str) -> ! {
@@ -163,7 +159,7 @@ pub(crate) fn replayed(
     let recording = catch_mistake(replay).map_err(|error| error.to_string())?;
     if recording.is_undecided && recording.failure(&found.property).is_none() {
         return Err(format!(
-            "after its steps, a bound such as `timer_firings` leaves `{}` undecided",
+            "after its steps, a bound such as `timer_firings` or `settle_steps` leaves `{}` undecided",
             visible(&found.property)
         ));
     }
@@ -279,7 +275,6 @@ fn record(
         if is_liveness && rest.is_none_or(|event| event.kind == EventKind::Settle) {
             let end = run.settle(system.profile.settle_steps, &mut |_| true);
             run.execution.check(true);
-            run.check_liveness(end);
             if let Some(event) = rest {
                 let steps = run.script.events.len() - recording.events.len();
                 let ending = if end == End::Settled {
@@ -294,6 +289,8 @@ fn record(
                 }));
                 recording.events.push(event.clone());
             }
+            // This check may take further steps, which the last frame must not show.
+            run.check_liveness(end);
             recording.note(&run.execution.log().failures);
         }
         recording.is_undecided = run.execution.log().undecided.contains(&property);

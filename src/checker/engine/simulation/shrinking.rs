@@ -21,6 +21,8 @@ use crate::engine::findings::Job;
 /// The time after which the best script so far is reported. Most shrinking ends sooner, and recording a long script
 /// would then cost more than the shrinking.
 const REPORT_DELAY: Duration = Duration::from_secs(1);
+/// The minimum of that time for a liveness property, in durations of the walk. The report repeats all its fair steps.
+const REPORT_DELAY_WALKS: u32 = 8;
 
 const OUT_OF_TIME: &str = "the time has ended the shrinking, so a shorter counterexample may exist";
 
@@ -36,6 +38,8 @@ pub(super) struct Shrinking<'a> {
     /// The end of the attempts.
     pub(super) deadline: Deadline<'a>,
     pub(super) best: Mutex<Option<Script>>,
+    /// The counterexamples of the livelocks that a recording has confirmed.
+    pub(super) recorded: Mutex<Vec<(Script, Saved)>>,
 }
 
 impl Shrinking<'_> {
@@ -52,6 +56,11 @@ impl Shrinking<'_> {
             observer.notice(&Notice::Hint(OUT_OF_TIME.to_owned()));
             return saved;
         }
+        let delay = if witness.is_liveness {
+            REPORT_DELAY.max(walk.duration * REPORT_DELAY_WALKS)
+        } else {
+            REPORT_DELAY
+        };
         let (running, ended) = mpsc::channel::<()>();
         let shrunk = thread::scope(|scope| {
             let shrinker = spawn(scope, move || {
@@ -60,7 +69,7 @@ impl Shrinking<'_> {
                 script.map(|script| self.confirmed(script))
             });
             // The shrinker meets any error of this report too.
-            if ended.recv_timeout(REPORT_DELAY) == Err(RecvTimeoutError::Timeout)
+            if ended.recv_timeout(delay) == Err(RecvTimeoutError::Timeout)
                 && !self.should_stop()
                 && let Ok(saved) = catch_mistake(|| self.save(&self.best_so_far()))
             {
@@ -94,10 +103,22 @@ impl Shrinking<'_> {
         self.best.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    fn recorded(&self) -> MutexGuard<'_, Vec<(Script, Saved)>> {
+        self.recorded.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn best_so_far(&self) -> Script {
         let FirstFailure { walk, witness } = self.failure;
         let best = self.best().clone();
-        isolated(|| self.confirmed(complete(self.system, &walk.script, witness, best.as_ref())))
+        isolated(|| {
+            self.confirmed(complete(
+                self.system,
+                &walk.script,
+                witness,
+                best.as_ref(),
+                self,
+            ))
+        })
     }
 
     fn confirmed(&self, script: Option<Script>) -> Script {
@@ -109,10 +130,24 @@ impl Shrinking<'_> {
         script
     }
 
+    /// Returns the counterexample of a script. Unwinds unless it violates the property on new nodes.
     fn save(&self, script: &Script) -> Saved {
+        if let Some((_, saved)) = self.recorded().iter().find(|(known, _)| known == script) {
+            return saved.clone();
+        }
         let FirstFailure { walk, witness } = self.failure;
         let property = witness.failure.cause.property;
-        recording::save(self.model, self.system, self.job, walk, script, property)
+        let saved = recording::save(self.model, self.system, self.job, script, property);
+        saved.unwrap_or_else(|others| {
+            // Only a recording asks for the states, which a node may be unable to give.
+            if let Some(other) = others.first() {
+                refuse(format_args!(
+                    "no verdict: `{property}` is violated, but repeating those steps with all states shown fails first: {}",
+                    other.text
+                ));
+            }
+            recording::refuse_unrepeatable(self.system, walk, &format!("`{property}` is violated"))
+        })
     }
 
     fn notice(&self, saved: &Saved) -> Notice {
@@ -131,6 +166,15 @@ impl Shrinking<'_> {
 impl Supervisor for Shrinking<'_> {
     fn should_stop(&self) -> bool {
         self.is_interrupted() || self.deadline.has_passed()
+    }
+
+    fn confirm_livelock(&self, script: &Script) -> bool {
+        let property = self.failure.witness.failure.cause.property;
+        let Ok(saved) = recording::save(self.model, self.system, self.job, script, property) else {
+            return false;
+        };
+        self.recorded().push((script.clone(), saved));
+        true
     }
 
     fn improved(&self, script: &Script) {

@@ -174,7 +174,8 @@ pub trait Execution {
     /// Unless `is_final`, it may leave out those that a later call cannot miss.
     fn check(&mut self, is_final: bool);
 
-    /// Checks the liveness properties at the end of a fair schedule, which was cut off if `limit` is given.
+    /// Checks the liveness properties at the end of a fair schedule, which was cut off if `limit` is given. It may then
+    /// take further steps, so only the log stays valid.
     fn check_liveness(&mut self, _limit: Option<usize>) {}
 
     /// Returns the results so far.
@@ -238,6 +239,8 @@ pub struct Log {
     pub has_met_goals: bool,
     /// The properties that a bound has kept from being checked.
     pub undecided: Vec<&'static str>,
+    /// The reason why a property is undecided, with the remedy.
+    pub advice: Option<&'static str>,
     /// The `sometimes` properties and the [premises](Profile::premises) that have held.
     pub reached: Vec<&'static str>,
     pub activity: Activity,

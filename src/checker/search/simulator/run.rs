@@ -36,7 +36,7 @@ impl Script {
 
 /// A simulator with its scope.
 pub struct System<'a> {
-    simulator: &'a dyn Simulator,
+    pub(super) simulator: &'a dyn Simulator,
     pub scope: Scope,
     pub profile: Profile,
 }
@@ -115,7 +115,7 @@ pub struct Witness {
     pub failure: Failure,
     pub(crate) steps: usize,
     /// Whether the failure shows only at the end of a fair schedule after these steps.
-    pub(crate) is_liveness: bool,
+    pub is_liveness: bool,
 }
 
 /// The settings of a walk.

@@ -7,6 +7,9 @@
 //! each other. Half of its runs therefore *chase* its progress: they isolate the node that has just made some, and
 //! inject faults only at those moments.
 //!
+//! A held link delays all its connections alike. Some runs therefore also *stall* one direction of one connection, which
+//! later connections then overtake.
+//!
 //! Invariant: every enabled event has a positive weight, so every schedule is possible.
 
 use std::ops::RangeInclusive;
@@ -41,6 +44,8 @@ pub struct Candidate {
     pub count: usize,
     /// The remaining number of events of this kind, if it has a maximum.
     pub budget: Option<usize>,
+    /// The end of a connection at which the event happens. The two ends differ only in the lowest bit.
+    pub end: Option<u32>,
 }
 
 impl Candidate {
@@ -54,6 +59,7 @@ impl Candidate {
             label: 0,
             count: 1,
             budget: None,
+            end: None,
         }
     }
 }
@@ -78,6 +84,10 @@ enum Parameter {
     Latency,
     /// Whether the run chases progress, and the probability that it isolates a node that has made some.
     Chasing,
+    /// The probability that an end stalls in a step in which none is stalled.
+    Stalling,
+    /// The probability that the stalled end resumes in a step.
+    Resuming,
 }
 
 /// The way in which a run selects the links whose messages wait.
@@ -105,6 +115,8 @@ pub struct Scheduler {
     step: usize,
     /// The links whose messages wait, with one bit for each sender and receiver.
     held: u64,
+    /// The end of a connection whose incoming segments wait.
+    stalled: Option<u32>,
     /// The bit mask of the nodes that have ignored a call, and have not changed since.
     ignoring: u8,
     /// Whether the run chases progress. It begins to when a timer with a duration is set.
@@ -140,6 +152,7 @@ impl Scheduler {
             has_drawn_steps: steps.is_none(),
             step: 0,
             held: 0,
+            stalled: None,
             ignoring: 0,
             is_chasing: false,
             step_after_change: 0,
@@ -181,6 +194,7 @@ impl Scheduler {
         if self.happens(Parameter::Flapping, flapping) {
             self.flap();
         }
+        self.update_stall(candidates);
         let mut weights = std::mem::take(&mut self.weights);
         weights.clear();
         weights.extend(candidates.iter().map(|candidate| self.share(candidate)));
@@ -209,6 +223,12 @@ impl Scheduler {
         } else if candidate.kind == EventKind::Call {
             self.ignoring |= 1 << candidate.node;
         }
+        if candidate.end == self.stalled {
+            self.stalled = None;
+        } else if candidate.kind == EventKind::Break && self.stalling() > 0.0 {
+            // The node is about to reconnect, while its last segments may still be in flight.
+            self.stalled = self.stalled.or(candidate.end.map(|end| end ^ 1));
+        }
         // A node that has just changed is the most likely to be in a transient state.
         if self.is_chasing {
             if effect == Effect::Progress && self.happens(Parameter::Chasing, &[0.3, 1.0, 1.0]) {
@@ -219,6 +239,30 @@ impl Scheduler {
             && self.happens(Parameter::FlappingOnChange, &[0.1, 0.3, 0.5])
         {
             self.flap();
+        }
+    }
+
+    fn stalling(&self) -> f64 {
+        self.parameter(Parameter::Stalling, 0, &[0.0, 0.0, 0.0, 0.1, 0.3])
+    }
+
+    /// Stalls an end to which a segment can be delivered, or resumes it. Without connections, it draws no number.
+    fn update_stall(&mut self, candidates: &[Candidate]) {
+        let deliveries = candidates
+            .iter()
+            .filter(|candidate| candidate.kind == EventKind::Deliver);
+        let mut ends = deliveries.filter_map(|candidate| candidate.end);
+        let probability = self.stalling();
+        if let Some(stalled) = self.stalled {
+            if !ends.any(|end| end == stalled) || self.happens(Parameter::Resuming, &[0.005, 0.03])
+            {
+                self.stalled = None;
+            }
+        } else if probability > 0.0 {
+            let count = ends.clone().count();
+            if count > 0 && self.random.random_bool(probability) {
+                self.stalled = ends.nth(self.random.random_range(0..count));
+            }
         }
     }
 
@@ -258,7 +302,11 @@ impl Scheduler {
     fn share(&self, candidate: &Candidate) -> f64 {
         use EventKind::{Apply, Batch, Begin, Call, Deliver, Duplicate, Merge, Receive, Reply};
         let link = 8 * candidate.peer + candidate.node;
+        let is_stalled = self.stalled.is_some() && candidate.end == self.stalled;
         match candidate.kind {
+            // A stalled segment waits even for held links, and a fault at its end would discard it.
+            Deliver if is_stalled => RARE / 10.0,
+            _ if is_stalled => RARE / 100.0,
             Receive | Merge | Batch | Deliver | Duplicate | Reply => {
                 // Replicas are compared when they have the same operations, which held links make rare.
                 let can_wait = !matches!(candidate.kind, Receive | Merge | Batch)
@@ -366,7 +414,7 @@ impl Scheduler {
 }
 
 /// Returns whether an event is a fault that does not follow from an earlier one.
-fn is_fault(kind: EventKind) -> bool {
+pub(super) fn is_fault(kind: EventKind) -> bool {
     use EventKind::{Break, Crash, Duplicate, Lose, LoseData, Partition};
     matches!(
         kind,

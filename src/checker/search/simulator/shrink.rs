@@ -8,18 +8,24 @@
 //! most removed events back. Removing single events until none is left would take thousands of long attempts for a few
 //! steps. So new, short walks first seek the same failure, and a script that stays rigid gets only the passes that are
 //! likely to pay.
+//!
+//! The attempts for a livelock take few fair steps, so they can *slip* to a script that merely settles slowly. The
+//! shrinker then returns to the last script before the slip, and goes on with more fair steps.
 
 use std::iter::successors;
 
 use rand::{RngExt as _, SeedableRng as _};
 
 use super::run::{End, Script, System, Walker, Witness};
+use super::scheduler::is_fault;
 use super::{Cause, Effect, Event, EventKind, Matching, Purpose, Random};
 
 /// The maximum number of steps that the attempts for one failure take together.
 const MAX_STEPS: usize = 500_000;
 /// The maximum number of fair steps of an attempt. The result is then checked against the whole limit.
 const SHORT_SETTLE: usize = 200;
+/// The factor by which that maximum grows after a slip.
+const SETTLE_GROWTH: usize = 3;
 /// The maximum number of mutations in a row that remove nothing.
 const MAX_MUTATIONS: usize = 600;
 /// The number of firings of timers with durations above which a script is rigid.
@@ -28,6 +34,8 @@ const MAX_TIMEOUTS: usize = 32;
 const NEW_WALKS: u64 = 32;
 /// The maximum number of chunks into which a pass cuts a rigid script.
 const MAX_CHUNKS: usize = 32;
+/// That maximum once the attempts are [costly](Shrinker::is_costly).
+const MAX_COSTLY_CHUNKS: usize = 8;
 /// The number of fair steps that the counterexample of a livelock shows.
 const SHOWN_STEPS: usize = 16;
 
@@ -39,14 +47,21 @@ pub trait Supervisor {
     /// Returns whether to make no more attempts.
     fn should_stop(&self) -> bool;
 
+    /// Returns whether a livelock lasts for the whole limit of fair steps. The caller can record it in the same replay.
+    fn confirm_livelock(&self, script: &Script) -> bool;
+
     /// Receives each script that is better than the earlier ones. [`complete`] turns it into a result.
     fn improved(&self, _script: &Script) {}
 }
 
 /// A supervisor that allows no attempt.
-struct Stopped;
+struct Stopped<'a>(&'a dyn Supervisor);
 
-impl Supervisor for Stopped {
+impl Supervisor for Stopped<'_> {
+    fn confirm_livelock(&self, script: &Script) -> bool {
+        self.0.confirm_livelock(script)
+    }
+
     fn should_stop(&self) -> bool {
         true
     }
@@ -58,6 +73,7 @@ pub fn complete(
     walk: &Script,
     witness: &Witness,
     best: Option<&Script>,
+    supervisor: &dyn Supervisor,
 ) -> Option<Script> {
     let completed = best.and_then(|best| {
         let steps = best.events.len();
@@ -68,11 +84,11 @@ pub fn complete(
                 steps,
                 ..witness.clone()
             },
-            &Stopped,
+            &Stopped(supervisor),
         )
     });
     // The attempts settle only briefly, so the livelock of `best` may be none.
-    completed.or_else(|| shrink(system, walk, witness, &Stopped))
+    completed.or_else(|| shrink(system, walk, witness, &Stopped(supervisor)))
 }
 
 /// Returns a small script with the failure of a witness, or `None` if that does not recur. A script that ends in a
@@ -90,48 +106,46 @@ pub fn shrink(
         cause: &witness.failure.cause,
         script: original.clone(),
         shortest: original.clone(),
+        history: vec![original.clone()],
+        verified: original.events.len(),
+        has_slipped: false,
         settle_steps: None,
         is_liveness: witness.is_liveness,
         hidden_calls: usize::MAX,
         steps: 0,
+        spent: 0,
+        allowance: system.simulator.work().walk_steps as usize,
         put_back: Vec::new(),
         examined: usize::MAX,
         supervisor,
     };
-    // A system that merely settles slowly looks like a livelock under a short limit.
-    let limits = successors(Some(SHORT_SETTLE), |limit| limit.checked_mul(8));
-    let limits = limits.take_while(|limit| *limit < full).chain([full]);
+    if witness.is_liveness {
+        return shrinker.shrink_liveness();
+    }
+    shrinker.settle_steps = Some(SHORT_SETTLE.min(full));
+    shrinker.redraw(SHORT_SETTLE.min(full));
+    shrinker.minimize();
     let Replay {
-        whole: mut script,
-        scripted,
-        end,
-    } = limits.into_iter().find_map(|limit| {
-        shrinker.script = original.clone();
-        shrinker.settle_steps = Some(limit);
-        shrinker.redraw(limit);
-        shrinker.minimize();
+        whole, scripted, ..
+    } = shrinker.confirm(full).or_else(|| {
+        shrinker.script = original;
         shrinker.confirm(full)
     })?;
-    if !witness.is_liveness {
-        // The fair steps have lengthened the script, and only further attempts could make up for that.
-        if supervisor.should_stop() && shrinker.shortest.events.len() < script.events.len() {
-            script = shrinker.shortest.clone();
-        }
-        shrinker.script = script;
-        shrinker.settle_steps = None;
-        shrinker.steps = 0;
-        shrinker.examined = usize::MAX;
-        shrinker.remove_events(scripted);
-        shrinker.simplify();
-        shrinker.remove_events(scripted);
-        shrinker.remove_nodes();
-        return Some(shrinker.script);
-    }
-    if matches!(end, End::CutOff(_)) {
-        script.events.truncate(scripted);
-        script.events.push(Event::new(EventKind::Settle, 0));
-    }
-    Some(script)
+    // The fair steps have lengthened the script, and only further attempts could make up for that.
+    let is_longer = shrinker.shortest.events.len() < whole.events.len();
+    shrinker.script = if supervisor.should_stop() && is_longer {
+        shrinker.shortest.clone()
+    } else {
+        whole
+    };
+    shrinker.settle_steps = None;
+    shrinker.steps = 0;
+    shrinker.examined = usize::MAX;
+    shrinker.remove_events(scripted);
+    shrinker.simplify();
+    shrinker.remove_events(scripted);
+    shrinker.remove_nodes();
+    Some(shrinker.script)
 }
 
 /// Returns the part of a walk from which a witness is shrunk.
@@ -149,13 +163,23 @@ struct Shrinker<'a> {
     script: Script,
     /// The shortest script so far that violates an invariant without further fair steps.
     shortest: Script,
+    /// The ever shorter scripts that have seemed to violate a liveness property, beginning with the walk's.
+    history: Vec<Script>,
+    /// The length of the last script that was checked for a slip.
+    verified: usize,
+    /// Whether the current script is known to settle, given more fair steps.
+    has_slipped: bool,
     /// The maximum number of fair steps after the script, or `None` if it must fail without them.
     settle_steps: Option<usize>,
     is_liveness: bool,
     /// The number of calls among the fair steps of a livelock. It must not grow, because a report omits most of those.
     hidden_calls: usize,
-    /// The number of steps of all attempts so far.
+    /// The number of steps of the attempts that count against [`MAX_STEPS`].
     steps: usize,
+    /// The number of steps of all attempts and new walks.
+    spent: usize,
+    /// The number of steps that the system takes in a few seconds. A clock would make the result vary.
+    allowance: usize,
     /// The overdue events that the last attempt has taken.
     put_back: Vec<Event>,
     /// The length of the script at the start of the last round of removals.
@@ -173,11 +197,101 @@ struct Replay {
 }
 
 impl Shrinker<'_> {
+    /// Shrinks the violation of a liveness property, with as few fair steps in each attempt as it needs.
+    fn shrink_liveness(&mut self) -> Option<Script> {
+        let full = self.system.profile.settle_steps;
+        let limits = successors(Some(SHORT_SETTLE), |limit| limit.checked_mul(SETTLE_GROWTH));
+        for limit in limits.take_while(|limit| *limit < full).chain([full]) {
+            // A limit that does not expose the last slip would repeat it.
+            if self.has_slipped && limit < full && self.fails_within(limit) {
+                continue;
+            }
+            self.backtrack(limit);
+            self.settle_steps = Some(limit);
+            self.redraw(limit);
+            self.minimize();
+            if self.has_slipped {
+                continue;
+            }
+            let Some(replay) = self.confirm(limit) else {
+                continue;
+            };
+            let mut script = replay.whole;
+            if !matches!(replay.end, End::CutOff(_)) {
+                return Some(script);
+            }
+            script.events.truncate(replay.scripted);
+            script.events.push(Event::new(EventKind::Settle, 0));
+            if limit == full || self.supervisor.confirm_livelock(&script) {
+                return Some(script);
+            }
+            self.has_slipped = true;
+        }
+        None
+    }
+
+    /// Returns whether the current script shows the failure under another limit of fair steps.
+    fn fails_within(&mut self, limit: usize) -> bool {
+        let usual = self.settle_steps.replace(limit);
+        let replay = self.replay(self.script.nodes, &self.edits());
+        self.settle_steps = usual;
+        replay.is_some()
+    }
+
+    /// Bisects the history for the last script that fails under this limit, and makes it the current one.
+    fn backtrack(&mut self, limit: usize) {
+        let mut failing = 0_usize;
+        while failing + 1 < self.history.len() && !self.supervisor.should_stop() {
+            let middle = failing.midpoint(self.history.len());
+            self.script = self.history[middle].clone();
+            if self.fails_within(limit) {
+                failing = middle;
+            } else {
+                self.history.truncate(middle);
+            }
+        }
+        self.history.truncate(failing + 1);
+        self.script = self.history[failing].clone();
+        self.verified = self.script.events.len();
+        self.has_slipped = false;
+    }
+
+    /// Makes a script that shows the failure the current one.
+    fn accept(&mut self, script: Script) {
+        let length = script.events.len();
+        let is_shorter = length < self.script.events.len();
+        self.script = script;
+        let Some(limit) = self.settle_steps.filter(|_| self.is_liveness) else {
+            return;
+        };
+        // A script collapses after a slip, so a check at each halving notices one early.
+        let full = self.system.profile.settle_steps;
+        if 2 * length < self.verified && limit < full {
+            self.verified = length;
+            self.has_slipped = !self.fails_within(limit.saturating_mul(SETTLE_GROWTH).min(full));
+        }
+        if !self.has_slipped {
+            self.supervisor.improved(&self.script);
+            if is_shorter {
+                self.history.push(self.script.clone());
+            }
+        }
+    }
+
+    fn should_stop(&self) -> bool {
+        self.has_slipped || self.supervisor.should_stop()
+    }
+
+    /// Returns whether the script is still rigid after the allowance. It then loses only large chunks, calls and faults.
+    fn is_costly(&self) -> bool {
+        self.spent > self.allowance && self.is_rigid()
+    }
+
     /// Replaces a rigid script with a shorter walk that shows the same failure, if a few new ones include such a walk.
     fn redraw(&mut self, settle_steps: usize) {
         let seed = self.script.seed.into();
         for number in 0..NEW_WALKS {
-            if !self.is_rigid() || self.supervisor.should_stop() {
+            if !self.is_rigid() || self.spent > self.allowance / 2 || self.should_stop() {
                 return;
             }
             let walker = Walker {
@@ -190,11 +304,12 @@ impl Shrinker<'_> {
             let Some(walk) = self.system.walk(walker, number) else {
                 continue;
             };
+            self.spent += walk.script.events.len();
             let mut witnesses = walk.witnesses.iter();
             let witness = witnesses.find(|it| it.failure.cause == *self.cause);
             let script = witness.map(|it| prefix(&walk.script, it));
             if let Some(script) = script.filter(|it| it.events.len() < self.script.events.len()) {
-                self.script = script;
+                self.accept(script);
             }
         }
     }
@@ -221,11 +336,11 @@ impl Shrinker<'_> {
         self.script.events.len() <= self.examined - self.examined / 3
     }
 
-    /// Replays the script with the whole limit of fair steps. That of a livelock first gets the steps that a report shows.
+    /// Replays the script with this limit of fair steps. That of a livelock first gets the steps that a report shows.
     fn confirm(&mut self, limit: usize) -> Option<Replay> {
         let nodes = self.script.nodes;
         let edits = self.edits();
-        self.settle_steps = Some(SHOWN_STEPS);
+        self.settle_steps = Some(limit.min(SHORT_SETTLE));
         let short = self.is_liveness.then(|| self.replay(nodes, &edits));
         self.settle_steps = Some(limit);
         if let Some(Replay {
@@ -306,6 +421,7 @@ impl Shrinker<'_> {
             run.check_liveness(end);
         }
         self.steps += run.script.events.len() + 1;
+        self.spent += run.script.events.len();
         run.execution.log().has(self.cause).then_some(Replay {
             whole: run.script,
             scripted,
@@ -315,7 +431,7 @@ impl Shrinker<'_> {
 
     /// Makes the result of an attempt the current script, if it shows the failure.
     fn attempt(&mut self, nodes: u8, edits: &[Edit]) -> bool {
-        if self.steps > MAX_STEPS || self.supervisor.should_stop() {
+        if self.steps > MAX_STEPS || self.should_stop() {
             return false;
         }
         let Some(mut replay) = self.replay(nodes, edits) else {
@@ -337,10 +453,7 @@ impl Shrinker<'_> {
             }
             self.hidden_calls = calls;
         }
-        self.script = replay.whole;
-        if self.is_liveness {
-            self.supervisor.improved(&self.script);
-        }
+        self.accept(replay.whole);
         true
     }
 
@@ -371,7 +484,12 @@ impl Shrinker<'_> {
             let count = self.examined.saturating_sub(first);
             let sizes = successors(Some(count.div_ceil(2)), |size| Some(size / 2));
             for size in sizes.take_while(|size| *size > 2) {
-                if !self.is_rigid() || self.script.events.len() / size <= MAX_CHUNKS {
+                let max = if self.is_costly() {
+                    MAX_COSTLY_CHUNKS
+                } else {
+                    MAX_CHUNKS
+                };
+                if !self.is_rigid() || self.script.events.len() / size <= max {
                     self.remove_chunks(first, size);
                 }
             }
@@ -401,6 +519,10 @@ impl Shrinker<'_> {
             if size <= 2 && self.is_rigid() && sources.iter().any(|it| futile.contains(it)) {
                 continue;
             }
+            let is_promising = size > 2 || size == 1 && is_input(&self.script.events[gap.start]);
+            if !is_promising && self.is_costly() {
+                continue;
+            }
             if self.remove(|index, _| gap.contains(&index)) {
                 end = gap.start.min(self.script.events.len());
             }
@@ -426,7 +548,7 @@ impl Shrinker<'_> {
         let mut failures = 0;
         loop {
             let operations = operations(&self.script);
-            if failures >= MAX_MUTATIONS.min(3 * operations.len().pow(2)) {
+            if failures >= MAX_MUTATIONS.min(3 * operations.len().pow(2)) || self.is_costly() {
                 return;
             }
             let mut edits = self.edits();
@@ -488,6 +610,10 @@ impl Shrinker<'_> {
 
 fn is_call(event: &Event) -> bool {
     event.kind == EventKind::Call
+}
+
+fn is_input(event: &Event) -> bool {
+    is_call(event) || is_fault(event.kind) || event.crash_point > 0
 }
 
 /// Returns the indices of the events that select one of several operations.
