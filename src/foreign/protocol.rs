@@ -285,26 +285,41 @@ impl KnownAnswers {
 /// The calls that a program has offered, by their text. Most recur in every answer, and parsing them would cost more
 /// than the rest of a step.
 #[derive(Default)]
-pub(crate) struct KnownOps(HashMap<Box<str>, Json>);
+pub(crate) struct KnownOps {
+    calls: HashMap<Box<str>, Json>,
+    /// The text of the last list, which most answers repeat.
+    last_text: String,
+    last_list: Vec<Json>,
+}
 
 impl KnownOps {
     const CAPACITY: usize = 1 << 16;
 
     fn parse(&mut self, list: &RawValue) -> Option<Vec<Json>> {
-        if self.0.len() > Self::CAPACITY {
-            self.0.clear();
+        if list.get() == self.last_text {
+            return Some(self.last_list.clone());
+        }
+        if self.calls.len() > Self::CAPACITY {
+            self.calls.clear();
         }
         let texts: Vec<&RawValue> = serde_json::from_str(list.get()).ok()?;
         let ops = texts.into_iter().map(RawValue::get).map(|text| {
-            if let Some(op) = self.0.get(text) {
+            if let Some(op) = self.calls.get(text) {
                 return Some(op.clone());
             }
             let op = serde_json::from_str(text)
                 .ok()
                 .filter(|op| !has_rounded_integer(op));
-            Some(self.0.entry(text.into()).or_insert(Json::new(op?)).clone())
+            Some(
+                self.calls
+                    .entry(text.into())
+                    .or_insert(Json::new(op?))
+                    .clone(),
+            )
         });
-        ops.collect()
+        self.last_list = ops.collect::<Option<_>>()?;
+        list.get().clone_into(&mut self.last_text);
+        Some(self.last_list.clone())
     }
 }
 
@@ -411,6 +426,12 @@ fn parse_fields(
 
 /// Restores the order of keys that the answer's line has, in the values that return to a node or identify it.
 fn keep_order(answer: &mut Answer, line: &[u8]) {
+    let status = &answer.status;
+    let has_state = status.state.is_some() || status.key.is_some() || status.durable.is_some();
+    // Most steps of a walk have no such value, and need no second parse.
+    if !has_state && answer.sends.is_empty() && answer.commands.is_empty() {
+        return;
+    }
     let Ok(fields) = serde_json::from_slice::<Ordered>(trim(line)) else {
         return;
     };
@@ -527,7 +548,9 @@ impl<'a> Fields<'a> {
         name: &str,
         expected: &str,
     ) -> Result<Option<T>, String> {
-        let value = self.0.remove(name).unwrap_or_default();
+        let Some(value) = self.0.remove(name) else {
+            return Ok(None);
+        };
         serde_json::from_value(value)
             .map_err(|_| self.invalid(format_args!("`{name}` must be {expected}")))
     }

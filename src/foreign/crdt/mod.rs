@@ -87,6 +87,9 @@ pub(crate) fn check(
             .map(|_| "a merge leaves its sender unchanged"),
     );
     restrictions.push(timers);
+    if features.has_machine {
+        restrictions.push("random numbers and clocks depend only on a node and its inputs");
+    }
     let mut check = with_invariants(searched_model, table, features);
     for restriction in &restrictions {
         check = check.restriction(*restriction);
