@@ -6,6 +6,9 @@ const fs = require("node:fs");
 const http = require("node:http");
 const axios = require("axios");
 
+// The default agent had no keepalive before Node.js 19.
+const OPTIONS = { timeout: 5000, proxy: false, httpAgent: new http.Agent() };
+
 class App {
   /** @param {import("concord-check/async").Host} host */
   start(host) {
@@ -17,7 +20,7 @@ class App {
 
   async call() {
     try {
-      return (await axios.get("http://a/page", { timeout: 5000, proxy: false })).data;
+      return (await axios.get("http://a/page", OPTIONS)).data;
     } catch {
       return { type: "error", code: 0 };
     }
