@@ -165,7 +165,7 @@ fn hang_is_found_beside_slow_timers_that_do_not_end_it() {
         _ => context.set_timer("watchdog", MINUTE),
     };
     for script in [cleans_daily, retries_forever, feeds_a_watchdog] {
-        let scenario = Scenario::without_faults().nodes(1).calls(1);
+        let scenario = Scenario::without_faults().nodes(1).clients([[()]]);
         let nodes = Nodes::<Ticker>::replayed(scenario.settle_steps(100)).config(script);
         let checked = nodes.simulate(Walks::new(1, 100, 10));
         assert_eq!(
