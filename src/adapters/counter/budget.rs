@@ -38,13 +38,13 @@ impl Budget {
 
     /// Returns the size of the published entries at which cache misses slow down, if the previous fold still runs.
     pub(super) fn throttled_unfolded(self) -> usize {
-        self.unfolded() / 2 * 3
+        self.unfolded() / 4 * 5
     }
 
     /// Returns the size of the published entries at which the next ones must wait for the previous fold.
     pub(super) fn max_unfolded(self) -> usize {
         // Even in a small cache, one slice of a merge must not reach the maximum.
-        self.unfolded() + self.unfolded().max(MAX_SLICE_BYTES)
+        self.unfolded() + (self.unfolded() / 2).max(MAX_SLICE_BYTES)
     }
 
     /// Returns the size of the entries that are published together.
