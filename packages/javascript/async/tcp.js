@@ -182,8 +182,9 @@ class TCP extends Handle {
     } else if (type === "end") {
       this.#readError ??= uv.UV_EOF;
     } else {
-      // Only retransmissions and keepalive probes can go unanswered.
-      const error = timed_out && (this.bytesWritten > 0 || this.#keepsAlive) ? uv.UV_ETIMEDOUT : uv.UV_ECONNRESET;
+      // Only retransmissions and keepalive probes can go unanswered, and the own machine always answers.
+      const canTimeOut = (this.bytesWritten > 0 || this.#keepsAlive) && this.#peer() !== nameOf(current().node);
+      const error = timed_out && canTimeOut ? uv.UV_ETIMEDOUT : uv.UV_ECONNRESET;
       // Linux turns a reset after the end of the stream into EPIPE.
       if (error === uv.UV_ETIMEDOUT || this.#readError !== uv.UV_EOF) this.#writeError = error;
       this.#readError ??= error;

@@ -19,6 +19,10 @@ from ._failures import unsupported
 from ._patch import replace
 from ._program import Files
 
+# Each first start writes all of them.
+_MAX_FILES = 1000
+_SKIPPED_FOLDERS = {".git", "node_modules"}
+
 _real_mkdir = os.mkdir
 _init_handler = logging.FileHandler.__init__
 _handle = logging.FileHandler.handle
@@ -46,17 +50,25 @@ def end_import(files: Files) -> None:
         for name, content in files.items():
             _add_file(name, content)
     elif isinstance(files, str | os.PathLike) and os.path.isdir(files):
-        for folder, folders, names in os.walk(files, followlinks=True):
-            # The order of creation can decide the order of a listing.
-            folders.sort()
-            _initial_folders.append(os.path.relpath(folder, files))
-            for name in sorted(names):
-                path = os.path.join(folder, name)
-                if os.path.isfile(path):
-                    with open(path, "rb") as file:
-                        _add_file(os.path.relpath(path, files), file.read())
+        _add_folder(os.fspath(files))
     else:
         unsupported(f"`files` must be a mapping or the path of an existing folder, not {files!r}")
+
+
+def _add_folder(root: str) -> None:
+    count = 0
+    for folder, folders, names in os.walk(root, followlinks=True):
+        # The order of creation can decide the order of a listing.
+        folders[:] = sorted(set(folders) - _SKIPPED_FOLDERS)
+        count += len(folders) + len(names)
+        if count > _MAX_FILES:
+            unsupported(f"the folder {root!r} in `files` exceeds the maximum of {_MAX_FILES} files")
+        _initial_folders.append(os.path.relpath(folder, root))
+        for name in sorted(names):
+            path = os.path.join(folder, name)
+            if os.path.isfile(path):
+                with open(path, "rb") as file:
+                    _add_file(os.path.relpath(path, root), file.read())
 
 
 def _add_file(name: object, content: object) -> None:

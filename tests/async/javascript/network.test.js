@@ -15,10 +15,11 @@ test("an open connection times out only by silence, after a write or with keepal
     { use: "setKeepAlive(true)", timed_out: true, code: "ETIMEDOUT" },
     { use: "resume()", timed_out: true, code: "ECONNRESET" },
     { use: 'write("a")', code: "ECONNRESET" },
+    { use: 'write("a")', address: "127.0.0.1", timed_out: true, code: "ECONNRESET" },
   ];
-  const requests = cases.flatMap(({ use, timed_out }) => [
+  const requests = cases.flatMap(({ use, address = "127.1.0.2", timed_out }) => [
     start(),
-    call(`return new Promise((resolve) => require("net").connect(80, "127.1.0.2").on("error", ({ code }) => resolve(code)).${use})`),
+    call(`return new Promise((resolve) => require("net").connect(80, "${address}").on("error", ({ code }) => resolve(code)).${use})`),
     connected,
     step({ type: "reset", connection: 0, timed_out }),
   ]);

@@ -52,6 +52,13 @@ def test_faulty_setup_names_the_option_files(tools: Tools, statements: str, file
         assert "`files`" in Node(program).started["unsupported"]
 
 
+def test_endless_folder_of_files_is_refused(tools: Tools, tmp_path: Path) -> None:
+    for name in "one", "two":
+        (tmp_path / name).symlink_to(os.curdir)
+    with launch(tools, "", str(tmp_path)) as program:
+        assert "maximum of 1000 files" in Node(program).started["unsupported"]
+
+
 def test_each_node_has_its_own_logs_from_the_import(tools: Tools, tmp_path: Path) -> None:
     with launch(replace(tools, folder=tmp_path), LOGGING, {"etc/config": b""}) as program:
         first = Node(program)
