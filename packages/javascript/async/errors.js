@@ -61,7 +61,9 @@ const isSetupError = (error) => remedies.has(error);
  */
 function failure(error) {
   if (!(error instanceof Error)) return { error: typeof error === "string" ? error : inspect(error) };
-  const text = [`${error.name}: ${error.message}`, ...frames(error.stack)].join("\n");
+  // The errors of `fetch` have their reason only there.
+  const causes = error.cause instanceof Error ? [`caused by ${error.cause.name}: ${error.cause.message}`] : [];
+  const text = [`${error.name}: ${error.message}`, ...frames(error.stack), ...causes].join("\n");
   if (isSetupError(error)) return { unsupported: `the program cannot be loaded; ${remedies.get(error)}\n${text}` };
   return { [isAssertion(error) ? "assertion" : "error"]: text };
 }

@@ -27,6 +27,11 @@ test("an open connection times out only by silence, after a write or with keepal
   for (const [index, { code }] of cases.entries()) assert.equal(replyOf(answers[4 * index + 3]), code);
 });
 
+test("an unhandled error is reported with its cause", async () => {
+  const answers = await ask([start(), call('throw new TypeError("fetch failed", { cause: new Error("timed out") })')]);
+  assert.match(answers[1].error, /^TypeError: fetch failed\n[^]*caused by Error: timed out/);
+});
+
 test("the wildcard :: takes IPv4 unless it is ipv6Only, and localhost reaches ::1", async () => {
   const answers = await ask([
     start(),
