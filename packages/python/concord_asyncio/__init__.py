@@ -33,7 +33,7 @@ def run(
     tolerate: Iterable[type[BaseException]] = (),
     files: Files | None = None,
 ) -> None:
-    """Answers concord's requests until standard input ends.
+    """Answers concord's requests until standard input ends, and then ends the process.
 
     Args:
         app: The node's class. Every start of a node creates a new instance.

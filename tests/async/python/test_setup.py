@@ -70,6 +70,17 @@ def test_each_node_has_its_own_logs_from_the_import(tools: Tools, tmp_path: Path
     assert list(tmp_path.iterdir()) == []
 
 
+def test_cleanup_of_the_program_spares_the_users_folder(tools: Tools, tmp_path: Path) -> None:
+    statements = """
+import atexit, weakref
+atexit.register(os.mkdir, "atexit")
+weakref.finalize(os, os.mkdir, "finalize")
+"""
+    source = TEMPLATE.format(statements=statements, files={}) + "os.mkdir('after')"
+    replace(tools, folder=tmp_path).run(tools.python, "-c", source, CONCORD_NODE="1")
+    assert list(tmp_path.iterdir()) == []
+
+
 def test_sqlite_has_the_virtual_date_and_randomness(node: Node) -> None:
     node.evaluate("""
         import sqlite3
