@@ -41,7 +41,7 @@ def test_shifted_crash_point_is_no_fix(tools: Tools, tmp_path: Path) -> None:
     keys = {"crashes": 1}
     find(tools, "crash-call-1", keys, f"--out={tmp_path}")
     rerun(tools, "crash-call-1", keys, tmp_path)
-    rerun(tools, "crash-call-3", keys, tmp_path, "--expect=holds", code=VIOLATED)
+    rerun(tools, "crash-call-90 --long", keys, tmp_path, "--expect=holds", code=VIOLATED)
 
 
 def test_power_loss_needs_its_key(tools: Tools) -> None:

@@ -10,6 +10,7 @@ from typing import Any
 Json = dict[str, Any]
 
 FORBIDDEN = sys.argv[1]
+CRASH_POINTS = 100 if "--long" in sys.argv else 3
 DAY = 86_400_000
 ROUNDING = 0.001
 
@@ -39,7 +40,7 @@ class Machine:
         if situations.get(FORBIDDEN):
             return {"assertion": FORBIDDEN}
         self.lead = date - time
-        if event.get("crash", 4) <= 3:
+        if 0 < event.get("crash", 0) <= CRASH_POINTS:
             self.crash = f"crash-{kind}-{event['crash']}"
             return {"crashed": f"at point {event['crash']}", "replies": []}
         sends = [[self.peer, date]] if kind == "call" else []

@@ -26,6 +26,9 @@ const UNKNOWN_WALKS: Discovery = Discovery {
     depth: None,
 };
 
+/// The last crash point of a step that is tried. No walk draws a later one.
+const MAX_CRASH_POINT: u32 = 512;
+
 pub(super) fn recheck(
     rechecker: &Rechecker<'_>,
     model: &Description<'_>,
@@ -47,21 +50,26 @@ pub(super) fn recheck(
         let mut has_all_inputs = false;
         isolated(|| {
             has_all_inputs = follow(system, &script, case, 0..1, &rechecker.required());
+            sweep_crash_points(system, &script, case, &rechecker.required());
             let attempts = 1..count.saturating_mul(WALK_FACTOR).max(ATTEMPTS);
             has_all_inputs |= follow(system, &script, case, attempts, &rechecker.optional(parts));
         });
         saved.count = saved.count.max(count);
         // An execution with all saved inputs stands for the walks that were needed to find them. A quick test need not
         // repeat those of a whole night.
-        required.push(
+        let mut walks =
             if case.suspect.has_replayed || has_all_inputs && rechecker.limits.timeout.is_some() {
                 0
             } else if has_all_inputs {
                 count.min(DEFAULT_WALKS)
             } else {
                 count
-            },
-        );
+            };
+        // The effects that a crash has separated may have moved to another step.
+        if script.events.iter().any(|event| event.crash_point > 0) {
+            walks = walks.max(count.min(MIN_WALKS));
+        }
+        required.push(walks);
     }
     let first = required.iter().copied().max().unwrap_or(0);
     let end = saved.count.saturating_mul(WALK_FACTOR).max(MIN_WALKS);
@@ -120,6 +128,38 @@ fn follow(
         has_all_inputs |= followed.has_all_inputs && !log.undecided.contains(&&*recorded.property);
     }
     has_all_inputs
+}
+
+/// Tries each crash within a step at every point of that step. A saved point is only a number, which any new effect
+/// shifts.
+fn sweep_crash_points(system: &System<'_>, saved: &Script, case: &mut Case<'_>, limits: &Limits) {
+    let clock = &Clock::start(limits);
+    let recorded = case.suspect.recorded;
+    for index in (0..saved.events.len()).filter(|index| saved.events[*index].crash_point > 0) {
+        let mut script = saved.clone();
+        for point in 1..=MAX_CRASH_POINT {
+            if !case.is_open() {
+                return;
+            }
+            script.events[index].crash_point = point;
+            let followed = with_guesses(0, |guesses| {
+                events::follow(system, &script, recorded, guesses, clock)
+            });
+            let log = followed.run.execution.log().clone();
+            // The confirmation starts new nodes.
+            drop(followed.run.execution);
+            observe(system, case, &followed.run.script, &log);
+            if clock.stop().is_some() {
+                let why = "a limit has ended it before it has tried every crash point";
+                return case.update(Recheck::Inconclusive(why.to_owned()));
+            }
+            // An event loses its point if the step has fewer.
+            let taken = &followed.run.script.events;
+            if taken.iter().all(|event| event.crash_point != point) {
+                break;
+            }
+        }
+    }
 }
 
 /// Takes the walks with these numbers on all threads, and returns how many have ended.
