@@ -33,7 +33,9 @@ def run(
     tolerate: Iterable[type[BaseException]] = (),
     files: Files | None = None,
 ) -> None:
-    """Answers concord's requests until standard input ends, and then ends the process.
+    """Answers concord's requests until standard input ends.
+
+    The code that runs afterwards belongs to no node, so its writes raise `PermissionError`.
 
     Args:
         app: The node's class. Every start of a node creates a new instance.

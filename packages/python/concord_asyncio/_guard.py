@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+import atexit
 import contextlib
 import enum
+import gc
 import importlib
 import signal
 import sys
-from typing import Any
+from types import FrameType
+from typing import Any, NoReturn
 
-from . import _files
+from concord_node import Body
+
+from . import _failures, _files
 from ._failures import refusal, refuse
 from ._patch import replace
 
@@ -37,15 +42,36 @@ class _Phase(enum.Enum):
     IMPORT = enum.auto()
     ROUTER = enum.auto()
     NODE = enum.auto()
+    EXIT = enum.auto()
 
 
 _phase = _Phase.IMPORT
 
 
 def enter_router() -> None:
-    """Allows everything, because this process runs no more code of the program."""
+    """Allows everything, because this process runs no code of the program while it serves."""
     global _phase
     _phase = _Phase.ROUTER
+
+
+def leave_router() -> None:
+    """Makes every write and escape fail, because the program goes on in the user's folder."""
+    global _phase
+    _phase = _Phase.EXIT
+    _failures.exit_with = _deny
+    atexit.register(_keep_objects)
+
+
+def _deny(_: Body) -> NoReturn:
+    raise PermissionError("after `concord_asyncio.run`, a program can only read files and print")
+
+
+def _keep_objects() -> None:
+    """Prevents the last destructors, since the interpreter drops its audit hooks before some."""
+    gc.unfreeze()
+    cycle = gc.get_objects()
+    cycle.append(cycle)
+    gc.freeze()
 
 
 def enter_node(directory: str) -> None:
@@ -68,12 +94,18 @@ def _audit(event: str, arguments: tuple[Any, ...]) -> None:
     elif event == "ctypes.dlsym":
         native_packages.add("ctypes")
     elif event in _files.EVENTS:
-        # The interpreter opens the main script, and the import system caches bytecode.
-        caller = sys._getframe().f_back
-        if caller and not caller.f_code.co_filename.startswith("<frozen importlib"):
+        if not _is_of_interpreter(sys._getframe().f_back):
             _files.check_event(event, arguments)
-    elif _phase is _Phase.NODE:
+    elif _phase is not _Phase.IMPORT:
         refuse("a subprocess" if event in _COMMANDS else "changing the working directory")
+
+
+def _is_of_interpreter(caller: FrameType | None) -> bool:
+    """Returns whether an event comes from opening the main script, or from caching bytecode."""
+    if caller is None:
+        # A built-in function that `atexit` calls has no frame either.
+        return _phase is not _Phase.EXIT
+    return caller.f_code.co_filename.startswith("<frozen importlib")
 
 
 def install() -> None:
@@ -90,7 +122,7 @@ def install() -> None:
     fork_exec = spawner.fork_exec
 
     def spawn(*arguments: object) -> object:
-        return refuse("a subprocess") if _phase is _Phase.NODE else fork_exec(*arguments)
+        return fork_exec(*arguments) if _phase is _Phase.IMPORT else refuse("a subprocess")
 
     replace(spawner, fork_exec=spawn)
     with contextlib.suppress(ImportError):

@@ -9,9 +9,7 @@ import codecs
 import contextlib
 import os
 import sys
-import traceback
 from dataclasses import dataclass
-from typing import NoReturn
 
 import concord_node
 from concord_node import Body, _reserve_stdout
@@ -25,26 +23,16 @@ from ._program import Program
 from ._relay import CHUNK_BYTES, Relay, is_ordinary
 
 
-def serve(program: Program) -> NoReturn:
-    """Answers requests until standard input ends, and then ends the process.
-
-    This process is in the user's folder, so the program's cleanup must not run here: neither its
-    `atexit` handlers, nor its destructors, nor the code after `run`.
-    """
-    status = 1
+def serve(program: Program) -> None:
+    """Answers requests until standard input ends."""
+    _guard.enter_router()
     try:
         _serve(program)
-        status = 0
-    except SystemExit as error:
-        print(error, file=sys.stderr)
-    except Exception:
-        traceback.print_exc()
     finally:
-        os._exit(status)
+        _guard.leave_router()
 
 
 def _serve(program: Program) -> None:
-    _guard.enter_router()
     _entropy.end_import()
     # Nodes have other working directories, and may still import modules.
     sys.path[:] = map(os.path.abspath, sys.path)

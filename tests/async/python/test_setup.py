@@ -72,12 +72,21 @@ def test_each_node_has_its_own_logs_from_the_import(tools: Tools, tmp_path: Path
 
 def test_cleanup_of_the_program_spares_the_users_folder(tools: Tools, tmp_path: Path) -> None:
     statements = """
-import atexit, weakref
+import atexit, sqlite3, weakref
+class Late:
+    def __call__(self): pass
+    def __del__(self, link=os.symlink): link("absent", "destructor")
+os.register_at_fork(before=Late())
+atexit.register(os.symlink, "absent", "built-in")
+atexit.register(os.system, "mkdir command")
+atexit.register(sqlite3.connect, "database")
+atexit.register(sqlite3.connect("").execute, "VACUUM INTO 'copy'")
 atexit.register(os.mkdir, "atexit")
 weakref.finalize(os, os.mkdir, "finalize")
 """
-    source = TEMPLATE.format(statements=statements, files={}) + "os.mkdir('after')"
-    replace(tools, folder=tmp_path).run(tools.python, "-c", source, CONCORD_NODE="1")
+    source = TEMPLATE.format(statements=statements, files={})
+    source += "try: os.mkdir('after')\nexcept PermissionError: raise SystemExit(7)"
+    replace(tools, folder=tmp_path).run(tools.python, "-c", source, code=7, CONCORD_NODE="1")
     assert list(tmp_path.iterdir()) == []
 
 
