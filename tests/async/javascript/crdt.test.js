@@ -22,8 +22,11 @@ const requests = [
   { inputs: [{ ...add, body: -1 }] },
   { inputs: [] },
   { inputs: [{ type: "timer" }] },
+  { inputs: [{ ...add, body: -1 }], instance: 0, resume: true },
+  { inputs: [add, { ...add, body: 0 }], instance: 1 },
+  { inputs: [], instance: 1 },
 ].map((request) => ({ node: 0, nodes: 2, ...request }));
-const [first, resumed, replayed, delayed, started, fired] = converse("tally.js", requests);
+const [first, resumed, replayed, delayed, started, fired, delayedInWalk, expiring, nextWalk] = converse("tally.js", requests);
 
 test("a restart draws a new id, which is equal in a walk and in a replay", () => {
   assert.notDeepEqual(resumed.sends, first.sends);
@@ -32,6 +35,15 @@ test("a restart draws a new id, which is equal in a walk and in a replay", () =>
 
 test("a timer with an effect is refused by name", () => {
   assert.match(delayed.unsupported, /fires no timers, but `add:/);
+});
+
+test("a new timer of a walk is refused at once", () => {
+  assert.match(delayedInWalk.unsupported, /`add:/);
+});
+
+test("an expiry by a known timer is refused after its walk", () => {
+  assert.equal(expiring.view, 1);
+  assert.match(nextWalk.unsupported, /`start:/);
 });
 
 test("the search of a cluster gets a timer that ends it", () => {

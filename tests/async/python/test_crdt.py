@@ -35,6 +35,25 @@ def test_timer_with_an_effect_is_refused(program: Program, effect: str) -> None:
     assert "fires no timers, but `" in replay(program, call(source))["unsupported"]
 
 
+def test_new_timer_of_a_walk_is_refused_at_once(program: Program) -> None:
+    source = "def flush(): host.send(1, 1)\nasyncio.get_running_loop().call_later(1, flush)"
+    replay(program, call(DRAW), instance=5)
+    assert "`flush:" in replay(program, call(source), instance=5, resume=True)["unsupported"]
+    replay(program, instance=5)
+
+
+def test_expiry_by_a_known_timer_is_refused_after_its_walk(program: Program) -> None:
+    source = """
+def sweep():
+    log[:] = [entry for entry in log if time.time() < entry[1] + 3600]
+    asyncio.get_running_loop().call_later(1, sweep)
+sweep()
+"""
+    assert "view" in replay(program, call(source), call("0"), instance=5)
+    assert "view" in replay(program, call(DRAW), instance=5, resume=True)
+    assert "`sweep:" in replay(program, instance=5)["unsupported"]
+
+
 def test_search_of_a_cluster_is_refused_without_timers_or_sockets(program: Program) -> None:
     assert replay(program)["timer"]
     assert "use `concord simulate`" in replay(program, {"type": "timer"})["unsupported"]

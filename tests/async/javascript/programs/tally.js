@@ -1,5 +1,6 @@
 // @ts-check
 // A counter with one entry for each random replica id. A negative delta is a seeded misfit: it is added only by a timer.
+// A delta of zero is another: it makes all entries expire after an hour.
 "use strict";
 
 const { run } = require("../../../../packages/javascript/concord_async.js");
@@ -8,12 +9,13 @@ class App {
   id = process.argv[2] === "shared-id" ? 0 : Math.random();
   /** @type {Map<number, number>} */
   counts = new Map();
+  expiry = Infinity;
 
   /** @param {import("../../../../packages/javascript/concord_async.js").Host} host */
   start(host) {
     this.host = host;
     // A timer without an effect is no reason to refuse the program.
-    setInterval(() => {}, 1000);
+    setInterval(() => Date.now() > this.expiry && this.counts.clear(), 1000);
   }
 
   /** @param {number} delta */
@@ -23,6 +25,7 @@ class App {
       this.counts.set(this.id, count);
       for (const peer of this.host?.peers ?? []) this.host?.send(peer, [this.id, count]);
     };
+    if (delta === 0) this.expiry = Date.now() + 3_600_000;
     if (delta < 0) setTimeout(add, 5);
     else add();
   }
