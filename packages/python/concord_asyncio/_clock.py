@@ -98,6 +98,11 @@ def _wall() -> float:
     return _wall_origin + _elapsed()
 
 
+def file_time_ns() -> int:
+    """Returns the date of this step. Like the clock of Linux's files, it is coarse."""
+    return int((_wall_origin + (step_time - _origin)) * 1000) * 10**6
+
+
 def _by_id(clock: int) -> float:
     return _wall() if clock == time.CLOCK_REALTIME else monotonic()
 

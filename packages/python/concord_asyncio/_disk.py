@@ -9,6 +9,7 @@ from __future__ import annotations
 import fcntl
 import io
 import os
+import posix
 import stat
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
@@ -16,15 +17,16 @@ from typing import Any
 
 from . import _crashes, _files, _power
 from ._files import locate, unguarded
+from ._metadata import stamping
 from ._patch import replace, replace_in_builtin
 
 # Linux looks for a fatal signal between the pages of a write.
 _PAGE = 4096
 
-_real_write = os.write
-_real_pwrite = os.pwrite
-_raw_write = io.FileIO.write
-_raw_truncate = io.FileIO.truncate
+_real_write = stamping(os.write)
+_real_pwrite = stamping(os.pwrite)
+_raw_write = stamping(io.FileIO.write)
+_raw_truncate = stamping(io.FileIO.truncate)
 # An audit event comes before its operation, which may fail. This function records the outcome.
 _unsettled: Callable[[], None] | None = None
 
@@ -56,10 +58,13 @@ def settle() -> None:
 def find(file: Any) -> File | None:
     """Returns the file behind a path or a descriptor, if it has a name in the node's directory."""
     try:
-        status = os.stat(file)
+        status = posix.stat(file)
         if not (stat.S_ISREG(status.st_mode) or stat.S_ISDIR(status.st_mode)):
             return None
-        path = os.path.relpath(os.path.realpath(locate(file, None)))
+        path = locate(file, None)
+        # The path of a descriptor has no links.
+        if not isinstance(file, int):
+            path = os.path.relpath(os.path.realpath(path))
     except OSError:
         return None
     if path.split(os.sep)[0] == os.pardir or status.st_nlink == 0:
@@ -91,7 +96,7 @@ def _begin() -> None:
 
 def _status(path: str) -> os.stat_result | None:
     try:
-        return os.lstat(path)
+        return posix.lstat(path)
     except OSError:
         return None
 
@@ -137,7 +142,7 @@ def _before_entry_change(target: str, origin: str | None = None) -> None:
     source = origin and os.path.relpath(_files.resolve_entry(origin))
     old = _status(path)
     with unguarded():
-        removed = _power.copy(path, old) if old and _power.is_tracking else None
+        removed = _power.copy(path) if old and _power.is_tracking else None
 
     def record() -> None:
         new = _status(path)
@@ -179,7 +184,8 @@ def _observe_write(
     def write_and_record(part: bytes) -> int:
         with unguarded():
             _power.preserve(file.path, file.inode)
-            count = write(part)
+        count = write(part)
+        with unguarded():
             _power.record_data(file.inode, _power.Write(offset, part[:count]))
             if count == len(data) and flags & (os.O_SYNC | os.O_DSYNC):
                 _power.sync(file.path, file.inode)

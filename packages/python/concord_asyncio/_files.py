@@ -38,6 +38,17 @@ _real_open = os.open
 # This is empty while the program is imported.
 _directory = ""
 _changed: set[str] = set()
+# The absolute paths that the import has read. That of a listed folder ends with a separator.
+_read_by_import: set[str] = set()
+
+is_importing = True
+"""Whether the program has yet to call `run`."""
+
+touched: set[str] = set()
+"""The paths that this step may have changed. Only their last parts can be symbolic links."""
+
+before_move: Callable[[], None] = lambda: None  # noqa: E731
+"""Runs before an operation after which a path in `touched` could lead to another file."""
 
 is_guarded = True
 """Whether changes of files come from the program, and not from the runtime."""
@@ -70,6 +81,8 @@ def check_event(event: str, arguments: tuple[Any, ...]) -> None:
         return
     if event == "open":
         _check_open(arguments[0], arguments[2])
+    elif event == "os.symlink" or event == "os.rename" and _is_folder(arguments[0], arguments[2]):
+        before_move()
     for entry in changed_entries(event, arguments):
         _check_entry(entry)
     if event in _FILE_CHANGES:
@@ -77,6 +90,8 @@ def check_event(event: str, arguments: tuple[Any, ...]) -> None:
         # Only a descriptor that is open for writing can truncate, and that was checked.
         if not (event == "os.truncate" and isinstance(arguments[path], int)):
             check_file(locate(arguments[path], arguments[base] if base else None))
+        elif is_inside(arguments[path]):
+            touched.add(_path_of(arguments[path]))
     observe_event(event, arguments)
 
 
@@ -89,6 +104,23 @@ def changed_entries(event: str, arguments: tuple[Any, ...]) -> list[str]:
 def has_changed_entry(path: str) -> bool:
     """Returns whether this process has tried to remove or rename a path, or to make it a folder."""
     return resolve_entry(path) in _changed
+
+
+def note_read(file: Any, is_listing: bool = False) -> None:
+    """Records that the import depends on a file, or on the names in a folder."""
+    if is_importing and is_guarded and isinstance(file, str | bytes | os.PathLike):
+        _read_by_import.add(os.path.abspath(os.fsdecode(file)) + (os.sep if is_listing else ""))
+
+
+def is_read_by_import(path: str) -> bool:
+    """Returns whether the import has looked for the file with this absolute path."""
+    return not _read_by_import.isdisjoint((path, os.path.dirname(path) + os.sep))
+
+
+def is_inside(file: Any, dir_fd: int | None = None) -> bool:
+    """Returns whether a path or a descriptor is in the node's directory, ignoring links."""
+    path = _absolute_path_of(file) if isinstance(file, int) else locate(file, dir_fd)
+    return _is_plain_name(path) or (os.path.abspath(path) + os.sep).startswith(_directory)
 
 
 def resolve_entry(path: str) -> str:
@@ -124,11 +156,24 @@ def _check_open(file: Any, flags: int) -> None:
         refuse(f"reading {path}", "use `os.urandom`")
     if flags & _WRITE_FLAGS and path not in STREAMS:
         check_file(path)
+    note_read(path)
 
 
 def check_file(path: str) -> None:
-    if not _is_plain_name(path) or os.path.islink(path):
-        _require_inside(path, os.path.realpath(path))
+    is_direct = _is_plain_name(path) and not _is_link(path)
+    _require_inside(path, _directory + path if is_direct else os.path.realpath(path))
+
+
+def _is_folder(path: Any, dir_fd: int | None) -> bool:
+    return os.access(locate(path, dir_fd) + os.sep, os.F_OK)
+
+
+def _is_link(path: str) -> bool:
+    # `os.path.islink` would spend time on the virtual times.
+    try:
+        return bool(os.readlink(path))
+    except OSError:
+        return False
 
 
 def _is_plain_name(path: str) -> bool:
@@ -147,6 +192,7 @@ def _require_inside(path: str, resolved: str) -> None:
         refuse(f"writing {path!r} during an import", "import that module in `start`")
     if not (resolved + os.sep).startswith(_directory):
         refuse(f"writing {path!r} outside the node's directory", "use `host.directory`")
+    touched.update((resolved, resolved.rpartition(os.sep)[0]))
 
 
 def locate(file: Any, dir_fd: int | None) -> str:
@@ -159,11 +205,15 @@ def locate(file: Any, dir_fd: int | None) -> str:
 
 
 def _path_of(descriptor: int) -> str:
+    return os.path.relpath(_absolute_path_of(descriptor))
+
+
+def _absolute_path_of(descriptor: int) -> str:
     if sys.platform == "darwin":
         path = fcntl.fcntl(descriptor, fcntl.F_GETPATH, bytes(1024)).partition(b"\0")[0]
     else:
         path = os.readlink(b"/proc/self/fd/%d" % descriptor)
-    return os.path.relpath(os.fsdecode(path))
+    return os.fsdecode(path)
 
 
 def _open(path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | None = None) -> int:

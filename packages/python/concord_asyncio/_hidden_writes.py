@@ -31,6 +31,11 @@ def watch_database(name: str, suffixes: tuple[str, ...]) -> None:
                 _power.sync(file.path, file.inode)
 
 
+def touch_watched() -> None:
+    """Notes that this step may change the watched files."""
+    _files.touched.update(_contents)
+
+
 def _watch(path: str) -> None:
     _crashes.has_hidden_writes = True
     # The last effect has not passed its point yet, if this is the first watched file.
@@ -50,6 +55,7 @@ def _after_point(store: Callable[..., Any]) -> Callable[..., Any]:
     def method(*arguments: object) -> Any:
         if _crashes.remaining:
             _crashes.point()
+        touch_watched()
         return store(*arguments)
 
     return method

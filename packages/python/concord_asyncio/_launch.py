@@ -16,7 +16,7 @@ from concord_node import _reserve_stdout
 _PACKAGE = os.path.dirname(os.path.abspath(__file__))
 _ADDR_NO_RANDOMIZE = 0x0040000
 # These copy what the runtime replaces, and a `.pth` file may have imported them.
-_REIMPORTED = ("asyncio", "sqlite3", "ssl")
+_REIMPORTED = ("asyncio", "sqlite3", "ssl", *(["pathlib"] if sys.version_info < (3, 11) else []))
 # The order matters, because a module copies the functions that exist when it is imported.
 _PARTS = (
     "_hashing",
@@ -28,6 +28,7 @@ _PARTS = (
     "_sockets",
     "_polling",
     "_files",
+    "_metadata",
     "_disk",
     "_hidden_writes",
     "_setup",

@@ -23,6 +23,7 @@ from . import (
     _guard,
     _hashing,
     _loading,
+    _metadata,
     _setup,
     _sockets,
     _unhandled,
@@ -45,7 +46,7 @@ _RESTRICTIONS = [
     "a task group hides its tasks' exceptions until it ends",
     "a power loss keeps the order of directory changes, and a sync covers its whole file",
     "SQLite and other C libraries write atomically, and always sync",
-    "file times are real",
+    "inode numbers are real",
     "accepted sockets see an invented remote port",
 ]
 _PURPOSES = {
@@ -110,7 +111,7 @@ class Node:
                 self._step(event)
                 _disk.settle()
                 _crashes.disarm()
-                if (unhandled := _unhandled.take(self._program.tolerate)) is not None:
+                if (unhandled := _unhandled.take(self._program.tolerate, self._app)) is not None:
                     return self._task_failure(unhandled)
             if "time" in request:
                 _clock.synchronize(request)
@@ -133,6 +134,7 @@ class Node:
 
     def _outputs(self, request: Body) -> Body:
         """Takes the outputs of this step, which a crash inside it reports too."""
+        _metadata.stamp_touched()
         # Most steps have no output, and concord would spend time on each empty field.
         outputs: Body = {}
         if _sockets.messages:
@@ -164,7 +166,7 @@ class Node:
         """Returns the answer that reports a failed task or callback."""
         answer = self._failure(error)
         if "error" in answer:
-            answer["error"] += "\nif a task may fail like this, see `tolerate` of `run`"
+            answer["error"] += _unhandled.explain(error)
         return answer
 
     def _failure(self, error: BaseException) -> Body:

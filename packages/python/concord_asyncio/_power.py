@@ -74,6 +74,7 @@ class RemovedFile:
     """A copy of a file, directory or symbolic link that has lost its name."""
 
     mode: int
+    mtime_ns: int
     history: _History
 
 
@@ -126,15 +127,16 @@ def record_entry(change: EntryChange) -> None:
     _append(_JOURNAL, change)
 
 
-def copy(path: str, status: os.stat_result) -> RemovedFile:
+def copy(path: str) -> RemovedFile:
     """Returns the data that can bring back a file after its removal."""
+    status = os.lstat(path)
     if stat.S_ISREG(status.st_mode):
         content = content_of(path)
-        return RemovedFile(
-            status.st_mode, _history(status.st_ino, content) or _History(content, [])
-        )
-    target = os.readlink(os.fsencode(path)) if stat.S_ISLNK(status.st_mode) else b""
-    return RemovedFile(status.st_mode, _History(target, []))
+        history = _history(status.st_ino, content) or _History(content, [])
+    else:
+        target = os.readlink(os.fsencode(path)) if stat.S_ISLNK(status.st_mode) else b""
+        history = _History(target, [])
+    return RemovedFile(status.st_mode, status.st_mtime_ns, history)
 
 
 def forget(inode: int) -> None:
@@ -270,15 +272,18 @@ def _restore(path: str, file: RemovedFile, generator: random.Random) -> None:
         os.chmod(path, stat.S_IMODE(file.mode))
     else:
         os.mknod(path, file.mode)
+    os.utime(path, ns=(file.mtime_ns, file.mtime_ns), follow_symlinks=False)
 
 
 def _overwrite(path: str, content: bytearray) -> None:
+    status = os.stat(path)
     # The program may have made the file read-only after writing it.
-    mode = stat.S_IMODE(os.stat(path).st_mode)
+    mode = stat.S_IMODE(status.st_mode)
     os.chmod(path, mode | stat.S_IWUSR)
     with open(path, "wb") as file:
         file.write(content)
     os.chmod(path, mode)
+    os.utime(path, ns=(status.st_atime_ns, status.st_mtime_ns))
 
 
 def _path(log: int | str) -> str:

@@ -5,17 +5,21 @@ All nodes share one import, so its folders and log files are postponed until eac
 
 from __future__ import annotations
 
+import builtins
+import io
 import logging
 import os
 import sys
+import weakref
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
 from concord_node import Body
 
-from . import _files, _power
-from ._failures import unsupported
+from . import _files, _metadata, _power
+from ._entropy import real_bytes
+from ._failures import refuse, unsupported
 from ._patch import replace
 from ._program import Files
 
@@ -24,6 +28,7 @@ _MAX_FILES = 1000
 _SKIPPED_FOLDERS = {".git", "node_modules"}
 
 _real_mkdir = os.mkdir
+_real_open = open
 _init_handler = logging.FileHandler.__init__
 _handle = logging.FileHandler.handle
 
@@ -35,17 +40,45 @@ class _Log:
     records: list[logging.LogRecord] = field(default_factory=list)
 
 
-_is_importing = True
+@dataclass
+class _PlainLog:
+    """A log from `open`. The import writes to a nameless file, which each start replaces."""
+
+    real_path: str
+    path: str
+    mode: str
+    raw: weakref.ref[io.FileIO]
+    spool: int
+    """The descriptor of the nameless file, during the import."""
+    content: bytes = b""
+
+    def end_import(self) -> None:
+        # A restart does not repeat the import, and so would seem to lose the file's data.
+        if _files.is_read_by_import(self.real_path):
+            refuse(f"reading and writing {self.path!r} during an import", "open it in `start`")
+        self.content = os.pread(self.spool, os.fstat(self.spool).st_size, 0)
+        os.close(self.spool)
+        self.redirect(os.devnull)
+
+    def redirect(self, path: str) -> None:
+        with open(path, self.mode) as file:
+            file.write(self.content)
+            if (raw := self.raw()) and not raw.closed:
+                os.dup2(file.fileno(), raw.fileno(), inheritable=False)
+
+
 _initial_files: dict[str, bytes] = {}
 _initial_folders: list[str] = []
 _postponed_folders: list[str] = []
 _postponed_logs: dict[logging.FileHandler, _Log] = {}
+_plain_logs: list[_PlainLog] = []
 
 
 def end_import(files: Files) -> None:
     """Reads the option `files`, and stops postponing."""
-    global _is_importing
-    _is_importing = False
+    _files.is_importing = False
+    for log in _plain_logs:
+        log.end_import()
     if isinstance(files, Mapping):
         for name, content in files.items():
             _add_file(name, content)
@@ -90,6 +123,8 @@ def prepare_directory(restart: Body, is_first: bool, machine: Body) -> None:
         _power.start(bool(machine.get("power_loss")), is_first)
         if restart.get("power_loss"):
             _power.lose(restart.get("seed", 0))
+    if machine:
+        _metadata.start(has_new_files=is_first or bool(restart.get("power_loss")))
     _create_postponed()
 
 
@@ -108,6 +143,9 @@ def _create_postponed() -> None:
     """Creates the postponed folders and logs, as a real import would at every start."""
     for folder in _postponed_folders:
         os.makedirs(folder, exist_ok=True)
+    for plain in _plain_logs:
+        os.makedirs(os.path.dirname(plain.path) or os.curdir, exist_ok=True)
+        plain.redirect(plain.path)
     logs = _postponed_logs.copy()
     _postponed_logs.clear()
     for handler, log in logs.items():
@@ -131,10 +169,34 @@ def _in_project(path: Any) -> str | None:
 
 
 def _mkdir(path: Any, mode: int = 0o777, *, dir_fd: int | None = None) -> None:
-    if _is_importing and dir_fd is None and path and (folder := _in_project(path)):
+    if _files.is_importing and dir_fd is None and path and (folder := _in_project(path)):
         _postponed_folders.append(folder)
     else:
         _real_mkdir(path, mode, dir_fd=dir_fd)
+
+
+def _is_log(file: Any, mode: str) -> bool:
+    if isinstance(file, int) or "+" in mode or os.fsdecode(file) in _files.STREAMS:
+        return False
+    return "a" in mode or "w" in mode and os.fsdecode(file).endswith(".log")
+
+
+def _open(file: Any, mode: str = "r", *arguments: Any, **options: Any) -> Any:
+    if not (_files.is_importing and _is_log(file, mode)):
+        return _real_open(file, mode, *arguments, **options)
+    # `tempfile` would draw from the virtual generator.
+    name = os.path.join(os.environ.get("TMPDIR") or "/tmp", f"concord-{real_bytes(8).hex()}")
+    with _files.unguarded():
+        spool = os.open(name, os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o600)
+        os.remove(name)
+        options["opener"] = lambda *_: os.dup(spool)
+        stream = _real_open(file, mode, *arguments, **options)
+    buffer = getattr(stream, "buffer", stream)
+    raw: Any = getattr(buffer, "raw", buffer)
+    real_path = os.path.abspath(os.fsdecode(file))
+    path = _in_project(file) or os.path.basename(real_path)
+    _plain_logs.append(_PlainLog(real_path, path, raw.mode, weakref.ref(raw), spool))
+    return stream
 
 
 def _init_postponed(
@@ -145,7 +207,7 @@ def _init_postponed(
     delay: bool = False,
     errors: str | None = None,
 ) -> None:
-    if _is_importing and os.fspath(filename) not in _files.STREAMS:
+    if _files.is_importing and os.fspath(filename) not in _files.STREAMS:
         path = _in_project(filename) or os.path.basename(filename)
         # No file can have this name, so a rotating handler ignores the user's real logs.
         _init_handler(self, os.path.join(os.devnull, path), mode, encoding, True, errors)
@@ -158,12 +220,14 @@ def _handle_postponed(self: logging.FileHandler, record: logging.LogRecord) -> A
     if not _postponed_logs or self not in _postponed_logs:
         return _handle(self, record)
     # Invariants run in a process that belongs to no node, so their records are dropped.
-    if _is_importing:
+    if _files.is_importing:
         _postponed_logs[self].records.append(record)
     return True
 
 
 def install() -> None:
+    replace(builtins, open=_open)
+    replace(io, open=_open)
     replace(os, mkdir=_mkdir)
     os.supports_dir_fd.add(os.mkdir)
     logging.FileHandler.__init__ = _init_postponed  # type: ignore[method-assign]

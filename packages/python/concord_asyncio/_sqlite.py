@@ -13,7 +13,7 @@ from urllib.parse import parse_qsl, unquote, urlsplit
 
 from . import _crashes
 from ._failures import refuse
-from ._hidden_writes import watch_database
+from ._hidden_writes import touch_watched, watch_database
 from ._patch import replace
 
 # The positions of the time values among the arguments of each function.
@@ -99,6 +99,10 @@ def _simulate(sqlite: Any) -> None:
             self.create_function("random", 0, _random_integer)
             self.create_function("randomblob", 1, _random_blob)
 
+        def close(self) -> None:
+            touch_watched()
+            super().close()
+
         def set_authorizer(self, authorizer_callback: Callable[..., int] | None) -> None:
             def authorize(action: int, name: str | None, *details: object) -> object:
                 # VACUUM INTO attaches its target too.
@@ -119,6 +123,7 @@ def _simulate(sqlite: Any) -> None:
         def set_trace_callback(self, trace_callback: Callable[[str], object] | None) -> None:
             def begin_statement(statement: str) -> None:
                 _crashes.point()
+                touch_watched()
                 _now.cache_clear()
                 if trace_callback is not None:
                     trace_callback(statement)

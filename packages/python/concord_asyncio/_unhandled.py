@@ -1,7 +1,8 @@
 """Decides when the exception of a task or a job counts as unhandled.
 
 asyncio reports it only when the task is destroyed, which never happens if the program keeps it.
-Here it also counts once no coroutine has been about to await the task for a grace period.
+Here it also counts once no coroutine has been about to await the task for a grace period, unless
+the handler of a later request can await it.
 """
 
 from __future__ import annotations
@@ -20,8 +21,9 @@ from ._loop import loop
 # The period ends at the first of these limits. With a fast tick, a walk never reaches the time.
 _GRACE_SECONDS = 60
 _GRACE_STEPS = 200
+_GRACE = f"{_GRACE_SECONDS} s or {_GRACE_STEPS} steps"
 
-RESTRICTION = f"a kept task's exception counts after {_GRACE_SECONDS} s or {_GRACE_STEPS} steps"
+RESTRICTION = f"a kept task's exception counts after {_GRACE}, unless a later request may await it"
 
 _set_exception = asyncio.Future.set_exception
 _set_job_exception = concurrent.futures.Future.set_exception
@@ -62,9 +64,11 @@ class _Failure:
 
 # The failures of earlier steps that the program may still retrieve.
 _pending: list[_Failure] = []
+# The exceptions whose grace period has ended.
+_overdue: list[BaseException] = []
 
 
-def take(tolerated: tuple[type[BaseException], ...]) -> BaseException | None:
+def take(tolerated: tuple[type[BaseException], ...], app: object) -> BaseException | None:
     """Ends a step, and returns an exception that the program has not handled."""
     if not (loop.assertions or loop.failures or _pending):
         return None
@@ -76,10 +80,21 @@ def take(tolerated: tuple[type[BaseException], ...]) -> BaseException | None:
         # A traceback often leads back to its task, which the program has dropped all the same.
         gc.collect()
         errors += _take_failures(tolerated)
-    errors += _take_overdue()
+    errors += _take_overdue(app)
     loop.drop_cancelled_timers()
     members = (leaf for error in errors for leaf in leaves(error))
     return next((leaf for leaf in members if not isinstance(leaf, tolerated)), None)
+
+
+def explain(error: BaseException) -> str:
+    """Returns the lines that follow the report of an unhandled exception."""
+    advice = "\nif a task may fail like this, see `tolerate` of `run`"
+    if loop.has_machine and any(error is overdue for overdue in _overdue):
+        return (
+            f"\nthe program keeps the failed task, but has not retrieved its exception for {_GRACE}"
+            f"\nconcord found no later `await` of the task, but can miss an indirect one{advice}"
+        )
+    return advice
 
 
 def _take_failures(tolerated: tuple[type[BaseException], ...]) -> list[BaseException]:
@@ -101,7 +116,7 @@ def _take_failures(tolerated: tuple[type[BaseException], ...]) -> list[BaseExcep
     return errors
 
 
-def _take_overdue() -> list[BaseException]:
+def _take_overdue(app: object) -> list[BaseException]:
     errors = []
     pending = []
     for failure in _pending:
@@ -110,7 +125,11 @@ def _take_overdue() -> list[BaseException]:
             failure.cancel_grace()
         elif _waiters.is_awaited(future) or loop.has_machine and failure.may_be_retrieved(future):
             pending.append(failure)
+        elif loop.has_machine and _waiters.is_awaited_by_handler(future, app):
+            # The destructor still reports the exception if the program drops the task.
+            failure.cancel_grace()
         elif error := future.exception():
+            _overdue.extend(leaves(error))
             errors.append(error)
     _pending[:] = pending
     return errors

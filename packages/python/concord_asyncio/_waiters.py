@@ -7,10 +7,12 @@ import contextlib
 import dis
 import functools
 import gc
+import inspect
+import re
 import weakref
 from collections import deque
 from collections.abc import Collection, Iterable, Iterator
-from types import CodeType, FunctionType, MemberDescriptorType
+from types import CodeType, FunctionType, MemberDescriptorType, MethodType
 from typing import Any
 
 from ._failures import is_user_code
@@ -21,6 +23,11 @@ _RETRIEVING_METHODS = ("result", "exception")
 # These instructions hand a value on to later statements, and the next ones end its use.
 _KEEPING = ("STORE_FAST", "STORE_DEREF", "GET_ITER")
 _DISCARDING = ("POP_TOP", "POP_JUMP", "STORE_ATTR", "STORE_SUBSCR", "STORE_GLOBAL")
+# These methods and functions describe tasks, and return nothing that can be awaited.
+_INSPECTING_METHODS = {"done", "cancelled", "keys"}
+_SUMMARIES = {"all", "any", "bool", "list", "repr", "sorted", "str", "sum"}
+# A server may never shut down, so an `await` in such a function excuses no failure.
+_SHUTDOWN = re.compile(r"(^|_)(stop|a?closed?|shutdown|cleanup|teardown|terminate|aexit)(_|$)")
 
 _tasks: Any = asyncio.tasks
 _wait, _as_completed = _tasks._wait, _tasks.as_completed
@@ -53,6 +60,22 @@ def find_blocker(future: asyncio.Future[Any]) -> asyncio.Future[Any] | None:
     return None
 
 
+def is_awaited_by_handler(future: asyncio.Future[Any], app: object) -> bool:
+    """Estimates whether a later call, message or connection can make the program await `future`."""
+    if _reaches(future, [app], {"call", "receive"}, may_shut_down=False):
+        return True
+    # A server holds its handlers. A method that nobody has registered exists only in its class.
+    held = {id(value): value for value in gc.get_referents(*gc.get_objects()) if _is_handler(value)}
+    return any(_reaches(future, [value], set(), may_shut_down=False) for value in held.values())
+
+
+def _is_handler(value: Any) -> bool:
+    if type(value) is MethodType:
+        return inspect.iscoroutinefunction(value)
+    is_free = type(value) is FunctionType and "." not in value.__qualname__.split("<locals>.")[-1]
+    return is_free and inspect.iscoroutinefunction(value)
+
+
 def _leads_to(coroutine: Any, future: object) -> bool:
     frame = coroutine.cr_frame
     names = _awaited_names(frame.f_code, frame.f_lasti)
@@ -63,28 +86,48 @@ def _leads_to(coroutine: Any, future: object) -> bool:
         variables.clear()
     # The iterator of a `for` statement has no name.
     values += [value for value in gc.get_referents(coroutine, frame) if _is_iterator(value)]
+    return _reaches(future, values, set(names), may_shut_down=True)
+
+
+def _reaches(future: object, values: list[Any], names: set[str], may_shut_down: bool) -> bool:
+    """Follows `names` from `values`, also through functions: `self.join` may await `self.task`."""
+    seen: set[FunctionType] = set()
     for _ in range(_MAX_DEPTH):
+        values += [value.__self__ for value in values if type(value) is MethodType]
+        while functions := _functions(values, names) - seen:
+            seen |= functions
+            for function in functions:
+                if may_shut_down or not _SHUTDOWN.search(function.__name__):
+                    awaited = _awaited_names(function.__code__, 0)
+                    names |= awaited
+                    values += _nonlocal_values(function, awaited)
         if any(value is future for value in values):
             return True
-        names |= _names_of_methods(values, names)
         parts = {id(part): part for value in values for part in _parts(value, names)}
         values = list(parts.values())
     return False
 
 
-def _names_of_methods(values: list[object], names: frozenset[str]) -> set[str]:
-    """Returns the names that the named methods await, as `self.join()` may await `self.task`."""
+def _functions(values: list[Any], names: set[str]) -> set[FunctionType]:
+    """Returns the program's functions among the values and their named methods."""
     classes = {base for value in values for base in type(value).__mro__}
-    members = (vars(base).get(name) for base in classes for name in names)
-    methods = (member.__code__ for member in members if type(member) is FunctionType)
-    return {name for code in methods for name in _awaited_names(code, 0)}
+    members = [vars(base)[name] for base in classes for name in vars(base).keys() & names]
+    members += [value.__func__ if type(value) is MethodType else value for value in values]
+    functions = (member for member in members if type(member) is FunctionType)
+    return {function for function in functions if is_user_code(function.__code__.co_filename)}
+
+
+def _nonlocal_values(function: FunctionType, names: frozenset[str]) -> list[object]:
+    cells = dict(zip(function.__code__.co_freevars, function.__closure__ or (), strict=True))
+    values = gc.get_referents(*(cells[name] for name in names if name in cells))
+    return values + [function.__globals__.get(name) for name in names]
 
 
 def _is_iterator(value: object) -> bool:
     return hasattr(type(value), "__next__") and not hasattr(type(value), "send")
 
 
-def _parts(value: object, names: frozenset[str]) -> Iterator[object]:
+def _parts(value: object, names: set[str]) -> Iterator[object]:
     """Yields the items of a container, or the named attributes. It runs no code of the program."""
     kind = type(value)
     if issubclass(kind, list | tuple | set | frozenset | dict | deque) or _is_iterator(value):
@@ -108,26 +151,43 @@ def _awaited_names(code: CodeType, position: int) -> frozenset[str]:
     """Returns the variables and attributes whose values may reach an `await` or a `return`."""
     awaited: set[str] = set()
     kept: set[str] = set()
-    loaded: set[str] = set()
+    loaded: list[str] = []
+    # If this is not empty, instructions are skipped up to one whose name begins with it.
+    resumption = ""
     for instruction in dis.get_instructions(code):
         operation = instruction.opname
         operand = instruction.argval
         names: tuple[object, ...] = ()
         if "LOAD_" in operation and operation != "LOAD_CONST":
             names = operand if isinstance(operand, tuple) else (operand,)
-        # The code from here on shuts tasks down, which a server may never do.
+        if resumption:
+            if operation.startswith(resumption):
+                resumption = ""
+            continue
         if "cancel" in names and instruction.offset > position:
-            break
-        if operation == "GET_AWAITABLE" or any(name in names for name in _RETRIEVING_METHODS):
-            awaited |= kept | loaded
+            # The rest of this branch shuts tasks down, which a server may never do.
+            resumption = "RETURN_"
+            loaded.clear()
+        elif operation == "LOAD_GLOBAL" and operand == "len":
+            resumption = "CALL"
+        elif operation == "GET_AWAITABLE" or any(name in names for name in _RETRIEVING_METHODS):
+            awaited.update(kept, loaded)
         elif operation == "RETURN_VALUE":
-            awaited |= loaded
+            if not (loaded and loaded[0] in _SUMMARIES):
+                awaited.update(loaded)
+            loaded.clear()
+        elif operation in ("IS_OP", "CONTAINS_OP") or _is_inspection(operation, operand):
+            del loaded[-1:]
         elif operation.startswith(_KEEPING):
-            kept |= loaded
+            kept.update(loaded)
         elif operation.startswith(_DISCARDING):
             loaded.clear()
-        loaded.update(name for name in names if isinstance(name, str))
+        loaded += [name for name in names if isinstance(name, str)]
     return frozenset(awaited)
+
+
+def _is_inspection(operation: str, operand: object) -> bool:
+    return operation in ("LOAD_ATTR", "LOAD_METHOD") and operand in _INSPECTING_METHODS
 
 
 def _track_gathering(self: asyncio.Future[Any], children: Any, **options: object) -> None:

@@ -57,6 +57,7 @@ def test_system_without_fork_is_refused(tools: Tools) -> None:
         ("asyncio.run(asyncio.sleep(0))", "asyncio.run"),
         ("threading.Thread(target=int).start()", "a thread"),
         ("open('shared', 'w')", "writing 'shared' during an import"),
+        ("import os; os.path.exists('wal'); open('wal', 'a')", "reading and writing 'wal'"),
     ],
 )
 def test_escape_during_the_import_is_refused(tools: Tools, statement: str, subject: str) -> None:

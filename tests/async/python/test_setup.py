@@ -25,6 +25,12 @@ os.makedirs("logs")
 logging.basicConfig(filename="all.log", format="%(message)s")
 logging.root.addHandler(RotatingFileHandler("logs/small", maxBytes=10, backupCount=1))
 logging.warning("import")
+import pathlib, pkgutil
+list(pkgutil.iter_modules(["."]))
+pathlib.Path("closed.log").write_text("import")
+plain = open("logs/plain", "a")
+print("import", file=plain, flush=True)
+logging.root.addHandler(logging.StreamHandler(plain))
 """
 
 
@@ -64,8 +70,10 @@ def test_each_node_has_its_own_logs_from_the_import(tools: Tools, tmp_path: Path
         first = Node(program)
         second = Node(program, instance=1)
         first.step("restart")
-        assert first.evaluate("open('all.log').read()") == "import\nstart 0\nimport\nstart 1\n"
-        assert second.evaluate("open('all.log').read()") == "import\nstart 0\n"
+        for read in "open('all.log').read()", "open('logs/plain').read()":
+            assert first.evaluate(read) == "import\nstart 0\nimport\nstart 1\n"
+            assert second.evaluate(read) == "import\nstart 0\n"
+        assert first.evaluate("open('closed.log').read()") == "import"
         assert second.evaluate("open('logs/small.1').read()") == "import\n"
     assert list(tmp_path.iterdir()) == []
 

@@ -68,6 +68,47 @@ def test_dropped_task_is_an_error_at_once(program: Program, body: str) -> None:
     assert TimedNode(program).execute(in_method(body))["error"].startswith("KeyError")
 
 
+POOL = """
+async def fail(): raise KeyError
+class Pool:
+    async def collect(self): return await self.jobs.pop(1)
+    async def stop(self): await self.task
+    async def serve(self, reader, writer): await self.collect()
+pool = Pool()
+pool.task = asyncio.create_task(fail())
+pool.jobs = {{1: pool.task}}
+async def call(self, body):
+    {}
+sys.modules["__main__"].Interpreter.call = call
+"""
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        "await pool.collect()",
+        "return pool.jobs[body % len(pool.jobs)].result()",
+        "if body: return pool.task.cancel()\n    await pool.task",
+        "pass\nawait asyncio.start_server(pool.serve, host.address, 1)",
+    ],
+)
+def test_task_that_a_later_request_can_await_is_handled(program: Program, body: str) -> None:
+    assert TimedNode(program).finish(POOL.format(body)).get("timers") == {}
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        "if body: await pool.stop()",
+        "return [len(pool.jobs), pool.task.done(), pool.task is None, body in pool.jobs]",
+        "return sorted(pool.jobs)",
+        "pool.jobs[body] = None; await asyncio.sleep(1)",
+    ],
+)
+def test_task_that_no_request_awaits_is_reported_as_kept(program: Program, body: str) -> None:
+    assert "keeps the failed task" in TimedNode(program).finish(POOL.format(body))["error"]
+
+
 def test_probing_start_follows_the_rules_of_walks(tools: Tools) -> None:
     source = "async def fail(): raise KeyError\nkept = asyncio.get_event_loop().create_task(fail())"
     with contextlib.closing(Program(tools, "-c", TEMPLATE.format(source))) as program:

@@ -1,0 +1,152 @@
+"""Gives a node's files virtual times, and its directories an order that no file system affects.
+
+A changed file gets the date of its step as its real `mtime`, which therefore survives a crash.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import posix
+import stat
+import sys
+import zlib
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any
+
+from . import _clock, _files
+from ._patch import replace, replace_in_builtin
+
+_SECOND = 10**9
+_HOUR = 3600 * _SECOND
+_STAMPED_TYPES = (stat.S_IFREG, stat.S_IFDIR, stat.S_IFLNK)
+
+_real_entry_status = os.DirEntry.stat
+_is_enabled = False
+
+
+def start(has_new_files: bool) -> None:
+    """Begins to simulate. `has_new_files` says whether the runtime has changed the directory."""
+    global _is_enabled
+    if has_new_files:
+        _touch_tree(os.curdir)
+    _is_enabled = True
+
+
+def _touch_tree(folder: str) -> None:
+    _files.touched.add(folder)
+    for entry in posix.scandir(folder):
+        _files.touched.add(entry.path)
+        if entry.is_dir(follow_symlinks=False):
+            _touch_tree(entry.path)
+
+
+def stamp_touched() -> None:
+    """Stamps the files that this step has changed by name. This must precede its answer."""
+    while _files.touched:
+        _stamp(_files.touched.pop())
+
+
+def stamping(change: Callable[..., int]) -> Callable[..., int]:
+    """Wraps a function that changes an open file, which may be closed before the step ends."""
+
+    def change_and_stamp(file: Any, *arguments: object) -> int:
+        result = change(file, *arguments)
+        descriptor = file if isinstance(file, int) else file.fileno()
+        if descriptor > 2 and _files.is_guarded:
+            _stamp(descriptor)
+        return result
+
+    return change_and_stamp
+
+
+def _stamp(file: str | int) -> None:
+    if not _is_enabled:
+        return
+    is_open = isinstance(file, int)
+    with contextlib.suppress(OSError):
+        status = posix.stat(file, follow_symlinks=is_open)
+        if _has_real_time(status) and stat.S_IFMT(status.st_mode) in _STAMPED_TYPES:
+            date = _clock.file_time_ns()
+            with _files.unguarded():
+                os.utime(file, ns=(date, date), follow_symlinks=is_open)
+
+
+def _has_real_time(status: os.stat_result) -> bool:
+    # `ctime` is always real, so an `mtime` near it comes from neither a stamp nor the program.
+    return 0 <= status.st_ctime_ns - status.st_mtime_ns < _HOUR
+
+
+def _virtual(status: os.stat_result, file: Any, dir_fd: int | None = None) -> os.stat_result:
+    is_stamped = _is_enabled and stat.S_IFMT(status.st_mode) in _STAMPED_TYPES
+    if not (is_stamped and _files.is_inside(file, dir_fd)):
+        return status
+    date = _clock.file_time_ns() if _has_real_time(status) else status.st_mtime_ns
+    reduced: Any = status.__reduce__()
+    items, attributes = reduced[1]
+    for name in attributes:
+        if "time" in name:
+            attributes[name] = date if name.endswith("_ns") else date / _SECOND
+    # The last three items are the times in whole seconds.
+    return os.stat_result(items[:-3] + (date // _SECOND,) * 3, attributes)
+
+
+def _stat(path: Any, *, dir_fd: int | None = None, follow_symlinks: bool = True) -> os.stat_result:
+    # `realpath` asks about links only, which says nothing about a file's content.
+    if follow_symlinks:
+        _files.note_read(path)
+    return _virtual(posix.stat(path, dir_fd=dir_fd, follow_symlinks=follow_symlinks), path, dir_fd)
+
+
+def _lstat(path: Any, *, dir_fd: int | None = None) -> os.stat_result:
+    return _stat(path, dir_fd=dir_fd, follow_symlinks=False)
+
+
+def _fstat(fd: int) -> os.stat_result:
+    return _virtual(posix.fstat(fd), fd)
+
+
+def _entry_status(self: os.DirEntry[Any], *, follow_symlinks: bool = True) -> os.stat_result:
+    return _virtual(_real_entry_status(self, follow_symlinks=follow_symlinks), self.path)
+
+
+def _position(name: str | bytes) -> tuple[int, str | bytes]:
+    """Orders names by a hash, as ext4 does. A sorted listing would hide a missing `sorted`."""
+    return zlib.crc32(os.fsencode(name)), name
+
+
+def _listdir(path: Any = None) -> list[str]:
+    # Many libraries search the script's folder for packages, which concerns none of its data.
+    caller = sys._getframe(1).f_globals.get("__name__", "") if _files.is_importing else ""
+    if not caller.startswith(("importlib", "pkgutil", "pkg_resources")):
+        _files.note_read(path or os.curdir, is_listing=True)
+    names = posix.listdir(path)
+    return sorted(names, key=_position) if _is_enabled else names
+
+
+class _Listing(Iterator[os.DirEntry[Any]], contextlib.AbstractContextManager[Any]):
+    def __init__(self, entries: Iterable[os.DirEntry[Any]]) -> None:
+        self._entries = iter(sorted(entries, key=lambda entry: _position(entry.name)))
+
+    def __next__(self) -> os.DirEntry[Any]:
+        return next(self._entries)
+
+    def close(self, *_: object) -> None:
+        self._entries = iter(())
+
+    __exit__ = close
+
+
+def _scandir(path: Any = None) -> Iterator[os.DirEntry[Any]]:
+    _files.note_read(path or os.curdir, is_listing=True)
+    entries = posix.scandir(path)
+    return _Listing(entries) if _is_enabled else entries
+
+
+def install() -> None:
+    _files.before_move = stamp_touched
+    replace(os, stat=_stat, lstat=_lstat, fstat=_fstat, listdir=_listdir, scandir=_scandir)
+    replace_in_builtin(os.DirEntry, stat=_entry_status)
+    os.supports_dir_fd.update((os.stat, os.lstat))
+    os.supports_fd.update((os.stat, os.listdir, os.scandir))
+    os.supports_follow_symlinks.add(os.stat)
