@@ -29,6 +29,8 @@ const RARE: f64 = 1e-4;
 const STEPS: [usize; 5] = [60, 120, 120, 240, 500];
 /// The minimum number of drawn steps of a run that chases progress. Each isolation needs dozens.
 const MIN_CHASING_STEPS: usize = 240;
+/// The number of steps for which a run that chases progress separates the only two nodes.
+const PAIR_HOLD_STEPS: usize = 32;
 /// One in this many runs is four times as long.
 const LONG_RUNS: u32 = 16;
 
@@ -193,6 +195,13 @@ impl Scheduler {
         };
         if self.happens(Parameter::Flapping, flapping) {
             self.flap();
+        }
+        // Without a third node, no progress elsewhere would ever release these links.
+        if self.is_chasing
+            && self.nodes == 2
+            && self.step > self.step_after_change + PAIR_HOLD_STEPS
+        {
+            self.held = 0;
         }
         self.update_stall(candidates);
         let mut weights = std::mem::take(&mut self.weights);
