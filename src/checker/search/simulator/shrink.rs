@@ -131,9 +131,9 @@ pub fn shrink(
         shrinker.script = original;
         shrinker.confirm(full)
     })?;
-    // The fair steps have lengthened the script, and only further attempts could make up for that.
+    // The fair steps have lengthened the script, and only many further attempts could make up for that.
     let is_longer = shrinker.shortest.events.len() < whole.events.len();
-    shrinker.script = if supervisor.should_stop() && is_longer {
+    shrinker.script = if is_longer && (supervisor.should_stop() || shrinker.is_costly()) {
         shrinker.shortest.clone()
     } else {
         whole
