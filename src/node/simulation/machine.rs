@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use concord_checker::simulator::{Event, EventKind, Random, SEED, Scope};
+use concord_checker::simulator::{Event, EventKind, MAX_CRASH_POINT, Random, SEED, Scope};
 use rand::RngExt as _;
 use serde::Serialize;
 
@@ -20,7 +20,7 @@ const MAX_LATENESS: &str = "max_lateness_ms";
 const DEFAULT_LATENESS_MS: u64 = 4;
 
 /// The maximums from which a crash point is drawn. Most steps have few points, and do not crash at a later one.
-const MAX_CRASH_POINTS: [u32; 8] = [2, 2, 4, 4, 8, 8, 32, 512];
+const MAX_CRASH_POINTS: [u32; 8] = [2, 2, 4, 4, 8, 8, 32, MAX_CRASH_POINT];
 /// The step from which a walk draws crash points, if it does. An early start spends a small budget early.
 const FIRST_CRASH_STEPS: [u32; 8] = [0, 0, 0, 0, 30, 100, u32::MAX, u32::MAX];
 /// The number of further steps after which half of the inputs of one kind get a crash point. The share keeps falling,

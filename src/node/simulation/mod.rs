@@ -80,6 +80,15 @@ struct Plan {
 }
 
 impl Plan {
+    fn settle_steps(&self) -> usize {
+        let default = if self.runtime.replays() {
+            REPLAYED_SETTLE_STEPS
+        } else {
+            SETTLE_STEPS
+        };
+        self.scenario.settle_steps.unwrap_or(default)
+    }
+
     fn instance(&self, node: u8, nodes: u8, purpose: Purpose) -> Box<dyn Instance> {
         let runtime = Arc::clone(&self.runtime);
         match purpose {
@@ -297,12 +306,7 @@ impl Simulator for NodeSimulator {
         if plan.workload.expects_calls() {
             kinds.push(EventKind::Call);
         }
-        let default = if self.runtime.replays() {
-            REPLAYED_SETTLE_STEPS
-        } else {
-            SETTLE_STEPS
-        };
-        let settle_steps = scenario.settle_steps.unwrap_or(default);
+        let settle_steps = plan.settle_steps();
         let mut restrictions =
             Vec::from_iter((!limits.is_empty()).then(|| format!("at most {}", limits.join(", "))));
         restrictions.push(match scenario.clients_per_node {
@@ -337,6 +341,7 @@ impl Simulator for NodeSimulator {
             settle_steps,
             lifted,
             recorded_bound: plan.machine.map(Machine::recorded_bound),
+            has_crash_points: plan.machine.is_some(),
             premises: premises.map(|it| it.warning).collect(),
             is_audited: scenario.audit,
             restrictions,

@@ -8,6 +8,7 @@ use concord_search::simulator::{
     Effect, Event, EventKind, Matching, MessageId, Pending, Purpose, similarity,
 };
 
+use super::crashes::Sweep;
 use super::{Guesses, MAX_INSERTED};
 use crate::format::Counterexample;
 
@@ -17,26 +18,28 @@ const MAX_STEPS: usize = 500_000;
 const GRACE_STEPS: usize = 256;
 /// The maximum number of deliveries between two timeouts, or before a message on an ordered link.
 const MAX_DELIVERIES: usize = 64;
-/// The maximum number of points by which an attempt postpones a crash within its step.
-const MAX_CRASH_SHIFT: u32 = 4;
 
 /// An execution that resembles a saved one.
-pub struct Followed {
+pub struct Followed<'a> {
     pub run: Run,
     /// The first saved time, in nanoseconds, that a bound or a limit has kept the execution from reaching.
     pub missed_time: Option<u64>,
     /// Whether every saved call, operation and fault has happened.
     pub has_all_inputs: bool,
+    /// The next position of the sweep, unless no step was left for its crash.
+    pub next_sweep: Option<Sweep<'a>>,
 }
 
-/// Takes the events of a counterexample's script as far as they apply, and lets the system settle.
-pub fn follow(
+/// Takes the events of a counterexample's script as far as they apply, and lets the system settle. A sweep replaces
+/// one of its crashes.
+pub fn follow<'a>(
     system: &System<'_>,
     script: &Script,
     recorded: &Counterexample,
+    sweep: Option<Sweep<'a>>,
     guesses: &mut Guesses<'_>,
     clock: &Clock<'_>,
-) -> Followed {
+) -> Followed<'a> {
     // A new draw in a handler shifts the saved ones, so some attempts draw anew.
     let redraws = guesses.attempt % 4 >= 2;
     let mut script = script.clone();
@@ -44,13 +47,6 @@ pub fn follow(
         script.seed = (guesses.random)();
         for event in &mut script.events {
             event.seed = (guesses.random)();
-        }
-    }
-    // A new effect in a step shifts its crash points.
-    for event in &mut script.events {
-        if event.crash_point > 0 && guesses.departs(2) {
-            event.crash_point =
-                1 + (guesses.random)() % event.crash_point.saturating_add(MAX_CRASH_SHIFT);
         }
     }
     let mut follower = Follower {
@@ -65,21 +61,22 @@ pub fn follow(
         guesses,
         clock,
         numbers: vec![Some(0)],
+        last_step: 0,
         bound: BTreeMap::new(),
         missed_time: None,
+        sweep,
+        next_sweep: None,
     };
     let mut has_all_inputs = true;
-    for (event, step) in script.events.iter().zip(&recorded.steps) {
-        let is_taken = follower.continues() && follower.follow(event, &step.text);
-        has_all_inputs &= is_taken || !is_input(event);
-        let number = follower.run.script.events.len() as u32;
-        follower.numbers.push(is_taken.then_some(number));
+    for (index, (event, step)) in script.events.iter().zip(&recorded.steps).enumerate() {
+        if sweep.is_some_and(|sweep| sweep.index == index) {
+            follower.follow_until_crash(event, &step.text);
+            continue;
+        }
+        has_all_inputs &= follower.follow_next(event, &step.text) || !is_input(event);
         // If the step no longer has that point, its node still runs, and crashes after it.
         if event.crash_point > 0 && follower.continues() {
-            follower.take(Event {
-                is_power_loss: event.is_power_loss,
-                ..Event::new(EventKind::Crash, event.node)
-            });
+            follower.crash(event);
         }
         follower.run.execution.check(false);
     }
@@ -96,6 +93,7 @@ pub fn follow(
     let Follower {
         mut run,
         missed_time,
+        next_sweep,
         ..
     } = follower;
     let end = run.settle(system.profile.settle_steps, &mut |run| {
@@ -107,10 +105,11 @@ pub fn follow(
         run,
         missed_time,
         has_all_inputs,
+        next_sweep,
     }
 }
 
-struct Follower<'a, 'g> {
+struct Follower<'a, 'g, 's> {
     run: Run,
     /// The names of the saved timers.
     timers: HashSet<Option<&'a str>>,
@@ -119,24 +118,84 @@ struct Follower<'a, 'g> {
     clock: &'a Clock<'a>,
     /// The new number of each saved step, unless it was skipped.
     numbers: Vec<Option<u32>>,
+    /// The number of the last step, apart from a crash that was added after it.
+    last_step: u32,
     /// The message that stands for a saved one, by its sender, its receiver and its saved id.
     bound: BTreeMap<(u8, u8, MessageId), MessageId>,
     missed_time: Option<u64>,
+    /// The sweep whose crash has yet to strike.
+    sweep: Option<Sweep<'s>>,
+    next_sweep: Option<Sweep<'s>>,
 }
 
-impl Follower<'_, '_> {
+impl Follower<'_, '_, '_> {
     fn continues(&self) -> bool {
         let log = self.run.execution.log();
         !log.has_ended && !log.violates(self.property) && self.clock.stop().is_none()
     }
 
-    fn take(&mut self, event: Event) -> bool {
+    fn take(&mut self, mut event: Event) -> bool {
         let choice = if self.guesses.attempt == 0 {
             0
         } else {
             (self.guesses.random)()
         };
-        self.run.take(event, Matching::Similar(choice)) != Effect::Disabled
+        let taken = &self.run.script.events;
+        let sweep = self.sweep.filter(|sweep| sweep.strikes(&event, taken));
+        if let Some(sweep) = sweep {
+            event.crash_point = sweep.point;
+            event.is_power_loss = sweep.saved.is_power_loss;
+        }
+        if self.run.take(event, Matching::Similar(choice)) == Effect::Disabled {
+            return false;
+        }
+        self.last_step = self.run.script.events.len() as u32;
+        if let Some(sweep) = sweep {
+            self.sweep = None;
+            self.next_sweep = Some(sweep.next(&self.run.script.events));
+            self.crash(sweep.saved);
+        }
+        true
+    }
+
+    /// Crashes the node of a saved crash, if it runs.
+    fn crash(&mut self, saved: &Event) {
+        let crash = Event {
+            is_power_loss: saved.is_power_loss,
+            ..Event::new(EventKind::Crash, saved.node)
+        };
+        self.run.take(crash, Matching::Exact);
+    }
+
+    /// Follows the next saved event, and records its new number. Returns whether it was taken.
+    fn follow_next(&mut self, saved: &Event, text: &str) -> bool {
+        let is_taken = self.continues() && self.follow(saved, text);
+        self.numbers.push(is_taken.then_some(self.last_step));
+        is_taken
+    }
+
+    /// Follows the next saved event without its crash, and lets the system run until that of the sweep has struck.
+    fn follow_until_crash(&mut self, saved: &Event, text: &str) {
+        let start = self.run.script.events.len();
+        if saved.kind == EventKind::Crash {
+            self.numbers.push(None);
+        } else {
+            let whole = Event {
+                crash_point: 0,
+                ..saved.clone()
+            };
+            self.follow_next(&whole, text);
+        }
+        while let Some(sweep) = self.sweep {
+            self.run.execution.boot();
+            let steps = self.run.script.events.len();
+            if !self.deliver_from(start) {
+                self.wait(u64::MAX, steps + 1);
+            }
+            if self.run.script.events.len() == steps || steps >= sweep.max_steps() {
+                self.sweep = None;
+            }
+        }
     }
 
     fn pending(&self, selects: &dyn Fn(&Event) -> bool) -> Vec<Pending> {

@@ -4,6 +4,7 @@
 //! each result is a real execution, so a wrong guess cannot cause a false alarm.
 
 pub mod actions;
+pub mod crashes;
 pub mod events;
 
 /// The maximum number of steps that are inserted to enable a saved one, apart from those that let time pass.

@@ -199,6 +199,7 @@ impl Simulator for LiveSimulator {
         }
         Profile {
             recorded_bound: None,
+            has_crash_points: false,
             nodes: replicas..=if is_open {
                 replicas.max(MAX_DRAWN_REPLICAS)
             } else {

@@ -28,6 +28,8 @@ pub use similarity::similarity;
 pub const SEED: &str = "simulation_seed";
 /// The bound on the number of nodes.
 pub const REPLICAS: &str = "replicas";
+/// The last crash point of a step that is ever tried.
+pub const MAX_CRASH_POINT: u32 = 512;
 /// The advice for nondeterminism whose source is unknown.
 pub const NONDETERMINISM: &str = "look for an iteration over a hash table, a random generator, a clock, or state that replicas share";
 
@@ -70,6 +72,8 @@ pub struct Profile {
     pub lifted: Vec<&'static str>,
     /// The name and the value of a further bound that a counterexample needs for its replay.
     pub recorded_bound: Option<(&'static str, u64)>,
+    /// Whether a crash can strike inside a step.
+    pub has_crash_points: bool,
     /// Whether some runs are replayed, to check that the nodes are deterministic.
     pub is_audited: bool,
     /// The ways in which the runs are gentler than reality.

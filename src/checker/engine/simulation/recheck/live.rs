@@ -7,11 +7,12 @@ use std::thread;
 use std::time::Duration;
 
 use concord_counterexample::discovery::Discovery;
+use concord_counterexample::follow::crashes::Sweep;
 use concord_counterexample::follow::events;
 use concord_search::invalid::refuse;
 use concord_search::limits::{Clock, Limits};
 use concord_search::model::Description;
-use concord_search::simulator::run::{Script, System, Walker};
+use concord_search::simulator::run::{Run, Script, System, Walker};
 use concord_search::simulator::{Log, Simulator};
 
 use super::{ATTEMPTS, Case, MIN_WALKS, Recheck, Rechecker, WALK_FACTOR, with_guesses};
@@ -25,9 +26,6 @@ const UNKNOWN_WALKS: Discovery = Discovery {
     count: MIN_WALKS,
     depth: None,
 };
-
-/// The last crash point of a step that is tried. No walk draws a later one.
-const MAX_CRASH_POINT: u32 = 512;
 
 pub(super) fn recheck(
     rechecker: &Rechecker<'_>,
@@ -50,7 +48,9 @@ pub(super) fn recheck(
         let mut has_all_inputs = false;
         isolated(|| {
             has_all_inputs = follow(system, &script, case, 0..1, &rechecker.required());
-            sweep_crash_points(system, &script, case, &rechecker.required());
+            if system.profile.has_crash_points {
+                sweep_crashes(system, &script, case, &rechecker.required());
+            }
             let attempts = 1..count.saturating_mul(WALK_FACTOR).max(ATTEMPTS);
             has_all_inputs |= follow(system, &script, case, attempts, &rechecker.optional(parts));
         });
@@ -65,7 +65,7 @@ pub(super) fn recheck(
             } else {
                 count
             };
-        // The effects that a crash has separated may have moved to another step.
+        // The effects that a crash has separated may have moved beyond the sweep.
         if script.events.iter().any(|event| event.crash_point > 0) {
             walks = walks.max(count.min(MIN_WALKS));
         }
@@ -104,12 +104,9 @@ fn follow(
             break;
         }
         let followed = with_guesses(attempt, |guesses| {
-            events::follow(system, script, recorded, guesses, clock)
+            events::follow(system, script, recorded, None, guesses, clock)
         });
-        let log = followed.run.execution.log().clone();
-        // The confirmation starts new nodes.
-        drop(followed.run.execution);
-        observe(system, case, &followed.run.script, &log);
+        let log = finish(system, case, followed.run);
         let is_stopped = clock.stop().is_some();
         if attempt == 0 && !log.has_ended {
             if let Some(time) = followed.missed_time.map(Duration::from_nanos) {
@@ -130,36 +127,33 @@ fn follow(
     has_all_inputs
 }
 
-/// Tries each crash within a step at every point of that step. A saved point is only a number, which any new effect
-/// shifts.
-fn sweep_crash_points(system: &System<'_>, saved: &Script, case: &mut Case<'_>, limits: &Limits) {
+/// Tries each saved crash at every point of the steps around it.
+fn sweep_crashes(system: &System<'_>, script: &Script, case: &mut Case<'_>, limits: &Limits) {
     let clock = &Clock::start(limits);
     let recorded = case.suspect.recorded;
-    for index in (0..saved.events.len()).filter(|index| saved.events[*index].crash_point > 0) {
-        let mut script = saved.clone();
-        for point in 1..=MAX_CRASH_POINT {
-            if !case.is_open() {
-                return;
-            }
-            script.events[index].crash_point = point;
+    for index in 0..script.events.len() {
+        let mut sweep = Sweep::of(&script.events, index);
+        while sweep.is_some() && case.is_open() {
             let followed = with_guesses(0, |guesses| {
-                events::follow(system, &script, recorded, guesses, clock)
+                events::follow(system, script, recorded, sweep, guesses, clock)
             });
-            let log = followed.run.execution.log().clone();
-            // The confirmation starts new nodes.
-            drop(followed.run.execution);
-            observe(system, case, &followed.run.script, &log);
+            finish(system, case, followed.run);
             if clock.stop().is_some() {
                 let why = "a limit has ended it before it has tried every crash point";
                 return case.update(Recheck::Inconclusive(why.to_owned()));
             }
-            // An event loses its point if the step has fewer.
-            let taken = &followed.run.script.events;
-            if taken.iter().all(|event| event.crash_point != point) {
-                break;
-            }
+            sweep = followed.next_sweep;
         }
     }
+}
+
+/// Ends an execution, records its failures, and returns its log.
+fn finish(system: &System<'_>, case: &mut Case<'_>, run: Run) -> Log {
+    let log = run.execution.log().clone();
+    // The confirmation starts new nodes.
+    drop(run.execution);
+    observe(system, case, &run.script, &log);
+    log
 }
 
 /// Takes the walks with these numbers on all threads, and returns how many have ended.
