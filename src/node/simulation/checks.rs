@@ -177,7 +177,7 @@ impl Cluster {
             .undecided
             .extend(levels.filter_map(Level::final_property));
         let lasting = match limit {
-            Some(steps) if self.has_awaited_slow_timer() => self.fast_forward(steps),
+            Some(steps) if self.may_be_waiting() => self.fast_forward(steps),
             _ => unmet.iter().map(|(property, _)| *property).collect(),
         };
         for (property, why) in unmet {

@@ -37,11 +37,28 @@ def test_crash_within_a_step_spends_the_budget(tools: Tools) -> None:
     assert "precede its crash" not in report
 
 
-def test_shifted_crash_point_is_no_fix(tools: Tools, tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    ("saved", "moved"),
+    [
+        ("crash-call-1", "crash-call-90 --long"),
+        ("crash-call-1", "crash-timer-90 --long --timer"),
+        ("crash-after-call", "crash-call-90 --long"),
+    ],
+)
+def test_moved_crash_point_is_no_fix(tools: Tools, tmp_path: Path, saved: str, moved: str) -> None:
     keys = {"crashes": 1}
-    find(tools, "crash-call-1", keys, f"--out={tmp_path}")
-    rerun(tools, "crash-call-1", keys, tmp_path)
-    rerun(tools, "crash-call-90 --long", keys, tmp_path, "--expect=holds", code=VIOLATED)
+    find(tools, saved, keys, f"--out={tmp_path}")
+    rerun(tools, saved, keys, tmp_path)
+    rerun(tools, moved, keys, tmp_path, "--expect=holds", code=VIOLATED)
+
+
+def test_deadline_that_a_tick_polls_is_no_livelock(tools: Tools) -> None:
+    keys = BASE | {"converges": True, "settle_steps": 150}
+    flags = ["--walks=1", "--depth=3"]
+    report = tools.simulate("bare_machine.py polled-deadline", keys, *flags, code=NOTHING_FOUND)
+    assert "ticks have used up the fair steps" in report
+    report = tools.simulate("bare_machine.py hang", keys, *flags, code=VIOLATED)
+    assert "suspected livelock" in report
 
 
 def test_power_loss_needs_its_key(tools: Tools) -> None:

@@ -1,6 +1,7 @@
 """A machine that speaks the node protocol itself, to test concord's side without a runtime.
 
-Its argument names the situation in which it fails an assertion.
+Its argument names the situation in which it fails an assertion. With `polled-deadline` and `hang`,
+its views differ instead, for a while or forever.
 """
 
 import json
@@ -12,6 +13,7 @@ Json = dict[str, Any]
 FORBIDDEN = sys.argv[1]
 CRASH_POINTS = 100 if "--long" in sys.argv else 3
 DAY = 86_400_000
+DEADLINE = 5_000
 ROUNDING = 0.001
 
 
@@ -21,6 +23,8 @@ class Machine:
         self.parameters = request.get("machine", {})
         self.lead = request.get("date", 0)
         self.crash = ""
+        self.last_kind = ""
+        self.time = 0
 
     def step(self, event: Json) -> Json:
         kind = event["type"]
@@ -29,6 +33,7 @@ class Machine:
         distance = abs(date - event["body"]) if kind == "receive" else 0
         situations = {
             self.crash: kind == "restart",
+            f"crash-after-{self.last_kind}": kind == "restart" and not self.crash,
             "power-loss": event.get("power_loss"),
             "timeout": event.get("timed_out"),
             "call-without-machine": kind == "call" and not self.parameters,
@@ -40,6 +45,8 @@ class Machine:
         if situations.get(FORBIDDEN):
             return {"assertion": FORBIDDEN}
         self.lead = date - time
+        self.last_kind = kind
+        self.time = time
         if 0 < event.get("crash", 0) <= CRASH_POINTS:
             self.crash = f"crash-{kind}-{event['crash']}"
             return {"crashed": f"at point {event['crash']}", "replies": []}
@@ -68,4 +75,8 @@ for request in map(json.loads, sys.stdin):
     for event in request["inputs"]:
         answer = machines[instance].step(event)
     timers = {"daily": DAY} if "--timer" in sys.argv else {}
+    if FORBIDDEN in ("polled-deadline", "hang"):
+        timers = {"tick": 1}
+        has_expired = FORBIDDEN == "polled-deadline" and machines[instance].time > DEADLINE
+        answer["view"] = 0 if has_expired else request["node"]
     print(json.dumps({**answer, "instance": instance, "timers": timers}), flush=True)
