@@ -49,7 +49,7 @@ function check(node, options = {}) {
  */
 function simulate(node, options = {}) {
   const { cwd, args, allowWarnings } = replay(node, options, simulate);
-  // Walks are always inconclusive, and have no `--strict`.
+  // Walks that find nothing are always inconclusive.
   const report = run("the simulation", ["simulate", ...args], { cwd, caller: simulate, success: INCONCLUSIVE });
   const warnings = allowWarnings ? null : report.match(/^\s*(warning|never taken):.*/gm);
   if (warnings) throw new AssertionError({ message: ["the simulation has warnings", ...warnings].join("\n"), stackStartFn: simulate });

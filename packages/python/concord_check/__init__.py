@@ -71,7 +71,7 @@ def simulate(
     """
     __tracebackhide__ = True
     options = _replay(node, scenario, counterexamples, cwd, timeout, allow_inconclusive, args)
-    # Walks are always inconclusive, and have no `--strict`.
+    # Walks that find nothing are always inconclusive.
     found = _run("the simulation", ["simulate", *options], cwd, success=_INCONCLUSIVE)
     if found and not allow_warnings:
         raise AssertionError("\n".join(["the simulation has warnings", *found]))
