@@ -6,13 +6,13 @@ import signal
 from collections.abc import Callable
 
 
-def crash_at_first_write(action: Callable[[], object]) -> None:
-    """Runs the action in a child process, which the kernel kills when it writes to a file."""
+def crash_at_file_size(size: int, action: Callable[[], object]) -> None:
+    """Runs the action in a child process, which the kernel kills when a file outgrows `size`."""
     child = os.fork()
     if child == 0:
         signal.signal(signal.SIGXFSZ, signal.SIG_DFL)
         resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
-        resource.setrlimit(resource.RLIMIT_FSIZE, (0, 0))
+        resource.setrlimit(resource.RLIMIT_FSIZE, (size, size))
         try:
             action()
         finally:

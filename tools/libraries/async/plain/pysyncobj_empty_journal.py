@@ -2,12 +2,12 @@
 
 import tempfile
 
-from crash import crash_at_first_write
+from crash import crash_at_file_size
 from pysyncobj import SyncObj, SyncObjConf
 
 with tempfile.TemporaryDirectory() as folder:
     conf = SyncObjConf(autoTick=False, journalFile=f"{folder}/log")
-    crash_at_first_write(lambda: SyncObj(None, [], conf))
+    crash_at_file_size(0, lambda: SyncObj(None, [], conf))
     try:
         SyncObj(None, [], conf)
         print("the node restarts")
