@@ -78,7 +78,7 @@ class Benchmark:
                 if self.shows(finding, bug):
                     outcome: Outcome = "shrunk" if finding.is_shrunk else "found"
                     return Search(outcome, spent, finding.steps_to_find, len(finding.steps))
-            if run.error or spent >= BUG_SECONDS:
+            if (run.error and not run.findings) or spent >= BUG_SECONDS:
                 return Search("missed", spent, error=run.error)
             # The searches for one bug must share no seed.
             seed += len(SEEDS)
@@ -97,7 +97,9 @@ class Benchmark:
             else:
                 unexplained.append(f"`{finding.property}` {finding.cause}".strip())
         cpu_seconds = sum(run.cpu_seconds for run in runs)
-        return Survey(seconds, cpu_seconds, max(run.walks for run in runs), explained, unexplained)
+        # Both runs begin with the same walks.
+        walks, undecided = max((run.walks, run.undecided) for run in runs)
+        return Survey(seconds, cpu_seconds, walks, undecided, explained, unexplained)
 
     def shows(self, finding: Finding, bug: Bug) -> bool:
         if not finding.matches(bug.signature):

@@ -4,7 +4,6 @@ import contextlib
 import ctypes
 import os
 import resource
-import signal
 import subprocess
 import tempfile
 from dataclasses import dataclass
@@ -24,7 +23,7 @@ class Measurement:
 
 
 def measure(command: list[str], max_cpu_seconds: float) -> Measurement:
-    """Runs the command, and sends it the signal of Ctrl-C once it has used up its time."""
+    """Runs the command, and sends it SIGTERM once it has used up its time."""
     # Orphans then become children of this process, so that their time counts.
     if ctypes.CDLL(None).prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) != 0:
         raise OSError("cannot adopt orphaned processes")
@@ -33,7 +32,8 @@ def measure(command: list[str], max_cpu_seconds: float) -> Measurement:
         process = subprocess.Popen(command, stdout=stdout, stderr=stderr)
         while process.returncode is None:
             if not interrupted and _descendant_seconds(os.getpid()) >= max_cpu_seconds:
-                process.send_signal(signal.SIGINT)
+                # A background job of a shell ignores SIGINT until it has installed its handler.
+                process.terminate()
                 interrupted = True
             with contextlib.suppress(subprocess.TimeoutExpired):
                 process.wait(_POLL_SECONDS)

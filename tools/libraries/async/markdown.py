@@ -31,12 +31,16 @@ ordered by result and then by time. So a bug counts if at least two searches suc
 
 A finding counts as the reported bug if it matches the bug's signature, and if `concord rerun` does
 not reproduce it on the fixed release. It counts as *shrunk* only if the shrinker has ended by
-itself within {bug_seconds} CPU seconds.
+itself within {bug_seconds} CPU seconds. That does not make it minimal: a long walk with periodic
+timers gets [only coarse shrinking](../docs/internals/simulator.md#findings-and-shrinking), and can
+keep many steps that the bug does not need. The column *length* shows the steps that remain.
 
 On a fixed or current release, the first finding is shrunk, and `--keep-going` gets the remaining
 time. A finding is a *false alarm* unless it is a listed bug that the release still has, or matches
 [another bug]({folder}/findings.toml) that [a plain program]({folder}/plain) confirms on that
 release. Only the first walk of each cause is examined, so a real bug can hide a false alarm.
+An error of concord counts as a false alarm too. A walk is *undecided* if a bound has ended it
+without a verdict on its liveness properties.
 """
 
 
@@ -93,7 +97,7 @@ def _group_row(group: str, bugs: list[Bug], results: Results) -> list[object]:
     outcomes = [median(_searches(bug, results)).outcome for bug in bugs]
     text = f"{outcomes.count('shrunk')} of {len(bugs)}"
     if "found" in outcomes:
-        text += f"; {outcomes.count('found')} more found, but not fully shrunk"
+        text += f"; {outcomes.count('found')} more found, whose shrinking was cut short"
     return [f"bugs of {group}, found and shrunk within {BUG_SECONDS} CPU seconds", text]
 
 
@@ -128,13 +132,14 @@ def _survey_table(surveys: dict[str, Survey], links: dict[str, str]) -> str:
     for release, survey in surveys.items():
         findings = sorted({links[name] for name in survey.explained})
         findings += [f"**{text}**" for text in survey.unexplained]
-        seconds = f"{survey.cpu_seconds:.0f}"
-        rows.append([release, seconds, f"{survey.walks:,}", ", ".join(findings) or "none"])
-    return _table(["release", "CPU seconds", "walks", "findings"], rows)
+        figures = [f"{it:,.0f}" for it in (survey.cpu_seconds, survey.walks, survey.undecided)]
+        rows.append([release, *figures, ", ".join(findings) or "none"])
+    return _table(["release", "CPU seconds", "walks", "undecided", "findings"], rows)
 
 
 def _line(cells: Iterable[object]) -> str:
-    return "| " + " | ".join(" ".join(str(cell).split()) for cell in cells) + " |"
+    texts = (" ".join(str(cell).split()).replace("|", r"\|") for cell in cells)
+    return "| " + " | ".join(texts) + " |"
 
 
 def _table(header: list[str], rows: Iterable[Iterable[object]]) -> str:

@@ -1,5 +1,6 @@
 """Reads the libraries of the benchmark, and installs their releases."""
 
+import fcntl
 import os
 import re
 import shlex
@@ -73,6 +74,13 @@ class Release:
 
     def install(self) -> None:
         """Installs the release, unless the cache has exactly its packages."""
+        CACHE.mkdir(parents=True, exist_ok=True)
+        # Drivers that run side by side share the cache.
+        with (CACHE / "lock").open("w") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            self._install()
+
+    def _install(self) -> None:
         if not _VENV.exists():
             venv.create(_VENV, symlinks=True)
         packages = [package.format(self.version) for package in self.library.packages]

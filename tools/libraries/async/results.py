@@ -26,6 +26,7 @@ class Survey:
     max_cpu_seconds: float
     cpu_seconds: float
     walks: int
+    undecided: int
     explained: list[str]
     """The names of the bugs that explain findings."""
     unexplained: list[str]

@@ -2,9 +2,11 @@
 """Searches for historical bugs of asynchronous libraries, and writes reports/async-libraries.md.
 
 Each result is stored when it is measured. The report is written once all results are stored.
+Several drivers can run side by side if `--only` gives them different libraries.
 """
 
 import argparse
+import os
 import sys
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
@@ -44,6 +46,8 @@ def main() -> int:
     parser.add_argument("--resume", action="store_true", help="skip the results that are stored")
     parser.add_argument("--report", action="store_true", help="only write the report")
     arguments = parser.parse_args()
+    # Each start of a node program would otherwise compile the runtime again.
+    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
     concord = Concord(arguments.concord.resolve(), CACHE / ("quick" if arguments.quick else "runs"))
     benchmark = Benchmark(concord, read_libraries(), read_bugs(), read_other_bugs())
     if arguments.quick:

@@ -3,12 +3,16 @@
 import json
 import re
 import shutil
+import signal
 import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
 from cpu import Measurement, measure
 from releases import Release
+
+# Once concord has a finding, it reports errors and lost findings only in these hints.
+_ERROR_HINT = re.compile(r"hint: (.*(?:ended early|could not be recorded).*)")
 
 
 @dataclass(frozen=True)
@@ -29,6 +33,7 @@ class Finding:
 class Simulation:
     findings: list[Finding]
     walks: int
+    undecided: int
     cpu_seconds: float
     error: str | None = None
 
@@ -50,6 +55,7 @@ class Concord:
         command += ["--timeout=86400", *flags, *release.node_flags]
         measurement = measure(command, max_cpu_seconds)
         (out / "stdout").write_text(measurement.stdout)
+        (out / "stderr").write_text(measurement.stderr)
         return _read(measurement, out)
 
     def is_gone(self, finding: Finding, release: Release) -> bool:
@@ -57,19 +63,24 @@ class Concord:
         release.install()
         command = [str(self.path), "rerun", "--format=json", str(finding.file), *release.node_flags]
         output = subprocess.run(command, capture_output=True, text=True).stdout
-        return bool(json.loads(output)["verdict"] == "not_reproduced")
+        return bool(output) and json.loads(output).get("verdict") == "not_reproduced"
 
 
 def _read(run: Measurement, out: Path) -> Simulation:
+    # The time can end before concord handles signals.
+    if run.interrupted and run.code == -signal.SIGTERM:
+        return Simulation([], 0, 0, run.cpu_seconds)
     if run.code == 2 or not run.stdout:
         error = f"exit code {run.code}: {run.stderr.strip()}"
-        return Simulation([], 0, run.cpu_seconds, error)
+        return Simulation([], 0, 0, run.cpu_seconds, error)
     sampled = json.loads(run.stdout)["simulation"]["sampled"]
     findings = []
     for index, it in enumerate(sampled["findings"]):
         # Findings are shrunk in order, and only an uninterrupted run announces the next one.
         later = sampled["findings"][index + 1 :]
         is_shrunk = not run.interrupted or any(other["file"] in run.stderr for other in later)
+        is_shrunk &= "the shrinking has ended early" not in run.stderr
         fields = {name: it[name] for name in ("property", "cause", "steps", "steps_to_find")}
         findings.append(Finding(**fields, file=out / it["file"], is_shrunk=is_shrunk))
-    return Simulation(findings, sampled["walks"], run.cpu_seconds)
+    hints = "; ".join(_ERROR_HINT.findall(run.stderr)) or None
+    return Simulation(findings, sampled["walks"], sampled["undecided"], run.cpu_seconds, hints)
