@@ -54,7 +54,8 @@ class _Failure:
         if self.grace is not None and self.steps_left > 0:
             return True
         self.blocker = _waiters.find_blocker(future)
-        if self.blocker is None and self.grace is not None:
+        is_overdue = self.blocker is None and self.grace is not None
+        if is_overdue and not _waiters.is_retrieved_by_timer(future, loop._scheduled):
             return False
         self.cancel_grace()
         if self.blocker is None:

@@ -25,6 +25,7 @@ _KEEPING = ("STORE_FAST", "STORE_DEREF", "GET_ITER")
 _DISCARDING = ("POP_TOP", "POP_JUMP", "STORE_ATTR", "STORE_SUBSCR", "STORE_GLOBAL")
 # These methods and functions describe tasks, and return nothing that can be awaited.
 _INSPECTING_METHODS = {"done", "cancelled", "keys"}
+_COMPREHENSIONS = ("<genexpr>", "<listcomp>", "<setcomp>", "<dictcomp>")
 _SUMMARIES = {"all", "any", "bool", "list", "repr", "sorted", "str", "sum"}
 # A server may never shut down, so an `await` in such a function excuses no failure.
 _SHUTDOWN = re.compile(r"(^|_)(stop|a?closed?|shutdown|cleanup|teardown|terminate|aexit)(_|$)")
@@ -67,6 +68,12 @@ def is_awaited_by_handler(future: asyncio.Future[Any], app: object) -> bool:
     # A server holds its handlers. A method that nobody has registered exists only in its class.
     held = {id(value): value for value in gc.get_referents(*gc.get_objects()) if _is_handler(value)}
     return any(_reaches(future, [value], set(), may_shut_down=False) for value in held.values())
+
+
+def is_retrieved_by_timer(future: asyncio.Future[Any], timers: Iterable[Any]) -> bool:
+    """Estimates whether the callback of one of these timers retrieves the result of `future`."""
+    callbacks = [timer._callback for timer in timers if not timer.cancelled()]
+    return _reaches(future, callbacks, set(), may_shut_down=True)
 
 
 def _is_handler(value: Any) -> bool:
@@ -160,6 +167,9 @@ def _awaited_names(code: CodeType, position: int) -> frozenset[str]:
         names: tuple[object, ...] = ()
         if "LOAD_" in operation and operation != "LOAD_CONST":
             names = operand if isinstance(operand, tuple) else (operand,)
+        elif isinstance(operand, CodeType) and operand.co_name in _COMPREHENSIONS:
+            # An element may be a coroutine that awaits a task, as in `job.wait() for job in jobs`.
+            names = () if _INSPECTING_METHODS & {*operand.co_names} else operand.co_names
         if resumption:
             if operation.startswith(resumption):
                 resumption = ""

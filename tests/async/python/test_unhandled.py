@@ -37,6 +37,11 @@ def in_method(body: str) -> str:
         "task = create_task(fail())\ntry: await sleep(900); await task\nfinally: task.cancel()",
         "self.task = create_task(fail()); await sleep(30); await getattr(self, 'task')",
         "self.task = create_task(fail()); await sleep(900); await self.join()",
+        "self.task = create_task(fail()); jobs = [self]; await sleep(900)\n"
+        "await asyncio.gather(*(job.join() for job in jobs))",
+        "task = create_task(fail()); loop = asyncio.get_running_loop()\n"
+        "loop.call_later(100, lambda: task.exception() and log.append('caught'))\n"
+        "await sleep(900)",
         "job = asyncio.get_running_loop().run_in_executor(None, {}.pop, 1)\n"
         "await sleep(900); await job",
     ],
