@@ -44,6 +44,9 @@ _read_by_import: set[str] = set()
 is_importing = True
 """Whether the program has yet to call `run`."""
 
+redirected: set[str] = set()
+"""The absolute paths that the import has opened as logs, of which each node has its own."""
+
 touched: set[str] = set()
 """The paths that this step may have changed. Only their last parts can be symbolic links."""
 
@@ -107,9 +110,16 @@ def has_changed_entry(path: str) -> bool:
 
 
 def note_read(file: Any, is_listing: bool = False) -> None:
-    """Records that the import depends on a file, or on the names in a folder."""
-    if is_importing and is_guarded and isinstance(file, str | bytes | os.PathLike):
-        _read_by_import.add(os.path.abspath(os.fsdecode(file)) + (os.sep if is_listing else ""))
+    """Records what the import reads, and refuses to show a node the original of its log."""
+    is_path = isinstance(file, str | bytes | os.PathLike)
+    if not ((is_importing or redirected) and is_guarded and is_path):
+        return
+    path = os.path.abspath(os.fsdecode(file))
+    if is_importing:
+        _read_by_import.add(path + (os.sep if is_listing else ""))
+    elif _directory and path in (map(os.path.dirname, redirected) if is_listing else redirected):
+        subject = f"reading {path!r}, to which an import writes,"
+        refuse(subject, "use a relative path, which leads to the node's own file")
 
 
 def is_read_by_import(path: str) -> bool:

@@ -56,6 +56,7 @@ class _PlainLog:
         # A restart does not repeat the import, and so would seem to lose the file's data.
         if _files.is_read_by_import(self.real_path):
             refuse(f"reading and writing {self.path!r} during an import", "open it in `start`")
+        _files.redirected.add(self.real_path)
         self.content = os.pread(self.spool, os.fstat(self.spool).st_size, 0)
         os.close(self.spool)
         self.redirect(os.devnull)

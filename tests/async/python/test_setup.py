@@ -75,6 +75,8 @@ def test_each_node_has_its_own_logs_from_the_import(tools: Tools, tmp_path: Path
             assert second.evaluate(read) == "import\nstart 0\n"
         assert first.evaluate("open('closed.log').read()") == "import"
         assert second.evaluate("open('logs/small.1').read()") == "import\n"
+        answer = first.execute(f"open('{tmp_path}/logs/plain')")
+        assert "use a relative path" in answer["unsupported"]
     assert list(tmp_path.iterdir()) == []
 
 
