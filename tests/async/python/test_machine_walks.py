@@ -41,7 +41,7 @@ def test_crash_within_a_step_spends_the_budget(tools: Tools) -> None:
     ("saved", "moved"),
     [
         ("crash-call-1", "crash-call-90 --long"),
-        ("crash-call-1", "crash-timer-90 --long --timer"),
+        ("crash-call-1", "crash-timer-40 --long --timer --late"),
         ("crash-after-call", "crash-call-90 --long"),
     ],
 )

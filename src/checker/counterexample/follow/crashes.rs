@@ -5,9 +5,12 @@ use concord_search::simulator::{Event, EventKind, MAX_CRASH_POINT};
 /// The number of steps before the saved one at which a sweep begins.
 const EARLIER_STEPS: usize = 16;
 /// The number of steps after the saved one at which it ends.
-const LATER_STEPS: usize = 1_000;
-/// The number of later steps of one sort, such as the ticks of one timer, that it tries.
+const LATER_STEPS: usize = 4_000;
+/// The number of later steps of one sort, such as the ticks of one timer, after which they are *routine*.
+/// Those crash only if they have crash points, as the one tick among many that writes a file has.
 const MAX_REPEATS: usize = 8;
+/// The maximum number of routine steps that crash. Heartbeats have crash points too.
+const MAX_ROUTINE_STEPS: usize = 16;
 
 /// A position in the sweep of one crash, which tries each crash point of a step, and then a crash after that step.
 #[derive(Clone, Copy)]
@@ -18,6 +21,8 @@ pub struct Sweep<'a> {
     /// The index of the first step that may crash.
     step: usize,
     pub(super) point: u32,
+    /// The number of routine steps whose points have all been tried.
+    routine_steps: usize,
 }
 
 impl<'a> Sweep<'a> {
@@ -30,6 +35,7 @@ impl<'a> Sweep<'a> {
             index,
             step: index.saturating_sub(EARLIER_STEPS),
             point: 1,
+            routine_steps: 0,
         })
     }
 
@@ -37,27 +43,37 @@ impl<'a> Sweep<'a> {
         self.index + LATER_STEPS
     }
 
-    /// Returns whether the crash strikes an event that follows the steps in `taken`.
-    pub(super) fn strikes(self, event: &Event, taken: &[Event]) -> bool {
-        let later = taken.iter().skip(self.index);
+    /// Returns whether an event that follows the steps in `taken` gets the crash point.
+    pub(super) fn applies_to(self, event: &Event, taken: &[Event]) -> bool {
         event.node == self.saved.node
             && event.crash_point == 0
             && taken.len() >= self.step
-            && later.filter(|other| sort(other) == sort(event)).count() < MAX_REPEATS
+            && (self.routine_steps < MAX_ROUTINE_STEPS || !self.is_routine(event, taken))
     }
 
-    /// Returns the next position, after the crash has struck the last of the steps in `taken`.
-    pub(super) fn next(mut self, taken: &[Event]) -> Self {
-        let last = taken.len() - 1;
+    /// Returns the next position, after the last step in `taken` has had the crash point. Returns `None` if the crash
+    /// waits for a later step.
+    pub(super) fn next(mut self, taken: &[Event]) -> Option<Self> {
+        let (last, earlier) = taken.split_last()?;
+        let is_routine = self.is_routine(last, earlier);
         // An event loses its point if its step has fewer.
-        if (1..MAX_CRASH_POINT).contains(&taken[last].crash_point) {
-            self.step = last;
+        if (1..MAX_CRASH_POINT).contains(&last.crash_point) {
+            self.step = earlier.len();
             self.point += 1;
+        } else if is_routine && self.point == 1 {
+            return None;
         } else {
-            self.step = last + 1;
+            self.step = taken.len();
             self.point = 1;
+            self.routine_steps += usize::from(is_routine);
         }
-        self
+        Some(self)
+    }
+
+    fn is_routine(self, event: &Event, taken: &[Event]) -> bool {
+        let later = taken.iter().skip(self.index);
+        let mut repeats = later.filter(|other| sort(other) == sort(event));
+        repeats.nth(MAX_REPEATS - 1).is_some()
     }
 }
 

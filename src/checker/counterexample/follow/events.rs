@@ -141,7 +141,7 @@ impl Follower<'_, '_, '_> {
             (self.guesses.random)()
         };
         let taken = &self.run.script.events;
-        let sweep = self.sweep.filter(|sweep| sweep.strikes(&event, taken));
+        let sweep = self.sweep.filter(|sweep| sweep.applies_to(&event, taken));
         if let Some(sweep) = sweep {
             event.crash_point = sweep.point;
             event.is_power_loss = sweep.saved.is_power_loss;
@@ -150,10 +150,10 @@ impl Follower<'_, '_, '_> {
             return false;
         }
         self.last_step = self.run.script.events.len() as u32;
-        if let Some(sweep) = sweep {
+        if let Some(next) = sweep.and_then(|sweep| sweep.next(&self.run.script.events)) {
             self.sweep = None;
-            self.next_sweep = Some(sweep.next(&self.run.script.events));
-            self.crash(sweep.saved);
+            self.next_sweep = Some(next);
+            self.crash(next.saved);
         }
         true
     }
@@ -192,7 +192,8 @@ impl Follower<'_, '_, '_> {
             if !self.deliver_from(start) {
                 self.wait(u64::MAX, steps + 1);
             }
-            if self.run.script.events.len() == steps || steps >= sweep.max_steps() {
+            let is_stuck = self.run.script.events.len() == steps;
+            if is_stuck || steps >= sweep.max_steps() || !self.continues() {
                 self.sweep = None;
             }
         }

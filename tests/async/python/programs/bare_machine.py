@@ -47,7 +47,8 @@ class Machine:
         self.lead = date - time
         self.last_kind = kind
         self.time = time
-        if 0 < event.get("crash", 0) <= CRASH_POINTS:
+        is_idle = "--late" in sys.argv and time < 30 * DAY
+        if 0 < event.get("crash", 0) <= CRASH_POINTS and not is_idle:
             self.crash = f"crash-{kind}-{event['crash']}"
             return {"crashed": f"at point {event['crash']}", "replies": []}
         sends = [[self.peer, date]] if kind == "call" else []

@@ -13,7 +13,7 @@ use concord_search::invalid::refuse;
 use concord_search::limits::{Clock, Limits};
 use concord_search::model::Description;
 use concord_search::simulator::run::{Run, Script, System, Walker};
-use concord_search::simulator::{Log, Simulator};
+use concord_search::simulator::{EventKind, Log, Simulator};
 
 use super::{ATTEMPTS, Case, MIN_WALKS, Recheck, Rechecker, WALK_FACTOR, with_guesses};
 use crate::engine::plan::DEFAULT_WALKS;
@@ -26,6 +26,9 @@ const UNKNOWN_WALKS: Discovery = Discovery {
     count: MIN_WALKS,
     depth: None,
 };
+
+/// The number of outcomes of a power loss that are tried at each of its points.
+const POWER_LOSS_DRAWS: u32 = 4;
 
 pub(super) fn recheck(
     rechecker: &Rechecker<'_>,
@@ -45,10 +48,12 @@ pub(super) fn recheck(
     for case in cases.iter_mut() {
         let count = discovery(case).count;
         let (_, script) = read(case);
+        let has_sweeps = system.profile.has_crash_points
+            && (0..script.events.len()).any(|index| Sweep::of(&script.events, index).is_some());
         let mut has_all_inputs = false;
         isolated(|| {
             has_all_inputs = follow(system, &script, case, 0..1, &rechecker.required());
-            if system.profile.has_crash_points {
+            if has_sweeps {
                 sweep_crashes(system, &script, case, &rechecker.required());
             }
             let attempts = 1..count.saturating_mul(WALK_FACTOR).max(ATTEMPTS);
@@ -66,7 +71,7 @@ pub(super) fn recheck(
                 count
             };
         // The effects that a crash has separated may have moved beyond the sweep.
-        if script.events.iter().any(|event| event.crash_point > 0) {
+        if has_sweeps {
             walks = walks.max(count.min(MIN_WALKS));
         }
         required.push(walks);
@@ -128,21 +133,31 @@ fn follow(
 }
 
 /// Tries each saved crash at every point of the steps around it.
-fn sweep_crashes(system: &System<'_>, script: &Script, case: &mut Case<'_>, limits: &Limits) {
+fn sweep_crashes(system: &System<'_>, saved: &Script, case: &mut Case<'_>, limits: &Limits) {
     let clock = &Clock::start(limits);
     let recorded = case.suspect.recorded;
-    for index in 0..script.events.len() {
-        let mut sweep = Sweep::of(&script.events, index);
-        while sweep.is_some() && case.is_open() {
-            let followed = with_guesses(0, |guesses| {
-                events::follow(system, script, recorded, sweep, guesses, clock)
-            });
-            finish(system, case, followed.run);
-            if clock.stop().is_some() {
-                let why = "a limit has ended it before it has tried every crash point";
-                return case.update(Recheck::Inconclusive(why.to_owned()));
+    let mut script = saved.clone();
+    for draw in 0..POWER_LOSS_DRAWS {
+        for (index, event) in saved.events.iter().enumerate() {
+            let mut sweep =
+                Sweep::of(&saved.events, index).filter(|_| draw == 0 || event.is_power_loss);
+            while sweep.is_some() && case.is_open() {
+                let followed = with_guesses(0, |guesses| {
+                    events::follow(system, &script, recorded, sweep, guesses, clock)
+                });
+                finish(system, case, followed.run);
+                if clock.stop().is_some() {
+                    let why = "a limit has ended it before it has tried every crash point";
+                    return case.update(Recheck::Inconclusive(why.to_owned()));
+                }
+                sweep = followed.next_sweep;
             }
-            sweep = followed.next_sweep;
+        }
+        // The seed of a restart decides which writes have survived.
+        for event in &mut script.events {
+            if event.kind == EventKind::Start {
+                event.seed = event.seed.wrapping_add(1);
+            }
         }
     }
 }
