@@ -9,7 +9,7 @@ const os = require("node:os");
 const path = require("node:path");
 const { nameOf } = require("./addresses.js");
 const { current } = require("./incarnation.js");
-const { readTree, writeTree } = require("./inodes.js");
+const { entryOf, equalTimes, identify, readTree, writeTree } = require("./inodes.js");
 const { Journal } = require("./journal.js");
 const { replace } = require("./patch.js");
 const { realPid } = require("./process.js");
@@ -57,7 +57,7 @@ class Directory {
   /** The node's date at the last change. */
   #changedAt = EPOCH;
   #hasRealTimes = false;
-  /** @type {Map<string, number>} The times of modification, by `identify`. */
+  /** @type {import("./inodes.js").TimeTable} */
   #times = new Map();
 
   /**
@@ -80,7 +80,7 @@ class Directory {
     const { files = new Map(), machine } = this.#options;
     for (const [name, content] of files) this.#provide(path.join(this.path, name), name.endsWith("/") ? undefined : content);
     if (files.size > 0) this.#stampAll(EPOCH);
-    if (machine?.power_loss) this.#journal = new Journal(this.#realRoot);
+    if (machine?.power_loss) this.#journal = new Journal(this.#realRoot, this.#times);
     return this.#realRoot;
   }
 
@@ -111,6 +111,7 @@ class Directory {
     this.#provide(path.dirname(file));
     if (content) fs.writeFileSync(real, content);
     else fs.mkdirSync(real);
+    this.noteCreation(fs.lstatSync(real), EPOCH);
     this.journal()?.addSynced(fs.realpathSync.native(real));
   }
 
@@ -202,6 +203,25 @@ class Directory {
   }
 
   /**
+   * Gives a new file its times, since its inode may have belonged to another.
+   * @param {fs.Stats} status
+   */
+  noteCreation(status, date = this.#changedAt) {
+    this.#times.set(identify(status), equalTimes(date));
+  }
+
+  /**
+   * Notes a change of a file's names, permissions or times.
+   * @param {fs.Stats} status
+   * @param {string} name The function of `fs` that has made the change.
+   */
+  noteStatusChange(status, name) {
+    const times = entryOf(this.#times, status);
+    times.ctime = this.#changedAt;
+    if (name.endsWith("utimes")) times.atime = Math.round(status.atimeMs);
+  }
+
+  /**
    * Changes the real files, and then the journal.
    * @template T
    * @param {() => T} action
@@ -218,7 +238,9 @@ class Directory {
   #saveIfCrashed() {
     if (this.#atCrash || !current().failure?.crashed) return;
     this.#stamp();
-    this.#atCrash = readTree(this.#root());
+    this.#atCrash = readTree(this.#root(), this.#times);
+    // Changes after the crash must not reach the saved times.
+    for (const [key, times] of this.#times) this.#times.set(key, { ...times });
   }
 
   /**
@@ -230,23 +252,24 @@ class Directory {
     this.#atCrash = undefined;
     if (!power_loss || !this.#journal) return;
     this.#replaceFiles(this.#journal.losePower(seed));
-    this.#journal = new Journal(this.#root());
+    this.#journal = new Journal(this.#root(), this.#times);
   }
 
   /** @param {import("./inodes.js").Inode} tree */
   #replaceFiles(tree) {
     this.remove();
-    writeTree(this.#root(), tree);
+    writeTree(this.#root(), tree, this.#times);
     this.#hasRealTimes = true;
   }
 
   /**
-   * Returns the virtual time of a file's last modification. It is constant for a file outside the directory.
+   * Returns the virtual times of a file. They are constant for a file outside the directory.
    * @param {fs.Stats} status
    */
-  modifiedAt(status) {
+  timesOf(status) {
     this.#stamp();
-    return this.#times.get(identify(status)) ?? EPOCH;
+    const times = this.#times.get(identify(status)) ?? equalTimes(EPOCH);
+    return this.#options.machine ? times : equalTimes(times.mtime);
   }
 
   #stamp() {
@@ -259,6 +282,7 @@ class Directory {
    * @param {number} date
    */
   #stampAll(date) {
+    const earlier = new Map(this.#times);
     this.#times.clear();
     const files = [this.#root()];
     for (const file of files) {
@@ -267,7 +291,10 @@ class Directory {
       const isReal = Math.abs(status.ctimeMs - status.mtimeMs) < HOUR;
       const time = isReal ? date : Math.round(status.mtimeMs);
       if (isReal) fs.lutimesSync(file, time / 1000, time / 1000);
-      this.#times.set(identify(status), time);
+      const times = entryOf(earlier, status);
+      times.mtime = time;
+      if (isReal) times.ctime = time;
+      this.#times.set(identify(status), times);
       if (status.isDirectory()) files.push(...fs.readdirSync(file).map((name) => path.join(file, name)));
     }
   }
@@ -292,11 +319,6 @@ class Directory {
   remove() {
     if (this.#realRoot) removeFolder(this.#realRoot);
   }
-}
-
-/** @param {fs.Stats} status */
-function identify({ dev, ino }) {
-  return `${Number(dev)}:${Number(ino)}`;
 }
 
 /** @param {string} folder */

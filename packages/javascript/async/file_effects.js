@@ -39,10 +39,20 @@ function change(phrase, action, record) {
   return effect(phrase, () => current().directory.change(action, record));
 }
 
+/**
+ * Wraps an action that creates a file, and may return its descriptor.
+ * @type {<T>(action: () => T, file: string) => () => T}
+ */
+const creating = (action, file) => () => {
+  const result = action();
+  current().directory.noteCreation(typeof result === "number" ? fs.fstatSync(result) : fs.lstatSync(file));
+  return result;
+};
+
 /** @typedef {(action: () => unknown, ...files: string[]) => unknown} EntryEffect */
 
 /** @type {EntryEffect} */
-const create = (action, file) => change(`creating ${nameOf(file)}`, action, (journal) => journal.create(locate(file)));
+const create = (action, file) => change(`creating ${nameOf(file)}`, creating(action, file), (journal) => journal.create(locate(file)));
 /** @type {EntryEffect} */
 const remove = (action, file) => change(`removing ${nameOf(file)}`, action, (journal) => journal.remove(locate(file)));
 
@@ -79,7 +89,9 @@ class OpenFile {
     this.#name = nameOf(file);
     this.#flags = flags;
     if (!fs.existsSync(file)) {
-      this.real = hasFlag(flags, O_CREAT) ? change(`creating ${this.#name}`, open, (journal) => journal.create(target())) : open();
+      this.real = hasFlag(flags, O_CREAT)
+        ? change(`creating ${this.#name}`, creating(open, file), (journal) => journal.create(target()))
+        : open();
     } else if (!hasFlag(flags, O_TRUNC) || hasFlag(flags, O_EXCL) || fs.statSync(file).size === 0) {
       this.real = open();
     } else {

@@ -40,6 +40,17 @@ const PATH_ARGUMENTS = {
   "target write": ["symlink"],
 };
 
+/** @type {Record<string, "statSync" | "lstatSync" | undefined>} The functions that advance `ctime`, and how to find their file. */
+const STATUS_CHANGES = {
+  chmod: "statSync",
+  chown: "statSync",
+  utimes: "statSync",
+  lchown: "lstatSync",
+  link: "lstatSync",
+  lutimes: "lstatSync",
+  rename: "lstatSync",
+};
+
 /** The functions that change a file even through a read-only descriptor. */
 const METADATA_WRITES = ["fchmod", "fchown", "futimes"];
 /** The functions that change a file through its descriptor. */
@@ -148,8 +159,7 @@ function intercept(target, name, wrapper) {
 function normalize(result) {
   if (result?.mtimeMs === undefined) return result;
   const number = typeof result.ino === "bigint" ? BigInt : Number;
-  const date = current().directory.modifiedAt(result);
-  for (const time of ["atime", "mtime", "ctime", "birthtime"]) {
+  for (const [time, date] of Object.entries(current().directory.timesOf(result))) {
     Object.assign(result, { [time]: new Date(date), [`${time}Ms`]: number(date) });
     if (number === BigInt) result[`${time}Ns`] = BigInt(date) * 1_000_000n;
   }
@@ -193,7 +203,13 @@ function interceptPaths(name, uses) {
   intercept(fs, `${name}Sync`, (call, args) => {
     const { directory } = current();
     const actual = realArguments(name, uses, args);
-    const action = () => call(...actual);
+    const action = () => {
+      const result = call(...actual);
+      const stat = STATUS_CHANGES[name];
+      const target = actual[uses.length - 1];
+      if (stat && directory.owns(target)) directory.noteStatusChange(fs[stat](target), name);
+      return result;
+    };
     const paths = changesFiles(name, args) ? actual.filter((_, index) => ["write", "open"].includes(uses[index])) : [];
     const entryEffect = paths.every((file) => directory.owns(file)) && ENTRY_EFFECTS[name];
     const result = name === "open" ? open(action, actual) : entryEffect ? entryEffect(action, ...actual) : action();
@@ -262,7 +278,8 @@ function interceptDescriptors() {
       const real = realDescriptor(descriptor);
       const isOpen = real === 2 || current().local(createDescriptors).has(descriptor);
       if (isOpen && !ownFile(descriptor)) refuse(`fs.${name} of a file outside the node's directory`);
-      return call(real, ...rest);
+      call(real, ...rest);
+      current().directory.noteStatusChange(fs.fstatSync(real), name);
     });
   }
   intercept(fs, "fstatSync", (call, [descriptor, options]) => call(realDescriptor(descriptor), options));

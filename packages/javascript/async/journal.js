@@ -89,6 +89,7 @@ const OUTCOMES = [(data) => data, (data, changes) => changes.reduce(applyToData,
 class Journal {
   #path;
   #root;
+  #times;
   /** @type {Map<Inode, Map<string, Inode>>} The entries that the program sees. */
   #visible = new Map();
   /** @type {EntryChange[][]} Each transaction is atomic. */
@@ -96,10 +97,14 @@ class Journal {
   /** @type {Map<Inode, DataChange[]>} */
   #unsynced = new Map();
 
-  /** @param {string} folder Its present content counts as synced. */
-  constructor(folder) {
+  /**
+   * @param {string} folder Its present content counts as synced.
+   * @param {import("./inodes.js").TimeTable} times
+   */
+  constructor(folder, times) {
+    this.#times = times;
     this.#path = folder;
-    this.#root = readTree(folder);
+    this.#root = readTree(folder, times);
   }
 
   /** @param {Inode} folder */
@@ -135,12 +140,12 @@ class Journal {
    * @param {string} file
    */
   addSynced(file) {
-    const change = this.#changeEntry(file, readTree(file));
+    const change = this.#changeEntry(file, readTree(file, this.#times));
     applyToEntries(change.folder.entries, change);
   }
 
   /** @param {string} file */
-  create(file, inode = readTree(file)) {
+  create(file, inode = readTree(file, this.#times)) {
     this.#transactions.push([this.#changeEntry(file, inode)]);
   }
 

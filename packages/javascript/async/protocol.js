@@ -24,7 +24,7 @@ const RESTRICTIONS = [
   "no input arrives between setImmediate and its callback",
   "an asynchronous system call on a file takes effect when it completes",
   "a power loss keeps the order of directory changes, and a sync covers its whole file",
-  "all times of a file equal its mtime",
+  "reading a file does not advance its atime",
   "nodes share state inside built-in objects",
   "accepted sockets see an invented remote port, and a node's address without ::ffff:",
 ];

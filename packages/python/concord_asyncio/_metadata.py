@@ -1,18 +1,21 @@
 """Gives a node's files virtual times, and its directories an order that no file system affects.
 
 A changed file gets the date of its step as its real `mtime`, which therefore survives a crash.
+Its other times equal that date, except for those in a table beside the directory.
 """
 
 from __future__ import annotations
 
 import contextlib
+import functools
 import os
+import pickle
 import posix
 import stat
 import sys
 import zlib
 from collections.abc import Callable, Iterable, Iterator
-from typing import Any
+from typing import Any, NamedTuple
 
 from . import _clock, _files
 from ._patch import replace, replace_in_builtin
@@ -20,9 +23,37 @@ from ._patch import replace, replace_in_builtin
 _SECOND = 10**9
 _HOUR = 3600 * _SECOND
 _STAMPED_TYPES = (stat.S_IFREG, stat.S_IFDIR, stat.S_IFLNK)
+_STATUS_CHANGES = {
+    "path": ("chmod", "chown", "lchown", "utime"),
+    "fd": ("fchmod", "fchown"),
+    "dst": ("link", "rename", "replace"),
+}
+
+
+class Times(NamedTuple):
+    atime: int
+    mtime: int
+    ctime: int
+
 
 _real_entry_status = os.DirEntry.stat
 _is_enabled = False
+# The inodes whose times differ. A stamp removes the entry, so a reused inode inherits nothing.
+_unequal_times: dict[int, Times] = {}
+_saved_times: dict[int, Times] = {}
+
+
+def load_times(is_first: bool) -> None:
+    if is_first:
+        with contextlib.suppress(FileNotFoundError):
+            os.remove(_table_path())
+    elif content := _files.content_of(_table_path()):
+        _saved_times.update(pickle.loads(content))
+        _unequal_times.update(_saved_times)
+
+
+def _table_path() -> str:
+    return os.getcwd() + ".times"
 
 
 def start(has_new_files: bool) -> None:
@@ -43,8 +74,13 @@ def _touch_tree(folder: str) -> None:
 
 def stamp_touched() -> None:
     """Stamps the files that this step has changed by name. This must precede its answer."""
+    global _saved_times
     while _files.touched:
         _stamp(_files.touched.pop())
+    if _unequal_times != _saved_times:
+        _saved_times = _unequal_times.copy()
+        with _files.unguarded(), open(_table_path(), "wb") as table:
+            pickle.dump(_saved_times, table)
 
 
 def stamping(change: Callable[..., int]) -> Callable[..., int]:
@@ -69,7 +105,52 @@ def _stamp(file: str | int) -> None:
         if _has_real_time(status) and stat.S_IFMT(status.st_mode) in _STAMPED_TYPES:
             date = _clock.file_time_ns()
             with _files.unguarded():
-                os.utime(file, ns=(date, date), follow_symlinks=is_open)
+                posix.utime(file, ns=(date, date), follow_symlinks=is_open)
+            _unequal_times.pop(status.st_ino, None)
+
+
+def _advance_ctime_in(name: str, parameter: str) -> None:
+    """Wraps a function of `os` that changes the status of the file in `parameter`."""
+    change = getattr(os, name)
+    position = 1 if parameter == "dst" else 0
+    can_follow = parameter != "dst" and name != "lchown"
+
+    @functools.wraps(change)
+    def change_and_record(*arguments: Any, **options: Any) -> None:
+        change(*arguments, **options)
+        if not (_is_enabled and _files.is_guarded):
+            return
+        # A rename can invalidate its own target, such as `old/../new`.
+        with contextlib.suppress(OSError):
+            status = posix.stat(
+                options[parameter] if parameter in options else arguments[position],
+                dir_fd=options.get("dir_fd", options.get("dst_dir_fd")),
+                follow_symlinks=can_follow and options.get("follow_symlinks", True),
+            )
+            if not _has_real_time(status):
+                atime = status.st_atime_ns if name == "utime" else times_of(status).atime
+                set_times(status.st_ino, Times(atime, status.st_mtime_ns, _clock.file_time_ns()))
+
+    replace(os, **{name: change_and_record})
+    for functions in os.supports_dir_fd, os.supports_fd, os.supports_follow_symlinks:
+        if change in functions:
+            functions.add(getattr(os, name))
+
+
+def set_times(inode: int, times: Times) -> None:
+    if len(set(times)) > 1:
+        _unequal_times[inode] = times
+    else:
+        _unequal_times.pop(inode, None)
+
+
+def times_of(status: os.stat_result) -> Times:
+    """Returns the virtual times for a real status, in nanoseconds."""
+    if _has_real_time(status):
+        return Times(*[_clock.file_time_ns()] * 3)
+    times = _unequal_times.get(status.st_ino)
+    mtime = status.st_mtime_ns
+    return times if times and times.mtime == mtime else Times(mtime, mtime, mtime)
 
 
 def _has_real_time(status: os.stat_result) -> bool:
@@ -81,14 +162,15 @@ def _virtual(status: os.stat_result, file: Any, dir_fd: int | None = None) -> os
     is_stamped = _is_enabled and stat.S_IFMT(status.st_mode) in _STAMPED_TYPES
     if not (is_stamped and _files.is_inside(file, dir_fd)):
         return status
-    date = _clock.file_time_ns() if _has_real_time(status) else status.st_mtime_ns
+    times = times_of(status)
     reduced: Any = status.__reduce__()
     items, attributes = reduced[1]
     for name in attributes:
         if "time" in name:
+            date = getattr(times, name.split("_")[1], times.mtime)
             attributes[name] = date if name.endswith("_ns") else date / _SECOND
     # The last three items are the times in whole seconds.
-    return os.stat_result(items[:-3] + (date // _SECOND,) * 3, attributes)
+    return os.stat_result(items[:-3] + tuple(date // _SECOND for date in times), attributes)
 
 
 def _stat(path: Any, *, dir_fd: int | None = None, follow_symlinks: bool = True) -> os.stat_result:
@@ -150,3 +232,6 @@ def install() -> None:
     os.supports_dir_fd.update((os.stat, os.lstat))
     os.supports_fd.update((os.stat, os.listdir, os.scandir))
     os.supports_follow_symlinks.add(os.stat)
+    for parameter, names in _STATUS_CHANGES.items():
+        for name in names:
+            _advance_ctime_in(name, parameter)

@@ -46,7 +46,7 @@ _RESTRICTIONS = [
     "a task group hides its tasks' exceptions until it ends",
     "a power loss keeps the order of directory changes, and a sync covers its whole file",
     "SQLite and other C libraries write atomically, and always sync",
-    "all times of a file equal its mtime, and inode numbers are real",
+    "writes advance atime but reads do not, and inode numbers are real",
     "accepted sockets see an invented remote port",
 ]
 _PURPOSES = {

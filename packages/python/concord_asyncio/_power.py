@@ -10,6 +10,7 @@ from __future__ import annotations
 import contextlib
 import os
 import pickle
+import posix
 import random
 import shutil
 import stat
@@ -19,6 +20,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ._files import content_of, regular_files
+from ._metadata import Times, set_times, times_of
 
 _SECTOR = 512
 _JOURNAL = "journal"
@@ -74,7 +76,7 @@ class RemovedFile:
     """A copy of a file, directory or symbolic link that has lost its name."""
 
     mode: int
-    mtime_ns: int
+    times: Times
     history: _History
 
 
@@ -129,14 +131,14 @@ def record_entry(change: EntryChange) -> None:
 
 def copy(path: str) -> RemovedFile:
     """Returns the data that can bring back a file after its removal."""
-    status = os.lstat(path)
+    status = posix.lstat(path)
     if stat.S_ISREG(status.st_mode):
         content = content_of(path)
         history = _history(status.st_ino, content) or _History(content, [])
     else:
         target = os.readlink(os.fsencode(path)) if stat.S_ISLNK(status.st_mode) else b""
         history = _History(target, [])
-    return RemovedFile(status.st_mode, status.st_mtime_ns, history)
+    return RemovedFile(status.st_mode, times_of(status), history)
 
 
 def forget(inode: int) -> None:
@@ -272,7 +274,8 @@ def _restore(path: str, file: RemovedFile, generator: random.Random) -> None:
         os.chmod(path, stat.S_IMODE(file.mode))
     else:
         os.mknod(path, file.mode)
-    os.utime(path, ns=(file.mtime_ns, file.mtime_ns), follow_symlinks=False)
+    os.utime(path, ns=(file.times.atime, file.times.mtime), follow_symlinks=False)
+    set_times(posix.lstat(path).st_ino, file.times)
 
 
 def _overwrite(path: str, content: bytearray) -> None:

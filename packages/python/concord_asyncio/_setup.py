@@ -121,6 +121,7 @@ def prepare_directory(restart: Body, is_first: bool, machine: Body) -> None:
     with _files.unguarded():
         if is_first:
             _create_initial_files()
+        _metadata.load_times(is_first)
         _power.start(bool(machine.get("power_loss")), is_first)
         if restart.get("power_loss"):
             _power.lose(restart.get("seed", 0))

@@ -307,6 +307,27 @@ test("a file's time of modification follows the node's clock and utimes, and sur
   );
 });
 
+test("a file's times of birth, access and change are distinct on a machine, and survive a power loss inside a step", () => {
+  /** @type {(time: number, code: string, crash?: number) => object} */
+  const at = (time, code, crash) => step({ type: "call", id: 0, time, crash, body: `const fs = require("fs"); ${code}` });
+  const changes = [
+    at(1, 'for (const name of "abcdex") fs.writeFileSync(name, "")'),
+    at(2, 'fs.utimesSync("a", new Date(), new Date(0))'),
+    at(3, 'fs.appendFileSync("a", "x"); fs.readFileSync("a"); fs.unlinkSync("b"); fs.writeFileSync("b", ""); fs.chmodSync("c", 0o600)'),
+    at(4, 'fs.linkSync("d", "y"); fs.renameSync("x", "f"); fs.fsyncSync(fs.openSync("."))'),
+  ];
+  const crash = [
+    at(5, 'fs.mkdirSync("p"); fs.mkdirSync("q"); fs.chmodSync("e", 0o600)', 1),
+    step({ type: "restart", time: 6, power_loss: true }),
+  ];
+  const times = '["birth", "a", "m", "c"].map((kind) => fs.statSync(name)[kind + "timeMs"] - Date.UTC(2025, 0, 1))';
+  const read = at(7, `return [..."abcdef"].map((name) => ${times}.join(""))`);
+  const onMachine = [{ ...start(), machine: { power_loss: true } }, ...changes, ...crash, read];
+  const answers = converse("probe.js", [...onMachine, start(), ...changes, read]);
+  assert.deepEqual(replyOf(answers[onMachine.length - 1]), ["1233", "3333", "1113", "1114", "1111", "1114"]);
+  assert.deepEqual(replyOf(answers.at(-1)), ["3333", "3333", "1111", "1111", "1111", "1111"]);
+});
+
 test("the timeouts of an HTTP server for headers and requests follow the node's clock", () => {
   const options = { headersTimeout: 60_000, requestTimeout: 120_000, connectionsCheckingInterval: 50_000 };
   const [, listening, ...answers] = converse("probe.js", [

@@ -54,6 +54,26 @@ def test_file_times_survive_a_power_loss_inside_a_step(program: Program, seed: i
     assert node.evaluate("os.path.getmtime('f')") == EPOCH + 5
 
 
+@pytest.mark.parametrize("seed", range(2))
+def test_atime_and_ctime_follow_status_changes_and_survive(program: Program, seed: int) -> None:
+    node = node_with_files(program, power_loss=True)
+    node.evaluate("for name in 'abcde': open(name, 'w').close(); shutil.copystat('f', name)")
+    node.time = 7000
+    source = f"""
+        pathlib.Path("a").rename("moved"); os.link(src="b", dst="link"); shutil.copy2("f", "copy")
+        os.utime("c", ({EPOCH + 1}, {EPOCH + 2})); open("c").read(); os.chmod("c", 0o600)
+        os.remove("d"); open("d", "w").close(); os.fchmod(file.fileno(), 0o600)
+        os.sync(); os.remove("e")
+    """
+    node.execute(source)
+    node.time = 9000
+    node.step("restart", power_loss=True, seed=seed)
+    times = node.evaluate(f"{{n: [t - {EPOCH} for t in os.stat(n)[7:]] for n in os.listdir()}}")
+    assert times.pop("e", None) == (None if seed == 0 else [0, 0, 5])
+    changed = {name: [0, 0, 7] for name in ("moved", "b", "link", "copy", "f")}
+    assert times == {**changed, "c": [1, 2, 7], "d": [7, 7, 7], "db": [0, 0, 0]}
+
+
 def test_every_status_has_the_nodes_date(program: Program) -> None:
     source = """
         os.remove("db"); file.write(b"x")
