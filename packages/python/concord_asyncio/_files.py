@@ -54,7 +54,7 @@ before_move: Callable[[], None] = lambda: None  # noqa: E731
 """Runs before an operation after which a path in `touched` could lead to another file."""
 
 is_guarded = True
-"""Whether changes of files come from the program, and not from the runtime."""
+"""Whether changes of files come from the import or a node, and not from the runtime."""
 
 observe_event: Callable[[str, tuple[Any, ...]], None] = lambda *_: None  # noqa: E731
 """Gets each audit event that has passed its check."""
@@ -170,6 +170,8 @@ def _check_open(file: Any, flags: int) -> None:
 
 
 def check_file(path: str) -> None:
+    if not (is_guarded or _directory):
+        return
     is_direct = _is_plain_name(path) and not _is_link(path)
     _require_inside(path, _directory + path if is_direct else os.path.realpath(path))
 

@@ -14,7 +14,7 @@ from typing import Any, NoReturn
 
 from concord_node import Body
 
-from . import _failures, _files
+from . import _failures, _files, _setup
 from ._failures import refusal, refuse
 from ._patch import replace
 
@@ -55,15 +55,23 @@ def enter_router() -> None:
 
 
 def leave_router() -> None:
-    """Makes every write and escape fail, because the program goes on in the user's folder."""
+    """Lets the program go on in the user's folder."""
     global _phase
+    if not _setup.has_private_copies():
+        _files.is_guarded = False
+        _setup.restore_logs()
+        return
+    # A cleanup that is meant for the nodes' copies would change the user's originals.
     _phase = _Phase.EXIT
     _failures.exit_with = _deny
     atexit.register(_keep_objects)
 
 
 def _deny(_: Body) -> NoReturn:
-    raise PermissionError("after `concord_asyncio.run`, a program can only read files and print")
+    raise PermissionError(
+        "a program that uses `files`, or whose import creates folders or logs, "
+        "can only read files and print after `concord_asyncio.run`"
+    )
 
 
 def _keep_objects() -> None:
@@ -94,7 +102,7 @@ def _audit(event: str, arguments: tuple[Any, ...]) -> None:
     elif event == "ctypes.dlsym":
         native_packages.add("ctypes")
     elif event in _files.EVENTS:
-        if not _is_of_interpreter(sys._getframe().f_back):
+        if _files.is_guarded and not _is_of_interpreter(sys._getframe().f_back):
             _files.check_event(event, arguments)
     elif _phase is not _Phase.IMPORT:
         refuse("a subprocess" if event in _COMMANDS else "changing the working directory")
@@ -122,7 +130,8 @@ def install() -> None:
     fork_exec = spawner.fork_exec
 
     def spawn(*arguments: object) -> object:
-        return fork_exec(*arguments) if _phase is _Phase.IMPORT else refuse("a subprocess")
+        is_allowed = _phase in (_Phase.IMPORT, _Phase.ROUTER)
+        return fork_exec(*arguments) if is_allowed else refuse("a subprocess")
 
     replace(spawner, fork_exec=spawn)
     with contextlib.suppress(ImportError):

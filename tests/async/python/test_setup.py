@@ -80,7 +80,22 @@ def test_each_node_has_its_own_logs_from_the_import(tools: Tools, tmp_path: Path
     assert list(tmp_path.iterdir()) == []
 
 
-def test_cleanup_of_the_program_spares_the_users_folder(tools: Tools, tmp_path: Path) -> None:
+def test_code_after_run_writes_real_files(tools: Tools, tmp_path: Path) -> None:
+    statements = """
+import atexit, sqlite3, subprocess
+atexit.register(subprocess.run, ["mkdir", "atexit"])
+logging.root.addHandler(logging.FileHandler("log", delay=True))
+"""
+    source = TEMPLATE.format(statements=statements, files={})
+    source += "open('file', 'w').close(); sqlite3.connect('db'); logging.error('')"
+    replace(tools, folder=tmp_path).run(tools.python, "-c", source, CONCORD_NODE="1")
+    assert sorted(os.listdir(tmp_path)) == ["atexit", "db", "file", "log"]
+
+
+@pytest.mark.parametrize(("setup", "files"), [("os.mkdir('data')", {}), ("", {"state": ""})])
+def test_cleanup_of_private_copies_spares_the_users_folder(
+    tools: Tools, tmp_path: Path, setup: str, files: object
+) -> None:
     statements = """
 import atexit, sqlite3, weakref
 class Late:
@@ -94,7 +109,7 @@ atexit.register(sqlite3.connect("").execute, "VACUUM INTO 'copy'")
 atexit.register(os.mkdir, "atexit")
 weakref.finalize(os, os.mkdir, "finalize")
 """
-    source = TEMPLATE.format(statements=statements, files={})
+    source = TEMPLATE.format(statements=statements + setup, files=files)
     source += "try: os.mkdir('after')\nexcept PermissionError: raise SystemExit(7)"
     replace(tools, folder=tmp_path).run(tools.python, "-c", source, code=7, CONCORD_NODE="1")
     assert list(tmp_path.iterdir()) == []
