@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import io
 import os
 import pickle
 import posix
@@ -41,6 +42,8 @@ _is_enabled = False
 # The inodes whose times differ. A stamp removes the entry, so a reused inode inherits nothing.
 _unequal_times: dict[int, Times] = {}
 _saved_times: dict[int, Times] = {}
+# The descriptors that await their stamp. Until then, `times_of` supplies the date of this step.
+_written: set[int] = set()
 
 
 def load_times(is_first: bool) -> None:
@@ -73,8 +76,9 @@ def _touch_tree(folder: str) -> None:
 
 
 def stamp_touched() -> None:
-    """Stamps the files that this step has changed by name. This must precede its answer."""
+    """Stamps the files that this step has changed. This must precede its answer."""
     global _saved_times
+    _stamp_written()
     while _files.touched:
         _stamp(_files.touched.pop())
     if _unequal_times != _saved_times:
@@ -84,29 +88,50 @@ def stamp_touched() -> None:
 
 
 def stamping(change: Callable[..., int]) -> Callable[..., int]:
-    """Wraps a function that changes an open file, which may be closed before the step ends."""
+    """Wraps a function that changes an open file, which then gets one stamp for the step."""
 
-    def change_and_stamp(file: Any, *arguments: object) -> int:
+    def change_and_note(file: Any, *arguments: object) -> int:
         result = change(file, *arguments)
         descriptor = file if isinstance(file, int) else file.fileno()
-        if descriptor > 2 and _files.is_guarded:
-            _stamp(descriptor)
+        if descriptor > 2 and _is_enabled and _files.is_guarded:
+            _written.add(descriptor)
         return result
 
-    return change_and_stamp
+    return change_and_note
+
+
+def _stamping_first(close: Callable[..., object]) -> Callable[..., object]:
+    """Wraps a function after which a descriptor may no longer lead to its file."""
+
+    def stamp_and_close(*arguments: object, **options: object) -> object:
+        if _written and _files.is_guarded:
+            _stamp_written()
+        return close(*arguments, **options)
+
+    return stamp_and_close
+
+
+def _stamp_written() -> None:
+    while _written:
+        _stamp(_written.pop())
 
 
 def _stamp(file: str | int) -> None:
     if not _is_enabled:
         return
     is_open = isinstance(file, int)
-    with contextlib.suppress(OSError):
+    # The context managers for this would take longer than the two system calls.
+    was_guarded, _files.is_guarded = _files.is_guarded, False
+    try:
         status = posix.stat(file, follow_symlinks=is_open)
         if _has_real_time(status) and stat.S_IFMT(status.st_mode) in _STAMPED_TYPES:
             date = _clock.file_time_ns()
-            with _files.unguarded():
-                posix.utime(file, ns=(date, date), follow_symlinks=is_open)
+            posix.utime(file, ns=(date, date), follow_symlinks=is_open)
             _unequal_times.pop(status.st_ino, None)
+    except OSError:
+        pass
+    finally:
+        _files.is_guarded = was_guarded
 
 
 def _advance_ctime_in(name: str, parameter: str) -> None:
@@ -229,6 +254,9 @@ def install() -> None:
     _files.before_move = stamp_touched
     replace(os, stat=_stat, lstat=_lstat, fstat=_fstat, listdir=_listdir, scandir=_scandir)
     replace_in_builtin(os.DirEntry, stat=_entry_status)
+    replace_in_builtin(io.FileIO, close=_stamping_first(io.FileIO.close))
+    for name in "close", "closerange", "dup2":
+        replace(os, **{name: _stamping_first(getattr(os, name))})
     os.supports_dir_fd.update((os.stat, os.lstat))
     os.supports_fd.update((os.stat, os.listdir, os.scandir))
     os.supports_follow_symlinks.add(os.stat)

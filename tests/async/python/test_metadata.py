@@ -26,6 +26,11 @@ def node_with_files(program: Program, power_loss: bool = False) -> Node:
     [
         ("file.write(b'x')", "f", 5),
         ("file.write(b'x')", ".", 0),
+        ("file.write(b'x'); file.close()", "f", 5),
+        ("file.write(b'x'); del file", "f", 5),
+        ("file.write(b'x'); os.close(file.fileno())", "f", 5),
+        ("file.write(b'x'); os.dup2(2, file.fileno())", "f", 5),
+        (f"file.write(b'x'); os.utime('f', (0, {EPOCH + 2}))", "f", 2),
         ("os.ftruncate(file.fileno(), 1)", "f", 5),
         ("pathlib.Path('f').touch()", "f", 5),
         (f"os.utime('f', (0, {EPOCH + 2}))", "f", 2),
