@@ -42,7 +42,7 @@ _RESTRICTIONS = [
     "ready tasks run in asyncio's order",
     "a job of an executor runs without interruption until it waits",
     _unhandled.RESTRICTION,
-    "a pending gather, wait or later await hides exceptions other than assertions",
+    "a pending gather or wait hides exceptions other than assertions",
     "a task group hides its tasks' exceptions until it ends",
     "a power loss keeps the order of directory changes, and a sync covers its whole file",
     "SQLite and other C libraries write atomically, and always sync",
@@ -114,6 +114,7 @@ class Node:
                 if (unhandled := _unhandled.take(self._program.tolerate, self._app)) is not None:
                     return self._task_failure(unhandled)
             if "time" in request:
+                _metadata.stamp_touched()
                 _clock.synchronize(request)
             _clock.is_read = False
             for name in "view", "ops":
@@ -220,6 +221,8 @@ class Node:
         if method is None:
             unsupported(f"the class needs the method `{name}` {_PURPOSES[name]}")
         result = method(*arguments)
+        # `_waiters` takes a bound method that is still held for a registered handler.
+        del method
         return await result if inspect.isawaitable(result) else result
 
     async def _call(self, call: int, body: Any) -> None:

@@ -1,8 +1,8 @@
 """Decides when the exception of a task or a job counts as unhandled.
 
 asyncio reports it only when the task is destroyed, which never happens if the program keeps it.
-Here it also counts once no coroutine has been about to await the task for a grace period, unless
-the handler of a later request can await it.
+Here it also counts after a grace period, unless a coroutine, a timer or the handler of a later
+request can still retrieve it.
 """
 
 from __future__ import annotations
@@ -23,7 +23,10 @@ _GRACE_SECONDS = 60
 _GRACE_STEPS = 200
 _GRACE = f"{_GRACE_SECONDS} s or {_GRACE_STEPS} steps"
 
-RESTRICTION = f"a kept task's exception counts after {_GRACE}, unless a later request may await it"
+RESTRICTION = (
+    f"a kept task's exception counts after {_GRACE}, unless a request, timer or coroutine may "
+    "still retrieve it; only a wait that plainly lasts until shutdown rules a coroutine out"
+)
 
 _set_exception = asyncio.Future.set_exception
 _set_job_exception = concurrent.futures.Future.set_exception
@@ -46,14 +49,15 @@ class _Failure:
         self.grace = None
         self.steps_left = _GRACE_STEPS
 
-    def may_be_retrieved(self, future: asyncio.Future[Any]) -> bool:
+    def may_be_retrieved(self, future: asyncio.Future[Any], app: object) -> bool:
         """Counts one step, and returns whether the program still has time."""
         self.steps_left -= 1
         if self.blocker is not None and not self.blocker.done():
             return True
         if self.grace is not None and self.steps_left > 0:
             return True
-        self.blocker = _waiters.find_blocker(future)
+        # The search is slow, and most exceptions are retrieved within the grace period.
+        self.blocker = _waiters.find_blocker(future, app) if self.grace else None
         is_overdue = self.blocker is None and self.grace is not None
         if is_overdue and not _waiters.is_retrieved_by_timer(future, loop._scheduled):
             return False
@@ -93,7 +97,8 @@ def explain(error: BaseException) -> str:
     if loop.has_machine and any(error is overdue for overdue in _overdue):
         return (
             f"\nthe program keeps the failed task, but has not retrieved its exception for {_GRACE}"
-            f"\nconcord found no later `await` of the task, but can miss an indirect one{advice}"
+            f"\nconcord found no later `await` of the task before a shutdown, "
+            f"but can miss an indirect one{advice}"
         )
     return advice
 
@@ -124,7 +129,11 @@ def _take_overdue(app: object) -> list[BaseException]:
         future = failure.reference()
         if future is None or not future._log_traceback:
             failure.cancel_grace()
-        elif _waiters.is_awaited(future) or loop.has_machine and failure.may_be_retrieved(future):
+        elif (
+            _waiters.is_awaited(future)
+            or loop.has_machine
+            and failure.may_be_retrieved(future, app)
+        ):
             pending.append(failure)
         elif loop.has_machine and _waiters.is_awaited_by_handler(future, app):
             # The destructor still reports the exception if the program drops the task.

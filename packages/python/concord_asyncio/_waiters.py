@@ -12,10 +12,11 @@ import re
 import weakref
 from collections import deque
 from collections.abc import Collection, Iterable, Iterator
-from types import CodeType, FunctionType, MemberDescriptorType, MethodType
+from types import CodeType, CoroutineType, FunctionType, MemberDescriptorType, MethodType
 from typing import Any
 
 from ._failures import is_user_code
+from ._shutdown import Wait
 
 # The longest path of attributes and items from a coroutine's variable to a future.
 _MAX_DEPTH = 5
@@ -29,6 +30,8 @@ _COMPREHENSIONS = ("<genexpr>", "<listcomp>", "<setcomp>", "<dictcomp>")
 _SUMMARIES = {"all", "any", "bool", "list", "repr", "sorted", "str", "sum"}
 # A server may never shut down, so an `await` in such a function excuses no failure.
 _SHUTDOWN = re.compile(r"(^|_)(stop|a?closed?|shutdown|cleanup|teardown|terminate|aexit)(_|$)")
+# The callbacks of `wait_for`, `wait` and task groups, whose tasks are often cancelled.
+_CANCELLER = re.compile("_release_waiter|_on_completion|TaskGroup")
 
 _tasks: Any = asyncio.tasks
 _wait, _as_completed = _tasks._wait, _tasks.as_completed
@@ -46,19 +49,66 @@ def is_awaited(future: asyncio.Future[Any]) -> bool:
     )
 
 
-def find_blocker(future: asyncio.Future[Any]) -> asyncio.Future[Any] | None:
+def find_blocker(future: asyncio.Future[Any], app: object) -> asyncio.Future[Any] | None:
     """Finds a task whose code seems to await `future` later, and returns the future that it awaits.
 
     This is an estimate. Merely holding the future is not enough, since servers hold theirs forever.
     """
     for task in _tasks.all_tasks():
-        coroutine = task.get_coro()
-        while getattr(coroutine, "cr_frame", None):
-            if is_user_code(coroutine.cr_code.co_filename) and _leads_to(coroutine, future):
+        chain = _coroutines(task)
+        for index, coroutine in enumerate(chain):
+            if not (is_user_code(coroutine.cr_code.co_filename) and _leads_to(coroutine, future)):
+                continue
+            if not _awaits_shutdown(task, chain[index:], future, app):
                 blocker: asyncio.Future[Any] | None = task._fut_waiter
                 return blocker
-            coroutine = coroutine.cr_await
     return None
+
+
+def _coroutines(task: Any) -> list[Any]:
+    chain = []
+    coroutine = task.get_coro()
+    while getattr(coroutine, "cr_frame", None):
+        chain.append(coroutine)
+        coroutine = coroutine.cr_await
+    return chain
+
+
+def _awaits_shutdown(task: Any, chain: list[Any], future: object, app: object) -> bool:
+    """Returns whether only a shutdown lets the first of these coroutines get on to `future`."""
+    may_catch = False
+    # The bound ends a cycle of tasks that await each other.
+    for _ in range(_MAX_DEPTH):
+        for coroutine in chain:
+            if not is_user_code(coroutine.cr_code.co_filename):
+                return False
+            wait = Wait(coroutine)
+            may_catch |= wait.may_catch()
+            if may_catch and _may_be_cancelled(task, wait.receivers("cancel"), app):
+                return False
+            names = wait.endless_loop(may_catch)
+            if wait.is_endless() or names and not _leads_to(coroutine, future, names):
+                return True
+        task = task._fut_waiter
+        if not isinstance(task, asyncio.Task):
+            break
+        chain = _coroutines(task)
+    return False
+
+
+def _may_be_cancelled(task: Any, names: set[str], app: object) -> bool:
+    """Estimates whether a timeout, a task group or code with these names can cancel a task."""
+    callbacks = (_unwrap(callback)[0] for callback, _ in task._callbacks)
+    if any(_CANCELLER.search(getattr(callback, "__qualname__", "")) for callback in callbacks):
+        return True
+    timed = [_unwrap(timer._callback, *timer._args or ()) for timer in task._loop._scheduled]
+    # The timeouts of asyncio and anyio hold their task in these attributes.
+    if _reaches(task, timed, {"_task", "_host_task"}, may_shut_down=False):
+        return True
+    values = [app]
+    for other in _tasks.all_tasks():
+        values += [value for each in _coroutines(other) for value in _variables(each, names)]
+    return _reaches(task, values, names, may_shut_down=False)
 
 
 def is_awaited_by_handler(future: asyncio.Future[Any], app: object) -> bool:
@@ -66,14 +116,36 @@ def is_awaited_by_handler(future: asyncio.Future[Any], app: object) -> bool:
     if _reaches(future, [app], {"call", "receive"}, may_shut_down=False):
         return True
     # A server holds its handlers. A method that nobody has registered exists only in its class.
-    held = {id(value): value for value in gc.get_referents(*gc.get_objects()) if _is_handler(value)}
+    held = {
+        id(value): value
+        for holder in gc.get_objects()
+        for value in gc.get_referents(holder)
+        # A coroutine holds its own function too.
+        if _is_handler(value)
+        and not (
+            type(holder) is CoroutineType and holder.cr_code is getattr(value, "__code__", None)
+        )
+    }
     return any(_reaches(future, [value], set(), may_shut_down=False) for value in held.values())
 
 
 def is_retrieved_by_timer(future: asyncio.Future[Any], timers: Iterable[Any]) -> bool:
     """Estimates whether the callback of one of these timers retrieves the result of `future`."""
-    callbacks = [timer._callback for timer in timers if not timer.cancelled()]
-    return _reaches(future, callbacks, set(), may_shut_down=True)
+    for timer in timers:
+        function, *arguments = _unwrap(timer._callback, *timer._args or ())
+        if type(function) is MethodType and isinstance(function.__self__, asyncio.Future):
+            if function.__self__ is future and function.__name__ in _RETRIEVING_METHODS:
+                return True
+        elif _reaches(future, [function, *arguments], {"__call__"}, may_shut_down=True):
+            return True
+    return False
+
+
+def _unwrap(function: Any, *arguments: object) -> list[Any]:
+    """Returns the function of a callback, followed by all its arguments."""
+    if isinstance(function, functools.partial):
+        return _unwrap(function.func, *function.args, *function.keywords.values(), *arguments)
+    return [function, *arguments]
 
 
 def _is_handler(value: Any) -> bool:
@@ -83,17 +155,24 @@ def _is_handler(value: Any) -> bool:
     return is_free and inspect.iscoroutinefunction(value)
 
 
-def _leads_to(coroutine: Any, future: object) -> bool:
+def _leads_to(coroutine: Any, future: object, among: set[str] | None = None) -> bool:
     frame = coroutine.cr_frame
-    names = _awaited_names(frame.f_code, frame.f_lasti)
+    names = set(_awaited_names(frame.f_code, frame.f_lasti))
+    if among is not None:
+        names &= among
+    # The iterator of a `for` statement has no name.
+    iterators = [value for value in gc.get_referents(coroutine, frame) if _is_iterator(value)]
+    return _reaches(future, _variables(coroutine, names) + iterators, names, may_shut_down=True)
+
+
+def _variables(coroutine: Any, names: set[str]) -> list[object]:
+    frame = coroutine.cr_frame
     variables = frame.f_locals
     values = [variables.get(name, frame.f_globals.get(name)) for name in names]
     # Before Python 3.13, the frame keeps this copy of its variables, which would keep sockets open.
     if isinstance(variables, dict) and frame.f_code.co_name != "<module>":
         variables.clear()
-    # The iterator of a `for` statement has no name.
-    values += [value for value in gc.get_referents(coroutine, frame) if _is_iterator(value)]
-    return _reaches(future, values, set(names), may_shut_down=True)
+    return values
 
 
 def _reaches(future: object, values: list[Any], names: set[str], may_shut_down: bool) -> bool:
@@ -127,6 +206,10 @@ def _functions(values: list[Any], names: set[str]) -> set[FunctionType]:
 def _nonlocal_values(function: FunctionType, names: frozenset[str]) -> list[object]:
     cells = dict(zip(function.__code__.co_freevars, function.__closure__ or (), strict=True))
     values = gc.get_referents(*(cells[name] for name in names if name in cells))
+    parameters = function.__code__.co_varnames[: function.__code__.co_argcount]
+    defaults = dict(zip(parameters[::-1], (function.__defaults__ or ())[::-1], strict=False))
+    defaults.update(function.__kwdefaults__ or {})
+    values += [defaults[name] for name in names if name in defaults]
     return values + [function.__globals__.get(name) for name in names]
 
 
@@ -139,6 +222,8 @@ def _parts(value: object, names: set[str]) -> Iterator[object]:
     kind = type(value)
     if issubclass(kind, list | tuple | set | frozenset | dict | deque) or _is_iterator(value):
         yield from gc.get_referents(value)
+    elif kind is functools.partial:
+        yield from _unwrap(value)
     elif issubclass(kind, asyncio.Queue):
         yield vars(value).get("_queue")
     elif kind not in (str, bytes, int, float):

@@ -1,6 +1,7 @@
 """Which exceptions are violations, and which are errors of the setup."""
 
 import contextlib
+from pathlib import Path
 
 import pytest
 from driver import Program, Tools
@@ -71,6 +72,105 @@ def test_task_that_is_never_awaited_is_an_error(program: Program, body: str) -> 
 @pytest.mark.parametrize("body", ["create_task(fail())", "t = create_task(fail()); t.cycle = t"])
 def test_dropped_task_is_an_error_at_once(program: Program, body: str) -> None:
     assert TimedNode(program).execute(in_method(body))["error"].startswith("KeyError")
+
+
+@pytest.mark.parametrize(
+    ("callback", "is_retrieved"),
+    [
+        ("check, task", True),
+        ("partial(check, job=task)", True),
+        ("lambda job=task: job.exception()", True),
+        ("lambda *, job=task: check(job)", True),
+        ("task.exception", True),
+        ("task.done", False),
+    ],
+)
+def test_timer_can_retrieve_its_argument(
+    program: Program, callback: str, is_retrieved: bool
+) -> None:
+    body = f"""from functools import partial
+def check(job): job.exception()
+task = create_task(fail())
+asyncio.get_running_loop().call_later(120, {callback})
+await sleep(200)"""
+    assert ("error" not in TimedNode(program).finish(in_method(body))) == is_retrieved
+
+
+SERVER = """
+from asyncio import *
+loop = get_running_loop()
+async def fail(): raise KeyError
+async def tick():
+    while True: await sleep(20)
+class Server:
+    def stop(self): self.ended.set(); self.stopping = True
+    def interrupt(self): self.stop()
+    def request(self): {request}
+    async def main(self):
+        self.ended = Event()
+        self.stopping = False
+        loop.add_signal_handler(2, self.interrupt)
+        self.job = create_task(fail())
+        try:
+            {wait}
+        finally:
+            self.stop()
+            await gather(self.job, return_exceptions=True)
+server = Server()
+server.runner = create_task(server.main())
+loop.call_later(200, server.request)
+"""
+EVENT = "await self.ended.wait()"
+POLLING = "while not self.stopping: await sleep(20)"
+
+
+def serve(program: Program, folder: Path, wait: str, request: str = "pass") -> str:
+    """Returns the error of a server that awaits its failed task after `wait`."""
+    (folder / "served.py").write_text(SERVER.format(wait=wait, request=request))
+    answer = TimedNode(program).finish(f"sys.path.append('{folder}'); import served")
+    assert "unsupported" not in answer
+    return str(answer.get("error", ""))
+
+
+@pytest.mark.parametrize(
+    "wait",
+    [
+        EVENT,
+        POLLING,
+        "while not self.ended.is_set(): await sleep(20)",
+        "end = loop.create_future(); loop.add_signal_handler(15, end.set_result, 0); await end",
+        "await Future()",
+        "await sleep(float('inf'))",
+        "tcp = await start_server(print, '0.0.0.0', 1)\n            await tcp.serve_forever()",
+        "await tick()",
+        "await create_task(tick())",
+    ],
+)
+def test_await_after_shutdown_excuses_no_failure(
+    program: Program, tmp_path: Path, wait: str
+) -> None:
+    assert "keeps the failed task" in serve(program, tmp_path, wait)
+
+
+@pytest.mark.parametrize(
+    ("wait", "action"),
+    [
+        (EVENT, "self.ended.set()"),
+        (EVENT, "self.stop()"),
+        (EVENT, "alias = self.ended; alias.set()"),
+        (EVENT, "self.runner.cancel()"),
+        (POLLING, "self.stopping = True"),
+        (POLLING + "; self.stopping = 'late' in vars(self)", "self.late = 1"),
+        ("end = self.other = Future(); await end", "self.other.set_result(0)"),
+        ("loop.call_later(200, current_task().cancel); await Future()", "pass"),
+        ("while True: await sleep(200); break", "pass"),
+        ("await wait([create_task(Event().wait())], timeout=200)", "pass"),
+    ],
+)
+def test_await_after_a_wait_that_can_end_is_handled(
+    program: Program, tmp_path: Path, wait: str, action: str
+) -> None:
+    assert serve(program, tmp_path, wait, action) == ""
 
 
 POOL = """
