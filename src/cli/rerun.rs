@@ -136,9 +136,10 @@ impl Rerun {
                     console.print(
                         Abbreviations::of(steps, None).apply(&self.verdict(&file, &reproduction)),
                     )?;
-                    // The steps of a fixed bug would read like a failure.
+                    // Steps that no longer violate the property would read like a failure.
                     let is_fixed = reproduction.verdict() == RerunVerdict::NotReproduced;
-                    let is_shown = is_requested || files.len() == 1 && !is_fixed;
+                    let is_outdated = is_fixed || reproduction == Reproduction::OtherPath;
+                    let is_shown = is_requested || files.len() == 1 && !is_outdated;
                     if let Some(found) = found.ok().filter(|_| is_shown) {
                         let layout = Layout {
                             states: self.states.unwrap_or_default().states(),

@@ -39,6 +39,15 @@ impl<'a> Sweep<'a> {
         })
     }
 
+    /// Describes the crashes that a sweep tries.
+    #[must_use]
+    pub fn extent() -> String {
+        format!(
+            "crashes from {EARLIER_STEPS} steps before a saved one to {LATER_STEPS} after it \
+             (but in only {MAX_ROUTINE_STEPS} routine steps, such as heartbeats)"
+        )
+    }
+
     pub(super) fn max_steps(self) -> usize {
         self.index + LATER_STEPS
     }

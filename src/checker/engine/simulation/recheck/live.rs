@@ -12,6 +12,7 @@ use concord_counterexample::follow::events;
 use concord_search::invalid::refuse;
 use concord_search::limits::{Clock, Limits};
 use concord_search::model::Description;
+use concord_search::readable::counted;
 use concord_search::simulator::run::{Run, Script, System, Walker};
 use concord_search::simulator::{EventKind, Log, Simulator};
 
@@ -74,18 +75,21 @@ pub(super) fn recheck(
         if has_sweeps {
             walks = walks.max(count.min(MIN_WALKS));
         }
-        required.push(walks);
+        required.push((walks, has_sweeps));
     }
-    let first = required.iter().copied().max().unwrap_or(0);
+    let first = required.iter().map(|(walks, _)| *walks).max().unwrap_or(0);
     let end = saved.count.saturating_mul(WALK_FACTOR).max(MIN_WALKS);
     // The walk that has found the bug comes first, because it is the most likely one to find it again.
     let last = saved.count.saturating_sub(1)..saved.count;
     walk(system, saved, cases, last, &rechecker.optional(1));
     let mut walks = walk(system, saved, cases, 0..first, &rechecker.required());
     walks += walk(system, saved, cases, first..end, &rechecker.optional(1));
-    for (case, required) in cases.iter_mut().zip(required) {
+    for (case, (required, has_sweeps)) in cases.iter_mut().zip(required) {
         case.update(if walks < required {
             Recheck::too_few_walks(walks, required)
+        } else if has_sweeps {
+            let walks = counted(walks as usize, "new walk");
+            Recheck::NotFound(format!("{} and {walks}", Sweep::extent()))
         } else {
             Recheck::after_walks(walks)
         });
