@@ -8,7 +8,8 @@
 //! inject faults only at those moments.
 //!
 //! A held link delays all its connections alike. Some runs therefore also *stall* one direction of one connection, which
-//! later connections then overtake.
+//! later connections then overtake. With timers, that takes many calm steps, so half of those runs only *reconnect*: they
+//! hold no links, and their only fault is that the opener of a connection loses it while its segments stall.
 //!
 //! Invariant: every enabled event has a positive weight, so every schedule is possible.
 
@@ -29,6 +30,8 @@ const RARE: f64 = 1e-4;
 const STEPS: [usize; 5] = [60, 120, 120, 240, 500];
 /// The minimum number of drawn steps of a run that chases progress. Each isolation needs dozens.
 const MIN_CHASING_STEPS: usize = 240;
+/// That minimum for a run that reconnects.
+const MIN_RECONNECTING_STEPS: usize = 500;
 /// The number of steps for which a run that chases progress separates the only two nodes.
 const PAIR_HOLD_STEPS: usize = 32;
 /// One in this many runs is four times as long.
@@ -46,7 +49,8 @@ pub struct Candidate {
     pub count: usize,
     /// The remaining number of events of this kind, if it has a maximum.
     pub budget: Option<usize>,
-    /// The end of a connection at which the event happens. The two ends differ only in the lowest bit.
+    /// The end of a connection at which the event happens. The two ends differ only in the lowest bit, which is 1 at the
+    /// opener.
     pub end: Option<u32>,
 }
 
@@ -90,6 +94,8 @@ enum Parameter {
     Stalling,
     /// The probability that the stalled end resumes in a step.
     Resuming,
+    /// Whether a run that stalls also reconnects.
+    Reconnecting,
 }
 
 /// The way in which a run selects the links whose messages wait.
@@ -119,10 +125,16 @@ pub struct Scheduler {
     held: u64,
     /// The end of a connection whose incoming segments wait.
     stalled: Option<u32>,
+    /// The step from which a run that reconnects breaks the stalled connection.
+    break_step: usize,
+    /// Whether a node has made progress since the last stall began.
+    has_progressed: bool,
     /// The bit mask of the nodes that have ignored a call, and have not changed since.
     ignoring: u8,
     /// Whether the run chases progress. It begins to when a timer with a duration is set.
     is_chasing: bool,
+    /// Whether the run reconnects instead. That also needs a connection that can break.
+    is_reconnecting: bool,
     /// The step that follows the last change of the held links.
     step_after_change: usize,
     weights: Vec<f64>,
@@ -155,8 +167,11 @@ impl Scheduler {
             step: 0,
             held: 0,
             stalled: None,
+            break_step: 0,
+            has_progressed: false,
             ignoring: 0,
             is_chasing: false,
+            is_reconnecting: false,
             step_after_change: 0,
             weights: Vec::new(),
             random,
@@ -183,11 +198,7 @@ impl Scheduler {
     /// Returns the group of the next event, or `None` if the run ends.
     pub(crate) fn pick(&mut self, candidates: &[Candidate]) -> Option<Candidate> {
         self.step += 1;
-        self.is_chasing |= self.parameter(Parameter::Chasing, 1, &[false, true])
-            && candidates.iter().any(|it| it.kind == EventKind::Timeout);
-        if self.is_chasing && self.has_drawn_steps {
-            self.steps = self.steps.max(MIN_CHASING_STEPS);
-        }
+        self.update_strategy(candidates);
         let flapping: &[f64] = if self.is_chasing {
             &[0.002]
         } else {
@@ -197,10 +208,10 @@ impl Scheduler {
             self.flap();
         }
         // Without a third node, no progress elsewhere would ever release these links.
-        if self.is_chasing
+        let is_pair_stuck = self.is_chasing
             && self.nodes == 2
-            && self.step > self.step_after_change + PAIR_HOLD_STEPS
-        {
+            && self.step > self.step_after_change + PAIR_HOLD_STEPS;
+        if is_pair_stuck || self.is_reconnecting {
             self.held = 0;
         }
         self.update_stall(candidates);
@@ -224,6 +235,25 @@ impl Scheduler {
         (!is_silent).then_some(picked)
     }
 
+    /// Begins to chase or to reconnect, once the candidates show that the system has what this needs.
+    fn update_strategy(&mut self, candidates: &[Candidate]) {
+        let offers = |kind| candidates.iter().any(|candidate| candidate.kind == kind);
+        if !offers(EventKind::Timeout) {
+            return;
+        }
+        // Once the budget of breaks is spent, the other faults get their turn.
+        self.is_reconnecting = self.stalling() > 0.0
+            && self.parameter(Parameter::Reconnecting, 0, &[false, true])
+            && (offers(EventKind::Break) || self.is_reconnecting && self.stalled.is_some());
+        self.is_chasing =
+            !self.is_reconnecting && self.parameter(Parameter::Chasing, 1, &[false, true]);
+        if self.has_drawn_steps && self.is_reconnecting {
+            self.steps = self.steps.max(MIN_RECONNECTING_STEPS);
+        } else if self.has_drawn_steps && self.is_chasing {
+            self.steps = self.steps.max(MIN_CHASING_STEPS);
+        }
+    }
+
     /// Records the effect of a candidate's event.
     pub(crate) fn observe(&mut self, candidate: &Candidate, effect: Effect) {
         let is_visible = effect != Effect::Invisible;
@@ -232,6 +262,7 @@ impl Scheduler {
         } else if candidate.kind == EventKind::Call {
             self.ignoring |= 1 << candidate.node;
         }
+        self.has_progressed |= effect == Effect::Progress;
         if candidate.end == self.stalled {
             self.stalled = None;
         } else if candidate.kind == EventKind::Break && self.stalling() > 0.0 {
@@ -260,17 +291,35 @@ impl Scheduler {
         let deliveries = candidates
             .iter()
             .filter(|candidate| candidate.kind == EventKind::Deliver);
-        let mut ends = deliveries.filter_map(|candidate| candidate.end);
-        let probability = self.stalling();
+        // Only the opener of a connection can replace it.
+        let is_reconnecting = self.is_reconnecting;
+        let mut ends = deliveries
+            .filter_map(|candidate| candidate.end)
+            .filter(|end| !is_reconnecting || end & 1 == 0);
+        // Early breaks would spend the budget before the system does any work.
+        let probability = if is_reconnecting && !self.has_progressed {
+            0.01
+        } else {
+            self.stalling()
+        };
         if let Some(stalled) = self.stalled {
-            if !ends.any(|end| end == stalled) || self.happens(Parameter::Resuming, &[0.005, 0.03])
-            {
+            let resuming: &[f64] = if is_reconnecting {
+                &[0.015]
+            } else {
+                &[0.005, 0.03]
+            };
+            if !ends.any(|end| end == stalled) || self.happens(Parameter::Resuming, resuming) {
                 self.stalled = None;
             }
         } else if probability > 0.0 {
             let count = ends.clone().count();
             if count > 0 && self.random.random_bool(probability) {
                 self.stalled = ends.nth(self.random.random_range(0..count));
+                self.has_progressed = false;
+                // A later break leaves more segments behind.
+                let key = self.step as u64;
+                self.break_step =
+                    self.step + self.parameter(Parameter::Reconnecting, key, &[0, 8, 16]);
             }
         }
     }
@@ -337,6 +386,13 @@ impl Scheduler {
     /// Returns the weight of a candidate's kind, relative to deliveries.
     fn weight(&self, candidate: &Candidate) -> f64 {
         use EventKind as Kind;
+        if self.is_reconnecting && is_fault(candidate.kind) {
+            let sender = self.stalled.map(|end| end ^ 1);
+            let is_wanted = candidate.kind == Kind::Break
+                && candidate.end == sender
+                && self.step >= self.break_step;
+            return if is_wanted { 1.0 } else { RARE };
+        }
         let is_chasing_fault = self.is_chasing && is_fault(candidate.kind);
         let options: &[f64] = match candidate.kind {
             _ if is_chasing_fault && self.step != self.step_after_change => return RARE,
