@@ -178,6 +178,7 @@ impl Cluster {
             .extend(levels.filter_map(Level::final_property));
         let lasting = match limit {
             Some(steps) if self.may_be_waiting() => self.fast_forward(steps),
+            Some(steps) if self.may_poll_deadline() => self.probe_deadlines(steps),
             _ => unmet.iter().map(|(property, _)| *property).collect(),
         };
         for (property, why) in unmet {

@@ -81,7 +81,9 @@ pub(super) struct Cluster {
     pub(super) log: Log,
     /// The last event with its input, if the execution is recorded.
     pub(super) last: Option<Last>,
-    purpose: Purpose,
+    /// The events so far, if the nodes are machines.
+    pub(super) events: Vec<Event>,
+    pub(super) purpose: Purpose,
 }
 
 /// The details of an event that its text needs.
@@ -208,6 +210,7 @@ impl Cluster {
             unchecked_levels: RefCell::default(),
             log: Log::default(),
             last: None,
+            events: Vec::new(),
             purpose: setup.purpose,
             plan,
         };
@@ -714,6 +717,9 @@ impl Execution for Cluster {
             (Some(Some(_)), Some(Some(_))) => has_changed,
             _ => host.open_call_count() < open_calls,
         };
+        if self.plan.machine.is_some() {
+            self.events.push(event.clone());
+        }
         if self.purpose == Purpose::Recording {
             let event = event.clone();
             let has_waited = self.now > before;

@@ -4,7 +4,7 @@
 //! later than the scenario allows, so this can only withdraw a suspicion. It never shows a violation or a pass.
 //!
 //! A deadline that a tick only polls has no timer. So a machine also skips time once it has fallen silent. Between
-//! heartbeats, such skips would trigger watchdogs, whose recovery could hide a real hang.
+//! heartbeats, skips need [more care](super::polling).
 
 use concord_checker::checker::{abort_check, catch_mistake};
 use concord_checker::simulator::{EventKind, Execution as _, Matching, Random};
@@ -34,9 +34,14 @@ pub(super) struct Waits {
 }
 
 impl Cluster {
+    /// Returns the nanoseconds since the first fair step.
+    pub(super) fn fair_time(&self) -> u64 {
+        self.now - self.waits.start
+    }
+
     /// Returns the nanoseconds above which a timer is slow, at the average pace of the fair steps.
     fn slow_duration(&self) -> u64 {
-        (self.now - self.waits.start) / (self.fair_steps / SLOW_STEPS).max(2) as u64
+        self.fair_time() / (self.fair_steps / SLOW_STEPS).max(2) as u64
     }
 
     /// Returns whether a timer has been running for this long. A watchdog that heartbeats keep restarting never has.
@@ -62,12 +67,15 @@ impl Cluster {
         self.waits.last_step > self.fair_steps / 2 || self.is_silent_machine()
     }
 
-    /// Returns whether a machine has only ticked in the second half of the fair steps. The short attempts of the
-    /// shrinker do not count, because its result is confirmed with all of them.
+    /// Returns whether a machine has used up the fair steps. The short attempts of the shrinker do not count,
+    /// because its result is confirmed with all of them.
+    pub(super) fn may_poll_deadline(&self) -> bool {
+        self.plan.machine.is_some() && self.fair_steps >= self.plan.settle_steps()
+    }
+
+    /// Returns whether such a machine has only ticked in the second half of the fair steps.
     fn is_silent_machine(&self) -> bool {
-        self.plan.machine.is_some()
-            && self.fair_steps >= self.plan.settle_steps()
-            && self.waits.last_traffic <= self.fair_steps / 2
+        self.may_poll_deadline() && self.waits.last_traffic <= self.fair_steps / 2
     }
 
     /// Fast-forwards for about `limit` steps, which leave no trace in the log. Returns the liveness properties that
@@ -96,7 +104,7 @@ impl Cluster {
             steps += 1;
             // Timers expire in their order, unless that has brought a much slower one no closer.
             if steps == limit / 2 {
-                skips_all = self.has_timer_of_age((self.now - self.waits.start) / 8);
+                skips_all = self.has_timer_of_age(self.fair_time() / 8);
             }
             let is_calm = self.calm_timeouts > 0 && !self.chatter.seems_endless();
             if event.kind == EventKind::Timeout && !is_calm {
@@ -126,7 +134,7 @@ impl Cluster {
 
     /// Skips the time until the first timer that is longer than `slow` expires, or until all have. Without such a
     /// timer, it skips `default_skip`.
-    fn skip_time(&mut self, slow: u64, skips_all: bool, default_skip: u64) {
+    pub(super) fn skip_time(&mut self, slow: u64, skips_all: bool, default_skip: u64) {
         // A timer of more than a year stands for "never".
         let horizon = (self.now + IDLE_WAIT).min(MAX_TIME / 2);
         let spans = self.hosts.iter().flat_map(|host| host.clock.spans());

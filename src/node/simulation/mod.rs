@@ -11,6 +11,7 @@ mod instance;
 mod machine;
 mod network;
 mod pending;
+mod polling;
 mod report;
 mod schedule;
 mod transcript;

@@ -49,16 +49,25 @@ def test_moved_crash_point_is_no_fix(tools: Tools, tmp_path: Path, saved: str, m
     keys = {"crashes": 1}
     find(tools, saved, keys, f"--out={tmp_path}")
     rerun(tools, saved, keys, tmp_path)
-    rerun(tools, moved, keys, tmp_path, "--expect=holds", code=VIOLATED)
+    report = rerun(tools, moved, keys, tmp_path, "--expect=holds", code=VIOLATED)
+    assert report.strip().endswith("by other steps, which `check` or `simulate` shows")
 
 
-def test_deadline_that_a_tick_polls_is_no_livelock(tools: Tools) -> None:
+def settle(tools: Tools, situation: str, code: int) -> str:
     keys = BASE | {"converges": True, "settle_steps": 150}
-    flags = ["--walks=1", "--depth=3"]
-    report = tools.simulate("bare_machine.py polled-deadline", keys, *flags, code=NOTHING_FOUND)
-    assert "ticks have used up the fair steps" in report
-    report = tools.simulate("bare_machine.py hang", keys, *flags, code=VIOLATED)
-    assert "suspected livelock" in report
+    return tools.simulate(f"bare_machine.py {situation}", keys, "--walks=1", "--depth=3", code=code)
+
+
+@pytest.mark.parametrize(
+    "situation", ["far-deadline", "far-deadline --heartbeats", "near-deadline --heartbeats"]
+)
+def test_deadline_that_a_tick_polls_is_no_livelock(tools: Tools, situation: str) -> None:
+    assert "ticks have used up the fair steps" in settle(tools, situation, NOTHING_FOUND)
+
+
+@pytest.mark.parametrize("situation", ["hang", "hang --heartbeats", "watchdog --heartbeats"])
+def test_skipped_time_hides_no_hang(tools: Tools, situation: str) -> None:
+    assert "suspected livelock" in settle(tools, situation, VIOLATED)
 
 
 def test_power_loss_needs_its_key(tools: Tools) -> None:

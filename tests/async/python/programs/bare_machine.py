@@ -1,7 +1,7 @@
 """A machine that speaks the node protocol itself, to test concord's side without a runtime.
 
-Its argument names the situation in which it fails an assertion. With `polled-deadline` and `hang`,
-its views differ instead, for a while or forever.
+Its argument names the situation in which it fails an assertion. In the situations of
+`Machine.recoveries`, its views differ instead, for a while or forever.
 """
 
 import json
@@ -13,7 +13,6 @@ Json = dict[str, Any]
 FORBIDDEN = sys.argv[1]
 CRASH_POINTS = 100 if "--long" in sys.argv else 3
 DAY = 86_400_000
-DEADLINE = 5_000
 ROUNDING = 0.001
 
 
@@ -25,6 +24,7 @@ class Machine:
         self.crash = ""
         self.last_kind = ""
         self.time = 0
+        self.longest_pause = 0
 
     def step(self, event: Json) -> Json:
         kind = event["type"]
@@ -46,13 +46,24 @@ class Machine:
             return {"assertion": FORBIDDEN}
         self.lead = date - time
         self.last_kind = kind
+        self.longest_pause = max(self.longest_pause, time - self.time)
         self.time = time
         is_idle = "--late" in sys.argv and time < 30 * DAY
         if 0 < event.get("crash", 0) <= CRASH_POINTS and not is_idle:
             self.crash = f"crash-{kind}-{event['crash']}"
             return {"crashed": f"at point {event['crash']}", "replies": []}
-        sends = [[self.peer, date]] if kind == "call" else []
+        is_heartbeat = kind == "timer" and "--heartbeats" in sys.argv
+        sends = [[self.peer, date]] if kind == "call" or is_heartbeat else []
         return {"sends": sends, "connections": self.commands(event)}
+
+    def recoveries(self) -> dict[str, bool]:
+        """Returns for each situation whether the views agree by now."""
+        return {
+            "near-deadline": self.time > 60,
+            "far-deadline": self.time > 5_000,
+            "watchdog": self.longest_pause > 10,
+            "hang": False,
+        }
 
     def commands(self, event: Json) -> list[Json]:
         """Writes to an end that gets closed, which breaks the connection without a fault."""
@@ -76,8 +87,8 @@ for request in map(json.loads, sys.stdin):
     for event in request["inputs"]:
         answer = machines[instance].step(event)
     timers = {"daily": DAY} if "--timer" in sys.argv else {}
-    if FORBIDDEN in ("polled-deadline", "hang"):
+    recoveries = machines[instance].recoveries()
+    if FORBIDDEN in recoveries:
         timers = {"tick": 1}
-        has_expired = FORBIDDEN == "polled-deadline" and machines[instance].time > DEADLINE
-        answer["view"] = 0 if has_expired else request["node"]
+        answer["view"] = 0 if recoveries[FORBIDDEN] else request["node"]
     print(json.dumps({**answer, "instance": instance, "timers": timers}), flush=True)
