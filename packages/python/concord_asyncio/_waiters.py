@@ -32,6 +32,8 @@ _SUMMARIES = {"all", "any", "bool", "list", "repr", "sorted", "str", "sum"}
 _SHUTDOWN = re.compile(r"(^|_)(stop|a?closed?|shutdown|cleanup|teardown|terminate|aexit)(_|$)")
 # The callbacks of `wait_for`, `wait` and task groups, whose tasks are often cancelled.
 _CANCELLER = re.compile("_release_waiter|_on_completion|TaskGroup")
+# `aclosing` and `AsyncExitStack` reach the program's code through these attributes.
+_EXIT_NAMES = ("thing", "aclose", "_exit_callbacks")
 
 _tasks: Any = asyncio.tasks
 _wait, _as_completed = _tasks._wait, _tasks.as_completed
@@ -156,13 +158,21 @@ def _is_handler(value: Any) -> bool:
 
 
 def _leads_to(coroutine: Any, future: object, among: set[str] | None = None) -> bool:
+    """Estimates whether a coroutine awaits `future`, or does so in a loop with these names."""
     frame = coroutine.cr_frame
     names = set(_awaited_names(frame.f_code, frame.f_lasti))
+    # The iterator of a `for` statement has no name, and neither has the exit of an `async with`.
+    held = gc.get_referents(coroutine, frame)
     if among is not None:
         names &= among
-    # The iterator of a `for` statement has no name.
-    iterators = [value for value in gc.get_referents(coroutine, frame) if _is_iterator(value)]
+    elif _reaches(future, [*filter(_is_exit, held)], {*_EXIT_NAMES}, may_shut_down=True):
+        return True
+    iterators = [*filter(_is_iterator, held)]
     return _reaches(future, _variables(coroutine, names) + iterators, names, may_shut_down=True)
+
+
+def _is_exit(value: object) -> bool:
+    return type(value) is MethodType and getattr(value, "__name__", "") == "__aexit__"
 
 
 def _variables(coroutine: Any, names: set[str]) -> list[object]:

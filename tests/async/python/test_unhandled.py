@@ -96,6 +96,28 @@ await sleep(200)"""
     assert ("error" not in TimedNode(program).finish(in_method(body))) == is_retrieved
 
 
+@pytest.mark.parametrize(
+    ("statement", "is_retrieved"),
+    [
+        ("async with Owner():", True),
+        ("async with aclosing(Owner()):", True),
+        ("async with AsyncExitStack() as stack: await stack.enter_async_context(Owner());", True),
+        ("async with nullcontext(Owner()):", False),
+    ],
+)
+def test_exit_of_a_context_can_await_a_task(
+    program: Program, statement: str, is_retrieved: bool
+) -> None:
+    body = f"""from contextlib import AsyncExitStack, aclosing, nullcontext
+class Owner:
+    def __init__(self): self.job = create_task(fail())
+    async def __aenter__(self): pass
+    async def __aexit__(self, *_): await self.aclose()
+    async def aclose(self): await asyncio.gather(self.job, return_exceptions=True)
+{statement} await sleep(200)"""
+    assert ("error" not in TimedNode(program).finish(in_method(body))) == is_retrieved
+
+
 SERVER = """
 from asyncio import *
 loop = get_running_loop()
