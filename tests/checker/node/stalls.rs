@@ -1,5 +1,7 @@
 //! A walk can hold back one connection while later ones proceed.
 
+use std::time::Duration;
+
 use concord_checker::{Checked, Verdict};
 use concord_node::{Connection, ConnectionEvent, Context, Model, Node, Nodes, Scenario, Walks};
 
@@ -76,4 +78,74 @@ fn request_on_an_old_connection_undoes_a_later_write_unless_it_is_fenced() {
     );
     let fenced = simulate::<true>();
     assert!(!fenced.has_violation(), "{fenced}");
+}
+
+const TICK: Duration = Duration::from_millis(100);
+/// The number of ticks by which a new connection must have overtaken an old one.
+const LEAD: u32 = 5;
+
+/// Node 1 writes the number of each tick to node 0, and reconnects after a break.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+struct Feed {
+    ticks: u32,
+    connection: Option<Connection>,
+    newest: u32,
+    overtaken_connections: u8,
+}
+
+impl Node for Feed {
+    type Call = ();
+    type Reply = ();
+    type Message = u32;
+    type Timer = ();
+    type View = (u32, u8);
+
+    const USES_CONNECTIONS: bool = true;
+
+    fn start(context: &mut Context<Self>) -> Self {
+        context.set_timer((), TICK);
+        Self::default()
+    }
+
+    fn receive(&mut self, _: usize, _: u32, _: &mut Context<Self>) {}
+
+    fn timer(&mut self, (): (), context: &mut Context<Self>) {
+        context.set_timer((), TICK);
+        self.ticks += 1;
+        if context.node() == 1 {
+            let connection = self.connection.unwrap_or_else(|| context.connect(0, 80));
+            self.connection = Some(connection);
+            context.write(connection, self.ticks);
+        }
+    }
+
+    fn connection(
+        &mut self,
+        connection: Connection,
+        event: ConnectionEvent<u32>,
+        context: &mut Context<Self>,
+    ) {
+        match event {
+            ConnectionEvent::Data(tick) if tick + LEAD <= self.newest => {
+                self.overtaken_connections += 1;
+                context.reset(connection);
+            }
+            ConnectionEvent::Data(tick) => self.newest = self.newest.max(tick),
+            ConnectionEvent::Reset => self.connection = None,
+            _ => {}
+        }
+    }
+
+    fn view(&self) -> (u32, u8) {
+        (self.newest, self.overtaken_connections)
+    }
+}
+
+#[test]
+fn one_walk_of_ticking_nodes_overtakes_several_connections() {
+    let scenario = Scenario::without_faults().losses(8).converges(false);
+    let checked = Nodes::<Feed>::cloned(scenario)
+        .sometimes("overtaken", |views| matches!(views[0], Some((_, 3..))))
+        .simulate(Walks::mixed(1, 40));
+    assert_eq!(checked.verdict("overtaken"), Verdict::Reached, "{checked}");
 }
