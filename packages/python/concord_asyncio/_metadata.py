@@ -121,7 +121,8 @@ def _stamp(file: str | int) -> None:
         return
     is_open = isinstance(file, int)
     # The context managers for this would take longer than the two system calls.
-    was_guarded, _files.is_guarded = _files.is_guarded, False
+    was_guarded = _files.is_guarded
+    _files.is_guarded = False
     try:
         status = posix.stat(file, follow_symlinks=is_open)
         if _has_real_time(status) and stat.S_IFMT(status.st_mode) in _STAMPED_TYPES:

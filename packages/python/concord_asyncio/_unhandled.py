@@ -129,10 +129,8 @@ def _take_overdue(app: object) -> list[BaseException]:
         future = failure.reference()
         if future is None or not future._log_traceback:
             failure.cancel_grace()
-        elif (
-            _waiters.is_awaited(future)
-            or loop.has_machine
-            and failure.may_be_retrieved(future, app)
+        elif _waiters.is_awaited(future) or (
+            loop.has_machine and failure.may_be_retrieved(future, app)
         ):
             pending.append(failure)
         elif loop.has_machine and _waiters.is_awaited_by_handler(future, app):
