@@ -2,8 +2,8 @@
 //!
 //! Such a deadline has no timer, so only a skip of the time reveals it. But a skip also triggers watchdogs, whose
 //! recovery can end a real hang. The first skip is therefore a control: it only doubles the time of the fair steps, and
-//! if that helps, a replay without the skip decides. If only a longer skip helps, no watchdog has been the cause, or
-//! only one that is slower than all fair steps together.
+//! if that helps, a replay without the skip decides. If only a longer skip helps, a watchdog is an unlikely cause, and
+//! the walk is undecided.
 
 use std::sync::Arc;
 
@@ -12,6 +12,7 @@ use concord_checker::simulator::{
     Event, EventKind, Execution as _, Matching, Random, Scope, Setup,
 };
 use rand::SeedableRng as _;
+use serde_json::Map;
 
 use super::execution::{Cluster, MAX_TIME};
 
@@ -19,6 +20,8 @@ use super::execution::{Cluster, MAX_TIME};
 const LONG_SKIPS: [u64; 3] = [8, 64, 512];
 /// The minimum number of steps in which the nodes can react to a skip.
 const MIN_REACTION_STEPS: usize = 256;
+/// The maximum number of timeouts for which the control holds back all messages.
+const MAX_WAKING_TIMEOUTS: usize = 32;
 
 impl Cluster {
     /// Returns the liveness properties that more time does not fulfil, after `limit` fair steps. The log stays as it is.
@@ -32,6 +35,7 @@ impl Cluster {
         let _ = catch_mistake(|| {
             let mut after_control = unmet.clone();
             self.pause(covered);
+            self.wake_nodes();
             self.pursue(&mut after_control, reaction);
             if after_control != unmet {
                 return self.replayed(events).pursue(&mut unmet, limit + reaction);
@@ -48,6 +52,27 @@ impl Cluster {
     /// Lets these nanoseconds pass, and postpones every timer by them.
     fn pause(&mut self, nanos: u64) {
         self.skip_time(MAX_TIME, false, nanos);
+    }
+
+    /// Fires timers until each node has had one. A heartbeat that arrived first would keep a watchdog out of the control.
+    fn wake_nodes(&mut self) {
+        let mut asleep = u8::MAX >> (8 - self.count());
+        for _ in 0..MAX_WAKING_TIMEOUTS {
+            if asleep == 0 || self.log.has_ended {
+                return;
+            }
+            let mut candidates = Vec::new();
+            self.add_local_candidates(&mut candidates);
+            candidates.retain(|candidate| candidate.kind == EventKind::Timeout);
+            let Some(candidate) = candidates.first() else {
+                return;
+            };
+            asleep &= !(1 << candidate.node);
+            self.take(
+                &mut self.local_event(candidate, &mut |_| None),
+                Matching::Exact,
+            );
+        }
     }
 
     /// Takes about `limit` fair steps, and removes the properties that then hold from `unmet`.
@@ -71,7 +96,7 @@ impl Cluster {
     /// Returns a new cluster that has taken these events. Its nodes replace those of this one.
     fn replayed(&self, events: Vec<Event>) -> Cluster {
         let scope = Scope {
-            bounds: Default::default(),
+            bounds: Map::new(),
             fixed: Vec::new(),
             properties: self.properties.clone(),
         };

@@ -59,7 +59,7 @@ impl Cluster {
     }
 
     /// Appends the calls and the timers that are enabled.
-    fn add_local_candidates(&self, candidates: &mut Vec<Candidate>) {
+    pub(super) fn add_local_candidates(&self, candidates: &mut Vec<Candidate>) {
         let earliest = self.deadline();
         for (node, host) in (0..).zip(&self.hosts) {
             candidates.extend(self.next_calls(node).next().map(|_| Candidate {
@@ -209,7 +209,7 @@ impl Cluster {
     }
 
     /// Returns the event of a candidate, with its timer or with the call that `pick` selects by its shape.
-    fn local_event(
+    pub(super) fn local_event(
         &self,
         candidate: &Candidate,
         pick: &mut dyn FnMut(&[Shape]) -> Option<usize>,

@@ -46,7 +46,8 @@ class Machine:
             return {"assertion": FORBIDDEN}
         self.lead = date - time
         self.last_kind = kind
-        self.longest_pause = max(self.longest_pause, time - self.time)
+        if kind == "timer":
+            self.longest_pause = max(self.longest_pause, time - self.time)
         self.time = time
         is_idle = "--late" in sys.argv and time < 30 * DAY
         if 0 < event.get("crash", 0) <= CRASH_POINTS and not is_idle:
