@@ -109,6 +109,17 @@ enum Holding {
     Node,
 }
 
+/// The way in which a run places its faults. It is uniform until a timer with a duration is set.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Strategy {
+    /// Faults can strike in any step.
+    Uniform,
+    /// The run isolates the nodes that make progress, and injects faults only at those moments.
+    Chasing,
+    /// The only fault is the break of a stalled connection.
+    Reconnecting,
+}
+
 /// The random choices of one run.
 pub struct Scheduler {
     random: Random,
@@ -131,10 +142,7 @@ pub struct Scheduler {
     has_progressed: bool,
     /// The bit mask of the nodes that have ignored a call, and have not changed since.
     ignoring: u8,
-    /// Whether the run chases progress. It begins to when a timer with a duration is set.
-    is_chasing: bool,
-    /// Whether the run reconnects instead. That also needs a connection that can break.
-    is_reconnecting: bool,
+    strategy: Strategy,
     /// The step that follows the last change of the held links.
     step_after_change: usize,
     weights: Vec<f64>,
@@ -170,8 +178,7 @@ impl Scheduler {
             break_step: 0,
             has_progressed: false,
             ignoring: 0,
-            is_chasing: false,
-            is_reconnecting: false,
+            strategy: Strategy::Uniform,
             step_after_change: 0,
             weights: Vec::new(),
             random,
@@ -199,7 +206,7 @@ impl Scheduler {
     pub(crate) fn pick(&mut self, candidates: &[Candidate]) -> Option<Candidate> {
         self.step += 1;
         self.update_strategy(candidates);
-        let flapping: &[f64] = if self.is_chasing {
+        let flapping: &[f64] = if self.strategy == Strategy::Chasing {
             &[0.002]
         } else {
             &[0.01, 0.03, 0.1, 0.1, 0.15]
@@ -208,10 +215,10 @@ impl Scheduler {
             self.flap();
         }
         // Without a third node, no progress elsewhere would ever release these links.
-        let is_pair_stuck = self.is_chasing
+        let is_pair_stuck = self.strategy == Strategy::Chasing
             && self.nodes == 2
             && self.step > self.step_after_change + PAIR_HOLD_STEPS;
-        if is_pair_stuck || self.is_reconnecting {
+        if is_pair_stuck || self.strategy == Strategy::Reconnecting {
             self.held = 0;
         }
         self.update_stall(candidates);
@@ -242,15 +249,24 @@ impl Scheduler {
             return;
         }
         // Once the budget of breaks is spent, the other faults get their turn.
-        self.is_reconnecting = self.stalling() > 0.0
-            && self.parameter(Parameter::Reconnecting, 0, &[false, true])
-            && (offers(EventKind::Break) || self.is_reconnecting && self.stalled.is_some());
-        self.is_chasing =
-            !self.is_reconnecting && self.parameter(Parameter::Chasing, 1, &[false, true]);
-        if self.has_drawn_steps && self.is_reconnecting {
-            self.steps = self.steps.max(MIN_RECONNECTING_STEPS);
-        } else if self.has_drawn_steps && self.is_chasing {
-            self.steps = self.steps.max(MIN_CHASING_STEPS);
+        let can_reconnect = offers(EventKind::Break)
+            || self.strategy == Strategy::Reconnecting && self.stalled.is_some();
+        let reconnects = can_reconnect
+            && self.stalling() > 0.0
+            && self.parameter(Parameter::Reconnecting, 0, &[false, true]);
+        self.strategy = if reconnects {
+            Strategy::Reconnecting
+        } else {
+            let strategies = [Strategy::Uniform, Strategy::Chasing];
+            self.parameter(Parameter::Chasing, 1, &strategies)
+        };
+        let min_steps = match self.strategy {
+            Strategy::Uniform => 0,
+            Strategy::Chasing => MIN_CHASING_STEPS,
+            Strategy::Reconnecting => MIN_RECONNECTING_STEPS,
+        };
+        if self.has_drawn_steps {
+            self.steps = self.steps.max(min_steps);
         }
     }
 
@@ -270,7 +286,7 @@ impl Scheduler {
             self.stalled = self.stalled.or(candidate.end.map(|end| end ^ 1));
         }
         // A node that has just changed is the most likely to be in a transient state.
-        if self.is_chasing {
+        if self.strategy == Strategy::Chasing {
             if effect == Effect::Progress && self.happens(Parameter::Chasing, &[0.3, 1.0, 1.0]) {
                 self.hold(Holding::Node, 1 << candidate.node);
             }
@@ -292,7 +308,7 @@ impl Scheduler {
             .iter()
             .filter(|candidate| candidate.kind == EventKind::Deliver);
         // Only the opener of a connection can replace it.
-        let is_reconnecting = self.is_reconnecting;
+        let is_reconnecting = self.strategy == Strategy::Reconnecting;
         let mut ends = deliveries
             .filter_map(|candidate| candidate.end)
             .filter(|end| !is_reconnecting || end & 1 == 0);
@@ -386,14 +402,14 @@ impl Scheduler {
     /// Returns the weight of a candidate's kind, relative to deliveries.
     fn weight(&self, candidate: &Candidate) -> f64 {
         use EventKind as Kind;
-        if self.is_reconnecting && is_fault(candidate.kind) {
+        if self.strategy == Strategy::Reconnecting && is_fault(candidate.kind) {
             let sender = self.stalled.map(|end| end ^ 1);
             let is_wanted = candidate.kind == Kind::Break
                 && candidate.end == sender
                 && self.step >= self.break_step;
             return if is_wanted { 1.0 } else { RARE };
         }
-        let is_chasing_fault = self.is_chasing && is_fault(candidate.kind);
+        let is_chasing_fault = self.strategy == Strategy::Chasing && is_fault(candidate.kind);
         let options: &[f64] = match candidate.kind {
             _ if is_chasing_fault && self.step != self.step_after_change => return RARE,
             Kind::Crash | Kind::LoseData if is_chasing_fault => &[RARE, 3.0, 3.0],
@@ -505,4 +521,31 @@ fn draw(random: &mut Random, weights: &[f64]) -> Option<usize> {
     }
     // Rounding can leave a rest, and so can weights that are all zero.
     weights.len().checked_sub(1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn chasing_run_releases_the_links_of_two_nodes() {
+        let timeout = Candidate::new(EventKind::Timeout, 0);
+        let mut isolations = 0;
+        for run in 0..32 {
+            let mut scheduler = Scheduler::new(1, run, 2..=2, None);
+            scheduler.pick(&[timeout]);
+            scheduler.observe(&timeout, Effect::Progress);
+            if scheduler.strategy != Strategy::Chasing || scheduler.held == 0 {
+                continue;
+            }
+            isolations += 1;
+            let mut held_steps = 0;
+            while scheduler.held != 0 && held_steps < 10 * PAIR_HOLD_STEPS {
+                scheduler.pick(&[timeout]);
+                held_steps += 1;
+            }
+            assert!(held_steps <= 2 * PAIR_HOLD_STEPS, "seed 1, run {run}");
+        }
+        assert!(isolations > 0);
+    }
 }
