@@ -270,6 +270,16 @@ impl<T> Streams<T> {
         })
     }
 
+    /// Returns whether a move keeps its end from getting all segments of a crashed process, and then a hang-up.
+    pub(crate) fn prevents_hangup(&self, enabled: &Move) -> bool {
+        let side = if enabled.is_opener { OPENER } else { ACCEPTOR };
+        !matches!(enabled.kind, MoveKind::Deliver | MoveKind::Hangup)
+            && self
+                .0
+                .iter()
+                .any(|stream| stream.name == enabled.name && stream.awaits_hangup(side))
+    }
+
     fn release_all(&mut self, node: u8, phase: Phase) {
         for stream in &mut self.0 {
             for side in [OPENER, ACCEPTOR] {
@@ -341,6 +351,13 @@ impl<T> Stream<T> {
         acceptor.phase == Phase::Pending && !(conditions.is_running)(acceptor.node)
     }
 
+    /// Returns whether an end can see a hang-up once its queue is empty.
+    fn awaits_hangup(&self, side: usize) -> bool {
+        let end = &self.ends[side];
+        let awaits_end = matches!(end.phase, Phase::Open(_)) && !end.has_received_end;
+        self.ends[1 - side].phase == Phase::Crashed && awaits_end
+    }
+
     /// Returns the kinds of the moves that are enabled at an end that is not released.
     fn enabled(&self, side: usize, conditions: &Conditions<'_>) -> [Option<MoveKind>; 4] {
         let end = &self.ends[side];
@@ -376,8 +393,7 @@ impl<T> Stream<T> {
             _ if self.is_broken && end.must_learn => Some(MoveKind::FairReset),
             _ => fault(self.is_broken, MoveKind::Reset, MoveKind::Break),
         };
-        let awaits_end = matches!(end.phase, Phase::Open(_)) && !end.has_received_end;
-        let can_hang_up = peer.phase == Phase::Crashed && awaits_end && !has_segments;
+        let can_hang_up = self.awaits_hangup(side) && !has_segments;
         [
             (has_segments && can_arrive).then_some(MoveKind::Deliver),
             drop.filter(|_| has_segments),

@@ -37,7 +37,11 @@ impl Cluster {
     }
 
     pub(super) fn add_move_candidates(&self, candidates: &mut Vec<Candidate>) {
+        let is_orderly = self.has_orderly_crashes();
         for (event, enabled) in self.moves() {
+            if is_orderly && self.network.streams.prevents_hangup(&enabled) {
+                continue;
+            }
             candidates.push(Candidate {
                 peer: event.peer,
                 label: LABEL,

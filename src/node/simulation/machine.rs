@@ -19,13 +19,14 @@ use crate::json::stable_hash;
 const MAX_LATENESS: &str = "max_lateness_ms";
 const DEFAULT_LATENESS_MS: u64 = 4;
 
-/// The maximums from which a crash point is drawn. Most steps have few points, and do not crash at a later one.
-const MAX_CRASH_POINTS: [u32; 8] = [2, 2, 4, 4, 8, 8, 32, MAX_CRASH_POINT];
+/// The maximums up to which a walk draws the crash points of one kind of event. Within a walk, all those points are
+/// equally likely, so that the early ones do not spend the budget before a late one strikes.
+const MAX_CRASH_POINTS: [u32; 8] = [2, 4, 8, 8, 16, 16, 64, MAX_CRASH_POINT];
 /// The step from which a walk draws crash points, if it does. An early start spends a small budget early.
 const FIRST_CRASH_STEPS: [u32; 8] = [0, 0, 0, 0, 30, 100, u32::MAX, u32::MAX];
-/// The number of further steps after which half of the inputs of one kind get a crash point. The share keeps falling,
-/// so that a short walk has some crashes, and a long one still makes progress.
-const CRASH_SPANS: [u32; 5] = [0, 0, 2, 8, 32];
+/// The rates of crashes for one kind of event. After `n` further steps, a point strikes with a probability of about
+/// `rate / 2n`, so that a short walk has some crashes, and a long one still makes progress.
+const CRASH_RATES: [u32; 5] = [0, 0, 1, 4, 16];
 
 /// The parameters that a program gets at its start.
 #[derive(Clone, Copy, Hash, Serialize)]
@@ -113,6 +114,12 @@ impl Cluster {
             && self.budgets.left(EventKind::Crash) != Some(0)
     }
 
+    /// Returns whether this walk lets the data of a crashed process arrive, followed by a hang-up. A kernel usually
+    /// does that, and only then does a peer see half a record. Drops and resets would make it rare.
+    pub(super) fn has_orderly_crashes(&self) -> bool {
+        self.plan.machine.is_some() && self.parameter(EventKind::Hangup, &[0, 1]) == 1
+    }
+
     /// Returns whether the end of a move learns of a break by silence. That takes a fault.
     pub(super) fn times_out(&self, event: &Event, taken: &Move) -> bool {
         // A router may answer with a reset where the peer cannot, so the seed decides.
@@ -140,20 +147,22 @@ impl Cluster {
             };
         }
         let first = self.parameter(EventKind::Crash, &FIRST_CRASH_STEPS);
-        let span = self.parameter(event.kind, &CRASH_SPANS);
+        let max = self.parameter(event.kind, &MAX_CRASH_POINTS);
+        // A step with fewer points than the drawn one does not crash, so a higher maximum needs more draws.
+        let span = self.parameter(event.kind, &CRASH_RATES) * max / 2;
         if let Some(steps) = self.step.checked_sub(first)
             && self.may_crash_during(event)
             && random.random_ratio(span, span + steps + 1)
         {
-            let max = MAX_CRASH_POINTS[random.random_range(0..MAX_CRASH_POINTS.len())];
             event.crash_point = random.random_range(1..=max);
         }
         event.is_power_loss = self.plan.scenario.power_loss && random.random_ratio(2, 3);
     }
 
-    /// Returns one of `options`, which is the same for a kind of event throughout a walk.
+    /// Returns one of `options`, which is the same for a kind of event throughout a walk. Lists of different lengths
+    /// are independent.
     fn parameter(&self, kind: EventKind, options: &[u32]) -> u32 {
-        let hash = stable_hash(&[u64::from(self.seed), kind as u64]);
+        let hash = stable_hash(&[u64::from(self.seed), kind as u64, options.len() as u64]);
         options[(hash % options.len() as u64) as usize]
     }
 }
