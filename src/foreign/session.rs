@@ -63,6 +63,8 @@ struct Session {
     known_ops: KnownOps,
     cache: Cache,
     is_audited: bool,
+    /// Whether an error has stopped the process.
+    has_aborted: bool,
     /// The messages that nodes have sent on receipt, with their senders and receivers, while they are collected.
     side_messages: Option<Vec<(u8, u8, Json)>>,
 }
@@ -116,7 +118,8 @@ impl Pending {
 impl Sessions {
     fn session(self: &Arc<Self>) -> Rc<RefCell<Session>> {
         SESSION.with_borrow_mut(|current| {
-            current.take_if(|guard| !Arc::ptr_eq(&guard.0, self));
+            // A thread goes on after an error that only a skip of the time has caused.
+            current.take_if(|guard| !Arc::ptr_eq(&guard.0, self) || guard.1.borrow().has_aborted);
             let guard = current.get_or_insert_with(|| {
                 let session = Session {
                     process: self
@@ -128,6 +131,7 @@ impl Sessions {
                     known_ops: KnownOps::default(),
                     cache: Cache::default(),
                     is_audited: self.is_audited,
+                    has_aborted: false,
                     side_messages: None,
                 };
                 Guard(Arc::clone(self), Rc::new(session.into()))
@@ -531,6 +535,7 @@ impl Session {
     }
 
     fn abort(&mut self, error: &Error, context: &str) -> ! {
+        self.has_aborted = true;
         abort_check(format_args!(
             "{error}\n{context}{}",
             stderr_lines(&self.process.stop())

@@ -1,9 +1,11 @@
 //! Checks the [properties](crate::properties::table) of a scenario on a live cluster.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use concord_checker::checker::{Kind, abort_check};
 use concord_checker::readable::counted;
+use concord_checker::simulator::run::Script;
 
 use super::execution::{Cluster, MAX_TIME};
 use super::{Workload, fast_forward};
@@ -162,7 +164,7 @@ impl Cluster {
     }
 
     /// Checks the liveness properties at the end of a fair schedule, which was cut off if `limit` is given.
-    pub(super) fn check_goals(&mut self, limit: Option<usize>) {
+    pub(super) fn check_goals(&mut self, script: &Script, limit: Option<usize>) {
         let is_starved = self.is_starved();
         // A bounded workload must have run to its end.
         let is_unfinished =
@@ -176,11 +178,24 @@ impl Cluster {
         self.log
             .undecided
             .extend(levels.filter_map(Level::final_property));
-        let lasting = match limit {
-            Some(steps) if self.may_be_waiting() => self.fast_forward(steps),
-            Some(steps) if self.may_poll_deadline() => self.probe_deadlines(steps),
-            _ => unmet.iter().map(|(property, _)| *property).collect(),
-        };
+        let mut lasting = Vec::from_iter(unmet.iter().map(|(property, _)| *property));
+        let mut caveats = String::new();
+        if self.may_poll_deadline() {
+            let covered = Duration::from_nanos(self.fair_time());
+            caveats = format!(
+                "\n  those steps have covered {covered:.1?} of virtual time; if the program may wait longer, raise `settle_steps`"
+            );
+        }
+        match limit {
+            Some(steps) if self.awaits_slow_timer() => lasting = self.fast_forward(steps),
+            Some(steps) if self.may_poll_deadline() => {
+                if let Err(error) = self.probe_deadlines(script, steps, &mut lasting) {
+                    caveats +=
+                        &format!("\n  a longer wait could not be tested by skipping time: {error}");
+                }
+            }
+            _ => {}
+        }
         for (property, why) in unmet {
             // That property is about the time after the last firing.
             if is_starved && property != QUIESCES || is_unfinished && property == EXPECTED_VALUE {
@@ -194,7 +209,7 @@ impl Cluster {
             }
             let text = match limit {
                 Some(steps) => format!(
-                    "suspected livelock: after {}, {why}",
+                    "suspected livelock: after {}, {why}{caveats}",
                     counted(steps, "fair step")
                 ),
                 None => why,

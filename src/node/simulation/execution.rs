@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use concord_checker::checker::abort_check;
+use concord_checker::simulator::run::Script;
 use concord_checker::simulator::{
     Candidate, Effect, Event, EventKind, Execution, Frame, Log, Matching, Pending, Purpose, Random,
     Scheduler, Setup, find_operation,
@@ -81,8 +82,6 @@ pub(super) struct Cluster {
     pub(super) log: Log,
     /// The last event with its input, if the execution is recorded.
     pub(super) last: Option<Last>,
-    /// The events so far, if the nodes are machines.
-    pub(super) events: Vec<Event>,
     pub(super) purpose: Purpose,
 }
 
@@ -210,7 +209,6 @@ impl Cluster {
             unchecked_levels: RefCell::default(),
             log: Log::default(),
             last: None,
-            events: Vec::new(),
             purpose: setup.purpose,
             plan,
         };
@@ -717,9 +715,6 @@ impl Execution for Cluster {
             (Some(Some(_)), Some(Some(_))) => has_changed,
             _ => host.open_call_count() < open_calls,
         };
-        if self.plan.machine.is_some() {
-            self.events.push(event.clone());
-        }
         if self.purpose == Purpose::Recording {
             let event = event.clone();
             let has_waited = self.now > before;
@@ -792,8 +787,8 @@ impl Execution for Cluster {
         }
     }
 
-    fn check_liveness(&mut self, limit: Option<usize>) {
-        self.check_goals(limit);
+    fn check_liveness(&mut self, script: &Script, limit: Option<usize>) {
+        self.check_goals(script, limit);
     }
 
     fn log(&self) -> &Log {

@@ -3,11 +3,10 @@
 //! The execution is *fast-forwarded*: it goes on, but skips the time until each slow timer expires. The ticks are then
 //! later than the scenario allows, so this can only withdraw a suspicion. It never shows a violation or a pass.
 //!
-//! A deadline that a tick only polls has no timer. So a machine also skips time once it has fallen silent. Between
-//! heartbeats, skips need [more care](super::polling).
+//! A deadline that a tick only polls has no timer, and needs [a probe](super::polling) instead.
 
 use concord_checker::checker::{abort_check, catch_mistake};
-use concord_checker::simulator::{EventKind, Execution as _, Matching, Random};
+use concord_checker::simulator::{Event, EventKind, Execution as _, Matching, Random};
 use rand::SeedableRng as _;
 
 use super::execution::{Cluster, MAX_TIME};
@@ -17,8 +16,6 @@ use super::schedule::IDLE_WAIT;
 pub(super) const ADVICE: &str = "ticks have used up the fair steps before a slow timer expired (raise `settle_steps`, or tick less often)";
 /// The number of fair steps that a timer must outlast to be slow.
 const SLOW_STEPS: usize = 256;
-/// The time that a silent machine skips at once, in slow durations. A node may make up for every tick in it.
-const SILENT_SKIP: u64 = 32;
 /// The minimum number of timeouts between two skips.
 const MIN_TIMEOUTS: usize = 4;
 
@@ -29,8 +26,6 @@ pub(super) struct Waits {
     start: u64,
     /// The number of the last fair step before which a slow timer had been running for long.
     last_step: usize,
-    /// The number of the last fair step before which a message was in flight.
-    last_traffic: usize,
 }
 
 impl Cluster {
@@ -57,25 +52,22 @@ impl Cluster {
         } else if self.has_timer_of_age(self.slow_duration()) {
             self.waits.last_step = self.fair_steps;
         }
-        if !self.network.is_quiet() {
-            self.waits.last_traffic = self.fair_steps;
-        }
     }
 
-    /// Returns whether the second half of the fair steps may have waited for a slow timer or a polled deadline.
-    pub(super) fn may_be_waiting(&self) -> bool {
-        self.waits.last_step > self.fair_steps / 2 || self.is_silent_machine()
+    /// Returns whether the second half of the fair steps may have waited for a slow timer.
+    pub(super) fn awaits_slow_timer(&self) -> bool {
+        self.waits.last_step > self.fair_steps / 2
     }
 
-    /// Returns whether a machine has used up the fair steps. The short attempts of the shrinker do not count,
-    /// because its result is confirmed with all of them.
-    pub(super) fn may_poll_deadline(&self) -> bool {
-        self.plan.machine.is_some() && self.fair_steps >= self.plan.settle_steps()
-    }
-
-    /// Returns whether such a machine has only ticked in the second half of the fair steps.
-    fn is_silent_machine(&self) -> bool {
-        self.may_poll_deadline() && self.waits.last_traffic <= self.fair_steps / 2
+    /// Returns the next fair event after `steps` of them, unless `limit` cuts the schedule off.
+    pub(super) fn next_event_within(
+        &mut self,
+        limit: usize,
+        steps: usize,
+        random: &mut Random,
+    ) -> Option<Event> {
+        let event = self.next_fair_event(random)?;
+        (steps < limit || self.seems_settled()).then_some(event)
     }
 
     /// Fast-forwards for about `limit` steps, which leave no trace in the log. Returns the liveness properties that
@@ -84,23 +76,15 @@ impl Cluster {
         let log = self.log.clone();
         let was_starved = self.is_starved();
         let slow = self.slow_duration();
-        let default_skip = if self.is_silent_machine() {
-            slow.saturating_mul(SILENT_SKIP)
-        } else {
-            0
-        };
         let mut random = Random::seed_from_u64(0);
         let mut steps = 0;
         let mut skips = 0_usize;
         let mut timeouts_left = 0;
         let mut skips_all = false;
         while !self.log.has_ended {
-            let Some(mut event) = self.next_fair_event(&mut random) else {
+            let Some(mut event) = self.next_event_within(limit, steps, &mut random) else {
                 break;
             };
-            if steps >= limit && !self.seems_settled() {
-                break;
-            }
             steps += 1;
             // Timers expire in their order, unless that has brought a much slower one no closer.
             if steps == limit / 2 {
@@ -109,7 +93,7 @@ impl Cluster {
             let is_calm = self.calm_timeouts > 0 && !self.chatter.seems_endless();
             if event.kind == EventKind::Timeout && !is_calm {
                 if timeouts_left == 0 {
-                    self.skip_time(slow, skips_all, default_skip);
+                    self.skip_to_slow_timer(slow, skips_all);
                     skips += 1;
                     // A long backoff needs many skips, and a recovery needs many undisturbed ticks.
                     timeouts_left = MIN_TIMEOUTS << skips.trailing_zeros();
@@ -132,17 +116,30 @@ impl Cluster {
         unmet
     }
 
-    /// Skips the time until the first timer that is longer than `slow` expires, or until all have. Without such a
-    /// timer, it skips `default_skip`.
-    pub(super) fn skip_time(&mut self, slow: u64, skips_all: bool, default_skip: u64) {
-        // A timer of more than a year stands for "never".
-        let horizon = (self.now + IDLE_WAIT).min(MAX_TIME / 2);
+    /// Skips the time until the first timer that is longer than `slow` expires, or until all have.
+    fn skip_to_slow_timer(&mut self, slow: u64, skips_all: bool) {
+        let horizon = self.horizon();
         let spans = self.hosts.iter().flat_map(|host| host.clock.spans());
         let spans = spans.filter(|span| span.end - span.start > slow && span.end <= horizon);
         let ends = spans.map(|span| span.end);
         let end = if skips_all { ends.max() } else { ends.min() };
-        let default_end = self.now + default_skip.min(horizon.saturating_sub(self.now));
-        let skipped = self.now..end.unwrap_or(default_end);
+        self.skip_until(end.unwrap_or(self.now), slow);
+    }
+
+    /// Lets these nanoseconds pass, and postpones every timer by them.
+    pub(super) fn pause(&mut self, nanos: u64) {
+        let end = self.now + nanos.min(self.horizon().saturating_sub(self.now));
+        self.skip_until(end, MAX_TIME);
+    }
+
+    /// Returns the latest end of a skip. A timer of more than a year stands for "never".
+    fn horizon(&self) -> u64 {
+        (self.now + IDLE_WAIT).min(MAX_TIME / 2)
+    }
+
+    /// Skips the time until `end`. Only the timers that are longer than `slow` run meanwhile.
+    fn skip_until(&mut self, end: u64, slow: u64) {
+        let skipped = self.now..end;
         for (node, host) in (0..).zip(&mut self.hosts) {
             host.clock.skip(&skipped, slow);
             for deadline in self.network.deadlines_mut(node) {

@@ -1,4 +1,4 @@
-//! Tells a livelock from a wait for a deadline that a machine polls between its heartbeats.
+//! Tells a livelock from a wait for a deadline that the ticks of a machine poll.
 //!
 //! Such a deadline has no timer, so only a skip of the time reveals it. But a skip also triggers watchdogs, whose
 //! recovery can end a real hang. The first skip is therefore a control: it only doubles the time of the fair steps, and
@@ -8,50 +8,68 @@
 use std::sync::Arc;
 
 use concord_checker::checker::catch_mistake;
-use concord_checker::simulator::{
-    Event, EventKind, Execution as _, Matching, Random, Scope, Setup,
-};
+use concord_checker::simulator::run::{Run, Script};
+use concord_checker::simulator::{EventKind, Execution as _, Matching, Random, Scope, Setup};
 use rand::SeedableRng as _;
 use serde_json::Map;
 
-use super::execution::{Cluster, MAX_TIME};
+use super::execution::Cluster;
 
 /// The lengths of the skips after the control, as multiples of the time that the fair steps have covered.
 const LONG_SKIPS: [u64; 3] = [8, 64, 512];
 /// The minimum number of steps in which the nodes can react to a skip.
 const MIN_REACTION_STEPS: usize = 256;
-/// The maximum number of timeouts for which the control holds back all messages.
+/// The maximum number of timeouts for which a skip holds back all messages.
 const MAX_WAKING_TIMEOUTS: usize = 32;
 
 impl Cluster {
-    /// Returns the liveness properties that more time does not fulfil, after `limit` fair steps. The log stays as it is.
-    pub(super) fn probe_deadlines(&mut self, limit: usize) -> Vec<&'static str> {
+    /// Returns whether a machine has used up the fair steps. The short attempts of the shrinker do not count,
+    /// because its result is confirmed with all of them.
+    pub(super) fn may_poll_deadline(&self) -> bool {
+        self.plan.machine.is_some() && self.fair_steps >= self.plan.settle_steps()
+    }
+
+    /// Removes the liveness properties that more time fulfils from `unmet`, after a script that ends with `limit` fair
+    /// steps. The log stays as it is. Fails if a skip makes a node exceed the limits of a step.
+    pub(super) fn probe_deadlines(
+        &mut self,
+        script: &Script,
+        limit: usize,
+        unmet: &mut Vec<&'static str>,
+    ) -> Result<(), String> {
         let log = self.log.clone();
-        let events = std::mem::take(&mut self.events);
         let covered = self.fair_time();
         let reaction = MIN_REACTION_STEPS.max(limit / 8);
-        let mut unmet = Vec::from_iter(self.unmet_goals().map(|(property, _)| property.name()));
-        // A skip can make a node exceed the limits of a step, which leaves the suspicion as it is.
-        let _ = catch_mistake(|| {
+        let result = catch_mistake(|| {
             let mut after_control = unmet.clone();
             self.pause(covered);
             self.wake_nodes();
             self.pursue(&mut after_control, reaction);
-            if after_control != unmet {
-                return self.replayed(events).pursue(&mut unmet, limit + reaction);
+            if after_control != *unmet {
+                return self.replayed(script).pursue(unmet, limit + reaction);
             }
-            for factor in LONG_SKIPS {
-                self.pause(covered.saturating_mul(factor));
-                self.pursue(&mut unmet, reaction);
+            for count in LONG_SKIPS {
+                if !unmet.is_empty() {
+                    self.pause_repeatedly(covered, count);
+                    self.pursue(unmet, reaction);
+                }
             }
         });
         self.log = log;
-        unmet
+        // The further lines list the node's inputs.
+        result.map_err(|error| error.to_string().lines().take(1).collect())
     }
 
-    /// Lets these nanoseconds pass, and postpones every timer by them.
-    fn pause(&mut self, nanos: u64) {
-        self.skip_time(MAX_TIME, false, nanos);
+    /// Pauses `count` times, and lets the nodes tick in between, because they may make up for every skipped tick.
+    /// Once they send, one pause covers the rest: the messages would otherwise pile up.
+    fn pause_repeatedly(&mut self, nanos: u64, count: u64) {
+        for left in (1..=count).rev() {
+            if !self.network.is_quiet() {
+                return self.pause(nanos.saturating_mul(left));
+            }
+            self.pause(nanos);
+            self.wake_nodes();
+        }
     }
 
     /// Fires timers until each node has had one. A heartbeat that arrived first would keep a watchdog out of the control.
@@ -82,19 +100,16 @@ impl Cluster {
             if unmet.is_empty() || self.log.has_ended {
                 return;
             }
-            let Some(mut event) = self.next_fair_event(&mut random) else {
+            let Some(mut event) = self.next_event_within(limit, steps, &mut random) else {
                 break;
             };
-            if steps >= limit && !self.seems_settled() {
-                break;
-            }
             self.take(&mut event, Matching::Exact);
         }
         unmet.retain(|name| self.unmet_goals().any(|(goal, _)| goal.name() == *name));
     }
 
-    /// Returns a new cluster that has taken these events. Its nodes replace those of this one.
-    fn replayed(&self, events: Vec<Event>) -> Cluster {
+    /// Returns a new cluster that has run a script. Its nodes replace those of this one.
+    fn replayed(&self, script: &Script) -> Box<Cluster> {
         let scope = Scope {
             bounds: Map::new(),
             fixed: Vec::new(),
@@ -106,13 +121,11 @@ impl Cluster {
             seed: self.seed,
             purpose: self.purpose,
         };
-        let mut cluster = Cluster::start(Arc::clone(&self.plan), setup);
-        for mut event in events {
-            if event.kind != EventKind::Clock {
-                cluster.boot();
-            }
-            cluster.take(&mut event, Matching::Exact);
+        let cluster = Cluster::start(Arc::clone(&self.plan), setup);
+        let mut run = Run::new(script, Box::new(cluster));
+        for event in &script.events {
+            run.take(event.clone(), Matching::Exact);
         }
-        cluster
+        run.execution
     }
 }

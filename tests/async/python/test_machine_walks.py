@@ -59,15 +59,29 @@ def settle(tools: Tools, situation: str, code: int) -> str:
 
 
 @pytest.mark.parametrize(
-    "situation", ["far-deadline", "far-deadline --heartbeats", "near-deadline --heartbeats"]
+    "situation",
+    [
+        "far-deadline",
+        "far-deadline --strict",
+        "far-deadline --heartbeats",
+        "near-deadline --heartbeats",
+    ],
 )
 def test_deadline_that_a_tick_polls_is_no_livelock(tools: Tools, situation: str) -> None:
     assert "ticks have used up the fair steps" in settle(tools, situation, NOTHING_FOUND)
 
 
-@pytest.mark.parametrize("situation", ["hang", "hang --heartbeats", "watchdog --heartbeats"])
+@pytest.mark.parametrize(
+    "situation", ["hang", "hang --heartbeats", "watchdog", "watchdog --heartbeats"]
+)
 def test_skipped_time_hides_no_hang(tools: Tools, situation: str) -> None:
     assert "suspected livelock" in settle(tools, situation, VIOLATED)
+
+
+def test_suspected_livelock_states_how_long_the_program_could_wait(tools: Tools) -> None:
+    report = settle(tools, "far-deadline --strict --heartbeats", VIOLATED)
+    assert "of virtual time; if the program may wait longer, raise `settle_steps`" in report
+    assert "could not be tested by skipping time: too many ticks at once" in report
 
 
 def test_power_loss_needs_its_key(tools: Tools) -> None:

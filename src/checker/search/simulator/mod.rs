@@ -179,8 +179,8 @@ pub trait Execution {
     fn check(&mut self, is_final: bool);
 
     /// Checks the liveness properties at the end of a fair schedule, which was cut off if `limit` is given. It may then
-    /// take further steps, so only the log stays valid.
-    fn check_liveness(&mut self, _limit: Option<usize>) {}
+    /// take further steps or repeat its script, so only the log stays valid.
+    fn check_liveness(&mut self, _script: &run::Script, _limit: Option<usize>) {}
 
     /// Returns the results so far.
     fn log(&self) -> &Log;

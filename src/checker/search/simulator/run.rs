@@ -370,8 +370,8 @@ impl<E: Execution + ?Sized> Run<E> {
     pub fn check_liveness(&mut self, end: End) {
         match end {
             _ if self.execution.log().has_ended => {}
-            End::Settled => self.execution.check_liveness(None),
-            End::CutOff(steps) => self.execution.check_liveness(Some(steps)),
+            End::Settled => self.execution.check_liveness(&self.script, None),
+            End::CutOff(steps) => self.execution.check_liveness(&self.script, Some(steps)),
             End::Abandoned => {}
         }
     }

@@ -14,6 +14,8 @@ FORBIDDEN = sys.argv[1]
 CRASH_POINTS = 100 if "--long" in sys.argv else 3
 DAY = 86_400_000
 ROUNDING = 0.001
+# With `--strict`, a step cannot make up for a longer pause.
+MAX_PAUSE = 200
 
 
 class Machine:
@@ -48,6 +50,8 @@ class Machine:
         self.last_kind = kind
         if kind == "timer":
             self.longest_pause = max(self.longest_pause, time - self.time)
+        if "--strict" in sys.argv and time - self.time > MAX_PAUSE:
+            return {"unsupported": "too many ticks at once"}
         self.time = time
         is_idle = "--late" in sys.argv and time < 30 * DAY
         if 0 < event.get("crash", 0) <= CRASH_POINTS and not is_idle:
