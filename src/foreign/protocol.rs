@@ -391,9 +391,9 @@ fn parse_fields(
         has_connections: commands.is_some(),
         commands: commands.unwrap_or_default(),
         describes: fields.take("describes", "true or false")? == Some(true),
-        restrictions: fields
-            .take("restrictions", "a list of strings")?
-            .unwrap_or_default(),
+        restrictions: fields.texts("restrictions")?,
+        deferred: fields.texts("deferred")?,
+        handled: fields.texts("handled")?,
         status: Status {
             state: fields.take("state", "any value")?,
             key: fields.take("key", "any value")?,
@@ -553,6 +553,11 @@ impl<'a> Fields<'a> {
         };
         serde_json::from_value(value)
             .map_err(|_| self.invalid(format_args!("`{name}` must be {expected}")))
+    }
+
+    /// Removes a list of strings, which is empty if it is absent.
+    fn texts(&mut self, name: &str) -> Result<Vec<String>, String> {
+        Ok(self.take(name, "a list of strings")?.unwrap_or_default())
     }
 
     /// Reads `timers`, a list of names or an object of durations, and the unnamed `timer`.

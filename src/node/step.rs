@@ -151,6 +151,10 @@ pub struct Answer {
     pub has_machine: bool,
     /// The place at which the node has crashed within this step, as a phrase.
     pub crashed: Option<String>,
+    /// The exceptions that nothing has handled for long, although the program still may.
+    pub deferred: Vec<String>,
+    /// The exceptions of earlier steps that the program has handled in this one.
+    pub handled: Vec<String>,
     /// Whether a program answers requests to describe a message.
     pub describes: bool,
     /// The ways in which the node's own environment is gentler than reality.

@@ -50,9 +50,13 @@ def refusal(subject: str, advice: str = "") -> Callable[..., NoReturn]:
 
 def failure(error: BaseException) -> Body:
     """Returns the answer that reports an exception."""
+    return {"assertion" if isinstance(error, AssertionError) else "error": report(error)}
+
+
+def report(error: BaseException) -> str:
+    """Returns the summary of an exception, followed by its frames."""
     frames = reversed(list(traceback.walk_tb(error.__traceback__)))
-    text = _with_frames(summary(error), frames)
-    return {"assertion" if isinstance(error, AssertionError) else "error": text}
+    return _with_frames(summary(error), frames)
 
 
 def summary(error: BaseException) -> str:

@@ -42,7 +42,6 @@ _RESTRICTIONS = [
     "ready tasks run in asyncio's order",
     "a job of an executor runs without interruption until it waits",
     _unhandled.RESTRICTION,
-    "a pending gather or wait hides exceptions other than assertions",
     "a task group hides its tasks' exceptions until it ends",
     "a power loss keeps the order of directory changes, and a sync covers its whole file",
     "SQLite and other C libraries write atomically, and always sync",
@@ -129,6 +128,9 @@ class Node:
             answer.setdefault("ops", [])
         if not request.get("resume"):
             answer.update(_features(self._program))
+        if _unhandled.notes:
+            answer.update(_unhandled.notes)
+            _unhandled.notes.clear()
         answer["timers"] = loop.timers()
         answer.update(self._outputs(request))
         return answer

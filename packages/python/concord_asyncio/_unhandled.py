@@ -2,7 +2,8 @@
 
 asyncio reports it only when the task is destroyed, which never happens if the program keeps it.
 Here it also counts after a grace period, unless a coroutine, a timer or the handler of a later
-request can still retrieve it.
+request can still retrieve it. That is only an estimate, so such an exception is *deferred*:
+concord warns of it unless some walk handles it.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from . import _waiters
-from ._failures import leaves
+from ._failures import leaves, report
 from ._loop import loop
 
 # The period ends at the first of these limits. With a fast tick, a walk never reaches the time.
@@ -25,46 +26,80 @@ _GRACE = f"{_GRACE_SECONDS} s or {_GRACE_STEPS} steps"
 
 RESTRICTION = (
     f"a kept task's exception counts after {_GRACE}, unless a request, timer or coroutine may "
-    "still retrieve it; only a wait that plainly lasts until shutdown rules a coroutine out"
+    "still retrieve it, which gives a warning if no walk does"
 )
 
 _set_exception = asyncio.Future.set_exception
 _set_job_exception = concurrent.futures.Future.set_exception
 
+notes: dict[str, list[str]] = {}
+"""The fields `deferred` and `handled` of this step's answer."""
+
 
 @dataclass
 class _Failure:
     reference: weakref.ref[asyncio.Future[Any]]
+    text: str
     blocker: asyncio.Future[Any] | None = None
     """The future after which a coroutine may go on to await the failed one."""
     grace: asyncio.TimerHandle | None = None
     steps_left: int = _GRACE_STEPS
+    is_deferred: bool = False
+    is_gathered: bool = False
+    """Whether a pending `gather` or `wait` had the future at the end of the last step."""
+    awaits_request: bool = False
+    """Whether a later request may retrieve the exception, for which there is no time limit."""
 
-    def end_grace(self) -> None:
-        self.steps_left = 0
+    def is_excused(self, future: asyncio.Future[Any], app: object) -> bool:
+        """Counts one step, and returns whether the program may still retrieve the exception."""
+        if self.is_gathered != _waiters.is_awaited(future):
+            self.is_gathered = not self.is_gathered
+            self.cancel_grace()
+        if not loop.has_machine:
+            return self.is_gathered
+        is_blocked = self.blocker is not None and not self.blocker.done()
+        if is_blocked or self.awaits_request or self.is_gathered and self.is_deferred:
+            return True
+        if self.grace is None:
+            self._start_grace()
+            return True
+        self.steps_left -= 1
+        if self.steps_left > 0:
+            return True
+        self.cancel_grace()
+        # The search is slow, and most exceptions are retrieved within the grace period.
+        if not (self.is_gathered or self._find_excuse(future, app)):
+            return False
+        if not self.is_deferred:
+            self.is_deferred = True
+            self.note("deferred")
+        return True
+
+    def note(self, field: str) -> None:
+        if loop.has_machine:
+            notes.setdefault(field, []).append(self.text)
 
     def cancel_grace(self) -> None:
         if self.grace is not None:
             self.grace.cancel()
         self.grace = None
-        self.steps_left = _GRACE_STEPS
 
-    def may_be_retrieved(self, future: asyncio.Future[Any], app: object) -> bool:
-        """Counts one step, and returns whether the program still has time."""
-        self.steps_left -= 1
-        if self.blocker is not None and not self.blocker.done():
+    def _start_grace(self) -> None:
+        self.steps_left = _GRACE_STEPS
+        self.grace = loop.call_after(_GRACE_SECONDS, self._end_grace, "unawaited")
+
+    def _end_grace(self) -> None:
+        self.steps_left = 0
+
+    def _find_excuse(self, future: asyncio.Future[Any], app: object) -> bool:
+        self.blocker = _waiters.find_blocker(future, app)
+        if self.blocker is not None:
             return True
-        if self.grace is not None and self.steps_left > 0:
+        if _waiters.is_retrieved_by_timer(future, loop._scheduled):
+            self._start_grace()
             return True
-        # The search is slow, and most exceptions are retrieved within the grace period.
-        self.blocker = _waiters.find_blocker(future, app) if self.grace else None
-        is_overdue = self.blocker is None and self.grace is not None
-        if is_overdue and not _waiters.is_retrieved_by_timer(future, loop._scheduled):
-            return False
-        self.cancel_grace()
-        if self.blocker is None:
-            self.grace = loop.call_after(_GRACE_SECONDS, self.end_grace, "unawaited")
-        return True
+        self.awaits_request = _waiters.is_awaited_by_handler(future, app)
+        return self.awaits_request
 
 
 # The failures of earlier steps that the program may still retrieve.
@@ -116,7 +151,7 @@ def _take_failures(tolerated: tuple[type[BaseException], ...]) -> list[BaseExcep
                 failure.exception()
             elif loop.has_machine or _waiters.is_awaited(failure):
                 loop.watch(failure)
-                _pending.append(_Failure(weakref.ref(failure)))
+                _pending.append(_Failure(weakref.ref(failure), report(error)))
             else:
                 errors.append(error)
     return errors
@@ -128,14 +163,11 @@ def _take_overdue(app: object) -> list[BaseException]:
     for failure in _pending:
         future = failure.reference()
         if future is None or not future._log_traceback:
+            # If the program has only dropped the task, its destructor has failed this step.
             failure.cancel_grace()
-        elif _waiters.is_awaited(future) or (
-            loop.has_machine and failure.may_be_retrieved(future, app)
-        ):
+            failure.note("handled")
+        elif failure.is_excused(future, app):
             pending.append(failure)
-        elif loop.has_machine and _waiters.is_awaited_by_handler(future, app):
-            # The destructor still reports the exception if the program drops the task.
-            failure.cancel_grace()
         elif error := future.exception():
             _overdue.extend(leaves(error))
             errors.append(error)

@@ -16,7 +16,7 @@ from types import CodeType, CoroutineType, FunctionType, MemberDescriptorType, M
 from typing import Any
 
 from ._failures import is_user_code
-from ._shutdown import Wait
+from ._shutdown import SHUTDOWN, Wait
 
 # The longest path of attributes and items from a coroutine's variable to a future.
 _MAX_DEPTH = 5
@@ -28,10 +28,10 @@ _DISCARDING = ("POP_TOP", "POP_JUMP", "STORE_ATTR", "STORE_SUBSCR", "STORE_GLOBA
 _INSPECTING_METHODS = {"done", "cancelled", "keys"}
 _COMPREHENSIONS = ("<genexpr>", "<listcomp>", "<setcomp>", "<dictcomp>")
 _SUMMARIES = {"all", "any", "bool", "list", "repr", "sorted", "str", "sum"}
-# A server may never shut down, so an `await` in such a function excuses no failure.
-_SHUTDOWN = re.compile(r"(^|_)(stop|a?closed?|shutdown|cleanup|teardown|terminate|aexit)(_|$)")
 # The callbacks of `wait_for`, `wait` and task groups, whose tasks are often cancelled.
 _CANCELLER = re.compile("_release_waiter|_on_completion|TaskGroup")
+# Code with one of these names can get any attribute.
+_REFLECTION = {"getattr", "vars", "__dict__"}
 # `aclosing` and `AsyncExitStack` reach the program's code through these attributes.
 _EXIT_NAMES = ("thing", "aclose", "_exit_callbacks")
 
@@ -193,7 +193,7 @@ def _reaches(future: object, values: list[Any], names: set[str], may_shut_down: 
         while functions := _functions(values, names) - seen:
             seen |= functions
             for function in functions:
-                if may_shut_down or not _SHUTDOWN.search(function.__name__):
+                if may_shut_down or not SHUTDOWN.fullmatch(function.__name__):
                     awaited = _awaited_names(function.__code__, 0)
                     names |= awaited
                     values += _nonlocal_values(function, awaited)
@@ -207,10 +207,24 @@ def _reaches(future: object, values: list[Any], names: set[str], may_shut_down: 
 def _functions(values: list[Any], names: set[str]) -> set[FunctionType]:
     """Returns the program's functions among the values and their named methods."""
     classes = {base for value in values for base in type(value).__mro__}
-    members = [vars(base)[name] for base in classes for name in vars(base).keys() & names]
+    members = [vars(base)[name] for base in classes for name in _selected(vars(base), names, base)]
     members += [value.__func__ if type(value) is MethodType else value for value in values]
     functions = (member for member in members if type(member) is FunctionType)
     return {function for function in functions if is_user_code(function.__code__.co_filename)}
+
+
+def _selected(attributes: Collection[str], names: set[str], owner: type) -> set[str]:
+    """Returns the attributes of a class or its instance that code with these names can get."""
+    # Reflection on the classes of libraries would lead through most of the heap.
+    if names & _REFLECTION and _is_of_program(owner):
+        return set(attributes)
+    return {name for name in names if name in attributes}
+
+
+def _is_of_program(kind: type) -> bool:
+    methods = (value for value in vars(kind).values() if type(value) is FunctionType)
+    files = (method.__code__.co_filename for method in methods)
+    return any(is_user_code(file) and "-packages" not in file for file in files)
 
 
 def _nonlocal_values(function: FunctionType, names: frozenset[str]) -> list[object]:
@@ -240,10 +254,9 @@ def _parts(value: object, names: set[str]) -> Iterator[object]:
         attributes = {}
         with contextlib.suppress(AttributeError):
             attributes = object.__getattribute__(value, "__dict__")
-        for name in names:
-            if name in attributes:
-                yield attributes[name]
-            elif isinstance(slot := vars(kind).get(name), MemberDescriptorType):
+        yield from (attributes[name] for name in _selected(attributes, names, kind))
+        for name in _selected(vars(kind), names, kind):
+            if isinstance(slot := vars(kind)[name], MemberDescriptorType):
                 with contextlib.suppress(AttributeError):
                     yield slot.__get__(value)
 

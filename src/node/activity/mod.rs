@@ -1,4 +1,5 @@
-//! Finds empty passes: updates or connections that never succeed, and bounds on timers that do not exist.
+//! Finds empty passes: updates or connections that never succeed, exceptions that are never handled, and bounds on
+//! timers that do not exist.
 //!
 //! Searches, pair invariants and walks record the same facts, and one rule turns their union into warnings.
 
@@ -8,13 +9,14 @@ mod vocabulary;
 use std::iter::successors;
 use std::mem::replace;
 
-use concord_checker::simulator::{Activity, Fact};
+use concord_checker::simulator::{Activity, Fact, summarize};
 use strsim::osa_distance;
 
 use self::vocabulary::{Intent, is_absence, is_failure, name};
 use crate::Scenario;
 use crate::connections::{Command, ConnectionEvent};
 use crate::json::{Json, excerpt};
+use crate::properties::table::NO_EXCEPTION;
 use crate::scenario::stem;
 use crate::step::{Answer, Event, Timer};
 use crate::table::{Step, Table};
@@ -24,9 +26,18 @@ const NO_CONNECTION: &str =
 /// The length below which two names of timers may well differ in one letter, as `ping` and `pong` do.
 const MIN_MISSPELLED_LENGTH: usize = 5;
 
-/// Records the call, the replies and the connections of a step whose handler has finished.
+/// Records the call, the replies, the connections and the deferred exceptions of a step whose handler has finished.
 pub(crate) fn record_step(activity: &mut Activity, event: &Event, answer: &Answer) {
     replies::record(activity, event, answer);
+    for text in &answer.deferred {
+        activity.add(Fact::Deferred {
+            property: NO_EXCEPTION.to_owned(),
+            origin: summarize(text),
+        });
+    }
+    for text in &answer.handled {
+        activity.add(Fact::Handled(summarize(text)));
+    }
     let mut commands = answer.commands.iter();
     if commands.any(|command| matches!(command, Command::Connect { .. })) {
         activity.add(Fact::Connecting);
@@ -147,6 +158,11 @@ pub(crate) fn warnings(
     warnings.extend(replies::warning(activity));
     if activity.has(&Fact::Connecting) && !activity.has(&Fact::Accepted) {
         warnings.push(NO_CONNECTION.to_owned());
+    }
+    for (_, origin) in activity.unhandled() {
+        warnings.push(format!(
+            "a task fails with `{origin}`, and no walk has handled that; concord saw code that may, so it is no violation"
+        ));
     }
     for name in scenario.bounded_timers() {
         // Walks can miss a rare timer, so they need a further sign of a mistake.

@@ -4,7 +4,7 @@ import contextlib
 from pathlib import Path
 
 import pytest
-from driver import Program, Tools
+from driver import NOTHING_FOUND, VIOLATED, Program, Tools
 from test_launch import TEMPLATE, start_after
 from timeline import TimedNode
 
@@ -36,7 +36,7 @@ def in_method(body: str) -> str:
         "for _, task in enumerate([create_task(sleep(900)), create_task(fail())]): await task",
         "self.jobs = {1: create_task(fail())}; await sleep(900); job = self.jobs.pop(1); await job",
         "task = create_task(fail())\ntry: await sleep(900); await task\nfinally: task.cancel()",
-        "self.task = create_task(fail()); await sleep(30); await getattr(self, 'task')",
+        "self.task = create_task(fail()); await sleep(900); await getattr(self, 'task')",
         "self.task = create_task(fail()); await sleep(900); await self.join()",
         "self.task = create_task(fail()); jobs = [self]; await sleep(900)\n"
         "await asyncio.gather(*(job.join() for job in jobs))",
@@ -214,6 +214,7 @@ sys.modules["__main__"].Interpreter.call = call
     "body",
     [
         "await pool.collect()",
+        "await getattr(pool, body)()",
         "return pool.jobs[body % len(pool.jobs)].result()",
         "if body: return pool.task.cancel()\n    await pool.task",
         "pass\nawait asyncio.start_server(pool.serve, host.address, 1)",
@@ -234,6 +235,43 @@ def test_task_that_a_later_request_can_await_is_handled(program: Program, body: 
 )
 def test_task_that_no_request_awaits_is_reported_as_kept(program: Program, body: str) -> None:
     assert "keeps the failed task" in TimedNode(program).finish(POOL.format(body))["error"]
+
+
+@pytest.mark.parametrize(
+    ("wait", "notes"),
+    [
+        ("await sleep(30)", ["handled KeyError"]),
+        ("await sleep(900)", ["deferred KeyError", "handled KeyError"]),
+        (
+            "await asyncio.wait([task, create_task(sleep(900))])",
+            ["deferred KeyError", "handled KeyError"],
+        ),
+        ("await asyncio.Queue().get()", ["deferred KeyError"]),
+        (
+            "await asyncio.gather(task, Event().wait(), return_exceptions=True)",
+            ["deferred KeyError"],
+        ),
+    ],
+)
+def test_excused_exception_is_deferred_until_it_is_handled(
+    program: Program, wait: str, notes: list[str]
+) -> None:
+    node = TimedNode(program)
+    answer = node.finish(in_method(f"task = create_task(fail()); {wait}; await task"))
+    assert "error" not in answer
+    assert node.notes == notes
+
+
+def test_exception_behind_an_endless_wait_is_no_fix(tools: Tools) -> None:
+    keys = {"nodes": 1, "calls": [["submit", "collect"]], "converges": False}
+    tools.simulate("jobs.py --forget", keys, "--out=found", code=VIOLATED)
+    for flag, code in ("--collect", 0), ("--wait", NOTHING_FOUND):
+        report = tools.simulate(f"jobs.py {flag}", keys, "--walks=8", code=NOTHING_FOUND)
+        assert ("warning: a task fails with `KeyError" in report) == (code != 0)
+        options = tools.options(f"jobs.py {flag}", keys)
+        options += ["found", "--expect=holds", "--timeout=10"]
+        report = tools.run(tools.concord, "rerun", *options, code=code)
+        assert ("a task still fails with `KeyError" in report) == (code != 0)
 
 
 def test_probing_start_follows_the_rules_of_walks(tools: Tools) -> None:

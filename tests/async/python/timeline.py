@@ -8,9 +8,13 @@ class TimedNode(Node):
         machine = {"max_lateness": max_lateness, "power_loss": False}
         super().__init__(program, seed=seed, machine=machine)
         self._deadlines: dict[str, float] = {}
+        # The fields `deferred` and `handled` so far, each with the class of its exception.
+        self.notes: list[str] = []
 
     def step(self, kind: str, **fields: object) -> Json:
         answer = super().step(kind, **fields)
+        for field in "deferred", "handled":
+            self.notes += [f"{field} {text.partition(':')[0]}" for text in answer.get(field, ())]
         self._deadlines = {
             name: self._deadlines.get(name, self.time + duration)
             for name, duration in answer.get("timers", {}).items()

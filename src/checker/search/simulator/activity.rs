@@ -33,6 +33,10 @@ pub enum Fact {
     TimerSet(String),
     /// One step has given a call two different replies. This is the name of its input, which may be empty.
     RepliedTwice(String),
+    /// A failure would violate the property, but the program may still handle it.
+    Deferred { property: String, origin: String },
+    /// The program has handled a failure with this origin after its step.
+    Handled(String),
 }
 
 /// A small set of facts, in the order of their discovery.
@@ -50,6 +54,16 @@ impl Activity {
     #[must_use]
     pub fn has(&self, fact: &Fact) -> bool {
         self.0.contains(fact)
+    }
+
+    /// Returns the property and the origin of each deferred failure that no execution has handled.
+    pub fn unhandled(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.0.iter().filter_map(|fact| match fact {
+            Fact::Deferred { property, origin } if !self.has(&Fact::Handled(origin.clone())) => {
+                Some((property.as_str(), origin.as_str()))
+            }
+            _ => None,
+        })
     }
 
     /// Adds a fact, unless it is known.

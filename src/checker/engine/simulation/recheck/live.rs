@@ -85,7 +85,11 @@ pub(super) fn recheck(
     let mut walks = walk(system, saved, cases, 0..first, &rechecker.required());
     walks += walk(system, saved, cases, first..end, &rechecker.optional(1));
     for (case, (required, has_sweeps)) in cases.iter_mut().zip(required) {
-        case.update(if walks < required {
+        let property = &case.suspect.recorded.property;
+        let unhandled = case.activity.unhandled().find(|(name, _)| name == property);
+        case.update(if let Some((_, origin)) = unhandled {
+            Recheck::never_handled(origin)
+        } else if walks < required {
             Recheck::too_few_walks(walks, required)
         } else if has_sweeps {
             let walks = counted(walks as usize, "new walk");
@@ -228,6 +232,7 @@ fn walk(
 
 /// Records the failures of an execution.
 fn observe(system: &System<'_>, case: &mut Case<'_>, script: &Script, log: &Log) {
+    case.activity.merge(&log.activity);
     if log.violates(&case.suspect.recorded.property) {
         system.confirm(script);
         case.update(Recheck::Violated);

@@ -19,7 +19,7 @@ use concord_search::invalid::catch_mistake;
 use concord_search::limits::{Clock, Limits};
 use concord_search::model::{Description, Verdict};
 use concord_search::readable::counted;
-use concord_search::simulator::Random;
+use concord_search::simulator::{Activity, Random};
 use rand::{RngExt as _, SeedableRng as _};
 
 use crate::engine::simulation::Walks;
@@ -64,6 +64,12 @@ impl Recheck {
     fn too_few_walks(walks: u64, required: u64) -> Self {
         Recheck::Inconclusive(format!(
             "a limit has ended it after {walks} of {required} walks"
+        ))
+    }
+
+    fn never_handled(origin: &str) -> Self {
+        Recheck::Inconclusive(format!(
+            "a task still fails with `{origin}`, and no execution has handled that"
         ))
     }
 
@@ -143,6 +149,7 @@ impl<'a> Rechecker<'a> {
         let cases = suspects.iter().map(|suspect| Case {
             suspect: *suspect,
             result: Recheck::Fixed,
+            activity: Activity::default(),
         });
         let mut cases = Vec::from_iter(cases);
         match model.schema().simulator.as_deref() {
@@ -181,6 +188,8 @@ impl<'a> Rechecker<'a> {
 struct Case<'a> {
     suspect: Suspect<'a>,
     result: Recheck,
+    /// The facts of all live executions so far.
+    activity: Activity,
 }
 
 impl Case<'_> {
