@@ -19,6 +19,8 @@ class App {
         host.send(peer, { packet }),
       );
     }
+    // An empty log wins elections, and that bug would mask the listed one.
+    await this.raft.log.saveCommand("", 0);
   }
 
   /** @param {number} sender @param {{packet: unknown, isReply?: boolean}} body */
