@@ -47,7 +47,11 @@ fn violation_is_shrunk_to_minimal_length() {
 
 #[test]
 fn walks_depend_on_the_seed_but_not_on_thread_count() {
-    let runs = |options| toys(&format!("simulate big --walks 500 --format json {options}")).runs();
+    let command = format!(
+        "simulate big --walks {} --format json",
+        common::full(50, 500)
+    );
+    let runs = |options| toys(&format!("{command} {options}")).runs();
     assert_eq!(runs("--threads 1"), runs("--threads 3"));
     assert_ne!(runs("--seed 1"), runs("--seed 2"));
 }

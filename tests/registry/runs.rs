@@ -12,8 +12,11 @@ use serde_json::Value;
 
 use crate::parallel;
 
-/// The maximum number of states of a correct model that the default suite searches.
-const MAX_SMALL_STATES: u64 = 10_000;
+/// The maximum number of states of a correct model that the default suite searches, unless its system has no
+/// such model.
+const MAX_SMALL_STATES: u64 = 3_000;
+/// That maximum for the variant `unfair`.
+const MAX_UNFAIR_STATES: u64 = 2_500;
 
 pub(crate) struct Checked {
     pub(crate) subject: Box<dyn Subject>,
@@ -79,7 +82,7 @@ fn reported_steps(model: &str, variant: &str) -> Option<u64> {
 ///
 /// The default suite takes the correct model if it is small, and the seeded bug that a search finds soonest. It leaves
 /// out a bug whose search needs the whole graph of a large model.
-fn variants(subject: &dyn Subject) -> Vec<Option<&'static str>> {
+fn variants(subject: &dyn Subject, max_states: u64) -> Vec<Option<&'static str>> {
     let mut seeded = subject.faults().iter();
     if common::full(false, true) {
         return [None]
@@ -88,7 +91,7 @@ fn variants(subject: &dyn Subject) -> Vec<Option<&'static str>> {
             .collect();
     }
     let states = reported_states(subject.name()).unwrap_or(0);
-    let is_small = states <= MAX_SMALL_STATES;
+    let is_small = states <= max_states;
     let claims = subject.claims(None, Budget::Quick);
     let needs_whole_graph = |variant: &Variant| {
         let mut violated = claims
@@ -106,7 +109,7 @@ fn variants(subject: &dyn Subject) -> Vec<Option<&'static str>> {
         )
     });
     // These give the tests some cycles.
-    let unfair = seeded.find(|variant| variant.name == "unfair" && states <= MAX_SMALL_STATES / 4);
+    let unfair = seeded.find(|variant| variant.name == "unfair" && states <= MAX_UNFAIR_STATES);
     let mut chosen = Vec::from_iter(is_small.then_some(None));
     chosen.extend(
         soonest
@@ -121,8 +124,13 @@ fn variants(subject: &dyn Subject) -> Vec<Option<&'static str>> {
 /// Returns every model of a system with each of its variants to check.
 pub(crate) fn targets(system: &System) -> Vec<(Box<dyn Subject>, Option<&'static str>)> {
     let mut targets = Vec::new();
-    for (at, subject) in (system.models)().iter().enumerate() {
-        for variant in variants(&**subject) {
+    let models = (system.models)();
+    let sizes = models
+        .iter()
+        .filter_map(|model| reported_states(model.name()));
+    let max_states = sizes.min().unwrap_or(0).max(MAX_SMALL_STATES);
+    for (at, subject) in models.iter().enumerate() {
+        for variant in variants(&**subject, max_states) {
             targets.push(((system.models)().swap_remove(at), variant));
         }
     }

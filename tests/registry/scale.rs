@@ -36,7 +36,7 @@ fn assert_caught(faulty: Core) {
 #[test]
 fn correct_cores_converge() {
     for core in Core::CORRECT {
-        for (seed, replicas) in (1..).zip([20, 2, 3, 7, 50]).take(common::full(3, 5)) {
+        for (seed, replicas) in (1..).zip([7, 2, 3, 20, 50]).take(common::full(3, 5)) {
             let scenario = Scenario {
                 replicas,
                 seed,

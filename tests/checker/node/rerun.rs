@@ -250,7 +250,7 @@ fn twenty_saved_bugs_pass_after_their_fixes_and_after_no_harmless_change() {
         }
     }
     cases.shuffle(&mut random);
-    for (program, subcommand) in &cases[..sized(4, 20, 20)] {
+    for (program, subcommand) in &cases[..sized(2, 20, 20)] {
         println!("{subcommand}");
         let folder = program.save(program.scenario(), subcommand);
         let found = read(&folder).counterexample;

@@ -793,7 +793,7 @@ fn rerun_confirms_a_finding_until_it_is_fixed() {
         (cluster(2).converges(true).losses(1), announces, gossips),
         (cluster(2).quiesces(true).settle_steps(20), echoes, stops),
     ];
-    for (scenario, broken, fixed) in cases {
+    for (scenario, broken, fixed) in cases.into_iter().take(fuzzer::full(1, usize::MAX)) {
         let checked = find(nodes(scenario.clone(), broken));
         let found = &checked.findings()[0].counterexample;
         let rerun = |script| nodes(scenario.clone(), script).check().rerun(found).verdict;

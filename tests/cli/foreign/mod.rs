@@ -112,7 +112,10 @@ fn node_has_the_same_states_as_its_rust_twin() {
     let twin = counter::check(Scenario::read(FAULTY.as_bytes()).unwrap());
     let twin = twin.method(Method::Search).run();
     twin.assert_holds();
-    for variant in ["snapshot", "key", "durable"] {
+    for variant in ["snapshot", "key", "durable"]
+        .into_iter()
+        .take(common::full(1, usize::MAX))
+    {
         let ran = Project::new(FAULTY).check(variant, "--format json --method search");
         let document = ran.document();
         assert_valid(&document);

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use common::{seed, soak};
+use common::{seed, sized};
 use concord_adapters::{
     Counter, Database, Durability, Error, Ids, MerkleTables, Offline, SharedCounter,
 };
@@ -125,7 +125,7 @@ fn foreign_redb_file_is_rejected() {
 
 #[test]
 fn a_flipped_byte_is_reported_or_harmless() {
-    let seeds = soak(60, 600);
+    let seeds = sized(12, 60, 600);
     let (mut refused, mut harmless) = (0, 0);
     for closed in [true, false] {
         let (_folder, file, content, disk) = sample(closed);

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use concord_checker::checker::Proof;
 use concord_node::Method;
 use concord_node::internal::{Defect, NOT_INDUCTIVE, with_defect};
-use fuzzer::{seed, soak};
+use fuzzer::{full, seed, soak};
 
 use super::is_violated;
 use super::random::{Case, Predicate, Reply, Spread, Timing};
@@ -146,7 +146,12 @@ fn every_supported_feature_has_a_proof() {
         |case| case.partitions = 1,
         |case| (case.data_losses, case.has_expectation) = (1, false),
     ];
-    for case in changes.map(gossip_with) {
+    for case in changes
+        .map(gossip_with)
+        .into_iter()
+        .skip(full(1, 0))
+        .step_by(full(4, 1))
+    {
         let checked = case.check().method(Method::Pairs).max_states(100).run();
         assert!(checked.holds(), "{case:?}: {checked}");
     }
@@ -202,7 +207,7 @@ fn search_refutes_the_proofs_of_injected_bugs() {
             (case.spread, case.is_volatile) = (Spread::Turns, true)
         }),
     ];
-    for (defect, change) in defects {
+    for (defect, change) in defects.into_iter().take(full(2, usize::MAX)) {
         let case = gossip_with(change);
         assert!(
             with_defect(Some(defect), || prove(case)).is_ok(),

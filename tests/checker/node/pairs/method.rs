@@ -220,12 +220,13 @@ fn unsupported_properties_and_bounds_are_named() {
 #[test]
 fn command_selects_the_method() {
     let run = |flags, code| json_run(gossip(scenario(4)), flags, code);
-    for flags in [
+    let proving = [
+        "--method pairs --max-states 50",
         "",
         "--timeout 600",
         "--bound replicas=3",
-        "--method pairs --max-states 50",
-    ] {
+    ];
+    for flags in proving.into_iter().take(fuzzer::full(2, usize::MAX)) {
         let proved = run(flags, 0);
         assert_eq!(proved["strategy"], "pairs", "{flags}");
         assert_eq!(proved["complete"], true);
