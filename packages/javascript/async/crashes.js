@@ -5,7 +5,6 @@
 // to its end as if there were no crash. The answer is fixed at the crash point, and the directory undoes later changes.
 "use strict";
 
-const { random } = require("../concord_node.js").internal;
 const { current } = require("./incarnation.js");
 
 /** Counts a crash point, and returns whether the node crashes there. */
@@ -71,8 +70,8 @@ function writeEffect(target, bytes, write, cuts = ANY_BYTE) {
   effect(`writing to ${target}`, () => {
     const isCut = cuts.first < bytes.length && reachPoint();
     if (!isCut) return write(bytes, 0);
-    // The program's own random numbers have no negative index.
-    const length = chooseCut(cuts, bytes.length, random(current().entropy.seed, -1));
+    // Consecutive seeds give all cuts, on which `rerun` relies.
+    const length = chooseCut(cuts, bytes.length, current().entropy.seed);
     write(bytes.subarray(0, length), 0);
     crashAfter(`${length} of ${bytes.length} bytes to ${target}`);
     write(bytes.subarray(length), length);

@@ -9,12 +9,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import NoReturn
 
-from concord_node import Body, _random
+from concord_node import Body
 
 from . import _failures
-
-# Lower indices of a step's seed decide how a segment is split.
-_CUT_INDEX = 100
 
 remaining = 0
 """The number of points up to the crash, or 0 if this step has none."""
@@ -67,7 +64,8 @@ def point_inside(data: bytes, cuts: range, write: Callable[[bytes], object], tar
     if remaining and cuts:
         _count_down()
         if not remaining:
-            length = cuts[_random(_seed, _CUT_INDEX) % len(cuts)]
+            # Consecutive seeds give all cuts, on which `rerun` relies.
+            length = cuts[_seed % len(cuts)]
             write(data[:length])
             _crash(f"after {length} of {len(data)} bytes to {target}")
 

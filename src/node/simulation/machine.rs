@@ -21,7 +21,7 @@ const DEFAULT_LATENESS_MS: u64 = 4;
 
 /// The maximums up to which a walk draws the crash points of one kind of event. Within a walk, all those points are
 /// equally likely, so that the early ones do not spend the budget before a late one strikes.
-const MAX_CRASH_POINTS: [u32; 8] = [2, 4, 8, 8, 16, 16, 64, MAX_CRASH_POINT];
+const MAX_CRASH_POINTS: [u32; 8] = [4, 8, 8, 16, 32, 128, 256, MAX_CRASH_POINT];
 /// The step from which a walk draws crash points, if it does. An early start spends a small budget early.
 const FIRST_CRASH_STEPS: [u32; 8] = [0, 0, 0, 0, 30, 100, u32::MAX, u32::MAX];
 /// The rates of crashes for one kind of event. After `n` further steps, a point strikes with a probability of about

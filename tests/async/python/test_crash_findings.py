@@ -24,6 +24,13 @@ def test_crash_inside_a_step_reveals_the_bug(tools: Tools, bug: str, evidence: s
     assert evidence in tools.simulate(f"tickets.py {bug}", CRASHES, code=VIOLATED)
 
 
+def test_reader_that_accepts_one_prefix_is_no_fix(tools: Tools) -> None:
+    report = tools.simulate("tickets.py --no-framing", CRASHES, "--out=found", code=VIOLATED)
+    assert "after 6 of 9 bytes" not in report
+    options = tools.options("tickets.py --one-prefix", CRASHES)
+    tools.run(tools.concord, "rerun", *options, "found", "--expect=holds", code=VIOLATED)
+
+
 def test_power_loss_reveals_a_rename_without_a_sync(tools: Tools) -> None:
     assert "ValueError" in tools.simulate("tickets.py --no-sync", POWER_LOSSES, code=VIOLATED)
 

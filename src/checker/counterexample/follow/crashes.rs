@@ -12,6 +12,18 @@ const MAX_REPEATS: usize = 8;
 /// The maximum number of routine steps that crash. Heartbeats have crash points too.
 const MAX_ROUTINE_STEPS: usize = 16;
 
+/// The maximum number of cuts of a saved write that are tried.
+const MAX_CUTS: u32 = 512;
+
+/// Returns the number of consecutive seeds that give all cuts of a write, if the text of a step says that its crash has
+/// struck "after 3 of 9 bytes".
+#[must_use]
+pub fn cut_count(text: &str) -> Option<u32> {
+    let (_, crash) = text.rsplit_once(" after ")?;
+    let (_, length) = crash.split_once(" bytes")?.0.split_once(" of ")?;
+    length.parse().ok().map(|length| MAX_CUTS.min(length))
+}
+
 /// A position in the sweep of one crash, which tries each crash point of a step, and then a crash after that step.
 #[derive(Clone, Copy)]
 pub struct Sweep<'a> {
@@ -44,7 +56,7 @@ impl<'a> Sweep<'a> {
     pub fn extent() -> String {
         format!(
             "crashes from {EARLIER_STEPS} steps before a saved one to {LATER_STEPS} after it \
-             (but in only {MAX_ROUTINE_STEPS} routine steps, such as heartbeats)"
+             (but in only {MAX_ROUTINE_STEPS} routine steps, such as heartbeats), up to {MAX_CUTS} cuts of a saved write,"
         )
     }
 

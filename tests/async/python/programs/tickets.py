@@ -21,6 +21,12 @@ def save(number: int) -> None:
     os.close(directory)
 
 
+def is_taken_for_whole(part: bytes) -> bool:
+    if "--one-prefix" in sys.argv:
+        return part == b"ticket"
+    return bool(part) and "--no-framing" in sys.argv
+
+
 class Office:
     async def start(self, host: concord_asyncio.Host) -> None:
         self.last = int(Path("last").read_text())
@@ -43,7 +49,7 @@ class Office:
     async def collect(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with contextlib.closing(writer), contextlib.suppress(OSError):
             ticket = await reader.readline()
-            if ticket.endswith(b"\n") or ticket and "--no-framing" in sys.argv:
+            if ticket.endswith(b"\n") or is_taken_for_whole(ticket):
                 assert ticket.startswith(b"ticket "), "half a ticket"
                 assert ticket not in self.seen, "issued twice"
                 self.seen.add(ticket)

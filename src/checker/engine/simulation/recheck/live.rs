@@ -7,7 +7,7 @@ use std::thread;
 use std::time::Duration;
 
 use concord_counterexample::discovery::Discovery;
-use concord_counterexample::follow::crashes::Sweep;
+use concord_counterexample::follow::crashes::{Sweep, cut_count};
 use concord_counterexample::follow::events;
 use concord_search::invalid::refuse;
 use concord_search::limits::{Clock, Limits};
@@ -55,6 +55,7 @@ pub(super) fn recheck(
         isolated(|| {
             has_all_inputs = follow(system, &script, case, 0..1, &rechecker.required());
             if has_sweeps {
+                sweep_cuts(system, &script, case, &rechecker.required());
                 sweep_crashes(system, &script, case, &rechecker.required());
             }
             let attempts = 1..count.saturating_mul(WALK_FACTOR).max(ATTEMPTS);
@@ -138,6 +139,29 @@ fn follow(
         has_all_inputs |= followed.has_all_inputs && !log.undecided.contains(&&*recorded.property);
     }
     has_all_inputs
+}
+
+/// Tries each saved crash inside a write at every other byte. A reader may have become safe for only some prefixes.
+fn sweep_cuts(system: &System<'_>, saved: &Script, case: &mut Case<'_>, limits: &Limits) {
+    let clock = &Clock::start(limits);
+    let recorded = case.suspect.recorded;
+    for (index, (event, step)) in saved.events.iter().zip(&recorded.steps).enumerate() {
+        let Some(count) = cut_count(&step.text).filter(|_| event.crash_point > 0) else {
+            continue;
+        };
+        let mut script = saved.clone();
+        for offset in 1..count {
+            // The crash points are swept next, which reports a limit.
+            if !case.is_open() || clock.stop().is_some() {
+                return;
+            }
+            script.events[index].seed = event.seed.wrapping_add(offset);
+            let followed = with_guesses(0, |guesses| {
+                events::follow(system, &script, recorded, None, guesses, clock)
+            });
+            finish(system, case, followed.run);
+        }
+    }
 }
 
 /// Tries each saved crash at every point of the steps around it.
