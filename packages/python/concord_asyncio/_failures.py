@@ -50,13 +50,21 @@ def refusal(subject: str, advice: str = "") -> Callable[..., NoReturn]:
 
 def failure(error: BaseException) -> Body:
     """Returns the answer that reports an exception."""
-    return {"assertion" if isinstance(error, AssertionError) else "error": report(error)}
-
-
-def report(error: BaseException) -> str:
-    """Returns the summary of an exception, followed by its frames."""
     frames = reversed(list(traceback.walk_tb(error.__traceback__)))
-    return _with_frames(summary(error), frames)
+    text = _with_frames(summary(error), frames)
+    return {"assertion" if isinstance(error, AssertionError) else "error": text}
+
+
+def origin(error: BaseException, creators: Iterable[tuple[str, int]]) -> str:
+    """Identifies an exception without its values. `creators` are the lines behind its task."""
+    frames = traceback.walk_tb(error.__traceback__)
+    lines = [(frame.f_code.co_filename, line) for frame, line in frames]
+    text = type(error).__name__
+    if raisers := [line for line in lines if is_user_code(line[0])]:
+        text += f" at {_place(*raisers[-1])}"
+    if places := [_place(*line) for line in creators]:
+        text += f", in a task from {' via '.join(places)}"
+    return _with_frames(text, ())
 
 
 def summary(error: BaseException) -> str:
@@ -100,9 +108,13 @@ def is_importing_user_code() -> bool:
     return is_user_code(next(files, _RUNTIME))
 
 
+def _place(file: str, line: int) -> str:
+    return f"{os.path.basename(file)}:{line}"
+
+
 def _with_frames(text: str, frames: Iterable[tuple[FrameType, int]]) -> str:
     lines = [
-        f"  at {frame.f_code.co_name} ({os.path.basename(frame.f_code.co_filename)}:{line})"
+        f"  at {frame.f_code.co_name} ({_place(frame.f_code.co_filename, line)})"
         for frame, line in frames
         if is_user_code(frame.f_code.co_filename)
     ]

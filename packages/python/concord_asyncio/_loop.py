@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import functools
 import heapq
+import itertools
 import re
 import select
 import selectors
@@ -12,7 +13,7 @@ import socket
 import sys
 import threading
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 from concord_node import _random
@@ -69,6 +70,7 @@ class Loop(asyncio.selector_events.BaseSelectorEventLoop):
     _scheduled: list[_Timer]
     _selector: _Selector
     _process_events: Callable[[object], None]
+    _asyncgens: Iterable[object]
     _asyncgen_firstiter_hook: Callable[[object], None]
     _asyncgen_finalizer_hook: Callable[[object], None]
 
@@ -133,6 +135,15 @@ class Loop(asyncio.selector_events.BaseSelectorEventLoop):
             for error, traceback in self.assertions
             if error.__traceback__ is traceback or not may_catch
         ]
+
+    def create_task(self, coro: Any, **options: Any) -> asyncio.Task[Any]:
+        task = super().create_task(coro, **options)
+        # Tasks with different roles can fail on one line, and be created by one helper.
+        frames = stack(skipped_packages=(__package__, "asyncio"))
+        lines = ((code.co_filename, frame.f_lineno) for frame, code in frames)
+        own = (line for line in lines if is_user_code(line[0]))
+        vars(task)["_creators"] = list(itertools.islice(own, 2))
+        return task
 
     def watch(self, future: asyncio.Future[Any]) -> None:
         """Makes it a failure if nothing retrieves the exception of this future."""

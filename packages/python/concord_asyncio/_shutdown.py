@@ -19,9 +19,7 @@ from typing import Any
 
 from ._failures import is_user_code
 
-SHUTDOWN = re.compile(r"_?(stop|a?close|shutdown|cleanup|teardown|terminate)")
-"""The names of shutdown code. A server may never run it."""
-
+_SHUTDOWN = re.compile(r"_?(stop|a?close|shutdown|cleanup|teardown|terminate)")
 _CONSTRUCTOR = re.compile(r"(asyncio\.)?(Event|Future)|.*loop(\(\))?\.create_future")
 _HARMLESS_METHODS = ("wait", "is_set", "clear", "done")
 _FUNCTIONS = (ast.FunctionDef, ast.AsyncFunctionDef)
@@ -119,7 +117,7 @@ class Wait:
         if not name:
             return True
         is_handler = any(_installs_handler(_enclosing(use)) for use in self._mentions(name))
-        if is_handler or SHUTDOWN.fullmatch(name):
+        if is_handler or _SHUTDOWN.fullmatch(name):
             return name not in callees and any(self._uses(name, (*callees, name)))
         return True
 

@@ -3,20 +3,25 @@
 asyncio reports it only when the task is destroyed, which never happens if the program keeps it.
 Here it also counts after a grace period, unless a coroutine, a timer or the handler of a later
 request can still retrieve it. That is only an estimate, so such an exception is *deferred*:
-concord warns of it unless some walk handles it.
+concord warns of it unless some walk handles it. The same applies where asyncio reports nothing: to
+a failed task that is cancelled or ends a `wait`, and to the future of an executor's `submit`.
 """
 
 from __future__ import annotations
 
 import asyncio
 import concurrent.futures
+import functools
 import gc
+import sys
 import weakref
+from collections.abc import Callable
 from dataclasses import dataclass
+from types import FrameType
 from typing import Any
 
 from . import _waiters
-from ._failures import leaves, report
+from ._failures import leaves, origin
 from ._loop import loop
 
 # The period ends at the first of these limits. With a fast tick, a walk never reaches the time.
@@ -38,12 +43,16 @@ notes: dict[str, list[str]] = {}
 
 @dataclass
 class _Failure:
-    reference: weakref.ref[asyncio.Future[Any]]
-    text: str
+    """An exception that nothing has retrieved. Its future has it in the attribute `_failure`."""
+
+    reference: weakref.ref[Any]
+    origin: str = ""
+    """The text by which concord identifies the exception, once that has outlasted its step."""
     blocker: asyncio.Future[Any] | None = None
     """The future after which a coroutine may go on to await the failed one."""
     grace: asyncio.TimerHandle | None = None
     steps_left: int = _GRACE_STEPS
+    is_retrieved: bool = False
     is_deferred: bool = False
     is_gathered: bool = False
     """Whether a pending `gather` or `wait` had the future at the end of the last step."""
@@ -70,19 +79,26 @@ class _Failure:
         # The search is slow, and most exceptions are retrieved within the grace period.
         if not (self.is_gathered or self._find_excuse(future, app)):
             return False
-        if not self.is_deferred:
-            self.is_deferred = True
-            self.note("deferred")
+        self.defer()
         return True
 
-    def note(self, field: str) -> None:
-        if loop.has_machine:
-            notes.setdefault(field, []).append(self.text)
+    def defer(self) -> None:
+        if not (self.is_deferred or self.is_retrieved):
+            self.is_deferred = True
+            self._note("deferred")
+
+    def retrieve(self) -> None:
+        self.is_retrieved = True
+        self._note("handled")
 
     def cancel_grace(self) -> None:
         if self.grace is not None:
             self.grace.cancel()
         self.grace = None
+
+    def _note(self, field: str) -> None:
+        if self.origin and loop.has_machine:
+            notes.setdefault(field, []).append(self.origin)
 
     def _start_grace(self) -> None:
         self.steps_left = _GRACE_STEPS
@@ -95,7 +111,8 @@ class _Failure:
         self.blocker = _waiters.find_blocker(future, app)
         if self.blocker is not None:
             return True
-        if _waiters.is_retrieved_by_timer(future, loop._scheduled):
+        has_timer = _waiters.is_retrieved_by_timer(future, loop._scheduled)
+        if has_timer or _waiters.is_awaited_by_generator(future, loop._asyncgens):
             self._start_grace()
             return True
         self.awaits_request = _waiters.is_awaited_by_handler(future, app)
@@ -140,20 +157,28 @@ def explain(error: BaseException) -> str:
 
 def _take_failures(tolerated: tuple[type[BaseException], ...]) -> list[BaseException]:
     """Returns the loop's exceptions, and starts to watch its failed futures."""
-    failures = loop.failures
+    failures: list[Any] = loop.failures
     loop.failures = []
     errors = []
-    for failure in failures:
-        if isinstance(failure, BaseException):
-            errors.append(failure)
-        elif failure._log_traceback and (error := failure._exception):
-            if all(isinstance(leaf, tolerated) for leaf in leaves(error)):
-                failure.exception()
-            elif loop.has_machine or _waiters.is_awaited(failure):
-                loop.watch(failure)
-                _pending.append(_Failure(weakref.ref(failure), report(error)))
-            else:
-                errors.append(error)
+    for future in failures:
+        if isinstance(future, BaseException):
+            errors.append(future)
+            continue
+        failure = vars(future).get("_failure")
+        if failure is None:
+            continue
+        error = future._exception
+        if all(isinstance(leaf, tolerated) for leaf in leaves(error)):
+            future.exception()
+            continue
+        failure.origin = origin(error, getattr(future, "_creators", ()))
+        if not getattr(future, "_log_traceback", False):
+            failure.defer()
+        elif loop.has_machine or _waiters.is_awaited(future):
+            loop.watch(future)
+            _pending.append(failure)
+        else:
+            errors.append(error)
     return errors
 
 
@@ -163,9 +188,8 @@ def _take_overdue(app: object) -> list[BaseException]:
     for failure in _pending:
         future = failure.reference()
         if future is None or not future._log_traceback:
-            # If the program has only dropped the task, its destructor has failed this step.
             failure.cancel_grace()
-            failure.note("handled")
+            failure.defer()
         elif failure.is_excused(future, app):
             pending.append(failure)
         elif error := future.exception():
@@ -182,16 +206,44 @@ def _record_failure(self: asyncio.Future[Any], exception: Any) -> None:
     # The result of `gather` takes over the exceptions of its tasks.
     is_gathering = type(self).__name__ == "_GatheringFuture"
     if isinstance(self, asyncio.Task) or is_gathering or loop.is_watched(self):
+        vars(self)["_failure"] = _Failure(weakref.ref(self))
         loop.failures.append(self)
         if may_be_dropped:
             loop.assertions.append((exception, exception.__traceback__))
 
 
 def _record_job_failure(self: Any, exception: BaseException | None) -> None:
-    # The worker may pause before it tells the loop, so the assertion is recorded only afterwards.
+    # A callback may retrieve the exception while it is being set.
+    vars(self)["_failure"] = _Failure(weakref.ref(self))
+    # The worker may pause before it tells the loop, so the failure is recorded only afterwards.
     _set_job_exception(self, exception)
     if exception is not None and _assertions(exception):
         loop.assertions.append((exception, exception.__traceback__))
+    # `run_in_executor` passes the exception on to a future of its own.
+    if exception is not None and not _has_callback(self._done_callbacks, "_chain_future."):
+        loop.failures.append(self)
+
+
+def _retrieving(method: Callable[..., Any]) -> Callable[..., Any]:
+    """Wraps `result` or `exception`. asyncio's own flag would not tell them from `cancel`."""
+
+    @functools.wraps(method)
+    def retrieve(self: object, *arguments: object, **options: object) -> Any:
+        try:
+            return method(self, *arguments, **options)
+        finally:
+            # The future of a job may fail during the call.
+            if "_failure" in vars(self) and not _is_called_by_wait(sys._getframe(1)):
+                vars(self).pop("_failure").retrieve()
+            # The traceback would otherwise keep the future alive.
+            del self
+
+    return retrieve
+
+
+def _is_called_by_wait(caller: FrameType) -> bool:
+    """Returns whether `wait` is looking for its first exception, which it does not pass on."""
+    return caller.f_globals is vars(asyncio.tasks) and caller.f_code.co_name == "_on_completion"
 
 
 def _assertions(error: BaseException) -> list[BaseException]:
@@ -200,10 +252,16 @@ def _assertions(error: BaseException) -> list[BaseException]:
 
 def _is_in_task_group(future: Any) -> bool:
     """Returns whether a `TaskGroup` of asyncio or of a library, such as anyio, awaits a task."""
-    names = (getattr(callback, "__qualname__", "") for callback, _ in future._callbacks)
-    return any(name.startswith("TaskGroup.") for name in names)
+    return _has_callback([callback for callback, _ in future._callbacks], "TaskGroup.")
+
+
+def _has_callback(callbacks: list[object], prefix: str) -> bool:
+    return any(getattr(callback, "__qualname__", "").startswith(prefix) for callback in callbacks)
 
 
 def install() -> None:
     asyncio.Future.set_exception = _record_failure  # type: ignore[method-assign]
     concurrent.futures.Future.set_exception = _record_job_failure  # type: ignore[method-assign]
+    for kind in asyncio.Future, concurrent.futures.Future:
+        for name in "result", "exception":
+            setattr(kind, name, _retrieving(getattr(kind, name)))

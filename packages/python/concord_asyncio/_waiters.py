@@ -16,7 +16,7 @@ from types import CodeType, CoroutineType, FunctionType, MemberDescriptorType, M
 from typing import Any
 
 from ._failures import is_user_code
-from ._shutdown import SHUTDOWN, Wait
+from ._shutdown import Wait
 
 # The longest path of attributes and items from a coroutine's variable to a future.
 _MAX_DEPTH = 5
@@ -25,7 +25,7 @@ _RETRIEVING_METHODS = ("result", "exception")
 _KEEPING = ("STORE_FAST", "STORE_DEREF", "GET_ITER")
 _DISCARDING = ("POP_TOP", "POP_JUMP", "STORE_ATTR", "STORE_SUBSCR", "STORE_GLOBAL")
 # These methods and functions describe tasks, and return nothing that can be awaited.
-_INSPECTING_METHODS = {"done", "cancelled", "keys"}
+_INSPECTING_METHODS = {"done", "cancel", "cancelled", "keys"}
 _COMPREHENSIONS = ("<genexpr>", "<listcomp>", "<setcomp>", "<dictcomp>")
 _SUMMARIES = {"all", "any", "bool", "list", "repr", "sorted", "str", "sum"}
 # The callbacks of `wait_for`, `wait` and task groups, whose tasks are often cancelled.
@@ -105,17 +105,17 @@ def _may_be_cancelled(task: Any, names: set[str], app: object) -> bool:
         return True
     timed = [_unwrap(timer._callback, *timer._args or ()) for timer in task._loop._scheduled]
     # The timeouts of asyncio and anyio hold their task in these attributes.
-    if _reaches(task, timed, {"_task", "_host_task"}, may_shut_down=False):
+    if _reaches(task, timed, {"_task", "_host_task"}):
         return True
     values = [app]
     for other in _tasks.all_tasks():
         values += [value for each in _coroutines(other) for value in _variables(each, names)]
-    return _reaches(task, values, names, may_shut_down=False)
+    return _reaches(task, values, names)
 
 
 def is_awaited_by_handler(future: asyncio.Future[Any], app: object) -> bool:
     """Estimates whether a later call, message or connection can make the program await `future`."""
-    if _reaches(future, [app], {"call", "receive"}, may_shut_down=False):
+    if _reaches(future, [app], {"call", "receive"}):
         return True
     # A server holds its handlers. A method that nobody has registered exists only in its class.
     held = {
@@ -128,7 +128,7 @@ def is_awaited_by_handler(future: asyncio.Future[Any], app: object) -> bool:
             type(holder) is CoroutineType and holder.cr_code is getattr(value, "__code__", None)
         )
     }
-    return any(_reaches(future, [value], set(), may_shut_down=False) for value in held.values())
+    return any(_reaches(future, [value], set()) for value in held.values())
 
 
 def is_retrieved_by_timer(future: asyncio.Future[Any], timers: Iterable[Any]) -> bool:
@@ -138,9 +138,15 @@ def is_retrieved_by_timer(future: asyncio.Future[Any], timers: Iterable[Any]) ->
         if type(function) is MethodType and isinstance(function.__self__, asyncio.Future):
             if function.__self__ is future and function.__name__ in _RETRIEVING_METHODS:
                 return True
-        elif _reaches(future, [function, *arguments], {"__call__"}, may_shut_down=True):
+        elif _reaches(future, [function, *arguments], {"__call__"}):
             return True
     return False
+
+
+def is_awaited_by_generator(future: asyncio.Future[Any], generators: Iterable[Any]) -> bool:
+    """Estimates whether one of these asynchronous generators awaits `future` once it goes on."""
+    paused = (it for it in generators if it.ag_frame and is_user_code(it.ag_code.co_filename))
+    return any(_leads_to(generator, future) for generator in paused)
 
 
 def _unwrap(function: Any, *arguments: object) -> list[Any]:
@@ -159,16 +165,20 @@ def _is_handler(value: Any) -> bool:
 
 def _leads_to(coroutine: Any, future: object, among: set[str] | None = None) -> bool:
     """Estimates whether a coroutine awaits `future`, or does so in a loop with these names."""
-    frame = coroutine.cr_frame
-    names = set(_awaited_names(frame.f_code, frame.f_lasti))
+    frame = _frame(coroutine)
+    names = set(_awaited_names(frame.f_code))
     # The iterator of a `for` statement has no name, and neither has the exit of an `async with`.
     held = gc.get_referents(coroutine, frame)
     if among is not None:
         names &= among
-    elif _reaches(future, [*filter(_is_exit, held)], {*_EXIT_NAMES}, may_shut_down=True):
+    elif _reaches(future, [*filter(_is_exit, held)], {*_EXIT_NAMES}):
         return True
     iterators = [*filter(_is_iterator, held)]
-    return _reaches(future, _variables(coroutine, names) + iterators, names, may_shut_down=True)
+    return _reaches(future, _variables(coroutine, names) + iterators, names)
+
+
+def _frame(coroutine: Any) -> Any:
+    return coroutine.ag_frame if inspect.isasyncgen(coroutine) else coroutine.cr_frame
 
 
 def _is_exit(value: object) -> bool:
@@ -176,7 +186,7 @@ def _is_exit(value: object) -> bool:
 
 
 def _variables(coroutine: Any, names: set[str]) -> list[object]:
-    frame = coroutine.cr_frame
+    frame = _frame(coroutine)
     variables = frame.f_locals
     values = [variables.get(name, frame.f_globals.get(name)) for name in names]
     # Before Python 3.13, the frame keeps this copy of its variables, which would keep sockets open.
@@ -185,7 +195,7 @@ def _variables(coroutine: Any, names: set[str]) -> list[object]:
     return values
 
 
-def _reaches(future: object, values: list[Any], names: set[str], may_shut_down: bool) -> bool:
+def _reaches(future: object, values: list[Any], names: set[str]) -> bool:
     """Follows `names` from `values`, also through functions: `self.join` may await `self.task`."""
     seen: set[FunctionType] = set()
     for _ in range(_MAX_DEPTH):
@@ -193,10 +203,9 @@ def _reaches(future: object, values: list[Any], names: set[str], may_shut_down: 
         while functions := _functions(values, names) - seen:
             seen |= functions
             for function in functions:
-                if may_shut_down or not SHUTDOWN.fullmatch(function.__name__):
-                    awaited = _awaited_names(function.__code__, 0)
-                    names |= awaited
-                    values += _nonlocal_values(function, awaited)
+                awaited = _awaited_names(function.__code__)
+                names |= awaited
+                values += _nonlocal_values(function, awaited)
         if any(value is future for value in values):
             return True
         parts = {id(part): part for value in values for part in _parts(value, names)}
@@ -262,13 +271,12 @@ def _parts(value: object, names: set[str]) -> Iterator[object]:
 
 
 @functools.cache
-def _awaited_names(code: CodeType, position: int) -> frozenset[str]:
+def _awaited_names(code: CodeType) -> frozenset[str]:
     """Returns the variables and attributes whose values may reach an `await` or a `return`."""
     awaited: set[str] = set()
     kept: set[str] = set()
     loaded: list[str] = []
-    # If this is not empty, instructions are skipped up to one whose name begins with it.
-    resumption = ""
+    is_in_len = False
     for instruction in dis.get_instructions(code):
         operation = instruction.opname
         operand = instruction.argval
@@ -278,16 +286,11 @@ def _awaited_names(code: CodeType, position: int) -> frozenset[str]:
         elif isinstance(operand, CodeType) and operand.co_name in _COMPREHENSIONS:
             # An element may be a coroutine that awaits a task, as in `job.wait() for job in jobs`.
             names = () if _INSPECTING_METHODS & {*operand.co_names} else operand.co_names
-        if resumption:
-            if operation.startswith(resumption):
-                resumption = ""
+        if is_in_len:
+            is_in_len = not operation.startswith("CALL")
             continue
-        if "cancel" in names and instruction.offset > position:
-            # The rest of this branch shuts tasks down, which a server may never do.
-            resumption = "RETURN_"
-            loaded.clear()
-        elif operation == "LOAD_GLOBAL" and operand == "len":
-            resumption = "CALL"
+        if operation == "LOAD_GLOBAL" and operand == "len":
+            is_in_len = True
         elif operation == "GET_AWAITABLE" or any(name in names for name in _RETRIEVING_METHODS):
             awaited.update(kept, loaded)
         elif operation == "RETURN_VALUE":

@@ -9,7 +9,7 @@ mod vocabulary;
 use std::iter::successors;
 use std::mem::replace;
 
-use concord_checker::simulator::{Activity, Fact, summarize};
+use concord_checker::simulator::{Activity, Fact};
 use strsim::osa_distance;
 
 use self::vocabulary::{Intent, is_absence, is_failure, name};
@@ -29,14 +29,14 @@ const MIN_MISSPELLED_LENGTH: usize = 5;
 /// Records the call, the replies, the connections and the deferred exceptions of a step whose handler has finished.
 pub(crate) fn record_step(activity: &mut Activity, event: &Event, answer: &Answer) {
     replies::record(activity, event, answer);
-    for text in &answer.deferred {
+    for origin in &answer.deferred {
         activity.add(Fact::Deferred {
             property: NO_EXCEPTION.to_owned(),
-            origin: summarize(text),
+            origin: origin.clone(),
         });
     }
-    for text in &answer.handled {
-        activity.add(Fact::Handled(summarize(text)));
+    for origin in &answer.handled {
+        activity.add(Fact::Handled(origin.clone()));
     }
     let mut commands = answer.commands.iter();
     if commands.any(|command| matches!(command, Command::Connect { .. })) {
@@ -161,7 +161,7 @@ pub(crate) fn warnings(
     }
     for (_, origin) in activity.unhandled() {
         warnings.push(format!(
-            "a task fails with `{origin}`, and no walk has handled that; concord saw code that may, so it is no violation"
+            "no walk has handled the exception {origin}; if a task may fail like this, see `tolerate` of `run`"
         ));
     }
     for name in scenario.bounded_timers() {

@@ -23,6 +23,9 @@ await main(service)
 """
 
 
+POOL_JOB = "job = __import__('concurrent.futures').futures.ThreadPoolExecutor().submit({}.pop, 1)"
+
+
 def in_method(body: str) -> str:
     return PRELUDE.format(body.replace("\n", "\n        "))
 
@@ -45,6 +48,12 @@ def in_method(body: str) -> str:
         "await sleep(900)",
         "job = asyncio.get_running_loop().run_in_executor(None, {}.pop, 1)\n"
         "await sleep(900); await job",
+        "task = create_task(fail()); await sleep(900); task.cancel(); await task",
+        "async def pages():\n    task = create_task(fail()); yield; await task\n"
+        "async for _ in pages(): await sleep(900)",
+        "@__import__('contextlib').asynccontextmanager\n"
+        "async def background():\n    task = create_task(fail()); yield; await task\n"
+        "async with background(): await sleep(900)",
     ],
 )
 def test_task_that_is_awaited_later_is_handled(program: Program, body: str) -> None:
@@ -58,9 +67,7 @@ def test_task_that_is_awaited_later_is_handled(program: Program, body: str) -> N
         "self.task = create_task(fail())",
         "task = create_task(fail()); await Event().wait()",
         "self.task = create_task(fail())\nwhile True: await sleep(0.001)",
-        "self.task = create_task(fail()); await Event().wait(); await self.stop()",
         "self.all = []\nwhile True: self.all.append(create_task(fail())); await Event().wait()",
-        "task = create_task(fail())\ntry: await Event().wait()\nfinally: task.cancel(); await task",
         "task = create_task(fail()); await sleep(900)\nif log: await task",
         "asyncio.get_running_loop().run_in_executor(None, {}.pop, 1)",
     ],
@@ -137,6 +144,7 @@ class Server:
             {wait}
         finally:
             self.stop()
+            self.job.cancel()
             await gather(self.job, return_exceptions=True)
 server = Server()
 server.runner = create_task(server.main())
@@ -162,6 +170,7 @@ def serve(program: Program, folder: Path, wait: str, request: str = "pass") -> s
         "while not self.ended.is_set(): await sleep(20)",
         "end = loop.create_future(); loop.add_signal_handler(15, end.set_result, 0); await end",
         "await Future()",
+        "await Event().wait()",
         "await sleep(float('inf'))",
         "tcp = await start_server(print, '0.0.0.0', 1)\n            await tcp.serve_forever()",
         "await tick()",
@@ -214,6 +223,7 @@ sys.modules["__main__"].Interpreter.call = call
     "body",
     [
         "await pool.collect()",
+        "if body: await pool.stop()",
         "await getattr(pool, body)()",
         "return pool.jobs[body % len(pool.jobs)].result()",
         "if body: return pool.task.cancel()\n    await pool.task",
@@ -227,7 +237,6 @@ def test_task_that_a_later_request_can_await_is_handled(program: Program, body: 
 @pytest.mark.parametrize(
     "body",
     [
-        "if body: await pool.stop()",
         "return [len(pool.jobs), pool.task.done(), pool.task is None, body in pool.jobs]",
         "return sorted(pool.jobs)",
         "pool.jobs[body] = None; await asyncio.sleep(1)",
@@ -247,6 +256,7 @@ def test_task_that_no_request_awaits_is_reported_as_kept(program: Program, body:
             ["deferred KeyError", "handled KeyError"],
         ),
         ("await asyncio.Queue().get()", ["deferred KeyError"]),
+        ("self.task = task; await asyncio.Queue().get(); await self.stop()", ["deferred KeyError"]),
         (
             "await asyncio.gather(task, Event().wait(), return_exceptions=True)",
             ["deferred KeyError"],
@@ -262,16 +272,54 @@ def test_excused_exception_is_deferred_until_it_is_handled(
     assert node.notes == notes
 
 
+@pytest.mark.parametrize(
+    ("body", "notes"),
+    [
+        ("task = create_task(fail()); await sleep(0); task.cancel()", ["deferred KeyError"]),
+        ("task = create_task(fail()); await sleep(1); task.cancel()", ["deferred KeyError"]),
+        (
+            "task = create_task(fail()); await sleep(1); task.cancel(); await task",
+            ["handled KeyError"],
+        ),
+        (
+            "tasks = [create_task(fail()), asyncio.Future()]\n"
+            "await asyncio.wait(tasks, return_when='FIRST_EXCEPTION')",
+            ["deferred KeyError"],
+        ),
+        (f"{POOL_JOB}; await sleep(1)", ["deferred KeyError"]),
+        (f"{POOL_JOB}; await sleep(1); job.result()", ["deferred KeyError", "handled KeyError"]),
+        (f"{POOL_JOB}; job.add_done_callback(type(job).exception); await sleep(1)", []),
+        ("await asyncio.to_thread({}.pop, 1)", []),
+    ],
+)
+def test_exception_that_asyncio_never_reports_is_deferred(
+    program: Program, body: str, notes: list[str]
+) -> None:
+    node = TimedNode(program)
+    assert "error" not in node.finish(in_method(body))
+    assert node.notes == notes
+
+
+def test_tasks_that_fail_on_one_line_differ_by_their_creation(program: Program) -> None:
+    body = "first = create_task(fail())\nsecond = create_task(fail())\n"
+    answer = TimedNode(program).finish(
+        in_method(body + "await sleep(1); first.cancel(); second.cancel()")
+    )
+    assert len(set(answer["deferred"])) == 2
+
+
 def test_exception_behind_an_endless_wait_is_no_fix(tools: Tools) -> None:
     keys = {"nodes": 1, "calls": [["submit", "collect"]], "converges": False}
     tools.simulate("jobs.py --forget", keys, "--out=found", code=VIOLATED)
     for flag, code in ("--collect", 0), ("--wait", NOTHING_FOUND):
         report = tools.simulate(f"jobs.py {flag}", keys, "--walks=8", code=NOTHING_FOUND)
-        assert ("warning: a task fails with `KeyError" in report) == (code != 0)
+        assert ("warning: no walk has handled the exception KeyError at jobs.py" in report) == (
+            code != 0
+        )
         options = tools.options(f"jobs.py {flag}", keys)
         options += ["found", "--expect=holds", "--timeout=10"]
         report = tools.run(tools.concord, "rerun", *options, code=code)
-        assert ("a task still fails with `KeyError" in report) == (code != 0)
+        assert ("no execution has handled the exception KeyError" in report) == (code != 0)
 
 
 def test_probing_start_follows_the_rules_of_walks(tools: Tools) -> None:

@@ -14,7 +14,7 @@ class TimedNode(Node):
     def step(self, kind: str, **fields: object) -> Json:
         answer = super().step(kind, **fields)
         for field in "deferred", "handled":
-            self.notes += [f"{field} {text.partition(':')[0]}" for text in answer.get(field, ())]
+            self.notes += [f"{field} {text.split()[0]}" for text in answer.get(field, ())]
         self._deadlines = {
             name: self._deadlines.get(name, self.time + duration)
             for name, duration in answer.get("timers", {}).items()

@@ -68,9 +68,7 @@ impl Recheck {
     }
 
     fn never_handled(origin: &str) -> Self {
-        Recheck::Inconclusive(format!(
-            "a task still fails with `{origin}`, and no execution has handled that"
-        ))
+        Recheck::Inconclusive(format!("no execution has handled the exception {origin}"))
     }
 
     fn hidden_by(property: &str) -> Self {
