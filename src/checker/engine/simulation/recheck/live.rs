@@ -141,7 +141,7 @@ fn follow(
     has_all_inputs
 }
 
-/// Tries each saved crash inside a write at every other byte. A reader may have become safe for only some prefixes.
+/// Tries each saved crash inside a write with all its other cuts. A reader may have become safe for only some prefixes.
 fn sweep_cuts(system: &System<'_>, saved: &Script, case: &mut Case<'_>, limits: &Limits) {
     let clock = &Clock::start(limits);
     let recorded = case.suspect.recorded;
