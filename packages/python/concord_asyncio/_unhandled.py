@@ -4,7 +4,7 @@ asyncio reports it only when the task is destroyed, which never happens if the p
 Here it also counts after a grace period, unless a coroutine, a timer or the handler of a later
 request can still retrieve it. That is only an estimate, so such an exception is *deferred*:
 concord warns of it unless some walk handles it. The same applies where asyncio reports nothing: to
-a failed task that is cancelled or ends a `wait`, and to the future of an executor's `submit`.
+a failed task that is cancelled, and to the future of an executor's `submit`.
 """
 
 from __future__ import annotations
@@ -13,11 +13,9 @@ import asyncio
 import concurrent.futures
 import functools
 import gc
-import sys
 import weakref
 from collections.abc import Callable
 from dataclasses import dataclass
-from types import FrameType
 from typing import Any
 
 from . import _waiters
@@ -233,17 +231,12 @@ def _retrieving(method: Callable[..., Any]) -> Callable[..., Any]:
             return method(self, *arguments, **options)
         finally:
             # The future of a job may fail during the call.
-            if "_failure" in vars(self) and not _is_called_by_wait(sys._getframe(1)):
+            if "_failure" in vars(self):
                 vars(self).pop("_failure").retrieve()
             # The traceback would otherwise keep the future alive.
             del self
 
     return retrieve
-
-
-def _is_called_by_wait(caller: FrameType) -> bool:
-    """Returns whether `wait` is looking for its first exception, which it does not pass on."""
-    return caller.f_globals is vars(asyncio.tasks) and caller.f_code.co_name == "_on_completion"
 
 
 def _assertions(error: BaseException) -> list[BaseException]:

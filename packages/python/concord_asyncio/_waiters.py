@@ -9,8 +9,8 @@ import functools
 import gc
 import inspect
 import re
+import sys
 import weakref
-from collections import deque
 from collections.abc import Collection, Iterable, Iterator
 from types import CodeType, CoroutineType, FunctionType, MemberDescriptorType, MethodType
 from typing import Any
@@ -18,8 +18,6 @@ from typing import Any
 from ._failures import is_user_code
 from ._shutdown import Wait
 
-# The longest path of attributes and items from a coroutine's variable to a future.
-_MAX_DEPTH = 5
 _RETRIEVING_METHODS = ("result", "exception")
 # These instructions hand a value on to later statements, and the next ones end its use.
 _KEEPING = ("STORE_FAST", "STORE_DEREF", "GET_ITER")
@@ -34,6 +32,12 @@ _CANCELLER = re.compile("_release_waiter|_on_completion|TaskGroup")
 _REFLECTION = {"getattr", "vars", "__dict__"}
 # `aclosing` and `AsyncExitStack` reach the program's code through these attributes.
 _EXIT_NAMES = ("thing", "aclose", "_exit_callbacks")
+# Code uses these methods without naming them. The attributes hold what a queue or a future gives.
+_IMPLICIT_NAMES = {
+    *("__await__", "__aiter__", "__anext__", "__iter__", "__next__"),
+    *("__call__", "__getattr__", "__getitem__"),
+    *("_queue", "_result"),
+}
 
 _tasks: Any = asyncio.tasks
 _wait, _as_completed = _tasks._wait, _tasks.as_completed
@@ -79,8 +83,10 @@ def _coroutines(task: Any) -> list[Any]:
 def _awaits_shutdown(task: Any, chain: list[Any], future: object, app: object) -> bool:
     """Returns whether only a shutdown lets the first of these coroutines get on to `future`."""
     may_catch = False
-    # The bound ends a cycle of tasks that await each other.
-    for _ in range(_MAX_DEPTH):
+    # Tasks can await each other in a cycle.
+    seen = set()
+    while task not in seen:
+        seen.add(task)
         for coroutine in chain:
             if not is_user_code(coroutine.cr_code.co_filename):
                 return False
@@ -138,7 +144,7 @@ def is_retrieved_by_timer(future: asyncio.Future[Any], timers: Iterable[Any]) ->
         if type(function) is MethodType and isinstance(function.__self__, asyncio.Future):
             if function.__self__ is future and function.__name__ in _RETRIEVING_METHODS:
                 return True
-        elif _reaches(future, [function, *arguments], {"__call__"}):
+        elif _reaches(future, [function, *arguments], set()):
             return True
     return False
 
@@ -171,7 +177,7 @@ def _leads_to(coroutine: Any, future: object, among: set[str] | None = None) -> 
     held = gc.get_referents(coroutine, frame)
     if among is not None:
         names &= among
-    elif _reaches(future, [*filter(_is_exit, held)], {*_EXIT_NAMES}):
+    elif _reaches(future, [*_exits(held)], {*_EXIT_NAMES}):
         return True
     iterators = [*filter(_is_iterator, held)]
     return _reaches(future, _variables(coroutine, names) + iterators, names)
@@ -181,14 +187,25 @@ def _frame(coroutine: Any) -> Any:
     return coroutine.ag_frame if inspect.isasyncgen(coroutine) else coroutine.cr_frame
 
 
-def _is_exit(value: object) -> bool:
-    return type(value) is MethodType and getattr(value, "__name__", "") == "__aexit__"
+def _exits(held: list[Any]) -> Iterator[object]:
+    """Yields the `__aexit__` methods and their objects among the values on a frame's stack."""
+    for value, following in zip(held, [*held[1:], None], strict=True):
+        if type(value) in (MethodType, FunctionType) and _is_exit(value):
+            yield value
+            # Since Python 3.14, the stack has the function and then its object.
+            if type(value) is FunctionType:
+                yield following
+
+
+def _is_exit(function: object) -> bool:
+    return getattr(function, "__name__", "") == "__aexit__"
 
 
 def _variables(coroutine: Any, names: set[str]) -> list[object]:
     frame = _frame(coroutine)
     variables = frame.f_locals
-    values = [variables.get(name, frame.f_globals.get(name)) for name in names]
+    values = [variables[name] for name in names if name in variables]
+    values += _global_values(frame.f_globals, [name for name in names if name not in variables])
     # Before Python 3.13, the frame keeps this copy of its variables, which would keep sockets open.
     if isinstance(variables, dict) and frame.f_code.co_name != "<module>":
         variables.clear()
@@ -197,29 +214,51 @@ def _variables(coroutine: Any, names: set[str]) -> list[object]:
 
 def _reaches(future: object, values: list[Any], names: set[str]) -> bool:
     """Follows `names` from `values`, also through functions: `self.join` may await `self.task`."""
+    names = names | _IMPLICIT_NAMES
     seen: set[FunctionType] = set()
-    for _ in range(_MAX_DEPTH):
+    # This holds the values, so that their ids stay unique.
+    visited: dict[int, object] = {}
+    while values:
         values += [value.__self__ for value in values if type(value) is MethodType]
         while functions := _functions(values, names) - seen:
             seen |= functions
             for function in functions:
                 awaited = _awaited_names(function.__code__)
+                if not awaited <= names:
+                    # The new names may select further attributes of a visited value.
+                    values += visited.values()
+                    visited.clear()
                 names |= awaited
                 values += _nonlocal_values(function, awaited)
         if any(value is future for value in values):
             return True
+        visited.update((id(value), value) for value in values)
         parts = {id(part): part for value in values for part in _parts(value, names)}
-        values = list(parts.values())
+        values = [part for key, part in parts.items() if key not in visited]
     return False
 
 
 def _functions(values: list[Any], names: set[str]) -> set[FunctionType]:
-    """Returns the program's functions among the values and their named methods."""
-    classes = {base for value in values for base in type(value).__mro__}
-    members = [vars(base)[name] for base in classes for name in _selected(vars(base), names, base)]
-    members += [value.__func__ if type(value) is MethodType else value for value in values]
-    functions = (member for member in members if type(member) is FunctionType)
+    """Returns the program's functions among the values and their named methods and properties."""
+    members = [member for kind in {*map(type, values)} for member in _members(kind, names)]
+    functions = [layer for member in members + values for layer in _layers(member)]
     return {function for function in functions if is_user_code(function.__code__.co_filename)}
+
+
+def _members(kind: type, names: set[str]) -> Iterator[object]:
+    for base in kind.__mro__:
+        yield from (vars(base)[name] for name in _selected(vars(base), names, base))
+
+
+def _layers(value: Any) -> Iterator[FunctionType]:
+    """Yields the functions that a method, a property or a decorated function runs."""
+    if type(value) in (MethodType, classmethod, staticmethod):
+        yield from _layers(value.__func__)
+    elif type(value) is property:
+        yield from _layers(value.fget)
+    elif type(value) is FunctionType:
+        yield value
+        yield from _layers(vars(value).get("__wrapped__"))
 
 
 def _selected(attributes: Collection[str], names: set[str], owner: type) -> set[str]:
@@ -243,31 +282,39 @@ def _nonlocal_values(function: FunctionType, names: frozenset[str]) -> list[obje
     defaults = dict(zip(parameters[::-1], (function.__defaults__ or ())[::-1], strict=False))
     defaults.update(function.__kwdefaults__ or {})
     values += [defaults[name] for name in names if name in defaults]
-    return values + [function.__globals__.get(name) for name in names]
+    return values + _global_values(function.__globals__, names)
+
+
+def _global_values(variables: dict[str, Any], names: Iterable[str]) -> list[object]:
+    # A function may import a module itself.
+    return [variables.get(name, sys.modules.get(name)) for name in names]
 
 
 def _is_iterator(value: object) -> bool:
     return hasattr(type(value), "__next__") and not hasattr(type(value), "send")
 
 
-def _parts(value: object, names: set[str]) -> Iterator[object]:
+def _parts(value: Any, names: set[str]) -> Iterator[object]:
     """Yields the items of a container, or the named attributes. It runs no code of the program."""
     kind = type(value)
-    if issubclass(kind, list | tuple | set | frozenset | dict | deque) or _is_iterator(value):
+    if kind in (str, bytes, int, float):
+        return
+    if issubclass(kind, Collection) or _is_iterator(value):
         yield from gc.get_referents(value)
     elif kind is functools.partial:
         yield from _unwrap(value)
-    elif issubclass(kind, asyncio.Queue):
-        yield vars(value).get("_queue")
-    elif kind not in (str, bytes, int, float):
+    elif issubclass(kind, weakref.ref):
+        yield weakref.ref.__call__(value)
+    elif issubclass(kind, type):
+        yield from _members(value, names)
+    else:
         attributes = {}
         with contextlib.suppress(AttributeError):
             attributes = object.__getattribute__(value, "__dict__")
         yield from (attributes[name] for name in _selected(attributes, names, kind))
-        for name in _selected(vars(kind), names, kind):
-            if isinstance(slot := vars(kind)[name], MemberDescriptorType):
-                with contextlib.suppress(AttributeError):
-                    yield slot.__get__(value)
+        for member in _members(kind, names):
+            with contextlib.suppress(AttributeError):
+                yield member.__get__(value) if type(member) is MemberDescriptorType else member
 
 
 @functools.cache
@@ -281,7 +328,7 @@ def _awaited_names(code: CodeType) -> frozenset[str]:
         operation = instruction.opname
         operand = instruction.argval
         names: tuple[object, ...] = ()
-        if "LOAD_" in operation and operation != "LOAD_CONST":
+        if "LOAD_" in operation and operation != "LOAD_CONST" or operation.startswith("IMPORT_"):
             names = operand if isinstance(operand, tuple) else (operand,)
         elif isinstance(operand, CodeType) and operand.co_name in _COMPREHENSIONS:
             # An element may be a coroutine that awaits a task, as in `job.wait() for job in jobs`.

@@ -19,7 +19,7 @@ EFFECTS = {
     ],
     "pickle.dump(1, io.FileIO('new', 'x'))": CREATED,
     "shutil.copy('old', 'new')": CREATED,
-    "logging.FileHandler('new').handle(logging.makeLogRecord({}))": CREATED,
+    "logging.FileHandler('new').emit(logging.makeLogRecord({}))": CREATED,
     "open('old', 'a').write('ab')": ["1 of 2 bytes to old", "writing to old"],
     "fd = os.open('old', os.O_RDWR); os.writev(fd, [bytes(4000)] * 2); os.fsync(fd)": [
         "4096 of 8000 bytes to old",

@@ -246,6 +246,69 @@ def test_task_that_no_request_awaits_is_reported_as_kept(program: Program, body:
     assert "keeps the failed task" in TimedNode(program).finish(POOL.format(body))["error"]
 
 
+HOLDER = """
+import collections, functools, types, weakref
+async def fail(): raise KeyError
+task = asyncio.create_task(fail())
+def logged(function):
+    @functools.wraps(function)
+    async def wrapper(*arguments): return await function(*arguments)
+    return wrapper
+class Base:
+    __slots__ = ("slot",)
+    shared = [task]
+class Holder(Base):
+    def __init__(self): self.slot = self._job = task
+    @property
+    def job(self): return self._job
+    def __await__(self): return self._job.__await__()
+    def __getitem__(self, key): return self._job
+    @classmethod
+    async def join_shared(cls): await cls.shared[0]
+    @logged
+    async def join(self): await self._job
+holder = {}
+async def call(self, body):
+    {}
+sys.modules["__main__"].Interpreter.call = call
+"""
+NESTED = "functools.reduce(lambda inner, _: types.SimpleNamespace(inner=inner), range(9), task)"
+
+
+@pytest.mark.parametrize(
+    ("holder", "body"),
+    [
+        (NESTED, "await holder" + ".inner" * 9),
+        ("[[[[[[[[task]]]]]]]]", "await holder" + "[0]" * 8),
+        ("Holder()", "await holder.slot"),
+        ("Holder()", "await holder.shared[0]"),
+        ("Holder()", "await holder.job"),
+        ("Holder()", "await holder"),
+        ("Holder()", "await holder[body]"),
+        ("Holder()", "await holder.join()"),
+        ("None", "await Holder.join_shared()"),
+        ("collections.UserDict(job=task)", "await holder[body]"),
+        ("weakref.WeakValueDictionary(job=task)", "await holder[body]"),
+        ("asyncio.Future(); holder.set_result(task)", "await (await holder)"),
+        (
+            "sys.modules['jobs'] = types.SimpleNamespace(job=task)",
+            "from jobs import job; await job",
+        ),
+    ],
+)
+def test_indirect_await_of_a_later_request_is_found(
+    program: Program, holder: str, body: str
+) -> None:
+    node = TimedNode(program)
+    assert "error" not in node.finish(HOLDER.format(holder, body))
+    assert node.notes == ["deferred KeyError"]
+
+
+def test_cyclic_data_ends_the_search_for_an_await(program: Program) -> None:
+    code = HOLDER.format("types.SimpleNamespace(); holder.next = [holder]", "await holder.next[0]")
+    assert "keeps the failed task" in TimedNode(program).finish(code)["error"]
+
+
 @pytest.mark.parametrize(
     ("wait", "notes"),
     [
@@ -284,7 +347,7 @@ def test_excused_exception_is_deferred_until_it_is_handled(
         (
             "tasks = [create_task(fail()), asyncio.Future()]\n"
             "await asyncio.wait(tasks, return_when='FIRST_EXCEPTION')",
-            ["deferred KeyError"],
+            [],
         ),
         (f"{POOL_JOB}; await sleep(1)", ["deferred KeyError"]),
         (f"{POOL_JOB}; await sleep(1); job.result()", ["deferred KeyError", "handled KeyError"]),
