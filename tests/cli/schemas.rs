@@ -3,26 +3,37 @@
 use std::fs;
 use std::path::Path;
 
-use jsonschema::Validator;
+use boon::{Compiler, SchemaIndex, Schemas};
 use serde_json::Value;
 
 use crate::support::{Ran, concord, toys};
+
+pub(crate) struct Validator {
+    schemas: Schemas,
+    index: SchemaIndex,
+}
+
+impl Validator {
+    pub(crate) fn is_valid(&self, document: &Value) -> bool {
+        self.schemas.validate(document, self.index).is_ok()
+    }
+}
 
 /// Returns the validator for the schema that a document names.
 pub(crate) fn schema(name: &str) -> Validator {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/schemas");
     let file = folder.join(format!("{}.json", name.replace('/', "-")));
-    let schema: Value = serde_json::from_slice(&fs::read(file).unwrap()).unwrap();
-    jsonschema::validator_for(&schema).unwrap()
+    let mut schemas = Schemas::new();
+    let index = Compiler::new().compile(file.to_str().unwrap(), &mut schemas);
+    let index = index.unwrap_or_else(|error| panic!("{error:#}"));
+    Validator { schemas, index }
 }
 
 pub(crate) fn assert_valid(document: &Value) {
-    let schema = schema(document["schema"].as_str().unwrap());
-    let errors: Vec<_> = schema
-        .iter_errors(document)
-        .map(|error| error.to_string())
-        .collect();
-    assert!(errors.is_empty(), "{errors:?}\n{document}");
+    let Validator { schemas, index } = schema(document["schema"].as_str().unwrap());
+    if let Err(error) = schemas.validate(document, index) {
+        panic!("{error}\n{document}");
+    }
 }
 
 #[test]
