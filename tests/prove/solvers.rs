@@ -9,6 +9,7 @@ use std::time::Duration;
 use concord_prove::{Proof, Report, Verdict, provable};
 use tempfile::TempDir;
 
+use self::maximum::Maximum;
 use crate::command::command;
 use crate::types::counter::Counter;
 use crate::{assert_contains, assert_report, proof, variant};
@@ -50,6 +51,27 @@ fn script(folder: &TempDir, commands: &str) -> PathBuf {
     );
     fs::set_permissions(&solver, fs::Permissions::from_mode(0o755)).unwrap();
     solver
+}
+
+/// A type that needs the solver, but has so few small states that its native checks take no time.
+#[provable]
+mod maximum {
+    use concord_prove::prelude::*;
+
+    #[derive(Clone, Default, PartialEq)]
+    pub struct Maximum(u64);
+
+    impl StateMachine for Maximum {
+        type Op = u64;
+
+        fn update(&mut self, value: &u64) {
+            self.0 = self.0.max(*value);
+        }
+
+        fn effect(&self, value: &u64, after: &Self) -> bool {
+            after.0 >= self.0 && after.0 >= *value
+        }
+    }
 }
 
 #[test]
@@ -111,15 +133,15 @@ fn model_that_does_not_replay_is_no_violation() {
         while read -r command terms || [ -n "$command" ]; do
             [ "$command" = '(get-value' ] && printf '(%s 0) ' $(echo "$terms" | tr -d '()')
         done <"$1"; echo"#;
-    let report = run_with(proof::<Counter>(), zeros);
+    let report = run_with(proof::<Maximum>(), zeros);
     assert_report(&report, Verdict::Unknown, "does not replay natively");
 }
 
 #[test]
 fn standard_error_is_no_answer() {
-    let report = run_with(proof::<Counter>(), "echo sat >&2; echo unknown");
+    let report = run_with(proof::<Maximum>(), "echo sat >&2; echo unknown");
     assert_report(&report, Verdict::Unknown, "given up");
-    let report = run_with(proof::<Counter>(), "echo no licence >&2");
+    let report = run_with(proof::<Maximum>(), "echo no licence >&2");
     assert_contains(report.error().unwrap(), "has failed on a query: no licence");
 }
 
@@ -157,7 +179,7 @@ fn children_of_a_launcher_end_with_the_proof() {
     // The child holds the pipe open, so this read ends only once the child is gone.
     let commands = format!("exec 3>{}; sleep 1000 >/dev/null 2>&1 &", pipe.display());
     let reader = std::thread::spawn(move || fs::read(pipe).unwrap());
-    assert!(run_with(proof::<Counter>(), &commands).error().is_some());
+    assert!(run_with(proof::<Maximum>(), &commands).error().is_some());
     assert!(reader.join().unwrap().is_empty());
 }
 
@@ -183,7 +205,7 @@ mod slow {
 fn timeout_ends_the_solver_and_the_symbolic_execution() {
     let folder = tempfile::tempdir().unwrap();
     let solver = script(&folder, "exec sleep 1000");
-    for proof in [proof::<Counter>(), proof::<slow::Slow>()] {
+    for proof in [proof::<Maximum>(), proof::<slow::Slow>()] {
         let output = command(proof.solver(&solver), "prove --no-faults --timeout 1", 3);
         assert_contains(&output, "a timeout or an interrupt");
     }

@@ -17,6 +17,15 @@ use crate::parallel;
 const MAX_SMALL_STATES: u64 = 3_000;
 /// That maximum for the variant `unfair`.
 const MAX_UNFAIR_STATES: u64 = 2_500;
+/// The models that only the full suite searches. They have few states, but their steps are slow without optimization.
+const SLOW_MODELS: [&str; 6] = [
+    "catalog/large_store",
+    "causal/damage",
+    "causal/framed_three_writers",
+    "counter/store",
+    "pullsync/bins",
+    "pullsync/large_intervals",
+];
 
 pub(crate) struct Checked {
     pub(crate) subject: Box<dyn Subject>,
@@ -89,6 +98,9 @@ fn variants(subject: &dyn Subject, max_states: u64) -> Vec<Option<&'static str>>
             .into_iter()
             .chain(seeded.map(|variant| Some(variant.name)))
             .collect();
+    }
+    if SLOW_MODELS.contains(&subject.name()) {
+        return Vec::new();
     }
     let states = reported_states(subject.name()).unwrap_or(0);
     let is_small = states <= max_states;

@@ -46,7 +46,10 @@ fn limit_within_the_bounds_is_inconclusive() {
 
 #[test]
 fn walks_find_and_shrink_bugs_beyond_the_search() {
-    late_bug().operations(3).run().assert_holds();
+    late_bug()
+        .operations(fuzzer::full(2, 3))
+        .run()
+        .assert_holds();
     for seed in 0..fuzzer::full(1, 2) {
         let run = |threads| {
             let check = late_bug().timeout(Duration::MAX).max_states(500);

@@ -187,7 +187,7 @@ fn reduced_search_matches_unreduced_search() {
     let mut rng = ChaCha8Rng::seed_from_u64(seed());
     let mut compared = 0;
     let mut states = [0, 0];
-    while compared < sized(3, 12, 1_000) {
+    while compared < sized(2, 12, 1_000) {
         let case = rng.random();
         let (check, all_bases) = random_check(case);
         let full = unreduced(check).max_states(soak(600, 5_000)).run();
