@@ -53,6 +53,12 @@ def test_moved_crash_point_is_no_fix(tools: Tools, tmp_path: Path, saved: str, m
     assert report.strip().endswith("by other steps, which `check` or `simulate` shows")
 
 
+def test_replay_without_new_walks_confirms_no_fix(tools: Tools, tmp_path: Path) -> None:
+    find(tools, "any-skew", {}, f"--out={tmp_path}")
+    rerun(tools, "never", {}, tmp_path, "--expect=holds")
+    rerun(tools, "never --slow", {}, tmp_path, "--expect=holds", "--timeout=1", code=NOTHING_FOUND)
+
+
 def settle(tools: Tools, situation: str, code: int) -> str:
     keys = BASE | {"converges": True, "settle_steps": 150}
     return tools.simulate(f"bare_machine.py {situation}", keys, "--walks=1", "--depth=3", code=code)

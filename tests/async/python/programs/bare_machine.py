@@ -6,6 +6,7 @@ Its argument names the situation in which it fails an assertion. In the situatio
 
 import json
 import sys
+from time import sleep
 from typing import Any
 
 Json = dict[str, Any]
@@ -27,6 +28,7 @@ class Machine:
         self.last_kind = ""
         self.time = 0
         self.longest_pause = 0
+        self.calls = 0
 
     def step(self, event: Json) -> Json:
         kind = event["type"]
@@ -46,6 +48,10 @@ class Machine:
         }
         if situations.get(FORBIDDEN):
             return {"assertion": FORBIDDEN}
+        self.calls += kind == "call"
+        # A shrunk counterexample has at most one call, so this slows down only new walks.
+        if "--slow" in sys.argv and kind == "call" and self.calls == 2:
+            sleep(2)
         self.lead = date - time
         self.last_kind = kind
         if kind == "timer":

@@ -72,9 +72,10 @@ pub(super) fn recheck(
             } else {
                 count
             };
-        // The effects that a crash has separated may have moved beyond the sweep.
-        if has_sweeps {
-            walks = walks.max(count.min(MIN_WALKS));
+        // Almost any edit shifts a machine's timers and crash points, so that the saved steps miss a bug that is still
+        // there. Its walks are also too slow for the spare time.
+        if system.profile.has_crash_points {
+            walks = walks.max(count.saturating_mul(WALK_FACTOR).min(MIN_WALKS));
         }
         required.push((walks, has_sweeps));
     }
@@ -156,10 +157,7 @@ fn sweep_cuts(system: &System<'_>, saved: &Script, case: &mut Case<'_>, limits: 
                 return;
             }
             script.events[index].seed = event.seed.wrapping_add(offset);
-            let followed = with_guesses(0, |guesses| {
-                events::follow(system, &script, recorded, None, guesses, clock)
-            });
-            finish(system, case, followed.run);
+            try_crash(system, &script, case, None, clock);
         }
     }
 }
@@ -167,22 +165,17 @@ fn sweep_cuts(system: &System<'_>, saved: &Script, case: &mut Case<'_>, limits: 
 /// Tries each saved crash at every point of the steps around it.
 fn sweep_crashes(system: &System<'_>, saved: &Script, case: &mut Case<'_>, limits: &Limits) {
     let clock = &Clock::start(limits);
-    let recorded = case.suspect.recorded;
     let mut script = saved.clone();
     for draw in 0..POWER_LOSS_DRAWS {
         for (index, event) in saved.events.iter().enumerate() {
             let mut sweep =
                 Sweep::of(&saved.events, index).filter(|_| draw == 0 || event.is_power_loss);
             while sweep.is_some() && case.is_open() {
-                let followed = with_guesses(0, |guesses| {
-                    events::follow(system, &script, recorded, sweep, guesses, clock)
-                });
-                finish(system, case, followed.run);
+                sweep = try_crash(system, &script, case, sweep, clock);
                 if clock.stop().is_some() {
                     let why = "a limit has ended it before it has tried every crash point";
                     return case.update(Recheck::Inconclusive(why.to_owned()));
                 }
-                sweep = followed.next_sweep;
             }
         }
         // The seed of a restart decides which writes have survived.
@@ -192,6 +185,22 @@ fn sweep_crashes(system: &System<'_>, saved: &Script, case: &mut Case<'_>, limit
             }
         }
     }
+}
+
+/// Follows a script, whose crash `sweep` may move, and returns the sweep's next position.
+fn try_crash<'a>(
+    system: &System<'_>,
+    script: &Script,
+    case: &mut Case<'_>,
+    sweep: Option<Sweep<'a>>,
+    clock: &Clock<'_>,
+) -> Option<Sweep<'a>> {
+    let recorded = case.suspect.recorded;
+    let followed = with_guesses(0, |guesses| {
+        events::follow(system, script, recorded, sweep, guesses, clock)
+    });
+    finish(system, case, followed.run);
+    followed.next_sweep
 }
 
 /// Ends an execution, records its failures, and returns its log.
