@@ -46,7 +46,8 @@ const ESCAPED_RESOURCE = /^(TCP|UDP|Process|Get(Addr|Name)Info)/;
  * @property {Record<string, (views: any[]) => boolean | string>} [invariants]
  * @property {Record<string, (calls: Operation[], views: any[]) => boolean | string>} [historyInvariants]
  * @property {(bytes: any) => string} [describe] Returns the text that reports show for the `Buffer` of a segment or datagram.
- * @property {readonly (string | Function)[]} [tolerate] The `code`s and classes of unhandled errors that are no violation.
+ * @property {readonly (string | Function)[]} [tolerate] The `code`s and classes of unhandled errors that are no violation. A code also
+ *   matches an error's `cause`.
  * @property {string | Record<string, string | Uint8Array>} [files] The files in each node's directory at its first start: the path
  *   of a folder, or contents by relative name. The program may read them before it calls `run`.
  */

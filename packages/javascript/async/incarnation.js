@@ -131,7 +131,9 @@ class Incarnation {
    * @param {any} error
    */
   fail(error) {
-    const isTolerated = this.tolerated.some((kind) => (typeof kind === "string" ? error?.code === kind : error instanceof kind));
+    // `fetch` wraps the error that has the code.
+    const codes = [error?.code, error?.cause?.code];
+    const isTolerated = this.tolerated.some((kind) => (typeof kind === "string" ? codes.includes(kind) : error instanceof kind));
     if (!isTolerated || isSetupError(error)) this.failure ??= failure(error);
   }
 

@@ -121,6 +121,7 @@ test("an unhandled error fails its step, unless it is tolerated or has a listene
     'process.on("unhandledRejection", () => {}); require("./tasks.js").replicate()',
     'process.nextTick(decodeURI, "%"); Promise.reject({ code: "EXPECTED" }); await new Promise(process.nextTick); return "done"',
     'decodeURI("%")',
+    'throw new TypeError("wrapped", { cause: { code: "EXPECTED" } })',
   ];
   const all = converse(
     "probe.js",
@@ -132,7 +133,8 @@ test("an unhandled error fails its step, unless it is tolerated or has a listene
   assert.match(answers[2].error, /^Error: late/);
   assert.match(answers[3].error, /^Error: in the call/);
   assert.match(answers[4].error, /not JSON data: reply is a value of type Set/);
-  assert.deepEqual(answers.slice(5).map(replyOf), [null, "done", { type: "error", code: 13, text: "URIError: URI malformed" }]);
+  const unknownOutcomes = ["URIError: URI malformed", "TypeError: wrapped"].map((text) => ({ type: "error", code: 13, text }));
+  assert.deepEqual(answers.slice(5).map(replyOf), [null, "done", ...unknownOutcomes]);
   assert.ok(all[0].restrictions.includes("unhandled URIError, EXPECTED tolerated"));
 });
 
