@@ -1,12 +1,13 @@
 """Starts and ends the processes of the nodes, and answers the requests that they cannot.
 
-This process runs no code of the program after its import, so every start forks the same state.
+This process runs no code of the program after its imports, so every start forks the same state.
 """
 
 from __future__ import annotations
 
 import codecs
 import contextlib
+import importlib
 import os
 import sys
 from dataclasses import dataclass
@@ -21,6 +22,9 @@ from ._polling import _real_select
 from ._process import FAILURES, Handler, Process, Role, write
 from ._program import Program
 from ._relay import CHUNK_BYTES, Relay, is_ordinary
+
+# These packages import a large module at their first use, which would take most of each start.
+_LAZY_MODULES = {"anyio": "anyio._backends._asyncio"}
 
 
 def serve(program: Program) -> None:
@@ -141,6 +145,9 @@ class _Router:
         if not request.get("resume"):
             seed = request.get("seed") or 0
             settings = request.get("machine") or {}
+            # An import shifts the hashes of its step, so earlier counterexamples need it in place.
+            if settings:
+                _import_lazy_modules()
             if "seed" not in request:
                 # A probing start or the CRDT check must not fail where a walk would not.
                 settings = {"max_lateness": 0, "power_loss": False}
@@ -190,6 +197,14 @@ class _Router:
             _storage.make_empty(directory)
             self._observer = Process(Role(directory, lambda: _observer(self._program)), self._relay)
         return self._observer.ask(request)
+
+
+def _import_lazy_modules() -> None:
+    for package, module in _LAZY_MODULES.items():
+        if package in sys.modules:
+            # Another release may lack the module.
+            with contextlib.suppress(ImportError):
+                importlib.import_module(module)
 
 
 def _observer(program: Program) -> Handler:
