@@ -51,8 +51,11 @@ def run(
         sys.exit("this program is a node; run it with `concord simulate --node COMMAND`")
     _launch.require_runtime()
     # These imports need the runtime.
+    from ._failures import unsupported
     from ._router import serve
     from ._setup import end_import
 
+    if not isinstance(tolerate, Iterable):
+        unsupported("`tolerate` must be a list of exception classes")
     end_import({} if files is None else files)
     serve(Program(app, invariants or {}, history_invariants or {}, describe, tuple(tolerate)))

@@ -32,6 +32,7 @@ _FILE_CHANGES = {
     "os.utime": (0, 3),
     **dict.fromkeys(["os.truncate", "os.setxattr", "os.removexattr"], (0, None)),
 }
+_USE_OWN_FILE = "use a relative path, which leads to the node's own file"
 EVENTS = {*_ENTRY_CHANGES, *_FILE_CHANGES, "open"}
 
 _real_open = os.open
@@ -46,6 +47,9 @@ is_importing = True
 
 redirected: set[str] = set()
 """The absolute paths that the import has opened as logs, of which each node has its own."""
+
+shadowed: set[str] = set()
+"""The absolute paths of the user's files, present or not, for which `files` has other contents."""
 
 touched: set[str] = set()
 """The paths that this step may have changed. Only their last parts can be symbolic links."""
@@ -110,16 +114,25 @@ def has_changed_entry(path: str) -> bool:
 
 
 def note_read(file: Any, is_listing: bool = False) -> None:
-    """Records what the import reads, and refuses to show a node the original of its log."""
+    """Records what the import reads, and refuses to show a node the original of its own file."""
     is_path = isinstance(file, str | bytes | os.PathLike)
-    if not ((is_importing or redirected) and is_guarded and is_path):
+    if not ((is_importing or redirected or shadowed) and is_guarded and is_path):
         return
     path = os.path.abspath(os.fsdecode(file))
     if is_importing:
         _read_by_import.add(path + (os.sep if is_listing else ""))
     elif _directory and path in (map(os.path.dirname, redirected) if is_listing else redirected):
-        subject = f"reading {path!r}, to which an import writes,"
-        refuse(subject, "use a relative path, which leads to the node's own file")
+        refuse(f"reading {path!r}, to which an import writes,", _USE_OWN_FILE)
+    elif _directory and path in shadowed:
+        refuse(f"reading {path!r}, for which `files` has other contents,", _USE_OWN_FILE)
+
+
+def shadow(path: str) -> None:
+    """Refuses all reads of a real file with this absolute path, including those of the import."""
+    if path in _read_by_import:
+        subject = f"reading {path!r} during an import, while `files` has other contents for it,"
+        refuse(subject, "read it in `start`, or rename the real file")
+    shadowed.add(path)
 
 
 def is_read_by_import(path: str) -> bool:

@@ -38,6 +38,16 @@ def load_failure(error: BaseException) -> Body:
     return {"unsupported": f"the program cannot be loaded: {text}\n{advice}"}
 
 
+def wrong_signature(error: BaseException) -> Body | None:
+    """Returns the answer for a class or a method that rejects the arguments of the runtime."""
+    callers = [frame.f_globals for frame, _ in traceback.walk_tb(error.__traceback__)]
+    is_direct = callers and callers[-1].get("__name__") == f"{__package__}._node"
+    if not (is_direct and isinstance(error, TypeError) and "argument" in str(error)):
+        return None
+    calls = "`App()`, `start(host)`, `call(body)`, `receive(sender, body)`, `ops()` and `view()`"
+    return {"unsupported": f"{error}; concord calls {calls}"}
+
+
 def missing_file(error: BaseException, is_in_node: bool) -> Body | None:
     """Returns the answer for a failed import or first start, if the setup lacks a file."""
     if not isinstance(error, FileNotFoundError):
@@ -45,9 +55,12 @@ def missing_file(error: BaseException, is_in_node: bool) -> Body | None:
     if not isinstance(error.filename, str | bytes | os.PathLike) or not error.filename:
         return None
     path = os.path.relpath(os.fsdecode(error.filename))
-    if path.split(os.sep)[0] == os.pardir or _files.has_changed_entry(path):
+    if _files.has_changed_entry(path):
         return None
-    if is_in_node:
+    if path.split(os.sep)[0] == os.pardir:
+        path = os.path.abspath(path)
+        advice = "create it, or read it by a relative path and pass it"
+    elif is_in_node:
         advice = "a node starts in an empty directory, so pass its files"
     else:
         advice = "put it into the folder where concord runs, or read it in `start` and pass it"

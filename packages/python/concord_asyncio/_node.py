@@ -181,6 +181,8 @@ class Node:
             return answer
         if loop.has_machine and _loading.is_load_error(error, self._host.incarnation > 0):
             return _loading.load_failure(error)
+        if loop.has_machine and (answer := _loading.wrong_signature(error)):
+            return answer
         return failure(error)
 
     def _is_of_first_start(self, error: BaseException) -> bool:

@@ -6,6 +6,7 @@ All nodes share one import, so its folders and log files are postponed until eac
 from __future__ import annotations
 
 import builtins
+import contextlib
 import io
 import logging
 import os
@@ -88,6 +89,26 @@ def end_import(files: Files) -> None:
         _add_folder(os.fspath(files))
     else:
         unsupported(f"`files` must be a mapping or the path of an existing folder, not {files!r}")
+    # All nodes share the import, which runs in the user's folder, and may keep paths into it.
+    originals = {
+        os.path.abspath(os.path.join(root, name)): content
+        for root in _project_roots()
+        for name, content in _initial_files.items()
+    }
+    for path, content in originals.items():
+        if not _has_content(path, content):
+            _files.shadow(path)
+
+
+def _has_content(path: str, content: bytes) -> bool:
+    with contextlib.suppress(OSError):
+        return os.path.getsize(path) == len(content) and _files.content_of(path) == content
+    return False
+
+
+def _project_roots() -> tuple[str, str]:
+    """Returns the working directory of the import, and the script's folder."""
+    return os.curdir, sys.path[0] or os.curdir
 
 
 def has_private_copies() -> bool:
@@ -177,7 +198,7 @@ def _create_postponed() -> None:
 
 def _in_project(path: Any) -> str | None:
     """Returns a path relative to the working directory or the script's folder, if it is in one."""
-    for root in os.curdir, sys.path[0] or os.curdir:
+    for root in _project_roots():
         relative = os.path.relpath(os.fsdecode(path), root)
         if relative.split(os.sep)[0] != os.pardir:
             return relative

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 from driver import Node, Program, Tools
+from timeline import TimedNode
 
 TEMPLATE = """
 import concord_asyncio
@@ -56,6 +57,53 @@ def test_missing_file_is_a_setup_error_only_at_a_first_start(tools: Tools, tmp_p
 def test_faulty_setup_names_the_option_files(tools: Tools, statements: str, files: object) -> None:
     with launch(tools, statements, files) as program:
         assert "`files`" in Node(program).started["unsupported"]
+
+
+@pytest.mark.parametrize("real", [None, "other"])
+def test_real_file_cannot_stand_in_for_one_of_files(
+    tools: Tools, tmp_path: Path, real: str | None
+) -> None:
+    tools = replace(tools, folder=tmp_path)
+    if real:
+        (tmp_path / "peers").write_text(real)
+    files = {"etc/config": "", "peers": "own"}
+    with launch(tools, "os.path.exists('peers')", files) as program:
+        assert "read it in `start`" in Node(program).started["unsupported"]
+    with launch(tools, "PEERS = os.path.abspath('peers')", files) as program:
+        assert "use a relative path" in Node(program).execute("open(PEERS)")["unsupported"]
+
+
+def test_import_may_read_a_file_that_files_repeats(tools: Tools, tmp_path: Path) -> None:
+    (tmp_path / "etc").mkdir()
+    (tmp_path / "etc/config").write_text("initial")
+    with launch(replace(tools, folder=tmp_path), "open('etc/config')", ".") as program:
+        assert Node(program).evaluate("open('etc/config').read()") == "initial"
+
+
+@pytest.mark.parametrize(
+    ("members", "options", "advice"),
+    [
+        ("def __init__(self, host): pass", "", "`App()`"),
+        ("async def start(self): pass", "", "`start(host)`"),
+        ("def start(self, host): open('/absent/config')", "", "'/absent/config' is missing"),
+        ("def start(self, host): pass", "tolerate=OSError", "a list of exception classes"),
+    ],
+)
+def test_mistake_in_the_class_is_a_setup_error(
+    tools: Tools, members: str, options: str, advice: str
+) -> None:
+    source = f"import concord_asyncio\nclass App:\n {members}\nconcord_asyncio.run(App, {options})"
+    with contextlib.closing(Program(tools, "-c", source)) as program:
+        assert advice in TimedNode(program).started["unsupported"]
+
+
+def test_backend_of_anyio_is_imported_once_for_all_machines(tools: Tools, tmp_path: Path) -> None:
+    (tmp_path / "anyio/_backends").mkdir(parents=True)
+    (tmp_path / "anyio/_backends/_asyncio.py").touch()
+    is_imported = "'anyio._backends._asyncio' in __import__('sys').modules"
+    with launch(replace(tools, folder=tmp_path), "import anyio", {"etc/config": ""}) as program:
+        assert not Node(program).evaluate(is_imported)
+        assert TimedNode(program).evaluate(is_imported)
 
 
 def test_endless_folder_of_files_is_refused(tools: Tools, tmp_path: Path) -> None:
