@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use concord_search::defects::start_lookahead_early;
 use concord_search::fingerprint::hash;
 use concord_search::model::{Description, State};
-use fuzzer::{sized, soak};
+use fuzzer::soak;
 use stateright::actor::{
     Actor, ActorModel, ActorModelAction, ActorModelState, Envelope, Id, LossyNetwork, Network, Out,
     model_timeout,
@@ -361,7 +361,7 @@ fn declared_boundary_overrides_the_model_boundary() {
     }
     let mut cut = 0;
     // Without crashes, the fuel bounds the space.
-    for seed in (0..sized(6, 30, 1200)).filter(|seed| seed / 6 % 2 == 0) {
+    for seed in (0..soak(30, 1200)).filter(|seed| seed / 6 % 2 == 0) {
         let bounded = system(seed).within_boundary(|_, it| is_within(&it.actor_states, it.history));
         let unbounded = system(seed).within_boundary(|_, _| true);
         let [Some(bounded), Some(unbounded)] = [bounded, unbounded].map(|it| reference(&it, 1200))
