@@ -258,7 +258,8 @@ def _layers(value: Any) -> Iterator[FunctionType]:
         yield from _layers(value.fget)
     elif type(value) is FunctionType:
         yield value
-        yield from _layers(vars(value).get("__wrapped__"))
+        if (wrapped := vars(value).get("__wrapped__")) is not value:
+            yield from _layers(wrapped)
 
 
 def _selected(attributes: Collection[str], names: set[str], owner: type) -> set[str]:
