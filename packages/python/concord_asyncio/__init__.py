@@ -55,7 +55,7 @@ def run(
     from ._router import serve
     from ._setup import end_import
 
-    if not isinstance(tolerate, Iterable):
+    if isinstance(tolerate, type):
         unsupported("`tolerate` must be a list of exception classes")
     end_import({} if files is None else files)
     serve(Program(app, invariants or {}, history_invariants or {}, describe, tuple(tolerate)))
