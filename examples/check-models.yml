@@ -32,7 +32,7 @@ jobs:
           rustup toolchain install stable --profile minimal
           echo "version=$(rustc --version | tr -cd '[:alnum:].')" >> "$GITHUB_OUTPUT"
       - id: cache
-        uses: actions/cache/restore@v4
+        uses: actions/cache/restore@v6
         with:
           path: ${{ env.CACHED }}
           key: models-${{ steps.rust.outputs.version }}-${{ hashFiles('**/Cargo.lock') }}
@@ -40,7 +40,7 @@ jobs:
       - run: cargo build --locked --release --bin "$PROGRAM"
       # Saved before the check, so that a violation or a timeout does not discard the build. All shards build the same files.
       - if: ${{ steps.cache.outputs.cache-hit != 'true' && strategy.job-index == 0 }}
-        uses: actions/cache/save@v4
+        uses: actions/cache/save@v6
         with:
           path: ${{ env.CACHED }}
           key: ${{ steps.cache.outputs.cache-primary-key }}
