@@ -9,6 +9,8 @@ const os = require("node:os");
 const path = require("node:path");
 
 const PROGRAMS = path.join(__dirname, "programs");
+/** No verdict may depend on the machine's speed, so real time only ends a hang. */
+const HANG_SECONDS = 900;
 
 const scratch = fs.mkdtempSync(path.join(os.tmpdir(), "concord-test-"));
 process.on("exit", () => fs.rmSync(scratch, { recursive: true }));
@@ -70,7 +72,7 @@ function concord(args, program, scenario) {
   const file = path.join(temporaryFolder(), "scenario.json");
   fs.writeFileSync(file, JSON.stringify(scenario));
   const env = { ...process.env, GITHUB_ACTIONS: undefined };
-  const all = [...args, `--node='${process.execPath}' ${program}`, `--scenario=${file}`];
+  const all = [...args, `--node='${process.execPath}' ${program}`, `--node-timeout=${HANG_SECONDS}`, `--scenario=${file}`];
   const result = spawnSync(path.resolve(process.env.CONCORD_BIN), all, { cwd: PROGRAMS, env, encoding: "utf8" });
   return { status: result.status, report: result.stderr + result.stdout };
 }

@@ -16,6 +16,8 @@ PACKAGES = Path(__file__).resolve().parents[3] / "packages/python"
 # The seeded bugs must not annotate the run that tests them, and cached bytecode halves each launch.
 HIDDEN = ("GITHUB_ACTIONS", "PYTHONDONTWRITEBYTECODE")
 VIOLATED, UNUSABLE, NOTHING_FOUND = 1, 2, 3
+# No verdict may depend on the machine's speed, so real time only ends a hang.
+HANG_SECONDS = 900
 
 
 @dataclass
@@ -39,7 +41,7 @@ class Tools:
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             encoding="utf-8",
-            timeout=300,
+            timeout=HANG_SECONDS,
         )
         assert result.returncode == code, result.stdout
         return result.stdout
@@ -50,10 +52,13 @@ class Tools:
         path = self.folder / "scenario.json"
         path.write_text(json.dumps(scenario))
         command = shlex.join([self.python, str(PROGRAMS / file), *arguments])
-        return [f"--node={command}", f"--scenario={path}"]
+        return [f"--node={command}", f"--node-timeout={HANG_SECONDS}", f"--scenario={path}"]
 
     def simulate(self, program: str, scenario: Json, *arguments: str, code: int) -> str:
         options = self.options(program, scenario)
+        if code == VIOLATED:
+            # By default, shrinking ends after 30 seconds.
+            options.append(f"--timeout={HANG_SECONDS}")
         return self.run(self.concord, "simulate", "--threads=1", *options, *arguments, code=code)
 
 

@@ -90,7 +90,10 @@ module.exports = {
     });
     for (const delay of [0, undefined, 0.5]) log.push(await new Promise((resolve) => setTimeout(resolve, delay, String(delay))));
     log.push(await promisify(setTimeout)(2, "promisified"), cleared.unref().hasRef());
-    log.push(await Promise.race([timers.setTimeout(50, "slow"), timers.setTimeout(5, "fast")]));
+    // A busy machine may pause between the starts of the two timers.
+    const loser = new AbortController();
+    log.push(await Promise.race([timers.setTimeout(60_000, "slow", { signal: loser.signal }), timers.setTimeout(5, "fast")]));
+    loser.abort();
     return log;
   },
 

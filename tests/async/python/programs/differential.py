@@ -51,7 +51,7 @@ async def callback_order(log: Log) -> None:
 
     loop = asyncio.get_running_loop()
     loop.call_later(0, log.append, "zero delay")
-    loop.call_later(-1, log.append, "negative delay")
+    loop.call_later(-3600, log.append, "negative delay")
     future = loop.create_future()
     future.add_done_callback(lambda _: log.append("future"))
     tasks = asyncio.gather(task("first"), task("second"))
