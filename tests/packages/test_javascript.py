@@ -143,8 +143,15 @@ def test_simulate_finds_and_replays_the_bug_of_an_asynchronous_program(
     project.edit("app.js", "this.count = count + 1", "this.count += 1")
     assert "30 walks" in project.run("node", "--test")
 
-    project.write("warns", "#!/bin/sh\necho 'warning: unchecked'\n[ $1 = rerun ] || exit 3\n")
-    (project.folder / "warns").chmod(0o755)
+    # Node.js stands in for concord, and so runs the script that has the subcommand's name.
+    for subcommand, code in ("rerun", 0), ("simulate", 3):
+        script = f"console.log('warning: unchecked'); process.exitCode = {code};"
+        project.write(f"{subcommand}.js", script)
+    node = project.run("node", "--print", "process.execPath").strip()
+    if sys.platform == "win32":
+        shutil.copy(node, project.folder / "warns.exe")
+    else:
+        (project.folder / "warns").symlink_to(node)
     project.environment["CONCORD_BIN"] = "warns"
     assert "the simulation has warnings" in project.run("node", "--test", code=1)
 
