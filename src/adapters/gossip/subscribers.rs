@@ -7,6 +7,7 @@ use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::Duration;
 
 use super::{ALIVE, HEARTBEAT, STALL, zmtp};
+use crate::net::sockets::shut_down;
 use crate::threads::{locked, spawn};
 
 /// The size of a subscriber's queue, in bytes, above which publications block.
@@ -93,7 +94,7 @@ impl Subscribers {
         let served = heard.and_then(|heard| {
             let written = self.write(number, &mut socket);
             // This also ends the reader thread.
-            let _ = socket.shutdown(std::net::Shutdown::Both);
+            shut_down(&socket);
             let _ = heard.join();
             written
         });

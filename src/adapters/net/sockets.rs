@@ -20,6 +20,26 @@ const UNACKNOWLEDGED: Duration = Duration::from_secs(60);
 /// The pause between calls of [`Sockets::evict`].
 pub(crate) const EVICTION_PAUSE: Duration = Duration::from_millis(1);
 
+/// Shuts down both directions, and wakes the threads that are blocked on the socket.
+pub(crate) fn shut_down(socket: &TcpStream) {
+    // Fails harmlessly if the peer has already closed the connection.
+    let _ = socket.shutdown(Shutdown::Both);
+    // The shutdown comes first, so that no new call can block.
+    #[cfg(windows)]
+    cancel_blocked_calls(socket);
+}
+
+/// Ends the calls that are blocked on a socket. On Windows, a shutdown affects only later calls.
+#[cfg(windows)]
+#[expect(unsafe_code, reason = "the standard library cannot cancel a call")]
+fn cancel_blocked_calls(socket: &TcpStream) {
+    use std::os::windows::io::AsRawSocket as _;
+    use windows_sys::Win32::System::IO::CancelIoEx;
+
+    // SAFETY: The borrow keeps the handle open, and a null pointer selects all of its operations.
+    unsafe { CancelIoEx(socket.as_raw_socket() as _, std::ptr::null()) };
+}
+
 /// A bounded set of open connections.
 #[derive(Debug)]
 pub(crate) struct Sockets {
@@ -99,7 +119,7 @@ impl Sockets {
         if open.sockets.len() >= self.limit
             && let Some(oldest) = open.sockets.iter().find(|entry| !entry.is_established)
         {
-            let _ = oldest.socket.shutdown(Shutdown::Both);
+            shut_down(&oldest.socket);
             return ControlFlow::Continue(());
         }
         ControlFlow::Break(())
@@ -110,8 +130,7 @@ impl Sockets {
         let mut open = locked(&self.open);
         open.closed = true;
         for Registered { socket, .. } in &open.sockets {
-            // Fails harmlessly if the peer has already closed the connection.
-            let _ = socket.shutdown(Shutdown::Both);
+            shut_down(socket);
         }
     }
 

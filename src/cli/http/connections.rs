@@ -73,6 +73,19 @@ impl Connections {
         {
             // Only reading ends, so that a request that has just arrived can still be answered.
             let _ = oldest.socket.shutdown(Shutdown::Read);
+            #[cfg(windows)]
+            cancel_blocked_calls(&oldest.socket);
         }
     }
+}
+
+/// Ends the calls that are blocked on a socket. On Windows, a shutdown affects only later calls.
+#[cfg(windows)]
+#[expect(unsafe_code, reason = "the standard library cannot cancel a call")]
+fn cancel_blocked_calls(socket: &TcpStream) {
+    use std::os::windows::io::AsRawSocket as _;
+    use windows_sys::Win32::System::IO::CancelIoEx;
+
+    // SAFETY: The borrow keeps the handle open, and a null pointer selects all of its operations.
+    unsafe { CancelIoEx(socket.as_raw_socket() as _, std::ptr::null()) };
 }
