@@ -137,7 +137,7 @@ def mentions_private(printer: Printer, tree: Json) -> bool:
     """Returns whether a type or bound refers to an item that is hidden or not exported."""
     keys = {key_of(printer.crate, node["id"]) for node in descendants(tree) if "id" in node}
     return any(
-        path[0] in printer.api.crates and "::".join(path) not in UNEXPORTED
+        path[0] in printer.api.crates and path[-2:] not in UNEXPORTED
         for _, path in keys - printer.api.paths.keys()
     )
 

@@ -33,7 +33,8 @@ EXPORTED_FROM = {
     "tokio::net": "tokio::net",
 }
 # Types that appear in public signatures but have no public path. lib.rs defines an alias for each.
-UNEXPORTED = {"concord_node::cluster::Adapter", "concord_systems::catalog::shell::routing::Routing"}
+# They are listed by module and name, so that they can move between crates.
+UNEXPORTED = {("cluster", "Adapter"), ("routing", "Routing")}
 
 
 class Unsupported(Exception):
@@ -93,6 +94,7 @@ class Api:
     """The items of several crates that the crates in `roots` export, with re-exports resolved.
 
     A `#[doc(hidden)]` item counts only if its path is `recorded`: an earlier release showed it.
+    Macros always count, because one that is exported has callers in other crates.
     """
 
     def __init__(self, crates: dict[str, Json], roots: list[str], recorded: set[ItemPath]) -> None:
@@ -129,12 +131,14 @@ class Api:
             if item["visibility"] != "public":
                 continue
             target = item["inner"].get("use", item)
+            if is_hidden(item) and str(target["id"]) not in crate["paths"]:
+                continue  # Rustdoc gives a hidden derive macro no path.
             key = key_of(crate, target["id"])
             found = self.exports(key, path) if target.get("is_glob") else [(target["name"], key)]
             for name, key in found:
                 definition = self.items[key][1] if key in self.items else item
                 is_shown = not is_hidden(item) and not is_hidden(definition)
-                if is_shown or (*path, name) in self.recorded:
+                if is_shown or key[0] == "macro" or (*path, name) in self.recorded:
                     yield name, key
 
     def members(self) -> Iterator[tuple[list[ItemPath], ItemPath, list[Json]]]:
@@ -173,7 +177,7 @@ class Printer:
             return self.imported[key]
         crate, *modules, name = key[1]
         defined = "::".join(key[1])
-        if defined in UNEXPORTED:
+        if key[1][-2:] in UNEXPORTED:
             return f"crate::{name}"
         if crate in self.api.crates:
             if key not in self.api.paths:

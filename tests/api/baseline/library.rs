@@ -175,6 +175,7 @@ same!(concord::prove = concord_cli; command = prove_command, command_with = prov
 same!(concord::prove = concord_proofs; proofs);
 same!(concord::prove = concord_prove; Proof, Provable, Report, Verdict, op_replica, provable, state_replica);
 same!(concord::prove::prelude = concord_prove::prelude; Data, Key, List, Map, OpBased, Set, StateBased, StateMachine, ensure, joined);
+same!(concord::systems = concord_systems; catalog_find, catalog_puts, catalog_split, causal_cursor, causal_delivery, causal_numbered, causal_orset, causal_queue, counter_entries, counter_keys, counter_version, counter_writer, pullsync_add, pullsync_limit, pullsync_union);
 same!(concord::systems::broadcast = concord_systems::broadcast; Abort, Broadcast, Broadcaster, CAPACITY, Call, CallId, Channel, Choice, Choices, Close, Counts, Drained, Inbox, Input, Losses, Mutation, Next, NextMessage, NextStep, Output, Overflow, Progress, PubSub, Publication, Reason, Receipt, Receive, ReceiveStep, Shutdown, Signal, State, StateLayout, Stop, Strategies, TOPIC, Taken, Waiting);
 same!(concord::systems::broadcast::shell = concord_systems::broadcast; Broadcaster, Inbox, NextMessage, PubSub, Signal);
 same!(concord::systems::broadcast::trace = concord_systems::broadcast::trace; Step, Words, replay);
@@ -199,7 +200,7 @@ same!(concord::systems::catalog::store::summary = concord_systems::catalog::stor
 same!(concord::systems::catalog::strategy = concord_systems::catalog; Admission, Level, Settings, Strategies);
 same!(concord::systems::catalog::strategy = concord_systems::catalog::strategy; Batch, Children, CleanUp, Compaction, ConflictCheck, Conflicts, Counter, DeltaBase, EqualStarts, Expiry, Guard, HalfLoads, Halves, LastCommit, LateBootstrap, LogRead, Neighbours, OpenEnd, Overlapping, ReadGuard, Recheck, Retired, Ring, Rollback, ScanEnd, SecondLook, SplitDelta, Stale, StaleAfterSplit, Surplus, SyncRead, Timestamp, Truncation, Validation, Watermark);
 same!(concord::systems::catalog::task = concord_systems::catalog; Call, Progress, Returned, Task);
-same!(concord::systems::catalog::trace = concord_systems::catalog::trace; replay);
+same!(concord::systems::catalog::trace = concord_systems::catalog::trace; replay, replay_on);
 same!(concord::systems::causal = concord_systems::causal; AckError, AnyDot, Applied, BACKLOG, Change, Clock, Contents, CrashPoint, Deliverability, Delivery, Dependencies, Disk, Dot, Duplicates, Entry, FlushError, Flushed, Found, FramedRequest, Group, GroupError, Halt, Input, Log, LogName, Message, Name, Node, Operation, Output, Pair, Pending, Profile, ReceiveError, Received, Record, RecoverError, Recovered, Refusal, Request, Scan, Set, Sets, Settings, State, Stopped, Strategies, SubmitError, Submitted, TextRequest, UserSets, Write);
 same!(concord::systems::causal::areas = concord_systems::causal::areas; format, parse);
 same!(concord::systems::causal::base64 = concord_systems::causal::base64; decode, encode, encoded_len);
@@ -216,7 +217,7 @@ same!(concord::systems::causal::trace = concord_systems::causal::trace; Step, Wo
 same!(concord::systems::causal::trace::live = concord_systems::causal::trace::live; Asked, Look, answer, look, recovered, rejoin, rejoined, started, step, stopped, submit, updated);
 same!(concord::systems::causal::trace::together = concord_systems::causal::trace::together; Finding, History, Place, Rule, judge, replay);
 same!(concord::systems::counter = concord_systems::counter; Acknowledged, CallId, ClosedReads, Commit, DataKey, Difference, Direction, EmptyRead, Failure, FlushedTotal, Fold, Generation, Input, Isolation, Lock, MAX_AMOUNT, Output, Place, PublishFailure, QueryEnd, Small, SmallAddress, SmallKey, Snapshot, Space, State, Strategies, Text, TotalSource, Totals);
-same!(concord::systems::counter::shell = concord_systems::counter::shell; Counted, Flush, GroupCommit, Handle, Live, LocalHandle, Reader, Writer);
+same!(concord::systems::counter::shell = concord_systems::counter::shell; Collect, Counted, Flush, GroupCommit, Handle, Join, Live, LocalHandle, Reader, Writer);
 same!(concord::systems::counter::trace = concord_systems::counter::trace; Ids, Step, Words, replay, replay_on);
 same!(concord::systems::counter::transfer = concord_systems::counter::transfer; BlockAddress, BlockHash, Changes, Config, Entries, Incarnation, Message, RangeDigest, Replica, Reply, Table, Ticket, Update, Version, Visitor);
 same!(concord::systems::machine = concord_systems::machine; Machine);
@@ -240,7 +241,7 @@ same!(concord::systems::pullsync::store = concord_systems::pullsync::store; Fail
 same!(concord::systems::pullsync::strategy = concord_systems::pullsync; Strategies);
 same!(concord::systems::pullsync::strategy = concord_systems::pullsync::strategy; Again, BinCheck, CancelDeadline, Collected, Content, Cursor, EarlyCancel, EarlyWant, Edge, Epochs, Eviction, FailedScan, FailedWorker, Fetching, Full, Gone, Hook, Inside, Intervals, Inverted, Keys, KeysOfBins, LiveRetry, LostDatabase, Numbers, Pages, Parse, Partial, Presence, PutError, RangeCheck, Ranges, Repeats, Restamped, Returning, Sealing, SecondClose, Solicited, Stamps, Syncing, Topmost, Unopened, Unregister, WrongLength, ZeroAddress, ZeroEnd);
 same!(concord::systems::pullsync::trace = concord_systems::pullsync::trace; replay);
-same!(concord::systems::pullsync::wire = concord_systems::pullsync::wire; Body, FrameEnd, FrameError, InconsistentHashLength, Kind, Leftover, Malformed, Message, Oversized, Reader, Strategies, frame, protocol_id);
+same!(concord::systems::pullsync::wire = concord_systems::pullsync::wire; Body, FrameEnd, FrameError, InconsistentHashLength, Kind, Leftover, Malformed, Message, Oversized, Reader, Strategies, frame, frame_by, protocol_id);
 same!(concord::systems::replay = concord_trace; Answer, Args, Divergence, Exact, Flaw, Integer, Interpreter, JsonLines, LONGEST_LINE, Live, Outcome, Replayed, Vocabulary, configured, read_text, read_torn_text, replay);
 same!(concord::systems::stats = concord_systems::counter; Text);
 same!(concord::systems::stats = concord_systems::stats; CallId, Calls, Change, Deletion, Disk, Failure, Format, History, Input, Isolation, Layout, LikeResult, Listing, Local, Op, Output, OwnRetweet, Pair, PutFailure, PutValue, Query, QueryFailure, RepeatedLike, Repeats, RepliesUnder, ReplyParent, Returns, RetweetCounter, Small, SmallKey, Space, Stat, State, Strategies, Subtraction, TweetStats, Write);
@@ -384,6 +385,7 @@ fn _parameter_fn_1<M>(a0: Check<M>, a1: &'static str, a2: impl Fn(&M) -> u64 + S
 fn _safety_only_1<M>(a0: Check<M>) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::safety_only(a0) }
 fn _only_1<M>(a0: Check<M>, a1: impl Into<String>) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::only(a0, a1) }
 fn _fail_fast_1<M>(a0: Check<M>) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::fail_fast(a0) }
+fn _breadth_first_1<M>(a0: Check<M>) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::breadth_first(a0) }
 fn _depth_first_1<M>(a0: Check<M>) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::depth_first(a0) }
 fn _strict_1<M>(a0: Check<M>) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::strict(a0) }
 fn _exact_1<M>(a0: Check<M>) -> Check<M> where M: stateright::Model, M: 'static { <Check<M>>::exact(a0) }
@@ -458,6 +460,7 @@ fn _mapped_1(a0: Log, a1: Mapping) -> Log { <Log>::mapped(a0, a1) }
 fn _translated_1(a0: Log, a1: impl Fn(&serde_json::Value) -> serde_json::Value + Send + Sync + 'static) -> Log { <Log>::translated(a0, a1) }
 fn _hidden_1(a0: Log, a1: impl IntoIterator<Item = impl Into<String>>, a2: u16) -> Log { <Log>::hidden(a0, a1, a2) }
 fn _exhaustive_1(a0: Log) -> Log { <Log>::exhaustive(a0) }
+fn _strict_2(a0: Log) -> Log { <Log>::strict(a0) }
 fn _symmetric_1(a0: Log) -> Log { <Log>::symmetric(a0) }
 fn _impls_13(x: Box<Log>) -> Box<impl ?Sized + Clone + Default + Send + Sync + Unpin> { x }
 fn _LogLine_1<'a>(x: &LogLine<'a>) { match x { LogLine { kinds: f0, args: f1, fields: f2, .. } => {is!(f0: &'a [String]); is!(f1: &'a serde_json::Value); is!(f2: &'a serde_json::Value);} } }
@@ -479,6 +482,7 @@ fn _Walks_1(x: &Walks) { match x { Walks { seed: f0, count: f1, depth: f2, .. } 
 fn _new_2(a0: u64, a1: u64, a2: usize) -> Walks { <Walks>::new(a0, a1, a2) }
 fn _mixed_1(a0: u64, a1: u64) -> Walks { <Walks>::mixed(a0, a1) }
 fn _keep_going_1(a0: Walks, a1: bool) -> Walks { <Walks>::keep_going(a0, a1) }
+fn _weighted_1(a0: Walks, a1: &'static [(&'static str, u32)]) -> Walks { <Walks>::weighted(a0, a1) }
 fn _impls_19(x: Box<Walks>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _command_1(a0: impl IntoIterator<Item = concord::advanced::Named>) -> std::process::ExitCode { command(a0) }
 fn _model_1<M>(a0: &'static str, a1: impl Into<Check<M>>) -> concord::advanced::Named where M: concord::advanced::Searchable { model::<M>(a0, a1) }
@@ -610,13 +614,14 @@ fn _impls_24(x: Box<MarkKind>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + 
 fn _impls_25<'de>(x: Box<MarkKind>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Named_1(x: &Named) { match x { Named { .. } => {} } }
 fn _with_summary_1(a0: Named, a1: &'static str) -> Named { <Named>::with_summary(a0, a1) }
+fn _sampled_1(a0: Named, a1: concord::Walks) -> Named { <Named>::sampled(a0, a1) }
 fn _full_1<M>(a0: Named, a1: impl Into<concord::Check<M>>) -> Named where M: Searchable { <Named>::full::<M>(a0, a1) }
 fn _variant_1<M>(a0: Named, a1: &'static str, a2: &'static [&'static str], a3: impl Into<concord::Check<M>>) -> Named where M: Searchable { <Named>::variant::<M>(a0, a1, a2, a3) }
 fn _may_stop_1(a0: Named) -> Named { <Named>::may_stop(a0) }
 fn _impls_26(x: Box<Named>) -> Box<impl ?Sized + Clone + Send + Subject + Sync + Unpin> { x }
 fn _impls_27<M>(x: Box<Named>) -> Box<impl ?Sized + From<Precompiled<M>>> where M: Checkable { x }
 fn _impls_28(x: Box<Box<dyn Subject>>) -> Box<impl ?Sized + From<Named>> { x }
-fn _Notice_1(x: &Notice) { match x { Notice::Resumed { states: f0, depth: f1 } => {is!(f0: usize); is!(f1: usize);} Notice::LivenessGivenUp => {} Notice::DiskFailed(f0) => {is!(f0: String);} Notice::Collision(f0) => {is!(f0: String);} Notice::Invalid(f0) => {is!(f0: String);} Notice::Reason { property: f0, why: f1 } => {is!(f0: String); is!(f1: String);} Notice::Hint(f0) => {is!(f0: String);} Notice::MemoizationGivenUp => {} Notice::Audit { .. } => {} Notice::Growth(f0) => {is!(f0: String);} Notice::Found(f0) => {is!(f0: FindingGroup);} Notice::Shrinking { .. } => {} Notice::Violated { .. } => {} Notice::Running(f0) => {is!(f0: Progress);} _ => {} } }
+fn _Notice_1(x: &Notice) { match x { Notice::Resumed { states: f0, depth: f1 } => {is!(f0: usize); is!(f1: usize);} Notice::LivenessGivenUp => {} Notice::DiskFailed(f0) => {is!(f0: String);} Notice::Collision(f0) => {is!(f0: String);} Notice::Invalid(f0) => {is!(f0: String);} Notice::Reason { property: f0, why: f1 } => {is!(f0: String); is!(f1: String);} Notice::Hint(f0) => {is!(f0: String);} Notice::MemoizationGivenUp => {} Notice::Audit { .. } => {} Notice::Growth(f0) => {is!(f0: String);} Notice::Found(f0) => {is!(f0: FindingGroup);} Notice::Shrinking { .. } => {} Notice::Violated { .. } => {} Notice::Running(f0) => {is!(f0: Progress);} Notice::Decided => {} _ => {} } }
 fn _impls_29(x: Box<Notice>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::fmt::Display> { x }
 fn _Origin_1(x: &Origin) { match x { Origin::Upstream => {} Origin::Mutant => {} } }
 fn _impls_30(x: Box<Origin>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
@@ -1656,7 +1661,7 @@ mod concord_adapters__integrity_api { use crate::*;
 use concord_adapters::integrity::{Damage, Event, OnDamage, Verification, VerifyError, verify};
 fn _Damage_1(x: &Damage) { match x { Damage { file: f0, bytes: f1, cause: f2, records: f3, .. } => {is!(f0: String); is!(f1: std::ops::Range<u64>); is!(f2: String); is!(f3: String);} } }
 fn _impls_1(x: Box<Damage>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::fmt::Display> { x }
-fn _Event_1<'a>(x: &Event<'a>) { match x { Event::Stopped(f0) => {is!(f0: &'a Damage);} Event::Found(f0) => {is!(f0: &'a Damage);} Event::TornTail(f0) => {is!(f0: &'a Damage);} Event::Rebuilt { evidence: f0 } => {is!(f0: &'a std::path::Path);} Event::Repaired => {} _ => {} } }
+fn _Event_1<'a>(x: &Event<'a>) { match x { Event::Stopped(f0) => {is!(f0: &'a Damage);} Event::Found(f0) => {is!(f0: &'a Damage);} Event::TornTail(f0) => {is!(f0: &'a Damage);} Event::Rebuilt { evidence: f0 } => {is!(f0: &'a std::path::Path);} Event::Repaired => {} Event::TraceReplaced { evidence: f0 } => {is!(f0: &'a std::path::Path);} _ => {} } }
 fn _impls_2<'a>(x: Box<Event<'a>>) -> Box<impl ?Sized + Clone + Copy + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _impls_3<'any>(x: Box<Event<'any>>) -> Box<impl ?Sized + std::fmt::Display> { x }
 fn _OnDamage_1(x: &OnDamage) { match x { OnDamage::Refuse => {} OnDamage::Repair => {} OnDamage::AcceptLoss => {} _ => {} } }
@@ -1799,7 +1804,7 @@ fn _impls_6<'a>(x: Box<Job<'a>>) -> Box<impl ?Sized + Clone + Copy + Debug + Ref
 fn _Judgement_1(x: &Judgement) { match x { Judgement::Pass => {} Judgement::Fail => {} Judgement::Inconclusive => {} } }
 fn _impls_7(x: Box<Judgement>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _impls_8<'de>(x: Box<Judgement>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn _Line_1(x: &Line) { match x { Line::Step { number: f0, text: f1, violates: f2 } => {is!(f0: usize); is!(f1: String); is!(f2: Option<String>);} Line::State(f0) => {is!(f0: String);} Line::Then(f0) => {is!(f0: String);} Line::Conclusion(f0) => {is!(f0: String);} _ => {} } }
+fn _Line_1(x: &Line) { match x { Line::Step { number: f0, text: f1, violates: f2 } => {is!(f0: usize); is!(f1: String); is!(f2: Option<String>);} Line::State(f0) => {is!(f0: String);} Line::Then(f0) => {is!(f0: String);} Line::Conclusion(f0) => {is!(f0: String);} Line::Ticks(f0) => {is!(f0: String);} _ => {} } }
 fn _impls_9(x: Box<Line>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::fmt::Display> { x }
 fn _Node_1(x: &Node) { match x { Node { digest: f0, text: f1, is_initial: f2 } => {is!(f0: String); is!(f1: String); is!(f2: bool);} } }
 fn _impls_10(x: Box<Node>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
@@ -2321,6 +2326,7 @@ fn _without_faults_1() -> Scenario { <Scenario>::without_faults() }
 fn _nodes_1(a0: Scenario, a1: usize) -> Scenario { <Scenario>::nodes(a0, a1) }
 fn _calls_1(a0: Scenario, a1: usize) -> Scenario { <Scenario>::calls(a0, a1) }
 fn _clients_1(a0: Scenario, a1: impl IntoIterator<Item = impl IntoIterator<Item = impl serde::Serialize>>) -> Scenario { <Scenario>::clients(a0, a1) }
+fn _clients_per_node_1(a0: Scenario, a1: usize) -> Scenario { <Scenario>::clients_per_node(a0, a1) }
 fn _crashes_1(a0: Scenario, a1: u8) -> Scenario { <Scenario>::crashes(a0, a1) }
 fn _losses_1(a0: Scenario, a1: u8) -> Scenario { <Scenario>::losses(a0, a1) }
 fn _duplicates_1(a0: Scenario, a1: u8) -> Scenario { <Scenario>::duplicates(a0, a1) }
@@ -2352,8 +2358,9 @@ fn _impls_5<'de>(x: Box<Scenario>) -> Box<impl ?Sized + serde::de::Deserialize<'
 fn _enable_supervisor_1() { enable_supervisor() }
 }
 mod concord_models_api { use crate::*;
-use concord_models::{SYSTEMS};
+use concord_models::{SYSTEMS, walks};
 const fn _SYSTEMS_1() -> &'static [concord::advanced::System] { SYSTEMS }
+fn _walks_1(a0: &concord::advanced::System) -> Option<concord::advanced::Named> { walks(a0) }
 }
 mod concord_models__broadcast_api { use crate::*;
 use concord_models::broadcast::{Action, Call, End, Process, Program, Publications, Returned, SYSTEM, Thread, Threads};
@@ -2712,6 +2719,7 @@ fn _query_timeout_1(a0: Proof, a1: std::time::Duration) -> Proof { <Proof>::quer
 fn _save_queries_1(a0: Proof, a1: impl Into<std::path::PathBuf>) -> Proof { <Proof>::save_queries(a0, a1) }
 fn _seed_1(a0: Proof, a1: u64) -> Proof { <Proof>::seed(a0, a1) }
 fn _effort_1(a0: Proof, a1: usize) -> Proof { <Proof>::effort(a0, a1) }
+fn _strict_1(a0: Proof) -> Proof { <Proof>::strict(a0) }
 fn _name_1(a0: &Proof) -> String { <Proof>::name(a0) }
 fn _variants_1(a0: &Proof) -> Vec<Proof> { <Proof>::variants(a0) }
 fn _run_1(a0: &Proof) -> Report { <Proof>::run(a0) }
@@ -2865,6 +2873,9 @@ fn _invariant_3<This>(a0: &This) -> bool where This: ?Sized + StateMachine { <Th
 fn _effect_3<This>(a0: &This, a1: &<This as StateMachine>::Op, a2: &This) -> bool where This: ?Sized + StateMachine { <This as StateMachine>::effect(a0, a1, a2) }
 fn _ensure_1(a0: &'static str, a1: bool) { ensure(a0, a1) }
 fn _joined_1<T>(a0: impl Fn() -> T) -> T where T: Data { joined::<T>(a0) }
+}
+mod concord_systems_api { use crate::*;
+use concord_systems::{catalog_find, catalog_puts, catalog_split, causal_cursor, causal_delivery, causal_numbered, causal_orset, causal_queue, counter_entries, counter_keys, counter_version, counter_writer, pullsync_add, pullsync_limit, pullsync_union};
 }
 mod concord_systems__broadcast_api { use crate::*;
 use concord_systems::broadcast::{Abort, Broadcast, Broadcaster, CAPACITY, Call, CallId, Channel, Choice, Choices, Close, Counts, Drained, Inbox, Input, Losses, Mutation, Next, NextMessage, NextStep, Output, Overflow, Progress, PubSub, Publication, Reason, Receipt, Receive, ReceiveStep, Shutdown, Signal, State, StateLayout, Stop, Strategies, TOPIC, Taken, Waiting};
@@ -3235,7 +3246,7 @@ const fn _default_route_1() -> EngineRoute { <EngineRoute>::default_route() }
 const fn _registered_1(a0: bytes::Bytes, a1: Option<bytes::Bytes>, a2: u64) -> EngineRoute { <EngineRoute>::registered(a0, a1, a2) }
 fn _impls_13(x: Box<EngineRoute>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _impls_14<'arg>(x: Box<EngineRoute>) -> Box<impl ?Sized + From<&'arg Route>> { x }
-fn _Error_1(x: &Error) { match x { Error::VersionMismatch { expected: f0 } => {is!(f0: u64);} Error::VersionOverflow => {} Error::RouteIdOverflow => {} Error::RouteIdRequired => {} Error::GroupIdRequired { route_id: f0 } => {is!(f0: u64);} Error::DuplicateRouteId { route_id: f0 } => {is!(f0: u64);} Error::InvalidRouteRange { route_id: f0 } => {is!(f0: u64);} Error::InvalidVersionRecord { length: f0 } => {is!(f0: usize);} Error::InvalidNextRouteId { length: f0 } => {is!(f0: usize);} Error::InvalidRouteRecord { at: f0, expected: f1 } => {is!(f0: usize); is!(f1: &'static str);} Error::InvalidRouteState { route_id: f0, state: f1 } => {is!(f0: u64); is!(f1: u8);} Error::InvalidRouteKey { suffix: f0 } => {is!(f0: usize);} Error::RouteKeyIdMismatch { key: f0, record: f1 } => {is!(f0: u64); is!(f1: u64);} Error::RouteOverlap { left: f0, right: f1 } => {is!(f0: u64); is!(f1: u64);} Error::RouteIdRetired { route_id: f0, next: f1 } => {is!(f0: u64); is!(f1: u64);} Error::SnapshotVersionStale { version: f0, engine: f1 } => {is!(f0: u64); is!(f1: u64);} Error::SnapshotDuplicateId { route_id: f0 } => {is!(f0: u64);} Error::SnapshotRouteOverlap { left: f0, right: f1 } => {is!(f0: u64); is!(f1: u64);} Error::SnapshotRouteOrder { left: f0, right: f1 } => {is!(f0: u64); is!(f1: u64);} Error::CatalogConflict { expected: f0 } => {is!(f0: u64);} Error::UnknownRoute { route_id: f0 } => {is!(f0: u64);} Error::InvalidSplitKey { route_id: f0 } => {is!(f0: u64);} Error::SplitKeyAtBoundary { route_id: f0 } => {is!(f0: u64);} Error::SplitRouteIdOverflow => {} Error::KeyNotFound => {} Error::WriteConflict { index: f0, latest: f1, start: f2 } => {is!(f0: usize); is!(f1: u64); is!(f2: u64);} Error::UnknownOp { index: f0 } => {is!(f0: usize);} Error::ReadTsCompacted { ts: f0, retained: f1 } => {is!(f0: u64); is!(f1: u64);} Error::InvalidDeltaRecord { at: f0, expected: f1 } => {is!(f0: usize); is!(f1: &'static str);} Error::InvalidDeltaMutation { index: f0, flaw: f1 } => {is!(f0: usize); is!(f1: &'static str);} Error::DeltaVersionGap { version: f0 } => {is!(f0: u64);} Error::DeltaBaseMismatch { previous: f0, durable: f1 } => {is!(f0: u64); is!(f1: u64);} Error::DeltaVersionFuture { cursor: f0, durable: f1 } => {is!(f0: u64); is!(f1: u64);} Error::DeltaLimitInvalid => {} Error::EngineDeltaVersionGap { previous: f0, engine: f1 } => {is!(f0: u64); is!(f1: u64);} Error::Composed1Violation { index: f0, group: f1, version: f2 } => {is!(f0: usize); is!(f1: u64); is!(f2: u64);} Error::Composed1VersionGcd { version: f0 } => {is!(f0: u64);} Error::EndOfInput { .. } => {} Error::Backend { reason: f0 } => {is!(f0: smol_str::SmolStr);} } }
+fn _Error_1(x: &Error) { match x { Error::VersionMismatch { expected: f0 } => {is!(f0: u64);} Error::VersionOverflow => {} Error::RouteIdOverflow => {} Error::RouteIdRequired => {} Error::GroupIdRequired { route_id: f0 } => {is!(f0: u64);} Error::DuplicateRouteId { route_id: f0 } => {is!(f0: u64);} Error::InvalidRouteRange { route_id: f0 } => {is!(f0: u64);} Error::InvalidVersionRecord { length: f0 } => {is!(f0: usize);} Error::InvalidNextRouteId { length: f0 } => {is!(f0: usize);} Error::InvalidRouteRecord { at: f0, expected: f1 } => {is!(f0: usize); is!(f1: &'static str);} Error::InvalidRouteState { route_id: f0, state: f1 } => {is!(f0: u64); is!(f1: u8);} Error::InvalidRouteKey { suffix: f0 } => {is!(f0: usize);} Error::RouteKeyIdMismatch { key: f0, record: f1 } => {is!(f0: u64); is!(f1: u64);} Error::RouteOverlap { left: f0, right: f1 } => {is!(f0: u64); is!(f1: u64);} Error::RouteIdRetired { route_id: f0, next: f1 } => {is!(f0: u64); is!(f1: u64);} Error::SnapshotVersionStale { version: f0, engine: f1 } => {is!(f0: u64); is!(f1: u64);} Error::SnapshotDuplicateId { route_id: f0 } => {is!(f0: u64);} Error::SnapshotRouteOverlap { left: f0, right: f1 } => {is!(f0: u64); is!(f1: u64);} Error::SnapshotRouteOrder { left: f0, right: f1 } => {is!(f0: u64); is!(f1: u64);} Error::CatalogConflict { expected: f0 } => {is!(f0: u64);} Error::UnknownRoute { route_id: f0 } => {is!(f0: u64);} Error::InvalidSplitKey { route_id: f0 } => {is!(f0: u64);} Error::SplitKeyAtBoundary { route_id: f0 } => {is!(f0: u64);} Error::SplitRouteIdOverflow => {} Error::KeyNotFound => {} Error::WriteConflict { index: f0, latest: f1, start: f2 } => {is!(f0: usize); is!(f1: u64); is!(f2: u64);} Error::UnknownOp { index: f0 } => {is!(f0: usize);} Error::ReadTsCompacted { ts: f0, retained: f1 } => {is!(f0: u64); is!(f1: u64);} Error::InvalidDeltaRecord { at: f0, expected: f1 } => {is!(f0: usize); is!(f1: &'static str);} Error::InvalidDeltaMutation { index: f0, flaw: f1 } => {is!(f0: usize); is!(f1: &'static str);} Error::DeltaVersionGap { version: f0 } => {is!(f0: u64);} Error::DeltaBaseMismatch { previous: f0, durable: f1 } => {is!(f0: u64); is!(f1: u64);} Error::DeltaVersionFuture { cursor: f0, durable: f1 } => {is!(f0: u64); is!(f1: u64);} Error::DeltaLimitInvalid => {} Error::EngineDeltaVersionGap { previous: f0, engine: f1 } => {is!(f0: u64); is!(f1: u64);} Error::Composed1Violation { index: f0, group: f1, version: f2 } => {is!(f0: usize); is!(f1: u64); is!(f2: u64);} Error::Composed1VersionGcd { version: f0 } => {is!(f0: u64);} Error::EndOfInput => {} Error::Backend { reason: f0 } => {is!(f0: smol_str::SmolStr);} } }
 const fn _CODES_1() -> &'static [&'static str] { <Error>::CODES }
 const fn _code_1(a0: &Error) -> &'static str { <Error>::code(a0) }
 fn _impls_15(x: Box<Error>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
@@ -3250,9 +3261,11 @@ fn _impls_18<'a>(x: Box<KeyRange<'a>>) -> Box<impl ?Sized + Clone + Copy + Debug
 fn _Level_1(x: &Level) { match x { Level::One => {} Level::Two => {} } }
 fn _impls_19(x: Box<Level>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Memory_1(x: &Memory) { match x { Memory { .. } => {} } }
+fn _new_5(a0: Strategies) -> Memory { <Memory>::new(a0) }
+fn _lose_watermark_1(a0: &mut Memory, a1: u64) { <Memory>::lose_watermark(a0, a1) }
 fn _impls_20(x: Box<Memory>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Store<Checkpoint = Memory> + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Mutation_1(x: &Mutation) { match x { Mutation { key: f0, op: f1 } => {is!(f0: bytes::Bytes); is!(f1: Op);} } }
-const fn _new_5(a0: bytes::Bytes, a1: Op) -> Mutation { <Mutation>::new(a0, a1) }
+const fn _new_6(a0: bytes::Bytes, a1: Op) -> Mutation { <Mutation>::new(a0, a1) }
 const fn _put_1(a0: bytes::Bytes, a1: bytes::Bytes) -> Mutation { <Mutation>::put(a0, a1) }
 const fn _delete_2(a0: bytes::Bytes) -> Mutation { <Mutation>::delete(a0) }
 fn _impls_21(x: Box<Mutation>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
@@ -3270,7 +3283,7 @@ fn _Progress_1(x: &Progress) { is!(x: concord_systems::catalog::durable::Step<Ta
 fn _Returned_1(x: &Returned) { match x { Returned::Snapshot(f0) => {is!(f0: Snapshot);} Returned::Saved(f0) => {is!(f0: Saved);} Returned::Split(f0) => {is!(f0: Box<Split>);} Returned::Bootstrapped(f0) => {is!(f0: Snapshot);} Returned::Synced => {} Returned::Accessed => {} } }
 fn _impls_28(x: Box<Returned>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Route_1(x: &Route) { match x { Route { id: f0, start: f1, end: f2, group: f3, state: f4, parent: f5, split_at: f6 } => {is!(f0: u64); is!(f1: bytes::Bytes); is!(f2: Option<bytes::Bytes>); is!(f3: u64); is!(f4: u8); is!(f5: u64); is!(f6: u64);} } }
-const fn _new_6(a0: u64, a1: bytes::Bytes, a2: Option<bytes::Bytes>, a3: u64) -> Route { <Route>::new(a0, a1, a2, a3) }
+const fn _new_7(a0: u64, a1: bytes::Bytes, a2: Option<bytes::Bytes>, a3: u64) -> Route { <Route>::new(a0, a1, a2, a3) }
 fn _validate_2(a0: &Route) -> std::result::Result<(), Error> { <Route>::validate(a0) }
 fn _impls_29(x: Box<Route>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _impls_30<'de>(x: Box<Route>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
@@ -3308,7 +3321,7 @@ fn _apply_2<S>(a0: SplitPlan, a1: &mut S, a2: &mut Engine, a3: &Settings) -> std
 const fn _next_version_2(a0: &SplitPlan) -> u64 { <SplitPlan>::next_version(a0) }
 fn _impls_36(x: Box<SplitPlan>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _State_1(x: &State) { match x { State { .. } => {} } }
-fn _new_7(a0: Settings, a1: u8) -> State { <State>::new(a0, a1) }
+fn _new_8(a0: Settings, a1: u8) -> State { <State>::new(a0, a1) }
 fn _store_1<'this>(a0: &'this State) -> &'this Memory { <State>::store(a0) }
 fn _checkpoint_1<'this>(a0: &'this State) -> Option<&'this Memory> { <State>::checkpoint(a0) }
 const fn _settings_2<'this>(a0: &'this State) -> &'this Settings { <State>::settings(a0) }
@@ -3384,7 +3397,7 @@ fn _compact_1<This>(a0: &mut This, a1: u64) -> std::result::Result<(), Error> wh
 fn _set_min_retained_ts_1<This>(a0: &mut This, a1: u64) -> std::result::Result<(), Error> where This: ?Sized + Store { <This as Store>::set_min_retained_ts(a0, a1) }
 fn _checkpoint_2<This>(a0: &mut This) -> std::result::Result<<This as Store>::Checkpoint, Error> where This: ?Sized + Store { <This as Store>::checkpoint(a0) }
 fn _rollback_1<This>(a0: &mut This, a1: &<This as Store>::Checkpoint) -> std::result::Result<(), Error> where This: ?Sized + Store { <This as Store>::rollback(a0, a1) }
-fn _StoreCall_1(x: &StoreCall) { match x { StoreCall::Put { key: f0, value: f1, commit_ts: f2, expire_at: f3 } => {is!(f0: bytes::Bytes); is!(f1: bytes::Bytes); is!(f2: u64); is!(f3: u64);} StoreCall::Delete { key: f0, commit_ts: f1 } => {is!(f0: bytes::Bytes); is!(f1: u64);} StoreCall::Apply { mutations: f0, start_ts: f1, commit_ts: f2 } => {is!(f0: Vec<Mutation>); is!(f1: u64); is!(f2: u64);} StoreCall::Compact { min_ts: f0 } => {is!(f0: u64);} StoreCall::Checkpoint => {} StoreCall::Rollback => {} StoreCall::LoseWatermark { .. } => {} } }
+fn _StoreCall_1(x: &StoreCall) { match x { StoreCall::Put { key: f0, value: f1, commit_ts: f2, expire_at: f3 } => {is!(f0: bytes::Bytes); is!(f1: bytes::Bytes); is!(f2: u64); is!(f3: u64);} StoreCall::Delete { key: f0, commit_ts: f1 } => {is!(f0: bytes::Bytes); is!(f1: u64);} StoreCall::Apply { mutations: f0, start_ts: f1, commit_ts: f2 } => {is!(f0: Vec<Mutation>); is!(f1: u64); is!(f2: u64);} StoreCall::Compact { min_ts: f0 } => {is!(f0: u64);} StoreCall::Checkpoint => {} StoreCall::Rollback => {} StoreCall::LoseWatermark { to: f0 } => {is!(f0: u64);} } }
 fn _impls_38(x: Box<StoreCall>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _impls_39<'de>(x: Box<StoreCall>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Strategies_1(x: &Strategies) { match x { Strategies { truncation: f0, timestamp: f1, late_bootstrap: f2, neighbours: f3, retired: f4, batch: f5, scan_end: f6, halves: f7, stale_after_split: f8, equal_starts: f9, clean_up: f10, conflict_check: f11, watermark: f12, stale: f13, counter: f14, split_delta: f15, delta_base: f16, children: f17, sync_read: f18, log_read: f19, ring: f20, guard: f21, second_look: f22, open_end: f23, surplus: f24, validation: f25, half_loads: f26, overlapping: f27, recheck: f28, compaction: f29, conflicts: f30, read_guard: f31, expiry: f32, last_commit: f33, rollback: f34 } => {is!(f0: concord_systems::catalog::strategy::Truncation); is!(f1: concord_systems::catalog::strategy::Timestamp); is!(f2: concord_systems::catalog::strategy::LateBootstrap); is!(f3: concord_systems::catalog::strategy::Neighbours); is!(f4: concord_systems::catalog::strategy::Retired); is!(f5: concord_systems::catalog::strategy::Batch); is!(f6: concord_systems::catalog::strategy::ScanEnd); is!(f7: concord_systems::catalog::strategy::Halves); is!(f8: concord_systems::catalog::strategy::StaleAfterSplit); is!(f9: concord_systems::catalog::strategy::EqualStarts); is!(f10: concord_systems::catalog::strategy::CleanUp); is!(f11: concord_systems::catalog::strategy::ConflictCheck); is!(f12: concord_systems::catalog::strategy::Watermark); is!(f13: concord_systems::catalog::strategy::Stale); is!(f14: concord_systems::catalog::strategy::Counter); is!(f15: concord_systems::catalog::strategy::SplitDelta); is!(f16: concord_systems::catalog::strategy::DeltaBase); is!(f17: concord_systems::catalog::strategy::Children); is!(f18: concord_systems::catalog::strategy::SyncRead); is!(f19: concord_systems::catalog::strategy::LogRead); is!(f20: concord_systems::catalog::strategy::Ring); is!(f21: concord_systems::catalog::strategy::Guard); is!(f22: concord_systems::catalog::strategy::SecondLook); is!(f23: concord_systems::catalog::strategy::OpenEnd); is!(f24: concord_systems::catalog::strategy::Surplus); is!(f25: concord_systems::catalog::strategy::Validation); is!(f26: concord_systems::catalog::strategy::HalfLoads); is!(f27: concord_systems::catalog::strategy::Overlapping); is!(f28: concord_systems::catalog::strategy::Recheck); is!(f29: concord_systems::catalog::strategy::Compaction); is!(f30: concord_systems::catalog::strategy::Conflicts); is!(f31: concord_systems::catalog::strategy::ReadGuard); is!(f32: concord_systems::catalog::strategy::Expiry); is!(f33: concord_systems::catalog::strategy::LastCommit); is!(f34: concord_systems::catalog::strategy::Rollback);} } }
@@ -3396,7 +3409,7 @@ fn _Table_1(x: &Table) { match x { Table { version: f0, routes: f1 } => {is!(f0:
 fn _group_1(a0: &Table, a1: &[u8]) -> Option<u64> { <Table>::group(a0, a1) }
 fn _impls_41(x: Box<Table>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Task_1(x: &Task) { match x { Task::Begun(f0) => {is!(f0: Call);} Task::Reading(f0) => {is!(f0: concord_systems::catalog::durable::Reading);} Task::Saving(f0) => {is!(f0: SavePlan);} Task::Splitting(f0) => {is!(f0: SplitPlan);} Task::Adopting(f0, f1) => {is!(f0: Split); is!(f1: concord_systems::catalog::durable::Adopting);} Task::Bootstrapping(f0) => {is!(f0: Bootstrapping);} Task::Syncing(f0) => {is!(f0: concord_systems::catalog::durable::Syncing);} Task::Accessing { key: f0 } => {is!(f0: bytes::Bytes);} } }
-const fn _new_8(a0: Call) -> Task { <Task>::new(a0) }
+const fn _new_9(a0: Call) -> Task { <Task>::new(a0) }
 fn _advance_4<S>(a0: Task, a1: &mut S, a2: &mut Engine, a3: &Settings) -> Progress where S: Store { <Task>::advance::<S>(a0, a1, a2, a3) }
 fn _run_1<S>(a0: Call, a1: &mut S, a2: &mut Engine, a3: &Settings) -> std::result::Result<Returned, Error> where S: Store { <Task>::run::<S>(a0, a1, a2, a3) }
 fn _impls_42(x: Box<Task>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
@@ -3560,6 +3573,7 @@ fn _impls_10(x: Box<Reader>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send +
 fn _Seen_1<'a>(x: &Seen<'a>) { is!(x: Found<&'a crate::Routing>) }
 fn _SharedEngine_1(x: &SharedEngine) { match x { SharedEngine { .. } => {} } }
 fn _new_1(a0: concord_systems::catalog::Settings, a1: bool, a2: u64, a3: usize) -> SharedEngine { <SharedEngine>::new(a0, a1, a2, a3) }
+fn _with_1(a0: concord_systems::catalog::Settings, a1: bool, a2: u64, a3: usize, a4: Strategies) -> SharedEngine { <SharedEngine>::with(a0, a1, a2, a3, a4) }
 fn _lookup_2(a0: &SharedEngine, a1: &[u8]) -> Option<Found> { <SharedEngine>::lookup(a0, a1) }
 fn _reader_1(a0: &SharedEngine) -> Reader { <SharedEngine>::reader(a0) }
 fn _intersecting_1(a0: &SharedEngine, a1: &[u8], a2: Option<&[u8]>) -> Vec<concord_systems::catalog::EngineRoute> { <SharedEngine>::intersecting(a0, a1, a2) }
@@ -3730,8 +3744,9 @@ fn _impls_69(x: Box<Watermark>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq +
 fn _impls_70(x: Box<Watermark>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 }
 mod concord_systems__catalog__trace_api { use crate::*;
-use concord_systems::catalog::trace::{replay};
+use concord_systems::catalog::trace::{replay, replay_on};
 fn _replay_1(a0: impl std::io::BufRead + std::io::Seek) -> std::io::Result<concord_trace::Replayed> { replay(a0) }
+fn _replay_on_1(a0: impl std::io::BufRead + std::io::Seek, a1: concord_systems::catalog::Strategies) -> std::io::Result<concord_trace::Replayed> { replay_on(a0, a1) }
 }
 mod concord_systems__causal_api { use crate::*;
 use concord_systems::causal::{AckError, AnyDot, Applied, BACKLOG, Change, Clock, Contents, CrashPoint, Deliverability, Delivery, Dependencies, Disk, Dot, Duplicates, Entry, FlushError, Flushed, Found, FramedRequest, Group, GroupError, Halt, Input, Log, LogName, Message, Name, Node, Operation, Output, Pair, Pending, Profile, ReceiveError, Received, Record, RecoverError, Recovered, Refusal, Request, Scan, Set, Sets, Settings, State, Stopped, Strategies, SubmitError, Submitted, TextRequest, UserSets, Write};
@@ -3745,7 +3760,7 @@ fn _rank_1<This>(a0: &This) -> (u64, Node) where This: ?Sized + AnyDot { <This a
 fn _Applied_1(x: &Applied) { match x { Applied { applied: f0, purged: f1, log: f2, clock: f3 } => {is!(f0: Vec<Delivery>); is!(f1: usize); is!(f2: usize); is!(f3: Clock);} } }
 fn _impls_2(x: Box<Applied>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 const fn _BACKLOG_1() -> usize { BACKLOG }
-fn _Change_1(x: &Change) { match x { Change::Delivered(f0) => {is!(f0: std::sync::Arc<Message>);} Change::Cursor { peer: f0, seq: f1 } => {is!(f0: Node); is!(f1: u64);} Change::Effect { .. } => {} Change::Clock { .. } => {} } }
+fn _Change_1(x: &Change) { match x { Change::Delivered(f0) => {is!(f0: std::sync::Arc<Message>);} Change::Cursor { peer: f0, seq: f1 } => {is!(f0: Node); is!(f1: u64);} Change::Effect(f0) => {is!(f0: std::sync::Arc<Message>);} Change::Clock { node: f0, value: f1 } => {is!(f0: Node); is!(f1: u64);} } }
 fn _impls_3(x: Box<Change>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Clock_1(x: &Clock) { match x { Clock { .. } => {} } }
 fn _zero_1(a0: usize) -> Clock { <Clock>::zero(a0) }
@@ -3768,7 +3783,7 @@ fn _impls_7(x: Box<Delivery>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + H
 fn _Dependencies_1(x: &Dependencies) { match x { Dependencies::All => {} Dependencies::OwnOnly => {} } }
 fn _impls_8(x: Box<Dependencies>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
 fn _impls_9(x: Box<Dependencies>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
-fn _Disk_1(x: &Disk) { match x { Disk { record: f0, send_log: f1, receive_log: f2, clock_file: f3, areas: f4 } => {is!(f0: Record); is!(f1: Log); is!(f2: Log);} } }
+fn _Disk_1(x: &Disk) { match x { Disk { record: f0, send_log: f1, receive_log: f2, clock_file: f3, areas: f4 } => {is!(f0: Record); is!(f1: Log); is!(f2: Log); is!(f3: Option<bytes::Bytes>); is!(f4: concord_systems::map::SortedSet<u64>);} } }
 fn _new_1(a0: &Settings) -> Disk { <Disk>::new(a0) }
 fn _read_1(a0: &Settings, a1: Option<Record>, a2: bytes::Bytes, a3: bytes::Bytes) -> Disk { <Disk>::read(a0, a1, a2, a3) }
 fn _apply_1(a0: &mut Disk, a1: &Write, a2: &Settings) { <Disk>::apply(a0, a1, a2) }
@@ -3812,7 +3827,7 @@ fn _peers_1(a0: &Group, a1: Node) -> impl Iterator<Item = Node> + use<> { <Group
 fn _impls_28(x: Box<Group>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _GroupError_1(x: &GroupError) { match x { GroupError::Size(f0) => {is!(f0: usize);} GroupError::Illegal(f0) => {is!(f0: Name);} GroupError::Twice(f0) => {is!(f0: Name);} } }
 fn _impls_29(x: Box<GroupError>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::error::Error + std::fmt::Display> { x }
-fn _Halt_1(x: &Halt) { match x { Halt::Stopped => {} Halt::Died { .. } => {} Halt::Spins { .. } => {} } }
+fn _Halt_1(x: &Halt) { match x { Halt::Stopped => {} Halt::Died => {} Halt::Spins => {} } }
 fn _impls_30(x: Box<Halt>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Input_1(x: &Input) { match x { Input::Submit(f0) => {is!(f0: Request);} Input::Flush { peer: f0 } => {is!(f0: Node);} Input::Ack { peer: f0, seq: f1 } => {is!(f0: Node); is!(f1: u64);} Input::Receive { wire: f0 } => {is!(f0: bytes::Bytes);} Input::Apply { limit: f0 } => {is!(f0: Option<std::num::NonZeroU64>);} Input::Shutdown => {} } }
 fn _impls_31(x: Box<Input>) -> Box<impl ?Sized + Clone + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
@@ -3851,6 +3866,7 @@ fn _Pair_1(x: &Pair) { match x { Pair { value: f0, tag: f1 } => {is!(f0: Name); 
 fn _new_4(a0: &Name, a1: &Name) -> Pair { <Pair>::new(a0, a1) }
 fn _impls_41(x: Box<Pair>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 fn _Pending_1<T>(x: &Pending<T>) { match x { Pending { .. } => {} } }
+fn _blocked_1<T>(a0: &Pending<T>, a1: &Clock) -> bool where T: AsRef<Message> { <Pending<T>>::blocked(a0, a1) }
 fn _next_1<T>(a0: &mut Pending<T>, a1: &Clock) -> Option<Found<T>> where T: AsRef<Message> { <Pending<T>>::next(a0, a1) }
 fn _delivered_1<T>(a0: &mut Pending<T>, a1: Node, a2: u64, a3: &Clock) where T: AsRef<Message> { <Pending<T>>::delivered(a0, a1, a2, a3) }
 fn _put_back_1<T>(a0: &mut Pending<T>, a1: u64, a2: T) where T: AsRef<Message> { <Pending<T>>::put_back(a0, a1, a2) }
@@ -3969,7 +3985,7 @@ fn _mails_of_1<'this>(a0: &'this UserSets, a1: &Name) -> Option<&'this Set> { <U
 fn _is_visible_1(a0: &UserSets, a1: &str) -> bool { <UserSets>::is_visible(a0, a1) }
 fn _is_empty_4(a0: &UserSets) -> bool { <UserSets>::is_empty(a0) }
 fn _impls_85(x: Box<UserSets>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _Write_1(x: &Write) { match x { Write::Append { log: f0, bytes: f1 } => {is!(f0: LogName); is!(f1: bytes::Bytes);} Write::Purge { id: f0 } => {is!(f0: u64);} Write::Truncate { count: f0 } => {is!(f0: usize);} Write::Change(f0) => {is!(f0: Change);} Write::Cut { log: f0 } => {is!(f0: LogName);} Write::Overwrite { .. } => {} Write::ClockFile { .. } => {} Write::Areas { .. } => {} } }
+fn _Write_1(x: &Write) { match x { Write::Append { log: f0, bytes: f1 } => {is!(f0: LogName); is!(f1: bytes::Bytes);} Write::Purge { id: f0 } => {is!(f0: u64);} Write::Truncate { count: f0 } => {is!(f0: usize);} Write::Change(f0) => {is!(f0: Change);} Write::Cut { log: f0 } => {is!(f0: LogName);} Write::Overwrite { log: f0, bytes: f1 } => {is!(f0: LogName); is!(f1: bytes::Bytes);} Write::ClockFile(f0) => {is!(f0: bytes::Bytes);} Write::Areas { done: f0 } => {is!(f0: Vec<u64>);} } }
 fn _impls_86(x: Box<Write>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 }
 mod concord_systems__causal__areas_api { use crate::*;
@@ -4193,6 +4209,7 @@ fn _impls_24<R>(x: Box<Refused<R>>) -> Box<impl ?Sized + std::fmt::Display> { x 
 fn _impls_25<R>(x: Box<Unanswered>) -> Box<impl ?Sized + From<Refused<R>>> { x }
 fn _Shell_1<R>(x: &Shell<R>) { match x { Shell { .. } => {} } }
 fn _with_limit_1<R>(a0: std::num::NonZeroUsize, a1: usize) -> (Shell<R>, Owner<R>) { <Shell<R>>::with_limit(a0, a1) }
+fn _new_1<R>(a0: std::num::NonZeroUsize, a1: usize, a2: Strategies) -> (Shell<R>, Owner<R>) { <Shell<R>>::new(a0, a1, a2) }
 fn _post_1<R>(a0: &Shell<R>, a1: R) -> std::result::Result<(), Refused<R>> { <Shell<R>>::post(a0, a1) }
 fn _ask_1<R, T>(a0: &Shell<R>, a1: impl FnOnce(Answer<T>) -> R) -> std::result::Result<T, Unanswered> { <Shell<R>>::ask::<T>(a0, a1) }
 fn _submit_1<R, T>(a0: &Shell<R>, a1: impl FnOnce(Answer<T>) -> R) -> std::result::Result<T, Unanswered> { <Shell<R>>::submit::<T>(a0, a1) }
@@ -4303,6 +4320,7 @@ fn _Operation_1(x: &Operation) { match x { Operation { user: f0, mailbox: f1, ac
 fn _parse_1(a0: &str, a1: &[u8]) -> Option<std::result::Result<Operation, Error>> { <Operation>::parse(a0, a1) }
 const fn _word_1(a0: &Operation) -> &'static str { <Operation>::word(a0) }
 fn _format_1(a0: &Operation) -> std::result::Result<bytes::Bytes, Error> { <Operation>::format(a0) }
+fn _format_unchecked_1(a0: &Operation) -> bytes::Bytes { <Operation>::format_unchecked(a0) }
 fn _impls_5(x: Box<Operation>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
 const fn _PING_1() -> &'static [u8] { PING }
 fn _Place_1(x: &Place) { match x { Place::All => {} Place::Byte(f0) => {is!(f0: usize);} Place::Piece(f0) => {is!(f0: usize);} Place::Count(f0) => {is!(f0: usize);} } }
@@ -4558,24 +4576,31 @@ fn _merge_1(a0: &mut Totals, a1: &Totals) { <Totals>::merge(a0, a1) }
 fn _impls_81(x: Box<Totals>) -> Box<impl ?Sized + Clone + Debug + Default + Eq + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 }
 mod concord_systems__counter__shell_api { use crate::*;
-use concord_systems::counter::shell::{Counted, Flush, GroupCommit, Handle, Live, LocalHandle, Reader, Writer};
+use concord_systems::counter::shell::{Collect, Counted, Flush, GroupCommit, Handle, Join, Live, LocalHandle, Reader, Writer};
+fn _Collect_1(x: &Collect) { match x { Collect::Double => {} Collect::Once => {} } }
+fn _impls_1(x: Box<Collect>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq> { x }
+fn _impls_2(x: Box<Collect>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Counted_1(x: &Counted) { is!(x: ((concord_systems::counter::Direction, concord_systems::counter::DataKey), u64)) }
 fn _Flush_1<'a>(x: &Flush<'a>) { match x { Flush { .. } => {} } }
 fn _counted_1<'a>(a0: &mut Flush<'a>, a1: &mut Vec<Counted>) { <Flush<'a>>::counted(a0, a1) }
 fn _done_1<'a>(a0: Flush<'a>) { <Flush<'a>>::done(a0) }
-fn _impls_1<'a>(x: Box<Flush<'a>>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Sync + Unpin + UnwindSafe> { x }
+fn _impls_3<'a>(x: Box<Flush<'a>>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Sync + Unpin + UnwindSafe> { x }
 fn _GroupCommit_1<E, W>(x: &GroupCommit<E, W>) { match x { GroupCommit { .. } => {} } }
 fn _new_1<E, W>(a0: Live, a1: W) -> GroupCommit<E, W> where E: Clone, W: Fn(&[Counted]) -> std::result::Result<(), E> { <GroupCommit<E, W>>::new(a0, a1) }
 fn _wait_1<E, W>(a0: &GroupCommit<E, W>) -> std::result::Result<(), E> where E: Clone, W: Fn(&[Counted]) -> std::result::Result<(), E> { <GroupCommit<E, W>>::wait(a0) }
-fn _impls_2<E, W>(x: Box<GroupCommit<E, W>>) -> Box<impl ?Sized + Send> where W: Send, E: Send { x }
-fn _impls_3<E, W>(x: Box<GroupCommit<E, W>>) -> Box<impl ?Sized + Sync> where W: Sync, E: Send { x }
-fn _impls_4<E, W>(x: Box<GroupCommit<E, W>>) -> Box<impl ?Sized + Unpin> where W: Unpin, E: Unpin { x }
-fn _impls_5<E, W>(x: Box<GroupCommit<E, W>>) -> Box<impl ?Sized + UnwindSafe> where W: UnwindSafe { x }
-fn _impls_6<E, W>(x: Box<GroupCommit<E, W>>) -> Box<impl ?Sized + RefUnwindSafe> where W: RefUnwindSafe { x }
+fn _wait_for_1<E, W>(a0: &GroupCommit<E, W>, a1: Join) -> std::result::Result<(), E> where E: Clone, W: Fn(&[Counted]) -> std::result::Result<(), E> { <GroupCommit<E, W>>::wait_for(a0, a1) }
+fn _impls_4<E, W>(x: Box<GroupCommit<E, W>>) -> Box<impl ?Sized + Send> where W: Send, E: Send { x }
+fn _impls_5<E, W>(x: Box<GroupCommit<E, W>>) -> Box<impl ?Sized + Sync> where W: Sync, E: Send { x }
+fn _impls_6<E, W>(x: Box<GroupCommit<E, W>>) -> Box<impl ?Sized + Unpin> where W: Unpin, E: Unpin { x }
+fn _impls_7<E, W>(x: Box<GroupCommit<E, W>>) -> Box<impl ?Sized + UnwindSafe> where W: UnwindSafe { x }
+fn _impls_8<E, W>(x: Box<GroupCommit<E, W>>) -> Box<impl ?Sized + RefUnwindSafe> where W: RefUnwindSafe { x }
 fn _Handle_1(x: &Handle) { match x { Handle { .. } => {} } }
 fn _add_one_1(a0: &Handle) { <Handle>::add_one(a0) }
 fn _value_1(a0: &Handle) -> u64 { <Handle>::value(a0) }
-fn _impls_7(x: Box<Handle>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_9(x: Box<Handle>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _Join_1(x: &Join) { match x { Join::Next => {} Join::Running => {} } }
+fn _impls_10(x: Box<Join>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq> { x }
+fn _impls_11(x: Box<Join>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Live_1(x: &Live) { match x { Live { .. } => {} } }
 fn _new_2() -> Live { <Live>::new() }
 fn _handle_1(a0: &Live, a1: &concord_systems::counter::DataKey, a2: concord_systems::counter::Direction) -> Handle { <Live>::handle(a0, a1, a2) }
@@ -4594,19 +4619,20 @@ fn _merge_1(a0: &Live, a1: &concord_systems::counter::DataKey, a2: concord_syste
 fn _apply_1(a0: &Live, a1: &concord_systems::counter::DataKey, a2: concord_systems::counter::Direction, a3: u32, a4: u64) { <Live>::apply(a0, a1, a2, a3, a4) }
 fn _flush_1<'this>(a0: &'this Live) -> Flush<'this> { <Live>::flush(a0) }
 fn _totals_1(a0: &Live, a1: &mut Vec<Counted>) { <Live>::totals(a0, a1) }
-fn _impls_8(x: Box<Live>) -> Box<impl ?Sized + Clone + Debug + Default + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_12(x: Box<Live>) -> Box<impl ?Sized + Clone + Debug + Default + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _LocalHandle_1(x: &LocalHandle) { match x { LocalHandle { .. } => {} } }
 fn _add_one_2(a0: &mut LocalHandle) { <LocalHandle>::add_one(a0) }
 fn _value_2(a0: &LocalHandle) -> u64 { <LocalHandle>::value(a0) }
-fn _impls_9(x: Box<LocalHandle>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::ops::Drop> { x }
+fn _impls_13(x: Box<LocalHandle>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::ops::Drop> { x }
 fn _Reader_1(x: &Reader) { match x { Reader { .. } => {} } }
+fn _value_by_1(a0: &Reader, a1: Collect) -> u64 { <Reader>::value_by(a0, a1) }
 fn _sum_1(a0: &Reader, a1: concord_systems::counter::Direction) -> u64 { <Reader>::sum(a0, a1) }
 fn _value_3(a0: &Reader) -> u64 { <Reader>::value(a0) }
-fn _impls_10(x: Box<Reader>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
+fn _impls_14(x: Box<Reader>) -> Box<impl ?Sized + Clone + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Writer_1(x: &Writer) { match x { Writer { .. } => {} } }
 fn _increment_1(a0: &mut Writer, a1: &str) { <Writer>::increment(a0, a1) }
 fn _decrement_1(a0: &mut Writer, a1: &str) { <Writer>::decrement(a0, a1) }
-fn _impls_11(x: Box<Writer>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::ops::Drop> { x }
+fn _impls_15(x: Box<Writer>) -> Box<impl ?Sized + Debug + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + std::ops::Drop> { x }
 }
 mod concord_systems__counter__trace_api { use crate::*;
 use concord_systems::counter::trace::{Ids, Step, Words, replay, replay_on};
@@ -4891,6 +4917,7 @@ fn _impls_99<I>(x: Box<Records<I>>) -> Box<impl ?Sized + Eq> where I: Eq, I: Ids
 fn _impls_100<I>(x: Box<Records<I>>) -> Box<impl ?Sized + Debug> where I: Debug, I: Ids, I::Key: Debug, I::Address: Debug { x }
 fn _Store_1<I>(x: &Store<I>) where I: Ids { match x { Store { .. } => {} } }
 fn _holes_are_known_1<I>(a0: &Store<I>) -> bool where I: Ids { <Store<I>>::holes_are_known(a0) }
+fn _patience_1<I>(a0: &Store<I>) -> Patience where I: Ids { <Store<I>>::patience(a0) }
 fn _new_1<I>(a0: Disk<I>) -> Store<I> where I: Ids { <Store<I>>::new(a0) }
 fn _open_1<I>(a0: Disk<I>, a1: Strategies) -> Store<I> where I: Ids { <Store<I>>::open(a0, a1) }
 fn _disk_1<'this, I>(a0: &'this Store<I>) -> &'this Disk<I> where I: Ids { <Store<I>>::disk(a0) }
@@ -5055,7 +5082,7 @@ fn _ones_1<'this>(a0: &'this BitVector) -> impl Iterator<Item = usize> + 'this {
 fn _bytes_1<'this>(a0: &'this BitVector) -> &'this [u8] { <BitVector>::bytes(a0) }
 fn _to_bytes_1(a0: &BitVector) -> bytes::Bytes { <BitVector>::to_bytes(a0) }
 fn _impls_14(x: Box<BitVector>) -> Box<impl ?Sized + Clone + Debug + Eq + Hash + Ord + PartialEq + PartialOrd + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize> { x }
-fn _Broken_1<S>(x: &Broken<S>) where S: Space { match x { Broken { kept: f0, rejected: f1, topmost: f2, ruid: f3 } => {is!(f0: Vec<Chunk<S>>); is!(f1: Vec<S::Address>); is!(f3: u32);} } }
+fn _Broken_1<S>(x: &Broken<S>) where S: Space { match x { Broken { kept: f0, rejected: f1, topmost: f2, ruid: f3 } => {is!(f0: Vec<Chunk<S>>); is!(f1: Vec<S::Address>); is!(f2: Option<u64>); is!(f3: u32);} } }
 fn _impls_15<S>(x: Box<Broken<S>>) -> Box<impl ?Sized + Send + Sync + serde::Serialize> where S: Space { x }
 fn _impls_16<S>(x: Box<Broken<S>>) -> Box<impl ?Sized + Unpin> where <S as Space>::Address: Unpin, <S as Space>::Data: Unpin, <S as Space>::Stamp: Unpin, S: Space { x }
 fn _impls_17<S>(x: Box<Broken<S>>) -> Box<impl ?Sized + UnwindSafe> where <S as Space>::Address: UnwindSafe, <S as Space>::Data: UnwindSafe, <S as Space>::Stamp: UnwindSafe, S: Space { x }
@@ -5136,9 +5163,11 @@ fn _impls_84<S>(x: Box<Delivery<S>>) -> Box<impl ?Sized + Debug> where S: Debug,
 fn _impls_85<'de, S>(x: Box<Delivery<S>>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> where S: Space, S::Address: serde::de::Deserialize<'de>, S::Data: serde::de::Deserialize<'de>, S::Stamp: serde::de::Deserialize<'de> { x }
 fn _Disk_1<S>(x: &Disk<S>) where S: Space { match x { Disk { .. } => {} } }
 const fn _of_1<S>(a0: S::Peer) -> Disk<S> where S: Space { <Disk<S>>::of(a0) }
+const fn _new_2<S>(a0: S::Peer, a1: Strategies) -> Disk<S> where S: Space { <Disk<S>>::new(a0, a1) }
 const fn _overlay_1<'this, S>(a0: &'this Disk<S>) -> &'this S::Peer where S: Space { <Disk<S>>::overlay(a0) }
 fn _apply_1<S>(a0: &mut Disk<S>, a1: &Write<S>) where S: Space { <Disk<S>>::apply(a0, a1) }
 fn _begin_epoch_1<S>(a0: &mut Disk<S>, a1: u64) where S: Space { <Disk<S>>::begin_epoch(a0, a1) }
+fn _begin_epoch_after_crash_1<S>(a0: &mut Disk<S>, a1: u64) where S: Space { <Disk<S>>::begin_epoch_after_crash(a0, a1) }
 fn _entries_1<'this, S>(a0: &'this Disk<S>, a1: u8) -> impl Iterator<Item = (u64, S::Address)> + 'this where S: Space { <Disk<S>>::entries(a0, a1) }
 fn _held_1<'this, S>(a0: &'this Disk<S>) -> impl Iterator<Item = &'this S::Address> where S: Space { <Disk<S>>::held(a0) }
 fn _sets_1<'this, S>(a0: &'this Disk<S>) -> impl Iterator<Item = (&'this (S::Peer, u8), &'this IntervalSet)> where S: Space { <Disk<S>>::sets(a0) }
@@ -5184,7 +5213,7 @@ fn _impls_111<S>(x: Box<Exchange<S>>) -> Box<impl ?Sized + PartialEq> where S: P
 fn _impls_112<S>(x: Box<Exchange<S>>) -> Box<impl ?Sized + Eq> where S: Eq, S: Space { x }
 fn _impls_113<S>(x: Box<Exchange<S>>) -> Box<impl ?Sized + Hash> where S: Hash, S: Space { x }
 fn _impls_114<S>(x: Box<Exchange<S>>) -> Box<impl ?Sized + Debug> where S: Debug, S: Space { x }
-fn _ExchangeError_1(x: &ExchangeError) { match x { ExchangeError::InconsistentHashLength(f0) => {is!(f0: usize);} ExchangeError::TopmostOutOfRange { topmost: f0, from: f1, to: f2 } => {is!(f0: u64); is!(f1: u64); is!(f2: u64);} ExchangeError::ZeroAddress(f0) => {is!(f0: usize);} ExchangeError::UnsolicitedChunk => {} ExchangeError::InvalidChunk => {} ExchangeError::InvalidStamp { .. } => {} ExchangeError::Store(f0) => {is!(f0: StoreError);} ExchangeError::OutOfTurn => {} } }
+fn _ExchangeError_1(x: &ExchangeError) { match x { ExchangeError::InconsistentHashLength(f0) => {is!(f0: usize);} ExchangeError::TopmostOutOfRange { topmost: f0, from: f1, to: f2 } => {is!(f0: u64); is!(f1: u64); is!(f2: u64);} ExchangeError::ZeroAddress(f0) => {is!(f0: usize);} ExchangeError::UnsolicitedChunk => {} ExchangeError::InvalidChunk => {} ExchangeError::InvalidStamp => {} ExchangeError::Store(f0) => {is!(f0: StoreError);} ExchangeError::OutOfTurn => {} } }
 fn _impls_115(x: Box<ExchangeError>) -> Box<impl ?Sized + Clone + Debug + Eq + From<StoreError> + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
 fn _Exchanged_1<S>(x: &Exchanged<S>) where S: Space { match x { Exchanged { peer: f0, bin: f1, worker: f2, ruid: f3, range: f4, stored: f5, rejected: f6, result: f7 } => {is!(f0: S::Peer); is!(f1: u8); is!(f2: Worker); is!(f3: u32); is!(f4: Range); is!(f5: Vec<S::Address>); is!(f6: Vec<S::Address>); is!(f7: std::result::Result<u64, Failure>);} } }
 fn _impls_116<S>(x: Box<Exchanged<S>>) -> Box<impl ?Sized + Send + Sync + serde::Serialize> where S: Space { x }
@@ -5234,7 +5263,11 @@ fn _impls_152<S>(x: Box<Input<S>>) -> Box<impl ?Sized + Eq> where S: Eq, S: Spac
 fn _impls_153<S>(x: Box<Input<S>>) -> Box<impl ?Sized + Hash> where S: Hash, S: Space, S::Address: Hash, S::Peer: Hash, S::Stream: Hash { x }
 fn _impls_154<S>(x: Box<Input<S>>) -> Box<impl ?Sized + Debug> where S: Debug, S: Space, S::Address: Debug, S::Peer: Debug, S::Stream: Debug { x }
 fn _IntervalSet_1(x: &IntervalSet) { match x { IntervalSet { .. } => {} } }
-const fn _new_2(a0: u64) -> IntervalSet { <IntervalSet>::new(a0) }
+fn _add_by_1(a0: &mut IntervalSet, a1: u64, a2: u64, a3: concord_systems::pullsync::strategy::Intervals) -> std::result::Result<(), concord_systems::pullsync::interval::InvalidRange> { <IntervalSet>::add_by(a0, a1, a2, a3) }
+fn _merge_by_1(a0: &mut IntervalSet, a1: &IntervalSet, a2: concord_systems::pullsync::strategy::Intervals) { <IntervalSet>::merge_by(a0, a1, a2) }
+fn _next_by_1(a0: &IntervalSet, a1: Option<u64>, a2: concord_systems::pullsync::strategy::Intervals) -> Gap { <IntervalSet>::next_by(a0, a1, a2) }
+fn _decode_into_1(a0: &mut IntervalSet, a1: &[u8], a2: concord_systems::pullsync::strategy::Intervals) -> std::result::Result<(), concord_systems::pullsync::interval::ParseError> { <IntervalSet>::decode_into(a0, a1, a2) }
+const fn _new_3(a0: u64) -> IntervalSet { <IntervalSet>::new(a0) }
 fn _add_1(a0: &mut IntervalSet, a1: u64, a2: u64) -> std::result::Result<(), concord_systems::pullsync::interval::InvalidRange> { <IntervalSet>::add(a0, a1, a2) }
 fn _next_1(a0: &IntervalSet, a1: Option<u64>) -> Gap { <IntervalSet>::next(a0, a1) }
 fn _gap_from_1(a0: &IntervalSet, a1: u64) -> Option<(u64, Option<u64>)> { <IntervalSet>::gap_from(a0, a1) }
@@ -5278,7 +5311,8 @@ fn _impls_179<S>(x: Box<Neighbour<S>>) -> Box<impl ?Sized + Ord> where S: Ord, S
 fn _impls_180<S>(x: Box<Neighbour<S>>) -> Box<impl ?Sized + Hash> where S: Hash, S: Space, S::Peer: Hash { x }
 fn _impls_181<S>(x: Box<Neighbour<S>>) -> Box<impl ?Sized + Debug> where S: Debug, S: Space, S::Peer: Debug { x }
 fn _Node_1<S>(x: &Node<S>) where S: Space { match x { Node { .. } => {} } }
-fn _new_3<S>(a0: std::sync::Arc<Settings<S>>) -> Node<S> where S: Space { <Node<S>>::new(a0) }
+const fn _halted_1<S>(a0: &Node<S>) -> bool where S: Space { <Node<S>>::halted(a0) }
+fn _new_4<S>(a0: std::sync::Arc<Settings<S>>) -> Node<S> where S: Space { <Node<S>>::new(a0) }
 fn _step_1<S>(a0: &mut Node<S>, a1: &mut (impl Storage<S>), a2: Input<S>, a3: &mut Vec<Output<S>>) where S: Space { <Node<S>>::step(a0, a1, a2, a3) }
 fn _expects_1<S>(a0: &Node<S>, a1: &S::Stream) -> Option<concord_systems::pullsync::wire::Kind> where S: Space { <Node<S>>::expects(a0, a1) }
 const fn _settings_1<'this, S>(a0: &'this Node<S>) -> &'this std::sync::Arc<Settings<S>> where S: Space { <Node<S>>::settings(a0) }
@@ -5341,6 +5375,7 @@ fn _impls_224(x: Box<Protocol>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq +
 fn _impls_225<'de>(x: Box<Protocol>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
 fn _Puller_1<S>(x: &Puller<S>) where S: Space { match x { Puller { .. } => {} } }
 const fn _with_bins_1<S>(a0: u8) -> Puller<S> where S: Space { <Puller<S>>::with_bins(a0) }
+const fn _new_5<S>(a0: u8, a1: Strategies) -> Puller<S> where S: Space { <Puller<S>>::new(a0, a1) }
 fn _change_1<S>(a0: &mut Puller<S>, a1: &(impl Storage<S>), a2: u8, a3: &[Neighbour<S>]) -> std::result::Result<Changed<S>, StoreError> where S: Space { <Puller<S>>::change(a0, a1, a2, a3) }
 fn _cursors_1<S>(a0: &mut Puller<S>, a1: &mut (impl Storage<S>), a2: S::Peer, a3: Option<&[u64]>) -> std::result::Result<Arrived<S>, CursorsError> where S: Space { <Puller<S>>::cursors(a0, a1, a2, a3) }
 fn _cursors_since_1<S>(a0: &mut Puller<S>, a1: &mut (impl Storage<S>), a2: S::Peer, a3: Option<&[u64]>, a4: &[Epoch]) -> std::result::Result<Arrived<S>, CursorsError> where S: Space { <Puller<S>>::cursors_since(a0, a1, a2, a3, a4) }
@@ -5406,6 +5441,7 @@ fn _SealError_1(x: &SealError) { match x { SealError::TopmostOutOfRange { topmos
 fn _impls_269(x: Box<SealError>) -> Box<impl ?Sized + Clone + Debug + Eq + From<StoreError> + Hash + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe + serde::Serialize + std::error::Error + std::fmt::Display> { x }
 fn _Server_1<S>(x: &Server<S>) where S: Space { match x { Server { .. } => {} } }
 const fn _with_limits_1<S>(a0: usize, a1: usize) -> Server<S> where S: Space { <Server<S>>::with_limits(a0, a1) }
+const fn _new_6<S>(a0: usize, a1: usize, a2: Strategies) -> Server<S> where S: Space { <Server<S>>::new(a0, a1, a2) }
 fn _open_2<S>(a0: &mut Server<S>, a1: S::Stream, a2: S::Peer, a3: u32) -> std::result::Result<Opened<S>, HandlerError> where S: Space { <Server<S>>::open(a0, a1, a2, a3) }
 fn _range_2<S>(a0: &mut Server<S>, a1: &(impl Storage<S>), a2: S::Stream, a3: (i32, u64, u64), a4: bool) -> std::result::Result<Ranged<S>, HandlerError> where S: Space { <Server<S>>::range(a0, a1, a2, a3, a4) }
 fn _poll_1<S>(a0: &mut Server<S>, a1: &(impl Storage<S>), a2: S::Stream, a3: bool) -> std::result::Result<Ranged<S>, HandlerError> where S: Space { <Server<S>>::poll(a0, a1, a2, a3) }
@@ -5487,7 +5523,7 @@ fn _impls_298<S>(x: Box<Start<S>>) -> Box<impl ?Sized + Eq> where S: Eq, S: Spac
 fn _impls_299<S>(x: Box<Start<S>>) -> Box<impl ?Sized + Hash> where S: Hash, S: Space, S::Peer: Hash { x }
 fn _impls_300<S>(x: Box<Start<S>>) -> Box<impl ?Sized + Debug> where S: Debug, S: Space, S::Peer: Debug { x }
 fn _State_1<S>(x: &State<S>) where S: Space { match x { State { .. } => {} } }
-fn _new_4<S>(a0: std::sync::Arc<Settings<S>>, a1: Disk<S>) -> State<S> where S: Space { <State<S>>::new(a0, a1) }
+fn _new_7<S>(a0: std::sync::Arc<Settings<S>>, a1: Disk<S>) -> State<S> where S: Space { <State<S>>::new(a0, a1) }
 const fn _node_1<'this, S>(a0: &'this State<S>) -> &'this Node<S> where S: Space { <State<S>>::node(a0) }
 const fn _disk_1<'this, S>(a0: &'this State<S>) -> &'this Disk<S> where S: Space { <State<S>>::disk(a0) }
 const fn _fail_next_1<S>(a0: &mut State<S>, a1: concord_systems::pullsync::store::Failing) where S: Space { <State<S>>::fail_next(a0, a1) }
@@ -5676,6 +5712,7 @@ fn _Sealing_1(x: &Sealing) { match x { Sealing::OneStep => {} Sealing::ReadThenW
 fn _impls_31(x: Box<Sealing>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + PartialEq + RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Shell_1<S, D>(x: &Shell<S, D>) where S: concord_systems::pullsync::Space, D: concord_systems::pullsync::Storage<S> { match x { Shell { .. } => {} } }
 fn _around_1<S, D>(a0: concord_systems::pullsync::Node<S>, a1: D) -> (Shell<S, D>, Driver<S, D>) where S: concord_systems::pullsync::Space, D: concord_systems::pullsync::Storage<S> { <Shell<S, D>>::around(a0, a1) }
+fn _new_1<S, D>(a0: concord_systems::pullsync::Node<S>, a1: D, a2: Strategies) -> (Shell<S, D>, Driver<S, D>) where S: concord_systems::pullsync::Space, D: concord_systems::pullsync::Storage<S> { <Shell<S, D>>::new(a0, a1, a2) }
 fn _put_1<S, D>(a0: &Shell<S, D>, a1: concord_systems::pullsync::Mode, a2: Vec<concord_systems::pullsync::Chunk<S>>) -> std::result::Result<Vec<concord_systems::pullsync::Placed>, Undone> where S: concord_systems::pullsync::Space, D: concord_systems::pullsync::Storage<S> { <Shell<S, D>>::put(a0, a1, a2) }
 fn _delete_1<S, D>(a0: &Shell<S, D>, a1: S::Address) -> std::result::Result<bool, Undone> where S: concord_systems::pullsync::Space, D: concord_systems::pullsync::Storage<S> { <Shell<S, D>>::delete(a0, a1) }
 fn _evict_1<S, D>(a0: &Shell<S, D>, a1: Vec<S::Address>) -> std::result::Result<(), Undone> where S: concord_systems::pullsync::Space, D: concord_systems::pullsync::Storage<S> { <Shell<S, D>>::evict(a0, a1) }
@@ -5876,7 +5913,7 @@ use concord_systems::pullsync::trace::{replay};
 fn _replay_1(a0: impl std::io::BufRead + std::io::Seek) -> std::io::Result<concord_trace::Replayed> { replay(a0) }
 }
 mod concord_systems__pullsync__wire_api { use crate::*;
-use concord_systems::pullsync::wire::{Body, FrameEnd, FrameError, InconsistentHashLength, Kind, Leftover, Malformed, Message, Oversized, Reader, Strategies, frame, protocol_id};
+use concord_systems::pullsync::wire::{Body, FrameEnd, FrameError, InconsistentHashLength, Kind, Leftover, Malformed, Message, Oversized, Reader, Strategies, frame, frame_by, protocol_id};
 fn _Body_1(x: &Body) { match x { Body::Whole => {} Body::OneRead => {} } }
 fn _impls_1(x: Box<Body>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
 fn _impls_2(x: Box<Body>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
@@ -5912,6 +5949,8 @@ fn _Oversized_1(x: &Oversized) { match x { Oversized::Refused => {} Oversized::W
 fn _impls_14(x: Box<Oversized>) -> Box<impl ?Sized + Clone + Copy + Debug + Eq + Hash + PartialEq + serde::Serialize> { x }
 fn _impls_15(x: Box<Oversized>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _Reader_1(x: &Reader) { match x { Reader { .. } => {} } }
+fn _next_by_1(a0: &mut Reader, a1: Kind, a2: &Strategies) -> std::result::Result<Option<Message>, FrameError> { <Reader>::next_by(a0, a1, a2) }
+fn _end_by_1(a0: &Reader, a1: &Strategies) -> FrameError { <Reader>::end_by(a0, a1) }
 fn _push_1(a0: &mut Reader, a1: &[u8]) { <Reader>::push(a0, a1) }
 fn _next_1(a0: &mut Reader, a1: Kind) -> std::result::Result<Option<Message>, FrameError> { <Reader>::next(a0, a1) }
 fn _end_1(a0: &Reader) -> FrameError { <Reader>::end(a0) }
@@ -5924,6 +5963,7 @@ const fn _UPSTREAM_1() -> Strategies { <Strategies>::UPSTREAM }
 fn _impls_17(x: Box<Strategies>) -> Box<impl ?Sized + Clone + Copy + Debug + Default + Eq + Hash + PartialEq + serde::Serialize> { x }
 fn _impls_18(x: Box<Strategies>) -> Box<impl RefUnwindSafe + Send + Sync + Unpin + UnwindSafe> { x }
 fn _frame_1(a0: &Message) -> std::result::Result<bytes::Bytes, FrameError> { frame(a0) }
+fn _frame_by_1(a0: &Message, a1: &Strategies) -> std::result::Result<bytes::Bytes, FrameError> { frame_by(a0, a1) }
 const fn _protocol_id_1(a0: concord_systems::pullsync::Protocol) -> &'static str { protocol_id(a0) }
 }
 mod concord_systems__stats_api { use crate::*;
