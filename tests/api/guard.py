@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks the command against the last release, or records the baselines of a new release."""
+"""Checks the command and the serde forms against the last release, or records a new release."""
 
 import argparse
 import json
@@ -10,9 +10,11 @@ from collections import defaultdict
 from pathlib import Path
 
 import command
+import forms
 import library
 from command import ROOT, Programs
-from rustdoc import Api, ItemPath
+from rustdoc import Api, ItemPath, Json
+from source import Workspace
 
 BASELINE = ROOT / "tests/api/baseline"
 
@@ -31,6 +33,7 @@ def build_programs(profile: str, built: list[Path]) -> Programs:
         "build",
         "--locked",
         f"--profile={profile}",
+        "--workspace",
         "--bin=concord",
         "--example=observed",
         "--message-format=json-render-diagnostics",
@@ -39,12 +42,46 @@ def build_programs(profile: str, built: list[Path]) -> Programs:
     return {m["target"]["name"]: Path(m["executable"]) for m in messages if m.get("executable")}
 
 
+def read_metadata() -> Json:
+    return json.loads(cargo("metadata", "--no-deps", "--format-version=1"))
+
+
+def read_sources() -> Workspace:
+    packages = (p for p in read_metadata()["packages"] if p["publish"] != [])
+    targets = (target for package in packages for target in package["targets"])
+    return Workspace({t["name"]: Path(t["src_path"]) for t in targets if "lib" in t["kind"]})
+
+
+def missing_facts(baseline: set[str], facts: set[str]) -> list[str]:
+    return sorted(fact for fact in baseline - facts if not command.is_relaxed(facts, fact))
+
+
+def fail_on(broken: list[str]) -> None:
+    if broken:
+        sys.exit("\n  ".join(["error: true of the last release, but not of this build:", *broken]))
+
+
+def check_forms() -> None:
+    baseline = set((BASELINE / "forms.txt").read_text().splitlines())
+    paths = {tuple(fact.split()[0].split("::")) for fact in baseline}
+    fail_on(missing_facts(baseline, forms.facts(read_sources(), paths)))
+    print(f"The serde forms are compatible with the last release ({len(baseline)} checks).")
+
+
+def record_forms(api: Api) -> None:
+    expected = forms.serializable(api)
+    facts = forms.facts(read_sources(), {path for path, _ in expected})
+    # The compiler knows which types have a form, so none can escape the reading of the sources.
+    described = {tuple(fact.split()[:2]) for fact in facts}
+    if unread := {("::".join(path), direction) for path, direction in expected} - described:
+        sys.exit(f"error: found no serde form in the sources for {sorted(unread)}")
+    (BASELINE / "forms.txt").write_text("".join(f"{fact}\n" for fact in sorted(facts)))
+
+
 def check_command(programs: Programs) -> None:
     baseline = set((BASELINE / "command.txt").read_text().splitlines())
-    facts = command.facts(programs)
-    missing = sorted(fact for fact in baseline - facts if not command.is_relaxed(facts, fact))
-    if broken := [fact for fact in missing if not command.is_hidden_argument(programs, fact)]:
-        sys.exit("\n  ".join(["error: true of the last release, but not of this build:", *broken]))
+    missing = missing_facts(baseline, command.facts(programs))
+    fail_on([fact for fact in missing if not command.is_hidden_argument(programs, fact)])
     print(f"The command is compatible with the last release ({len(baseline)} checks).")
 
 
@@ -71,7 +108,7 @@ def write_paths(paths: set[ItemPath]) -> None:
 
 
 def record_library(profile: str) -> None:
-    metadata = json.loads(cargo("metadata", "--no-deps", "--format-version=1"))
+    metadata = read_metadata()
     packages = sorted(p["name"] for p in metadata["packages"] if p["publish"] != [])
     crates = [package.replace("-", "_") for package in packages]
     cargo(
@@ -92,12 +129,13 @@ def record_library(profile: str) -> None:
     api = Api(documents, [crate for crate in crates if crate in guarded], read_paths())
     (BASELINE / "library.rs").write_text(library.generate(api))
     write_paths(api.guarded_paths())
+    record_forms(api)
     cargo("check", "--package=concord-api", f"--profile={profile}")
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("action", choices=["check", "record"])
+    parser.add_argument("action", choices=["check", "check-forms", "record"])
     parser.add_argument("--profile", default="dev", help="the Cargo profile to build with")
     parser.add_argument(
         "--programs",
@@ -108,12 +146,13 @@ def main() -> None:
         help="use these builds of the command and of examples/observed",
     )
     arguments = parser.parse_args()
-    programs = build_programs(arguments.profile, arguments.programs)
-    if arguments.action == "check":
-        check_command(programs)
-    else:
-        record_command(programs)
+    if arguments.action == "record":
+        record_command(build_programs(arguments.profile, arguments.programs))
         record_library(arguments.profile)
+        return
+    check_forms()
+    if arguments.action == "check":
+        check_command(build_programs(arguments.profile, arguments.programs))
 
 
 if __name__ == "__main__":

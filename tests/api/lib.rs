@@ -49,10 +49,15 @@ impl<P: concord::models::cluster::Protocol> Parameter for concord::models::clust
     type Type = P;
 }
 
+// `cargo clippy` checks these two, so the build of the tests need not.
+#[cfg(not(test))]
 #[rustfmt::skip]
 #[path = "baseline/library.rs"]
 mod library;
+#[cfg(not(test))]
 mod provable;
+#[cfg(test)]
+mod written;
 
 const _: () = {
     use concord::cli::exit::*;
