@@ -7,10 +7,8 @@ pub mod members;
 pub mod notation;
 pub mod process;
 pub mod proxy;
-pub mod reopening;
 pub mod resp;
 pub mod served;
-pub mod simulated;
 
 use std::fmt::Debug;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};

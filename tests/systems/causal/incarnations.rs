@@ -1,84 +1,13 @@
 //! Tests nodes whose directories are lost or rolled back (spec 6.8).
 
-use crate::workload::Cluster;
 use common::cases;
-use concord_adapters::causal::{Durable, Relief};
-use concord_systems::causal::incarnation::{Greeting, Incarnations, Member, Save, TakeOverError};
+use concord_systems::causal::incarnation::{Incarnations, Member, TakeOverError};
 use concord_systems::causal::strategy::Strategies;
-use concord_systems::causal::{
-    Change, Disk, FramedRequest, Input, Node, Output, Profile, Record, Request, State,
-};
-use concord_systems::machine::Machine as _;
+use concord_systems::causal::{Change, Input, Node, Output, Profile, Record};
 use proptest::prelude::*;
 
-use crate::files::{Sim, settings};
-
-pub(crate) const A: Node = Node(0);
-pub(crate) const B: Node = Node(1);
-pub(crate) const C: Node = Node(2);
-
-/// Returns a member with a new directory.
-pub(crate) fn fresh(name: &str, incarnation: u64) -> Member {
-    let settings = settings(name);
-    let disk = Disk::new(&settings);
-    let (state, _) = State::recover(settings, disk, &mut Vec::new()).expect("it is new");
-    Member::new(state, Incarnations::new(3), incarnation)
-}
-
-pub(crate) fn create(mailbox: &str) -> Input {
-    Input::Submit(Request::Framed(FramedRequest::Create {
-        user: "u".into(),
-        mailbox: mailbox.into(),
-        tag: "t".into(),
-    }))
-}
-
-pub(crate) fn ask(member: &mut Member, input: Input) -> Output {
-    let mut outputs = Vec::new();
-    member.step(input, &mut outputs);
-    outputs.pop().expect("a node answers every input")
-}
-
-fn node_of(member: &Member) -> Node {
-    member.state().settings().me
-}
-
-/// Lets `from` greet `to` and process the reply.
-pub(crate) fn greet(from: &mut Member, to: &mut Member) -> Result<Vec<Save>, TakeOverError> {
-    let peer = node_of(to);
-    let (welcome, _) = to.greeted(&from.greeting(peer))?;
-    from.welcomed(peer, Some(&welcome))
-}
-
-/// Transfers all pending messages from `from` to `to`, and applies them.
-pub(crate) fn catch_up(from: &mut Member, to: &mut Member) {
-    let peer = node_of(to);
-    if from.must_greet(peer) {
-        greet(from, to).expect("nobody lost anything for good");
-    }
-    let Output::Flushed(Ok(flushed)) = ask(from, Input::Flush { peer }) else {
-        panic!("{peer:?} is a peer");
-    };
-    for wire in flushed.wire {
-        let received = ask(to, Input::Receive { wire });
-        assert!(matches!(received, Output::Received(Ok(_))), "{received:?}");
-    }
-    ask(to, Input::Apply { limit: None });
-    let acked = ask(
-        from,
-        Input::Ack {
-            peer,
-            seq: flushed.upto,
-        },
-    );
-    assert!(matches!(acked, Output::Acked(Ok(_))), "{acked:?}");
-}
-
-pub(crate) fn mailboxes(member: &Member) -> Vec<String> {
-    let sets = member.state().record().payload.user(&"u".into());
-    let names = sets.into_iter().flat_map(|sets| sets.structure.values());
-    names.map(ToString::to_string).collect()
-}
+use crate::members::{A, B, C, ask, catch_up, create, fresh, greet, mailboxes};
+use crate::workload::Cluster;
 
 #[test]
 fn writes_acknowledged_after_directory_loss_reach_all_peers() {
@@ -184,76 +113,6 @@ fn old_incarnation_is_ignored_after_a_newer_one_greets() {
     assert!(b.is_speaking(A, 4));
     b.greeted(&a.greeting(B)).expect("it is of the group");
     assert!(!b.is_speaking(A, 1));
-}
-
-#[test]
-fn long_absent_peer_receives_a_state_transfer() {
-    let [mut a, mut b] = ["a", "b"].map(|name| {
-        let opened = Durable::open(Sim::default(), settings(name), None);
-        opened.expect("it is new")
-    });
-    let step = |node: &mut Durable<Sim>, input| node.step(input).expect("no write fails");
-    step(&mut a, create("first"));
-    assert_eq!(a.relieve(1 << 20).expect("no write fails"), Relief::NotDue);
-    let stuck = a.relieve(8).expect("no write fails");
-    assert!(
-        matches!(&stuck, Relief::Impossible { peer, .. } if peer == "b"),
-        "{stuck:?}"
-    );
-    let mut c = Durable::open(Sim::default(), settings("c"), None).expect("it is new");
-    for (peer, other) in [(B, &mut b), (C, &mut c)] {
-        let welcome = other
-            .greeted(&a.member().greeting(peer))
-            .expect("no write fails");
-        a.welcomed(peer, Some(&welcome)).expect("no write fails");
-    }
-    let relief = a.relieve(8).expect("no write fails");
-    assert_eq!(relief, Relief::Given(vec!["b".into(), "c".into()]));
-    assert_eq!(a.state().unconfirmed().count(), 0);
-    let greeting = a.member().greeting(B);
-    assert!(a.member().must_greet(B) && greeting.holdings.is_some());
-    let welcome = b.greeted(&greeting).expect("no write fails");
-    a.welcomed(B, Some(&welcome)).expect("no write fails");
-    assert!(!a.member().must_greet(B));
-    assert_eq!(b.state().record().payload, a.state().record().payload);
-}
-
-/// The receive log of `b` has a gap in its record numbers at the join, and the first of its two entries is delivered next.
-#[test]
-fn deliveries_after_a_join_remove_their_own_entries() {
-    let directory = Sim::default();
-    let open = || Durable::open(directory.clone(), settings("b"), None).expect("it is intact");
-    let [mut a, mut c] = [fresh("a", 1), fresh("c", 3)];
-    let mut b = open();
-    let last_message = |c: &mut Member, mailbox| match ask(c, create(mailbox)) {
-        Output::Submitted(Ok(submitted)) => submitted.wire,
-        other => panic!("{other:?}"),
-    };
-    let first = last_message(&mut c, "c1");
-    ask(&mut a, create("a1"));
-    catch_up(&mut a, &mut c);
-    let [second, third, fourth] = ["c2", "c3", "c4"].map(|name| last_message(&mut c, name));
-    let receive = |b: &mut Durable<Sim>, wires: Vec<_>| {
-        let inputs = wires.into_iter().map(|wire| Input::Receive { wire });
-        for input in inputs.chain([Input::Apply { limit: None }]) {
-            b.step(input).expect("no write fails");
-        }
-    };
-    receive(&mut b, vec![first, second, fourth]);
-
-    greet(&mut a, &mut fresh("b", 2)).expect("nothing is lost");
-    assert!(a.owe(B));
-    let greeting = Greeting {
-        met: 0,
-        ..a.greeting(B)
-    };
-    assert!(b.greeted(&greeting).expect("no write fails").took_over);
-    receive(&mut b, Vec::new());
-    assert_eq!(mailboxes(b.member()), ["a1", "c1", "c2"]);
-
-    let mut b = open();
-    receive(&mut b, vec![third]);
-    assert_eq!(mailboxes(b.member()), ["a1", "c1", "c2", "c3", "c4"]);
 }
 
 proptest! {

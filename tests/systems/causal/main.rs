@@ -5,21 +5,19 @@ mod crash;
 mod defects;
 mod delivery;
 mod driver;
-mod files;
 mod framed;
 mod fuzz;
 mod history;
 mod identity;
 mod incarnations;
 mod local;
+mod members;
 mod node;
 mod orset;
 mod recovery;
 mod replica;
 mod shell;
 mod take_over;
-mod tls;
-mod together;
 mod traces;
 
 // Shared with the models, and included by path so that these tests do not build `concord-models`.

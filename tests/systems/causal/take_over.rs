@@ -6,7 +6,7 @@ use concord_systems::causal::incarnation::{
 };
 use concord_systems::causal::{Applied, Clock, Input, Output, State};
 
-use crate::incarnations::{A, B, C, ask, catch_up, create, fresh, greet, mailboxes};
+use crate::members::{A, B, C, ask, catch_up, create, fresh, greet, mailboxes};
 
 /// Returns the records of a member's first two messages.
 fn records(name: &str) -> Vec<Bytes> {

@@ -17,16 +17,14 @@ mod renaming;
 mod server;
 mod shell;
 mod small;
-mod storage;
 mod store;
 mod traces;
-mod transport;
 mod wire;
 
-#[path = "../../loom/small_streams.rs"]
+#[path = "../../loom/pullsync/small_streams.rs"]
 mod small_streams;
 #[path = "../../loom/tasks.rs"]
-#[allow(dead_code, reason = "tests take what they need")]
+#[allow(dead_code, unreachable_pub, reason = "tests take what they need")]
 mod tasks;
 
 // Modules shared with other test crates import these paths from the crate root.

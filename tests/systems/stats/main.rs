@@ -8,4 +8,3 @@ mod renaming;
 mod rig;
 mod sentences;
 mod small;
-mod storage;

@@ -1,11 +1,9 @@
 //! Tests that a split's reads do not grow with the table, and that its result equals that of reading the whole table.
 
-use std::cell::Cell;
 use std::hash::{BuildHasher as _, RandomState};
 
 use bytes::Bytes;
 use common::cases;
-use concord_adapters::catalog::MvccStore;
 use concord_systems::catalog::codec::encode_route;
 use concord_systems::catalog::durable::snapshot;
 use concord_systems::catalog::task::Call;
@@ -20,74 +18,12 @@ use proptest::strategy::ValueTree as _;
 use proptest::test_runner::TestRunner;
 
 use super::events::{Begun, Event, wild_events};
-use super::watched::{Watch, Watched};
+use super::split_reads::{assert_split_reads_are_bounded, key, table};
 use super::world::references;
-
-/// Counts the pairs that are read.
-#[derive(Default)]
-struct Read(Cell<usize>);
-
-impl Watch for Read {
-    fn reads(&self, pairs: usize) {
-        self.0.set(self.0.get() + pairs);
-    }
-}
-
-fn key(number: u64) -> Bytes {
-    Bytes::copy_from_slice(&(2 * number).to_be_bytes())
-}
-
-/// Returns a table of `count` adjacent routes.
-fn table(count: u64) -> Vec<Route> {
-    let end = |id| (id < count).then(|| key(id + 1));
-    let routes = (1..=count).map(|id| Route::new(id, key(id), end(id), 1));
-    routes.collect()
-}
-
-/// Returns the number of pairs that each split reads when two nodes alternately split a table of `count` routes.
-fn read_by_splits<S: Store>(store: S, count: u64, level: Level) -> Vec<usize> {
-    let settings = Settings::strict(level);
-    let watch = Read::default();
-    let mut store = Watched { store, watch };
-    let mut engines = [0, 1].map(|_| Engine::new(settings, true, 0));
-    let save = Call::Save {
-        expected: 0,
-        routes: table(count),
-    };
-    Task::run(save, &mut store, &mut engines[0], &settings).unwrap();
-    let splits = (1..12).map(|version| {
-        store.watch.0.set(0);
-        let engine = &mut engines[version as usize % 2];
-        let route_id = 3 * version;
-        let key = [&key(route_id)[..], b"m"].concat().into();
-        let split = Call::Split {
-            expected: version,
-            route_id,
-            key,
-        };
-        Task::run(split, &mut store, engine, &settings).unwrap();
-        engine.record_access(&[1]);
-        store.watch.0.get()
-    });
-    splits.collect()
-}
 
 #[test]
 fn split_reads_are_independent_of_table_size() {
-    let folder = tempfile::tempdir().unwrap();
-    for level in [Level::One, Level::Two] {
-        let in_memory = [50, 500].map(|count| read_by_splits(Memory::default(), count, level));
-        let on_file = [50, 500].map(|count| {
-            let file = folder.path().join(format!("{level:?}-{count}"));
-            read_by_splits(MvccStore::open(file, 1 << 20).unwrap(), count, level)
-        });
-        for [small, large] in [in_memory, on_file] {
-            // Each node's first split loads the whole table.
-            assert!(large[..2].iter().all(|read| *read > 500), "{large:?}");
-            assert_eq!(small[2..], large[2..]);
-            assert!(large[2..].iter().all(|read| *read < 12), "{large:?}");
-        }
-    }
+    assert_split_reads_are_bounded(|_, _| Memory::default());
 }
 
 /// Two nodes at level 2 on one store. Each saved route has its id as its group.

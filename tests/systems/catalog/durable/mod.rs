@@ -15,6 +15,7 @@ mod reads;
 mod renaming;
 mod saves;
 mod sequences;
+mod split_reads;
 mod splits;
 mod syncs;
 mod watched;

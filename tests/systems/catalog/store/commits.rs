@@ -4,7 +4,7 @@ use concord_systems::catalog::store::{Commit, CommitStep};
 use concord_systems::catalog::strategy::{ConflictCheck, Timestamp, Watermark};
 use concord_systems::catalog::{CommitAt, Error, Memory, Store, Strategies};
 
-use super::{all, key, put};
+use super::subject::{all, key, put};
 
 fn strategies(change: impl FnOnce(&mut Strategies)) -> Strategies {
     let mut strategies = Strategies::CORRECT;

@@ -1,81 +1,77 @@
-//! Tests each rule of spec 5 on each store implementation.
+//! The rules of spec 5, which every store must follow.
 
 use concord_systems::catalog::{CommitAt, Error, KeyRange, Mutation, Op, Store};
 
-use super::{InMemory, OnFile, OnSimulated, Subject};
-use super::{all, delete, exactly, key, picture, put, scan, unknown};
+use super::subject::{all, delete, exactly, key, picture, put, scan, unknown};
 
+/// Declares a module that tests each rule on one subject.
 macro_rules! conformance {
-    ($($fact:ident,)+) => {
-        conformance!(memory: InMemory { $($fact)+ });
-        conformance!(file: OnFile { $($fact)+ });
-        conformance!(simulated_disk: OnSimulated { $($fact)+ });
+    ($module:ident: $subject:ident) => {
+        conformance!($module: $subject {
+            last_commit_and_min_retained_start_at_0,
+            the_newest_version_at_or_below_the_timestamp_is_visible,
+            tombstone_hides_older_versions,
+            a_version_is_absent_from_its_expiry_on,
+            an_expired_version_hides_older_ones,
+            a_version_that_expires_before_it_is_written_is_never_visible,
+            read_guard_rejects_compacted_timestamps,
+            read_guard_accepts_0_and_the_maximum_timestamp,
+            read_guard_is_checked_first,
+            a_scan_is_half_open,
+            an_inverted_range_is_empty,
+            a_limit_counts_visible_pairs,
+            reverse_scan_limit_counts_from_the_largest_key,
+            empty_keys_and_values_are_supported,
+            versions_do_not_interleave_with_longer_keys,
+            the_latest_commit_counts_tombstones_and_expired_versions,
+            timestamp_queries_bypass_the_read_guard,
+            older_write_is_inserted_in_timestamp_order,
+            a_write_at_the_same_timestamp_replaces,
+            the_last_commit_timestamp_is_the_largest,
+            a_batch_is_written_at_one_timestamp,
+            a_batch_conflicts_with_any_version_after_its_start,
+            a_version_at_the_start_is_no_conflict,
+            the_first_mutation_in_conflict_is_reported,
+            conflict_takes_precedence_over_unknown_op,
+            batch_with_an_unknown_op_changes_nothing,
+            a_conflict_changes_nothing,
+            an_empty_batch_raises_the_last_commit_timestamp,
+            last_mutation_of_a_key_in_a_batch_wins,
+            a_batch_may_commit_below_its_start_and_below_the_last_commit,
+            a_batch_keeps_its_expiry,
+            a_timestamp_is_chosen_after_the_last_commit,
+            commit_after_the_maximum_timestamp_fails,
+            a_batch_may_be_built_for_its_timestamp,
+            what_fails_while_a_batch_is_built_changes_nothing,
+            compaction_keeps_the_newest_version_at_or_below_its_bound,
+            compaction_keeps_a_tombstone,
+            compaction_drops_what_is_shadowed,
+            compaction_changes_no_read_that_is_not_refused,
+            the_retained_timestamp_never_falls,
+            a_rollback_restores_versions_and_both_numbers,
+            a_checkpoint_serves_as_often_as_wanted_and_in_any_order,
+        });
     };
-    ($subject:ident: $type:ident { $($fact:ident)+ }) => {
-        mod $subject {
-            use super::Subject;
+    ($module:ident: $subject:ident { $($fact:ident,)+ }) => {
+        mod $module {
+            use super::subject::Subject as _;
 
             $(#[test]
             fn $fact() {
-                let mut subject = super::$type::new();
-                super::$fact(subject.store());
+                let mut subject = super::$subject::new();
+                super::facts::$fact(subject.store());
             })+
         }
     };
 }
 
-conformance! {
-    last_commit_and_min_retained_start_at_0,
-    the_newest_version_at_or_below_the_timestamp_is_visible,
-    tombstone_hides_older_versions,
-    a_version_is_absent_from_its_expiry_on,
-    an_expired_version_hides_older_ones,
-    a_version_that_expires_before_it_is_written_is_never_visible,
-    read_guard_rejects_compacted_timestamps,
-    read_guard_accepts_0_and_the_maximum_timestamp,
-    read_guard_is_checked_first,
-    a_scan_is_half_open,
-    an_inverted_range_is_empty,
-    a_limit_counts_visible_pairs,
-    reverse_scan_limit_counts_from_the_largest_key,
-    empty_keys_and_values_are_supported,
-    versions_do_not_interleave_with_longer_keys,
-    the_latest_commit_counts_tombstones_and_expired_versions,
-    timestamp_queries_bypass_the_read_guard,
-    older_write_is_inserted_in_timestamp_order,
-    a_write_at_the_same_timestamp_replaces,
-    the_last_commit_timestamp_is_the_largest,
-    a_batch_is_written_at_one_timestamp,
-    a_batch_conflicts_with_any_version_after_its_start,
-    a_version_at_the_start_is_no_conflict,
-    the_first_mutation_in_conflict_is_reported,
-    conflict_takes_precedence_over_unknown_op,
-    batch_with_an_unknown_op_changes_nothing,
-    a_conflict_changes_nothing,
-    an_empty_batch_raises_the_last_commit_timestamp,
-    last_mutation_of_a_key_in_a_batch_wins,
-    a_batch_may_commit_below_its_start_and_below_the_last_commit,
-    a_batch_keeps_its_expiry,
-    a_timestamp_is_chosen_after_the_last_commit,
-    commit_after_the_maximum_timestamp_fails,
-    a_batch_may_be_built_for_its_timestamp,
-    what_fails_while_a_batch_is_built_changes_nothing,
-    compaction_keeps_the_newest_version_at_or_below_its_bound,
-    compaction_keeps_a_tombstone,
-    compaction_drops_what_is_shadowed,
-    compaction_changes_no_read_that_is_not_refused,
-    the_retained_timestamp_never_falls,
-    a_rollback_restores_versions_and_both_numbers,
-    a_checkpoint_serves_as_often_as_wanted_and_in_any_order,
-}
-
-fn last_commit_and_min_retained_start_at_0(store: &mut impl Store) {
+pub(super) fn last_commit_and_min_retained_start_at_0(store: &mut impl Store) {
     assert_eq!(store.last_commit_ts(), Ok(0));
     assert_eq!(store.min_retained_ts(), Ok(0));
     assert_eq!(all(store, u64::MAX), Ok(vec![]));
 }
 
-fn the_newest_version_at_or_below_the_timestamp_is_visible(store: &mut impl Store) {
+pub(super) fn the_newest_version_at_or_below_the_timestamp_is_visible(store: &mut impl Store) {
     store.put_at(key("a"), key("x"), 3, 0).unwrap();
     store.put_at(key("a"), key("y"), 5, 0).unwrap();
     assert_eq!(store.get_at(b"a", 2), Err(Error::KeyNotFound));
@@ -88,7 +84,7 @@ fn the_newest_version_at_or_below_the_timestamp_is_visible(store: &mut impl Stor
     assert_eq!(store.exists_at(b"b", 5), Ok(false));
 }
 
-fn tombstone_hides_older_versions(store: &mut impl Store) {
+pub(super) fn tombstone_hides_older_versions(store: &mut impl Store) {
     store.put_at(key("a"), key("x"), 1, 0).unwrap();
     store.delete_at(key("a"), 2).unwrap();
     store.put_at(key("a"), key("y"), 3, 0).unwrap();
@@ -98,7 +94,7 @@ fn tombstone_hides_older_versions(store: &mut impl Store) {
     assert_eq!(store.get_at(b"a", 3), Ok(key("y")));
 }
 
-fn a_version_is_absent_from_its_expiry_on(store: &mut impl Store) {
+pub(super) fn a_version_is_absent_from_its_expiry_on(store: &mut impl Store) {
     store.put_at(key("a"), key("x"), 1, 5).unwrap();
     store.put_at(key("b"), key("y"), 1, 0).unwrap();
     assert_eq!(all(store, 4).unwrap(), ["a=x", "b=y"]);
@@ -107,7 +103,7 @@ fn a_version_is_absent_from_its_expiry_on(store: &mut impl Store) {
     assert_eq!(store.exists_at(b"a", u64::MAX), Ok(false));
 }
 
-fn an_expired_version_hides_older_ones(store: &mut impl Store) {
+pub(super) fn an_expired_version_hides_older_ones(store: &mut impl Store) {
     store.put_at(key("a"), key("x"), 1, 0).unwrap();
     store.put_at(key("a"), key("y"), 2, 3).unwrap();
     assert_eq!(store.get_at(b"a", 2), Ok(key("y")));
@@ -115,7 +111,7 @@ fn an_expired_version_hides_older_ones(store: &mut impl Store) {
     assert_eq!(all(store, 3), Ok(vec![]));
 }
 
-fn a_version_that_expires_before_it_is_written_is_never_visible(store: &mut impl Store) {
+pub(super) fn a_version_that_expires_before_it_is_written_is_never_visible(store: &mut impl Store) {
     store.put_at(key("a"), key("x"), 5, 2).unwrap();
     for ts in [1, 2, 5, u64::MAX] {
         assert_eq!(store.get_at(b"a", ts), Err(Error::KeyNotFound));
@@ -123,7 +119,7 @@ fn a_version_that_expires_before_it_is_written_is_never_visible(store: &mut impl
     assert_eq!(store.latest_commit_ts(b"a"), Ok(Some(5)));
 }
 
-fn read_guard_rejects_compacted_timestamps(store: &mut impl Store) {
+pub(super) fn read_guard_rejects_compacted_timestamps(store: &mut impl Store) {
     store.put_at(key("a"), key("x"), 1, 0).unwrap();
     store.set_min_retained_ts(5).unwrap();
     let refused = Error::ReadTsCompacted { ts: 4, retained: 5 };
@@ -135,7 +131,7 @@ fn read_guard_rejects_compacted_timestamps(store: &mut impl Store) {
     assert_eq!(store.get_at(b"a", 5), Ok(key("x")));
 }
 
-fn read_guard_accepts_0_and_the_maximum_timestamp(store: &mut impl Store) {
+pub(super) fn read_guard_accepts_0_and_the_maximum_timestamp(store: &mut impl Store) {
     store.put_at(key("a"), key("x"), 0, 0).unwrap();
     store.put_at(key("b"), key("y"), 7, 0).unwrap();
     store.set_min_retained_ts(u64::MAX).unwrap();
@@ -151,7 +147,7 @@ fn read_guard_accepts_0_and_the_maximum_timestamp(store: &mut impl Store) {
     );
 }
 
-fn read_guard_is_checked_first(store: &mut impl Store) {
+pub(super) fn read_guard_is_checked_first(store: &mut impl Store) {
     store.set_min_retained_ts(5).unwrap();
     let refused = Error::ReadTsCompacted { ts: 1, retained: 5 };
     let empty = KeyRange::new(b"b", Some(b"a"));
@@ -160,7 +156,7 @@ fn read_guard_is_checked_first(store: &mut impl Store) {
     assert_eq!(store.reverse_scan_at(empty, 0, 1), Err(refused));
 }
 
-fn a_scan_is_half_open(store: &mut impl Store) {
+pub(super) fn a_scan_is_half_open(store: &mut impl Store) {
     for name in ["a", "b", "c"] {
         store.put_at(key(name), key("x"), 1, 0).unwrap();
     }
@@ -173,7 +169,7 @@ fn a_scan_is_half_open(store: &mut impl Store) {
     assert_eq!(store.reverse_scan_at(range, 9, 1), Ok(ascending));
 }
 
-fn an_inverted_range_is_empty(store: &mut impl Store) {
+pub(super) fn an_inverted_range_is_empty(store: &mut impl Store) {
     store.put_at(key("b"), key("x"), 1, 0).unwrap();
     for (start, end) in [("c", "a"), ("b", "b"), ("", "")] {
         let range = KeyRange::new(start.as_bytes(), Some(end.as_bytes()));
@@ -183,7 +179,7 @@ fn an_inverted_range_is_empty(store: &mut impl Store) {
 }
 
 /// Returns the keys of a scan with a limit.
-fn limited(store: &impl Store, limit: usize, is_reverse: bool) -> Vec<bytes::Bytes> {
+pub(super) fn limited(store: &impl Store, limit: usize, is_reverse: bool) -> Vec<bytes::Bytes> {
     let range = KeyRange::new(b"", Some(b"d"));
     let pairs = match is_reverse {
         false => store.scan_at(range, limit, 2),
@@ -192,7 +188,7 @@ fn limited(store: &impl Store, limit: usize, is_reverse: bool) -> Vec<bytes::Byt
     pairs.unwrap().into_iter().map(|pair| pair.key).collect()
 }
 
-fn a_to_d_without_b(store: &mut impl Store) {
+pub(super) fn a_to_d_without_b(store: &mut impl Store) {
     for name in ["a", "b", "c", "d"] {
         store.put_at(key(name), key("x"), 1, 0).unwrap();
     }
@@ -200,7 +196,7 @@ fn a_to_d_without_b(store: &mut impl Store) {
     store.put_at(key("c"), key("later"), 3, 0).unwrap();
 }
 
-fn a_limit_counts_visible_pairs(store: &mut impl Store) {
+pub(super) fn a_limit_counts_visible_pairs(store: &mut impl Store) {
     a_to_d_without_b(store);
     assert_eq!(limited(store, 0, false), [""; 0]);
     assert_eq!(limited(store, 1, false), ["a"]);
@@ -208,7 +204,7 @@ fn a_limit_counts_visible_pairs(store: &mut impl Store) {
     assert_eq!(limited(store, 3, false), ["a", "c"]);
 }
 
-fn reverse_scan_limit_counts_from_the_largest_key(store: &mut impl Store) {
+pub(super) fn reverse_scan_limit_counts_from_the_largest_key(store: &mut impl Store) {
     a_to_d_without_b(store);
     assert_eq!(limited(store, 0, true), [""; 0]);
     assert_eq!(limited(store, 1, true), ["c"]);
@@ -216,7 +212,7 @@ fn reverse_scan_limit_counts_from_the_largest_key(store: &mut impl Store) {
     assert_eq!(limited(store, 3, true), ["c", "a"]);
 }
 
-fn empty_keys_and_values_are_supported(store: &mut impl Store) {
+pub(super) fn empty_keys_and_values_are_supported(store: &mut impl Store) {
     store.put_at(key(""), key(""), 1, 0).unwrap();
     assert_eq!(store.get_at(b"", 1), Ok(key("")));
     assert_eq!(all(store, 1).unwrap(), ["="]);
@@ -225,7 +221,7 @@ fn empty_keys_and_values_are_supported(store: &mut impl Store) {
     assert_eq!(store.latest_commit_ts(b""), Ok(Some(2)));
 }
 
-fn versions_do_not_interleave_with_longer_keys(store: &mut impl Store) {
+pub(super) fn versions_do_not_interleave_with_longer_keys(store: &mut impl Store) {
     // The longer keys look like the shorter key followed by a timestamp.
     let keys = ["a", "a\0", "a\0\0\0\0\0\0\0\x02", "a\x01", "ab", "b"];
     for name in keys {
@@ -239,7 +235,7 @@ fn versions_do_not_interleave_with_longer_keys(store: &mut impl Store) {
     assert_eq!(store.latest_commit_ts(b"a"), Ok(Some(u64::MAX)));
 }
 
-fn the_latest_commit_counts_tombstones_and_expired_versions(store: &mut impl Store) {
+pub(super) fn the_latest_commit_counts_tombstones_and_expired_versions(store: &mut impl Store) {
     assert_eq!(store.latest_commit_ts(b"a"), Ok(None));
     store.put_at(key("a"), key("x"), 1, 2).unwrap();
     assert_eq!(store.latest_commit_ts(b"a"), Ok(Some(1)));
@@ -248,7 +244,7 @@ fn the_latest_commit_counts_tombstones_and_expired_versions(store: &mut impl Sto
     assert_eq!(store.latest_commit_ts(b"b"), Ok(None));
 }
 
-fn timestamp_queries_bypass_the_read_guard(store: &mut impl Store) {
+pub(super) fn timestamp_queries_bypass_the_read_guard(store: &mut impl Store) {
     store.put_at(key("a"), key("x"), 1, 0).unwrap();
     store.set_min_retained_ts(9).unwrap();
     assert_eq!(store.latest_commit_ts(b"a"), Ok(Some(1)));
@@ -256,7 +252,7 @@ fn timestamp_queries_bypass_the_read_guard(store: &mut impl Store) {
     assert_eq!(store.min_retained_ts(), Ok(9));
 }
 
-fn older_write_is_inserted_in_timestamp_order(store: &mut impl Store) {
+pub(super) fn older_write_is_inserted_in_timestamp_order(store: &mut impl Store) {
     store.put_at(key("a"), key("z"), 9, 0).unwrap();
     store.put_at(key("a"), key("x"), 3, 0).unwrap();
     store.delete_at(key("a"), 6).unwrap();
@@ -266,7 +262,7 @@ fn older_write_is_inserted_in_timestamp_order(store: &mut impl Store) {
     assert_eq!(store.latest_commit_ts(b"a"), Ok(Some(9)));
 }
 
-fn a_write_at_the_same_timestamp_replaces(store: &mut impl Store) {
+pub(super) fn a_write_at_the_same_timestamp_replaces(store: &mut impl Store) {
     store.put_at(key("a"), key("x"), 3, 7).unwrap();
     store.put_at(key("a"), key("y"), 3, 0).unwrap();
     assert_eq!(store.get_at(b"a", 8), Ok(key("y")));
@@ -276,7 +272,7 @@ fn a_write_at_the_same_timestamp_replaces(store: &mut impl Store) {
     assert_eq!(all(store, 3).unwrap(), ["a=z"]);
 }
 
-fn the_last_commit_timestamp_is_the_largest(store: &mut impl Store) {
+pub(super) fn the_last_commit_timestamp_is_the_largest(store: &mut impl Store) {
     store.put_at(key("a"), key("x"), 5, 0).unwrap();
     store.put_at(key("b"), key("x"), 3, 0).unwrap();
     store.delete_at(key("c"), 4).unwrap();
@@ -287,7 +283,7 @@ fn the_last_commit_timestamp_is_the_largest(store: &mut impl Store) {
     assert_eq!(store.last_commit_ts(), Ok(6));
 }
 
-fn a_batch_is_written_at_one_timestamp(store: &mut impl Store) {
+pub(super) fn a_batch_is_written_at_one_timestamp(store: &mut impl Store) {
     store.put_at(key("a"), key("x"), 1, 0).unwrap();
     let batch = [put("b", "y"), delete("a"), put("c", "z")];
     assert_eq!(exactly(store, &batch, 1, 7), Ok(7));
@@ -296,7 +292,7 @@ fn a_batch_is_written_at_one_timestamp(store: &mut impl Store) {
     assert_eq!(store.last_commit_ts(), Ok(7));
 }
 
-fn a_batch_conflicts_with_any_version_after_its_start(store: &mut impl Store) {
+pub(super) fn a_batch_conflicts_with_any_version_after_its_start(store: &mut impl Store) {
     store.put_at(key("value"), key("x"), 4, 0).unwrap();
     store.delete_at(key("tombstone"), 4).unwrap();
     store.put_at(key("expired"), key("x"), 4, 1).unwrap();
@@ -311,13 +307,13 @@ fn a_batch_conflicts_with_any_version_after_its_start(store: &mut impl Store) {
     assert_eq!(exactly(store, &[put("other", "y")], 3, 9), Ok(9));
 }
 
-fn a_version_at_the_start_is_no_conflict(store: &mut impl Store) {
+pub(super) fn a_version_at_the_start_is_no_conflict(store: &mut impl Store) {
     store.put_at(key("a"), key("x"), 4, 0).unwrap();
     assert_eq!(exactly(store, &[put("a", "y")], 4, 5), Ok(5));
     assert_eq!(exactly(store, &[put("a", "z")], u64::MAX, 6), Ok(6));
 }
 
-fn the_first_mutation_in_conflict_is_reported(store: &mut impl Store) {
+pub(super) fn the_first_mutation_in_conflict_is_reported(store: &mut impl Store) {
     store.put_at(key("b"), key("x"), 4, 0).unwrap();
     store.put_at(key("c"), key("x"), 5, 0).unwrap();
     let batch = [put("a", "y"), put("c", "y"), put("b", "y")];
@@ -329,7 +325,7 @@ fn the_first_mutation_in_conflict_is_reported(store: &mut impl Store) {
     assert_eq!(exactly(store, &batch, 1, 9), Err(conflict));
 }
 
-fn conflict_takes_precedence_over_unknown_op(store: &mut impl Store) {
+pub(super) fn conflict_takes_precedence_over_unknown_op(store: &mut impl Store) {
     store.put_at(key("b"), key("x"), 4, 0).unwrap();
     let batch = [unknown("a"), put("b", "y")];
     let error = exactly(store, &batch, 1, 9).unwrap_err();
@@ -343,7 +339,7 @@ fn conflict_takes_precedence_over_unknown_op(store: &mut impl Store) {
     assert_eq!(error.code(), "write_conflict");
 }
 
-fn batch_with_an_unknown_op_changes_nothing(store: &mut impl Store) {
+pub(super) fn batch_with_an_unknown_op_changes_nothing(store: &mut impl Store) {
     store.put_at(key("c"), key("old"), 2, 0).unwrap();
     let before = picture(store, &["a", "b", "c"]);
     let batch = [put("a", "x"), unknown("b"), delete("c")];
@@ -354,7 +350,7 @@ fn batch_with_an_unknown_op_changes_nothing(store: &mut impl Store) {
     assert_eq!(picture(store, &["a", "b", "c"]), before);
 }
 
-fn a_conflict_changes_nothing(store: &mut impl Store) {
+pub(super) fn a_conflict_changes_nothing(store: &mut impl Store) {
     store.put_at(key("b"), key("old"), 2, 0).unwrap();
     let before = picture(store, &["a", "b"]);
     let error = exactly(store, &[put("a", "x"), put("b", "x")], 1, 8).unwrap_err();
@@ -362,21 +358,21 @@ fn a_conflict_changes_nothing(store: &mut impl Store) {
     assert_eq!(picture(store, &["a", "b"]), before);
 }
 
-fn an_empty_batch_raises_the_last_commit_timestamp(store: &mut impl Store) {
+pub(super) fn an_empty_batch_raises_the_last_commit_timestamp(store: &mut impl Store) {
     assert_eq!(exactly(store, &[], 0, 8), Ok(8));
     assert_eq!(store.last_commit_ts(), Ok(8));
     assert_eq!(exactly(store, &[], 0, 3), Ok(3));
     assert_eq!(store.last_commit_ts(), Ok(8));
 }
 
-fn last_mutation_of_a_key_in_a_batch_wins(store: &mut impl Store) {
+pub(super) fn last_mutation_of_a_key_in_a_batch_wins(store: &mut impl Store) {
     exactly(store, &[put("a", "x"), put("a", "y")], 0, 1).unwrap();
     exactly(store, &[put("b", "x"), delete("b")], 0, 1).unwrap();
     exactly(store, &[delete("c"), put("c", "z")], 0, 1).unwrap();
     assert_eq!(all(store, 1).unwrap(), ["a=y", "c=z"]);
 }
 
-fn a_batch_may_commit_below_its_start_and_below_the_last_commit(store: &mut impl Store) {
+pub(super) fn a_batch_may_commit_below_its_start_and_below_the_last_commit(store: &mut impl Store) {
     store.put_at(key("a"), key("x"), 9, 0).unwrap();
     assert_eq!(exactly(store, &[put("a", "y")], 20, 5), Ok(5));
     assert_eq!(all(store, 8).unwrap(), ["a=y"]);
@@ -384,7 +380,7 @@ fn a_batch_may_commit_below_its_start_and_below_the_last_commit(store: &mut impl
     assert_eq!(store.last_commit_ts(), Ok(9));
 }
 
-fn a_batch_keeps_its_expiry(store: &mut impl Store) {
+pub(super) fn a_batch_keeps_its_expiry(store: &mut impl Store) {
     let (value, expire_at) = (key("x"), 5);
     let put = Mutation::new(key("a"), Op::Put { value, expire_at });
     exactly(store, &[put], 0, 1).unwrap();
@@ -392,7 +388,7 @@ fn a_batch_keeps_its_expiry(store: &mut impl Store) {
     assert_eq!(store.exists_at(b"a", 5), Ok(false));
 }
 
-fn a_timestamp_is_chosen_after_the_last_commit(store: &mut impl Store) {
+pub(super) fn a_timestamp_is_chosen_after_the_last_commit(store: &mut impl Store) {
     let batch = [put("a", "x")];
     assert_eq!(store.apply(&batch, 0, CommitAt::After(0)), Ok(1));
     assert_eq!(store.apply(&batch, 1, CommitAt::After(2)), Ok(2));
@@ -401,7 +397,7 @@ fn a_timestamp_is_chosen_after_the_last_commit(store: &mut impl Store) {
     assert_eq!(store.last_commit_ts(), Ok(8));
 }
 
-fn commit_after_the_maximum_timestamp_fails(store: &mut impl Store) {
+pub(super) fn commit_after_the_maximum_timestamp_fails(store: &mut impl Store) {
     let batch = [put("a", "x")];
     store.put_at(key("a"), key("x"), u64::MAX - 1, 0).unwrap();
     let at = CommitAt::After(1);
@@ -412,7 +408,7 @@ fn commit_after_the_maximum_timestamp_fails(store: &mut impl Store) {
     assert_eq!(exactly(store, &[put("b", "x")], 0, 3), Ok(3));
 }
 
-fn a_batch_may_be_built_for_its_timestamp(store: &mut impl Store) {
+pub(super) fn a_batch_may_be_built_for_its_timestamp(store: &mut impl Store) {
     store.put_at(key("a"), key("x"), 4, 0).unwrap();
     let committed = store.apply_built(4, CommitAt::After(2), |store, ts| {
         // The callback reads the state before the batch.
@@ -425,7 +421,7 @@ fn a_batch_may_be_built_for_its_timestamp(store: &mut impl Store) {
     assert_eq!(all(store, 5).unwrap(), ["b=5"]);
 }
 
-fn what_fails_while_a_batch_is_built_changes_nothing(store: &mut impl Store) {
+pub(super) fn what_fails_while_a_batch_is_built_changes_nothing(store: &mut impl Store) {
     store.put_at(key("a"), key("x"), 4, 0).unwrap();
     let before = picture(store, &["a", "b"]);
     let built = store.apply_built(0, CommitAt::After(0), |_, _| Err(Error::KeyNotFound));
@@ -441,7 +437,7 @@ fn what_fails_while_a_batch_is_built_changes_nothing(store: &mut impl Store) {
     assert_eq!(built, Err(Error::VersionOverflow));
 }
 
-fn compaction_keeps_the_newest_version_at_or_below_its_bound(store: &mut impl Store) {
+pub(super) fn compaction_keeps_the_newest_version_at_or_below_its_bound(store: &mut impl Store) {
     for ts in [1, 3, 5] {
         store.put_at(key("a"), key("x"), ts, 0).unwrap();
     }
@@ -457,7 +453,7 @@ fn compaction_keeps_the_newest_version_at_or_below_its_bound(store: &mut impl St
     );
 }
 
-fn compaction_keeps_a_tombstone(store: &mut impl Store) {
+pub(super) fn compaction_keeps_a_tombstone(store: &mut impl Store) {
     store.put_at(key("a"), key("x"), 1, 0).unwrap();
     store.delete_at(key("a"), 2).unwrap();
     store.compact(5).unwrap();
@@ -466,7 +462,7 @@ fn compaction_keeps_a_tombstone(store: &mut impl Store) {
     assert_eq!(error.code(), "write_conflict");
 }
 
-fn compaction_drops_what_is_shadowed(store: &mut impl Store) {
+pub(super) fn compaction_drops_what_is_shadowed(store: &mut impl Store) {
     store.put_at(key("a"), key("x"), 0, 0).unwrap();
     store.put_at(key("b"), key("x"), 0, 0).unwrap();
     store.put_at(key("a"), key("y"), 2, 0).unwrap();
@@ -478,7 +474,7 @@ fn compaction_drops_what_is_shadowed(store: &mut impl Store) {
     assert_eq!(all(store, 2).unwrap(), ["a=y", "b=x"]);
 }
 
-fn compaction_changes_no_read_that_is_not_refused(store: &mut impl Store) {
+pub(super) fn compaction_changes_no_read_that_is_not_refused(store: &mut impl Store) {
     for (name, ts) in [("a", 1), ("a", 4), ("b", 2), ("b", 6), ("c", 5)] {
         store.put_at(key(name), key("x"), ts, 0).unwrap();
     }
@@ -488,7 +484,7 @@ fn compaction_changes_no_read_that_is_not_refused(store: &mut impl Store) {
     assert_eq!([4, 5, 6, 7].map(|ts| all(store, ts)), before);
 }
 
-fn the_retained_timestamp_never_falls(store: &mut impl Store) {
+pub(super) fn the_retained_timestamp_never_falls(store: &mut impl Store) {
     store.set_min_retained_ts(5).unwrap();
     store.set_min_retained_ts(3).unwrap();
     assert_eq!(store.min_retained_ts(), Ok(5));
@@ -499,7 +495,7 @@ fn the_retained_timestamp_never_falls(store: &mut impl Store) {
     assert_eq!(store.last_commit_ts(), Ok(0));
 }
 
-fn a_rollback_restores_versions_and_both_numbers(store: &mut impl Store) {
+pub(super) fn a_rollback_restores_versions_and_both_numbers(store: &mut impl Store) {
     store.put_at(key("a"), key("x"), 1, 0).unwrap();
     store.put_at(key("a"), key("y"), 3, 0).unwrap();
     store.set_min_retained_ts(1).unwrap();
@@ -513,7 +509,7 @@ fn a_rollback_restores_versions_and_both_numbers(store: &mut impl Store) {
     assert_eq!(picture(store, &["a", "b"]), before);
 }
 
-fn a_checkpoint_serves_as_often_as_wanted_and_in_any_order(store: &mut impl Store) {
+pub(super) fn a_checkpoint_serves_as_often_as_wanted_and_in_any_order(store: &mut impl Store) {
     let empty = store.checkpoint().unwrap();
     store.put_at(key("a"), key("x"), 1, 0).unwrap();
     let one = store.checkpoint().unwrap();
@@ -525,11 +521,4 @@ fn a_checkpoint_serves_as_often_as_wanted_and_in_any_order(store: &mut impl Stor
         assert_eq!(all(store, 9).unwrap(), ["a=x"]);
         assert_eq!(store.last_commit_ts(), Ok(1));
     }
-}
-
-#[test]
-fn range_is_empty_unless_its_end_is_above_its_start() {
-    let ends: [Option<&[u8]>; 4] = [Some(b"a"), Some(b"b"), Some(b"c"), None];
-    let empty = ends.map(|end| KeyRange::new(b"b", end).is_empty());
-    assert_eq!(empty, [true, true, false, false]);
 }

@@ -6,7 +6,7 @@ use concord_systems::catalog::strategy::{
 };
 use concord_systems::catalog::{Error, Memory, Store, Strategies};
 
-use super::{all, delete, exactly, key, put, scan, unknown};
+use super::subject::{all, delete, exactly, key, put, scan, unknown};
 
 fn memory(change: impl FnOnce(&mut Strategies)) -> Memory {
     let mut strategies = Strategies::CORRECT;

@@ -8,8 +8,7 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use super::{NAMES, create, exchange, random_request, start};
-use crate::files::settings;
-use crate::incarnations::{ask, catch_up, fresh, mailboxes};
+use crate::members::{ask, catch_up, fresh, mailboxes, settings};
 
 #[expect(clippy::large_enum_variant, reason = "a group has three nodes")]
 enum Release {

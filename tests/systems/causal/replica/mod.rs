@@ -1,9 +1,7 @@
 //! The replica that nodes run (spec 6.9), with more operations and faults than its models have.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
-mod damage;
-mod files;
-mod histories;
+mod group;
 mod mixed;
 mod transfers;
 
@@ -12,8 +10,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use common::{full, seed, sized, soak};
-use concord_checker::checker::digest;
-use concord_systems::causal::replica::{Defect, MessageId, Replica, Store, Update};
+use concord_systems::causal::replica::{MessageId, Replica, Store, Update};
 use concord_systems::causal::{
     BACKLOG, Clock, Disk, FramedRequest, Name, Node, Profile, Settings, State, SubmitError,
 };
@@ -21,26 +18,8 @@ use rand::seq::IndexedRandom as _;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use crate::files::settings;
-
-const NAMES: [&str; 3] = ["a", "b", "c"];
-
-fn start(name: &str, store: Option<&Store>, incarnation: u64) -> Replica {
-    let settings = settings(name);
-    let store = store.map_or_else(
-        || Store::new(&settings),
-        |store| Store::from_bytes(&settings, &store.to_bytes(&settings).into()).unwrap(),
-    );
-    Replica::new(settings, store, incarnation)
-}
-
-fn create(mailbox: &str) -> FramedRequest {
-    FramedRequest::Create {
-        user: "u".into(),
-        mailbox: mailbox.into(),
-        tag: "t".into(),
-    }
-}
+use crate::members::settings;
+use group::{NAMES, create, exchange, start};
 
 /// Draws from two mailboxes and two tags, so that operations conflict.
 fn random_request(rng: &mut ChaCha8Rng) -> FramedRequest {
@@ -71,28 +50,6 @@ fn random_request(rng: &mut ChaCha8Rng) -> FramedRequest {
             content,
         },
     }
-}
-
-/// Runs one exchange to its end, and returns its updates.
-fn exchange(one: &mut Replica, other: &mut Replica) -> Vec<Update> {
-    let mut next = Some(one.offer(other.settings().me));
-    let before = [one.store().heads(), other.store().heads()].concat();
-    let mut updates = Vec::new();
-    while let Some(update) = next {
-        let receiver = if update.is_request() {
-            &mut *other
-        } else {
-            &mut *one
-        };
-        let decoded = Update::from_bytes(&update.to_bytes()).unwrap();
-        next = receiver.receive(decoded).unwrap().1;
-        updates.push(update);
-    }
-    assert!(updates.len() <= 4, "{updates:?}");
-    for store in [one.store(), other.store()] {
-        assert!(before.iter().all(|id| store.contains(*id)), "{updates:?}");
-    }
-    updates
 }
 
 /// A mailbox, a tag, and the message that added them.
@@ -254,21 +211,6 @@ fn restarts_and_relays_need_no_snapshot() {
     }
     assert!(!updates.iter().any(Update::has_snapshot));
     assert_eq!(c.store().clock().entries(), [6, 0, 6]);
-}
-
-#[test]
-fn a_defect_changes_behavior_but_not_the_digest_of_a_state() {
-    for (defect, relayed) in [(None, 1), (Some(Defect::NoRelay), 0)] {
-        let [mut a, correct, mut c] = NAMES.map(|name| start(name, None, 1));
-        let mut b = correct.clone().with_defect(defect);
-        assert_eq!(digest(&b), digest(&correct));
-        assert_eq!(format!("{b:?}"), format!("{correct:?}"));
-        a.submit(&create("M")).unwrap();
-        exchange(&mut a, &mut b);
-        c.receive(b.receive(c.offer(Node(1))).unwrap().1.unwrap())
-            .unwrap();
-        assert_eq!(c.store().clock().entries(), [relayed, 0, 0]);
-    }
 }
 
 #[test]

@@ -11,7 +11,7 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use super::{NAMES, create, exchange, random_request, start};
-use crate::files::settings;
+use crate::members::settings;
 
 /// The size of the mails of [`source`].
 const STATE_BYTES: usize = 200_000;

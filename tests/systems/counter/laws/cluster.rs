@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::workload::{BumpFault, Operation, Trouble};
 use concord_systems::counter::{
     CallId, DataKey, Direction, Failure, Generation, Input, Output, Small, SmallAddress, SmallKey,
     Space, State, Strategies, Text,
 };
 use concord_systems::merkle::driver::{Durable, Interner, drive, exchange};
 use concord_systems::merkle::{self, Block, Disk, Write};
+
+use super::workload::{BumpFault, Operation, Shape, Trouble};
 
 /// The data keys of workloads. The second lies below the first, which is also a prefix of the third.
 pub(crate) const KEYS: [&str; 4] = [
@@ -18,6 +19,16 @@ pub(crate) const KEYS: [&str; 4] = [
     "/LIKES/INCR/t10",
     "/TWEETS/VIEWS/t1",
 ];
+
+/// Returns a workload shape that is small enough for nodes to interact and large enough to give them data to exchange.
+pub(crate) fn shape(operations: usize, faults: bool) -> Shape {
+    Shape {
+        nodes: 3,
+        keys: 4,
+        operations,
+        faults,
+    }
+}
 
 /// Maps the numbers in a workload to the ids of a `Space`.
 pub(crate) trait Named: Space {

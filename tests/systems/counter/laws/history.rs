@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use crate::workload::{BumpFault, Operation, Shape, Trouble, trace, workload};
 use common::{seed, soak};
 use concord_systems::counter::{
     Difference, Direction, Failure, Isolation, PublishFailure, Space, Strategies, Text,
@@ -14,6 +13,7 @@ use proptest::prelude::*;
 
 use super::cluster::{Cluster, Named, Observed, Performed};
 use super::oracle::{Oracle, SubCounter};
+use super::workload::{BumpFault, Operation, Shape, Trouble, trace, workload};
 use super::{cases, shape};
 
 type Ids = Text<u32>;

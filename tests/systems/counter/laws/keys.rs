@@ -1,6 +1,5 @@
 //! CTR-1 to CTR-4 and CTR-6: keys as paths, and values as bytes.
 
-use concord_checker::laws::round_trips;
 use concord_systems::counter::{DataKey, Direction, Generation, Place, Space, Text};
 use concord_systems::merkle::key::{below, escape, floor, norm};
 use concord_systems::merkle::value::{decode, encode};
@@ -145,8 +144,8 @@ proptest! {
 
     #[test]
     fn value_encoding_round_trips(value: u64, more in prop::collection::vec(any::<u8>(), 0..12)) {
-        round_trips(&value, |value| encode(*value), |bytes| Ok::<_, ()>(decode(bytes)))?;
         let bytes = encode(value);
+        prop_assert_eq!(decode(&bytes), value);
         prop_assert_eq!(bytes.as_slice(), value.to_be_bytes());
         prop_assert_eq!(decode(&[&bytes, more.as_slice()].concat()), value);
         for short in 0..8 {

@@ -4,22 +4,16 @@
 //! repeats some of the properties with its own generator.
 
 mod cluster;
-mod delivery;
 mod grouped;
 mod history;
 mod keys;
 mod oracle;
 mod renaming;
 
-use crate::workload::Shape;
-use common::cases;
+// Shared with the models, and included by path so that these tests do not build `concord-models`.
+#[path = "../../../../models/definitions/counter/workload.rs"]
+#[allow(dead_code, unreachable_pub, reason = "the tests use only a part")]
+mod workload;
 
-/// Returns a workload shape that is small enough for nodes to interact and large enough to give them data to exchange.
-fn shape(operations: usize, faults: bool) -> Shape {
-    Shape {
-        nodes: 3,
-        keys: 4,
-        operations,
-        faults,
-    }
-}
+use cluster::shape;
+use common::cases;

@@ -8,12 +8,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::workload::{Operation, Trouble, workload};
 use concord_systems::counter::{Isolation, Small, SmallAddress, SmallKey, Space, Strategies, Text};
 use concord_systems::merkle::{Disk, Ids};
 use proptest::prelude::*;
 
 use super::cluster::{Cluster, Named};
+use super::workload::{Operation, Trouble, workload};
 use super::{cases, shape};
 
 type TextKey = <Text<u32> as Ids>::Key;

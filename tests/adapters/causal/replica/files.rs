@@ -1,0 +1,219 @@
+//! A replica's directory, with a crash at every operation of the file system.
+
+use std::fs;
+
+use concord_adapters::causal::{Directory as _, Durable, DurableReplica, StoreError};
+use concord_systems::causal::replica::Store;
+use concord_systems::causal::{Input, Node, Request};
+
+use super::{create, start};
+use crate::causal::files::sim::{self, Loss};
+use crate::causal::files::{Sim, assert_conforms};
+use crate::causal::members::settings;
+
+fn open(directory: &Sim) -> Result<DurableReplica<Sim>, StoreError> {
+    DurableReplica::open(directory.clone(), settings("a"), None)
+}
+
+fn mailboxes(store: &Store) -> usize {
+    store.set(&"u".into()).len()
+}
+
+/// The run migrates a directory, submits, receives, restarts after a kill, and closes.
+#[test]
+#[ignore = "long"]
+fn every_crash_keeps_the_acknowledged_messages() {
+    let directory = Sim::default();
+    let mut old = Durable::open(directory.clone(), settings("a"), None).unwrap();
+    old.step(Input::Submit(Request::Framed(create("old"))))
+        .unwrap();
+    // The number of operations after which each message was acknowledged.
+    let mut acknowledged = vec![directory.operations().len()];
+    let mut node = open(&directory).unwrap();
+    node.submit(&create("first")).unwrap().unwrap();
+    acknowledged.push(directory.operations().len());
+    let mut b = start("b", None, 1);
+    b.submit(&create("of b")).unwrap();
+    node.step(|it| it.receive(b.offer(Node(0))))
+        .unwrap()
+        .unwrap();
+    acknowledged.push(directory.operations().len());
+    let mut node = open(&directory).unwrap();
+    node.submit(&create("second")).unwrap().unwrap();
+    acknowledged.push(directory.operations().len());
+    node.close().unwrap();
+    let mut files = directory.clone().files().unwrap();
+    files.retain(|name| !name.starts_with("journal."));
+    assert_eq!(files, ["checkpoint", "clock"]);
+    assert_eq!(directory.content("clock").unwrap(), b"a:3;b:1;c:0");
+
+    let operations = directory.operations();
+    for at in acknowledged[0]..=operations.len() {
+        let least = acknowledged.iter().filter(|end| **end <= at).count();
+        for image in sim::images(&operations, at) {
+            let found = mailboxes(open(&image).unwrap().replica().store());
+            assert!(
+                (least..=least + 1).contains(&found),
+                "{found} at operation {at}"
+            );
+            // A message that was visible after the start survives a power failure.
+            let again = open(&image.after(Loss::Power)).unwrap();
+            assert_eq!(
+                mailboxes(again.replica().store()),
+                found,
+                "at operation {at}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_new_directory_survives_every_crash() {
+    let directory = Sim::default();
+    open(&directory).unwrap();
+    let operations = directory.operations();
+    for at in 0..=operations.len() {
+        for image in sim::images(&operations, at) {
+            let node = open(&image).unwrap();
+            assert_eq!(node.replica().store(), &Store::new(&settings("a")));
+        }
+    }
+    directory.clone().remove("checkpoint").unwrap();
+    assert!(matches!(open(&directory), Err(StoreError::Damaged { .. })));
+}
+
+/// Each sync of the first start fails in turn, and then each of a start after the directory was lost.
+#[test]
+fn the_trace_of_an_interrupted_first_start_conforms() {
+    let folder = tempfile::tempdir().unwrap();
+    for syncs in 0..6 {
+        let trace = folder.path().join(format!("{syncs}.jsonl"));
+        let open = |it: &Sim| DurableReplica::open(it.clone(), settings("a"), Some(&trace));
+        for _ in 0..2 {
+            let directory = Sim::default();
+            directory.fail_after(syncs);
+            let failed = open(&directory).is_err();
+            assert!(failed || syncs > 0);
+            let mut node = open(&directory.after(Loss::Process)).unwrap();
+            node.submit(&create("M")).unwrap().unwrap();
+        }
+        assert_conforms(&trace, &format!("{syncs} syncs"));
+    }
+}
+
+/// A power loss can leave the directory, the trace and its intent each as of another time.
+#[test]
+fn trace_conforms_after_a_power_loss() {
+    let folder = tempfile::tempdir().unwrap();
+    let [path, intent_path, kept] =
+        ["t", "t.intent", "t.damaged.1"].map(|name| folder.path().join(name));
+    let open = |sim: &Sim| DurableReplica::open(sim.clone(), settings("a"), Some(&path)).unwrap();
+    let directory = Sim::default();
+    let mut intents = vec![Vec::new()];
+    let mut node = open(&directory);
+    intents.push(fs::read(&intent_path).unwrap());
+    node.submit(&create("é")).unwrap().unwrap();
+    intents.push(fs::read(&intent_path).unwrap());
+    let mut images = vec![directory.after(Loss::Power)];
+    let mut b = start("b", None, 1);
+    b.submit(&create("of b")).unwrap();
+    node.step(|replica| replica.receive(b.offer(Node(0))))
+        .unwrap()
+        .unwrap();
+    intents.push(fs::read(&intent_path).unwrap());
+    images.push(directory.after(Loss::Power));
+    node.close().unwrap();
+    intents.push(fs::read(&intent_path).unwrap());
+    images.push(directory);
+
+    let whole = fs::read(&path).unwrap();
+    let mut traces = vec![Vec::new(), vec![0; whole.len()]];
+    for end in (0..whole.len()).filter(|at| whole[*at] == b'\n') {
+        traces.extend([whole[..end].to_vec(), whole[..=end].to_vec()]);
+        traces.push([&whole[..end - 9], &[0; 9], &whole[end..]].concat());
+    }
+    for trace in &traces {
+        let lines = trace.iter().rposition(|byte| *byte == b'\n').unwrap_or(0);
+        for intent in &intents {
+            for image in &images {
+                fs::write(&path, trace).unwrap();
+                fs::write(&intent_path, intent).unwrap();
+                open(&image.after(Loss::Power)).close().unwrap();
+                assert_conforms(&path, &String::from_utf8_lossy(intent));
+                if kept.exists() {
+                    assert_eq!(&fs::read(&kept).unwrap(), trace);
+                    fs::remove_file(&kept).unwrap();
+                } else {
+                    assert!(fs::read(&path).unwrap().starts_with(&trace[..lines]));
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn a_failed_sync_stops_the_replica_and_is_rewritten() {
+    let directory = Sim::default();
+    let mut node = open(&directory).unwrap();
+    directory.fail_after(0);
+    assert!(matches!(
+        node.submit(&create("M")),
+        Err(StoreError::Write { .. })
+    ));
+    assert!(matches!(
+        node.submit(&create("N")),
+        Err(StoreError::Stopped { .. })
+    ));
+    let directory = directory.after(Loss::Process);
+    open(&directory)
+        .unwrap()
+        .submit(&create("O"))
+        .unwrap()
+        .unwrap();
+    let node = open(&directory.after(Loss::Power)).unwrap();
+    assert_eq!(mailboxes(node.replica().store()), 2);
+}
+
+#[test]
+fn replica_keeps_acknowledged_messages_after_failed_syncs() {
+    for closes in [false, true] {
+        sim::check_failed_syncs(|directory, counts| {
+            let mut node = open(directory).ok()?;
+            let found = mailboxes(node.replica().store());
+            counts.push(found);
+            for count in found + 1..found + 3 {
+                node.submit(&create(&count.to_string())).ok()?.unwrap();
+                counts.push(count);
+            }
+            if closes {
+                node.close().ok()?;
+            }
+            Some(())
+        });
+    }
+}
+
+#[test]
+fn corrupt_or_foreign_directory_is_rejected_unmodified() {
+    let directory = Sim::default();
+    let mut node = open(&directory).unwrap();
+    for mailbox in ["M", "N"] {
+        node.submit(&create(mailbox)).unwrap().unwrap();
+    }
+    for file in ["checkpoint", "journal.1"] {
+        let damaged = directory.after(Loss::Process);
+        let mut content = damaged.content(file).unwrap();
+        content[40] ^= 1;
+        damaged.put(file, &content);
+        let error = open(&damaged).unwrap_err();
+        assert!(
+            matches!(&error, StoreError::Damaged { file: name, .. } if name.ends_with(file)),
+            "{error}"
+        );
+        assert!(damaged.operations().is_empty());
+    }
+    let other = DurableReplica::open(directory.clone(), settings("b"), None);
+    assert!(matches!(other, Err(StoreError::OtherNode { .. })));
+    let earlier = Durable::open(directory, settings("a"), None).unwrap_err();
+    assert!(earlier.to_string().contains("DurableReplica"), "{earlier}");
+}

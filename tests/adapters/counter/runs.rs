@@ -1,0 +1,182 @@
+//! Commits of many keys, which a file keeps as sorted runs.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use common::{full, seed, sized, soak};
+use concord_adapters::{Database, Durability, Ids, MerkleTables, Offline, SharedCounter};
+use concord_systems::counter::{Direction, Generation};
+use concord_systems::merkle::driver::Backend;
+use rand::seq::index::sample;
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use redb::backends::InMemoryBackend;
+use redb::{ReadableDatabase, StorageBackend, TableDefinition};
+
+use super::durability::NODE;
+use crate::simulated::{self, Crashes, Flush};
+
+type Store = Database<MerkleTables<Ids>>;
+type Counter = SharedCounter<Store, Offline>;
+
+fn name(key: usize) -> String {
+    format!("/LIKES/t{key}")
+}
+
+fn open(file: &Path) -> Counter {
+    Counter::open(file, NODE, Offline, Durability::OnDemand).expect("it is intact")
+}
+
+fn on(store: Store, rng: &mut ChaCha8Rng) -> Counter {
+    let generation = Generation(rng.random());
+    Counter::on(store, NODE, generation, Offline, Durability::OnDemand).expect("it has been read")
+}
+
+/// Increments each key once, and returns whether the commit succeeded.
+fn commit(counter: &Counter, keys: impl IntoIterator<Item = usize>) -> bool {
+    for key in keys {
+        counter.handle(&name(key), Direction::Incr).add_one();
+    }
+    counter.commit().is_ok()
+}
+
+fn values(counter: &Counter, keys: usize) -> Vec<u64> {
+    (0..keys).map(|key| counter.read(&name(key))).collect()
+}
+
+#[test]
+#[ignore = "long"]
+fn commits_of_any_size_are_read_after_restart_and_by_peers() {
+    const KEYS: usize = 200;
+    let mut rng = ChaCha8Rng::seed_from_u64(seed());
+    let folder = tempfile::tempdir().expect("a folder");
+    let file = folder.path().join("a");
+    let mut expected = vec![0; KEYS];
+    for life in 0..4 {
+        let counter = Counter::resume(&file, NODE, Offline, Durability::OnDemand);
+        let counter = counter.expect("it is intact");
+        // Asking for the heads keeps the blocks.
+        assert_eq!(counter.heads().len(), life.min(1));
+        assert_eq!(
+            values(&counter, KEYS),
+            expected,
+            "seed {}, life {life}",
+            seed()
+        );
+        for changed in [5, 40, 40, 5, 40, 60, 40] {
+            let keys = sample(&mut rng, KEYS, changed).into_iter();
+            assert!(commit(&counter, keys.inspect(|key| expected[*key] += 1)));
+        }
+    }
+    let whole = Store::open(&file).and_then(|mut store| store.load());
+    let blocks = whole.expect("it is intact").blocks.len();
+    assert_eq!(blocks as u64, expected.iter().sum::<u64>());
+
+    let (counter, peer) = (open(&file), open(&folder.path().join("b")));
+    let merged = peer.receive_by(&counter.heads(), |address| counter.block(address));
+    assert_eq!(merged.expect("the disk has room").merged.len(), blocks);
+    assert_eq!(values(&peer, KEYS), expected, "seed {}", seed());
+}
+
+#[test]
+fn commits_are_atomic_under_power_loss() {
+    const KEYS: usize = 100;
+    let mut inside = 0;
+    for seed in seed()..seed() + sized(3, 15, 500) {
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+        let mut acknowledged = 0;
+        let found = |counter: &Counter, acknowledged| {
+            let found = counter.read(&name(0));
+            assert!(
+                found == acknowledged || found == acknowledged + 1,
+                "seed {seed}"
+            );
+            assert_eq!(values(counter, KEYS), [found; KEYS], "seed {seed}");
+            found
+        };
+        let open = |disk| Store::with_backend("simulated", disk);
+        let crashes = &mut Crashes::default();
+        let last = simulated::lives(rng, Flush::Kept, 1..400, crashes, open, |store, rng| {
+            let counter = on(store, rng);
+            acknowledged = found(&counter, acknowledged);
+            while commit(&counter, 0..KEYS) {
+                acknowledged += 1;
+            }
+            inside += 1;
+            Ok(())
+        });
+        let last = last.unwrap_or_else(|error| panic!("seed {seed}: {error}"));
+        found(&on(last, rng), acknowledged);
+    }
+    assert!(inside >= full(1, 15), "{inside} crashes within a commit");
+}
+
+/// Counts the bytes that are written.
+#[derive(Debug, Default)]
+struct Metered(InMemoryBackend, Arc<AtomicUsize>);
+
+impl StorageBackend for Metered {
+    fn len(&self) -> io::Result<u64> {
+        self.0.len()
+    }
+
+    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+        self.0.read(offset, out)
+    }
+
+    fn set_len(&self, len: u64) -> io::Result<()> {
+        self.0.set_len(len)
+    }
+
+    fn sync_data(&self) -> io::Result<()> {
+        self.0.sync_data()
+    }
+
+    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+        self.1.fetch_add(data.len(), Ordering::Relaxed);
+        self.0.write(offset, data)
+    }
+}
+
+#[test]
+#[ignore = "long"]
+fn commit_write_volume_is_independent_of_stored_keys() {
+    let [few, many] = [300, soak(30_000, 1_000_000) as usize].map(|keys| {
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed());
+        let disk = Metered::default();
+        let written = Arc::clone(&disk.1);
+        let counter = on(
+            Store::with_backend("metered", disk).expect("it is new"),
+            rng,
+        );
+        assert!(commit(&counter, 0..keys));
+        written.store(0, Ordering::Relaxed);
+        assert!((0..10).all(|_| commit(&counter, sample(rng, keys, 200))));
+        written.load(Ordering::Relaxed)
+    });
+    assert!(
+        2 * many < 3 * few,
+        "seed {}: {few} and {many} bytes",
+        seed()
+    );
+}
+
+/// A release without runs would silently miss the counts stored in them.
+#[test]
+fn format_string_marks_files_with_runs() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let file = folder.path().join("a");
+    let format_after = |keys| -> Result<String, redb::Error> {
+        assert!(commit(&open(&file), 0..keys));
+        let database = redb::Database::open(&file)?;
+        let meta = TableDefinition::<&str, &[u8]>::new("meta");
+        let format = database.begin_read()?.open_table(meta)?.get("format")?;
+        Ok(String::from_utf8_lossy(format.expect("it has one").value()).into_owned())
+    };
+    let formats = [31, 32, 32].map(|keys| format_after(keys).expect("it is intact"));
+    let plain = "concord/1 replicated store, text/sha-256, pruned";
+    let with_runs = &format!("{plain}, with runs");
+    assert_eq!(formats, [plain, with_runs, with_runs]);
+}

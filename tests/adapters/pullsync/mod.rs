@@ -1,0 +1,6 @@
+//! The database and the transport of pullsync.
+
+#![allow(clippy::unwrap_used, reason = "a test may fail there")]
+
+mod storage;
+mod transport;

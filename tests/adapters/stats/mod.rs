@@ -1,0 +1,3 @@
+//! The tweet statistics on their database.
+
+mod storage;
