@@ -127,6 +127,7 @@ fn leak(address: &Value, count: usize, text: &str) -> Vec<TcpStream> {
 
 #[test]
 fn leaked_connections_keep_out_neither_store_nor_scrape_nor_peer() {
+    crate::allow_many_sockets();
     for kind in [Kind::Counter, Kind::Causal, Kind::Pullsync] {
         let home = Home::new(kind);
         let resp = if kind == Kind::Counter {

@@ -618,6 +618,7 @@ fn queued_commands_count_towards_the_bound_on_all_buffers() {
 
 #[test]
 fn idle_clients_are_not_disconnected_for_empty_buffers() {
+    crate::allow_many_sockets();
     let folder = TempDir::new().unwrap();
     let served = Served::start(&folder, &[]);
     // Each of these keeps 15 KB of empty buffers, and together they keep 6 MB.
@@ -697,6 +698,7 @@ fn node_with_a_silent_peer_is_incomplete_but_not_loading() {
 #[cfg(target_os = "linux")]
 #[test]
 fn every_listener_survives_a_lack_of_descriptors() {
+    crate::allow_many_sockets();
     let folder = TempDir::new().unwrap();
     let served = Served::start(&folder, &["--metrics", "127.0.0.1:0"]);
     // The node fits its listeners to the limit at its start, so only a later change makes it run out.
