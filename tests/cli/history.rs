@@ -348,6 +348,7 @@ fn jepsen_store_stands_for_the_histories_of_its_runs() {
         fs::create_dir_all(file.parent().unwrap()).unwrap();
         fs::write(file, text).unwrap();
     }
+    #[cfg_attr(not(unix), expect(unused_mut, reason = "only Unix adds a case"))]
     let mut cases = vec![("", 3), ("broadcast/1", 1), ("pn-counter", 2)];
     #[cfg(unix)]
     {

@@ -1,8 +1,12 @@
 //! Tests the real command as a process: standard streams, traces and exit codes.
 
 use std::fs;
-use std::io::{BufRead, BufReader, Write};
-use std::process::{Command, Stdio};
+use std::io::Write;
+#[cfg(unix)]
+use std::io::{BufRead, BufReader};
+#[cfg(unix)]
+use std::process::Command;
+use std::process::Stdio;
 
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;

@@ -86,6 +86,7 @@ fn assert_serves(node: &mut Node, chunks: &[Chunk<Real>]) {
     }
 }
 
+#[cfg(unix)]
 #[test]
 fn repair_survives_a_restart_and_fetches_from_unpulled_bins() {
     let home = Home::new();

@@ -5,9 +5,13 @@ use std::fs;
 use common::served::{Node, until};
 use concord::systems::pullsync::limits::{BINS, MAX};
 use concord::systems::pullsync::{Address, Storage as _};
-use serde_json::{Value, json};
+#[cfg(unix)]
+use serde_json::Value;
+use serde_json::json;
 
-use super::{BATCH, Home, PULLER, SOURCE, generate, number};
+#[cfg(unix)]
+use super::BATCH;
+use super::{Home, PULLER, SOURCE, generate, number};
 
 pub(super) fn holds(node: &mut Node, count: u64) {
     until(|| {
