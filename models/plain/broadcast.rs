@@ -7,33 +7,41 @@
 //! The consumer takes messages without the mutex, so the queue may have room again when the producer is about to drop
 //! one. The producer must therefore check a second time. Upstream does not, and loses a message without need.
 //!
-//! Here, three producers each bring one message to a queue of two. One consumer takes messages, and closes the queue
+//! Here, each producer brings one message to a queue of two. One consumer takes messages, and closes the queue
 //! after a cancellation. Each action is one atomic step of a thread. A thread that would wait takes no step, so
 //! wake-ups are not modelled.
 
+use std::fmt;
 use std::num::NonZeroU64;
+use std::ops::RangeInclusive;
 
-use concord::systems::broadcast::{
-    Channel, Choice, Choices, Next, Progress, Receive, ReceiveStep, Strategies,
+use concord_broadcast::{
+    Channel, Choice, Choices, Next, NextStep, Progress, Receive, ReceiveStep, Strategies,
 };
-use concord::{Check, Verdict};
-use stateright::{Checker, Model, Property};
+use stateright::{Checker, Expectation, Model, Property};
 
+/// The numbers of producers that the model supports.
+pub const SIZES: RangeInclusive<usize> = 1..=MESSAGES.len();
+/// The number of producers, unless another is chosen.
+pub const DEFAULT_SIZE: usize = 3;
 const CAPACITY: usize = 2;
-/// The message of each producer.
-const MESSAGES: [char; 3] = ['x', 'y', 'z'];
+/// One letter for the message of each producer.
+const MESSAGES: &str = "abcdefghijklmnopqrstuvwxyz";
 
+/// The model.
 #[derive(Clone)]
-struct Broadcast {
+pub struct Broadcast {
+    messages: Vec<char>,
     strategies: Strategies,
 }
 
+/// A state of the whole system.
 #[derive(Clone, Debug, PartialEq, Hash)]
-struct State {
+pub struct State {
     /// The code under check, together with the calls of the threads.
     channel: Channel<char>,
     /// The call of each producer, until it returns.
-    producers: [Option<Receive<char>>; MESSAGES.len()],
+    producers: Vec<Option<Receive<char>>>,
     /// The consumer's current call, until one reports the cancellation.
     consumer: Option<Next>,
     /// The oracle: the messages that entered the queue, in order.
@@ -48,7 +56,7 @@ struct State {
 
 /// Some steps choose among several ready cases, as Go's `select` does. All others have no `Choice`.
 #[derive(Clone, Debug, PartialEq)]
-enum Action {
+pub enum Action {
     Producer(usize, Option<Choice>),
     Consumer(Option<Choice>),
     Cancel,
@@ -60,9 +68,10 @@ impl Model for Broadcast {
 
     fn init_states(&self) -> Vec<State> {
         let capacity = NonZeroU64::new(CAPACITY as u64).expect("a positive capacity");
+        let calls = self.messages.iter().map(|&message| Receive::new(message));
         vec![State {
             channel: Channel::new(capacity, self.strategies),
-            producers: MESSAGES.map(|message| Some(Receive::new(message))),
+            producers: calls.map(Some).collect(),
             consumer: Some(Next::new()),
             entered: Vec::new(),
             left: Vec::new(),
@@ -98,7 +107,7 @@ impl Model for Broadcast {
                 let call = state.producers[index].as_mut()?;
                 match call.advance(&mut state.channel, |_| choice) {
                     Progress::Blocked => return None,
-                    Progress::Appended => state.entered.push(MESSAGES[index]),
+                    Progress::Appended => state.entered.push(self.messages[index]),
                     Progress::Removed(Some(message)) => {
                         let length = state.entered.len() - state.left.len();
                         state.lengths_at_drops.push(length);
@@ -125,6 +134,35 @@ impl Model for Broadcast {
             Action::Cancel => state.channel.cancel(),
         }
         Some(state)
+    }
+
+    fn format_step(&self, state: &State, action: Action) -> Option<String> {
+        let next = self.next_state(state, action.clone())?;
+        let entered = next.entered.get(state.entered.len());
+        let left = next.left.get(state.left.len());
+        Some(match action {
+            Action::Producer(index, choice) => {
+                let event = match (state.producers[index].as_ref()?.at(), entered, left) {
+                    (_, Some(message), _) => format!("appends {message}"),
+                    (_, _, Some(message)) => format!("drops {message}"),
+                    (ReceiveStep::Lock, ..) => "locks".into(),
+                    (ReceiveStep::TestClosed, ..) => "tests for a close".into(),
+                    _ if choice == Some(Choice::Reject) => "gives up".into(),
+                    (ReceiveStep::Decide, ..) => "finds the queue full".into(),
+                    (ReceiveStep::Unlock, ..) => "unlocks".into(),
+                    _ => "drops nothing".into(),
+                };
+                format!("producer {index}: {event}")
+            }
+            Action::Consumer(_) => match (state.consumer.as_ref()?.at(), left) {
+                (_, Some(message)) => format!("consumer: takes {message}"),
+                (NextStep::Lock, _) => "consumer: locks".into(),
+                (NextStep::Close, _) => "consumer: closes the queue".into(),
+                (NextStep::Unlock, _) => "consumer: unlocks".into(),
+                _ => "consumer: notices the cancellation".into(),
+            },
+            Action::Cancel => "owner: cancels".into(),
+        })
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
@@ -155,6 +193,22 @@ impl Model for Broadcast {
     }
 }
 
+impl Broadcast {
+    /// Returns the model of a channel with `producers`, with or without upstream's bug.
+    pub fn new(producers: usize, has_bug: bool) -> Self {
+        let strategies = if has_bug {
+            Strategies::UPSTREAM
+        } else {
+            Strategies::CORRECT
+        };
+        let messages = MESSAGES[..producers].chars().collect();
+        Self {
+            messages,
+            strategies,
+        }
+    }
+}
+
 /// Returns the ways to take a step: one for each ready case, or a single one if the step makes no choice.
 fn alternatives(ready: Choices) -> Vec<Option<Choice>> {
     if ready.is_empty() {
@@ -164,30 +218,59 @@ fn alternatives(ready: Choices) -> Vec<Option<Choice>> {
     }
 }
 
+impl fmt::Display for Broadcast {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let producers = self.messages.len();
+        let plural = if producers == 1 { "" } else { "s" };
+        write!(f, "{producers} producer{plural}, 1 message each, ")?;
+        write!(f, "a queue of {CAPACITY}, 1 consumer, 1 cancellation")
+    }
+}
+
+/// The end of a counterexample.
+impl fmt::Display for State {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let pending = Vec::from_iter(self.channel.pending());
+        writeln!(
+            f,
+            "{:?} have left the queue, which holds {pending:?}",
+            self.left
+        )?;
+        for length in &self.lengths_at_drops {
+            writeln!(
+                f,
+                "a message was dropped while {length} of {CAPACITY} places were taken"
+            )?;
+        }
+        Ok(())
+    }
+}
+
+/// The program, if this file is copied to `src/main.rs`.
+pub fn main() {
+    println!("All properties hold in {} states.", check());
+}
+
+/// Returns the number of states, or panics if a property fails.
+fn check() -> usize {
+    let model = Broadcast::new(DEFAULT_SIZE, false);
+    for property in model.properties() {
+        let is_liveness = property.expectation == Expectation::Eventually;
+        assert!(!is_liveness, "stateright misses violations on cycles");
+    }
+    let checker = model.checker().spawn_bfs().join();
+    checker.assert_properties();
+    checker.unique_state_count()
+}
+
 #[test]
 fn channel_drops_only_the_oldest_of_a_full_queue() {
-    let model = Broadcast {
-        strategies: Strategies::CORRECT,
-    };
-    let concord = Check::new(model.clone()).run();
-    concord.assert_holds();
-    println!("{concord}");
-
-    let stateright = model.checker().spawn_bfs().join();
-    stateright.assert_properties();
-    assert_eq!(stateright.unique_state_count(), concord.states());
+    assert_eq!(check(), 1421);
 }
 
 #[test]
 fn upstream_drops_from_a_queue_with_room() {
-    let model = Broadcast {
-        strategies: Strategies::UPSTREAM,
-    };
-    let concord = Check::new(model.clone()).run();
-    println!("{concord}");
-    let property = "drops_only_when_full";
-    assert_eq!(concord.verdict(property), Verdict::Violated);
-
-    let stateright = model.checker().spawn_bfs().join();
-    stateright.assert_any_discovery(property);
+    let model = Broadcast::new(DEFAULT_SIZE, true);
+    let checker = model.checker().spawn_bfs().join();
+    checker.assert_any_discovery("drops_only_when_full");
 }

@@ -8,23 +8,31 @@
 //! A batch must get its timestamp in the same step that writes it. Upstream chooses the timestamp earlier. An unrelated
 //! write can then advance the store's time, so that the batch lands in the past of a reader, who sees no conflict.
 //!
-//! Here, three clients each make one change, and retry after a conflict. One unrelated write can happen at any time.
+//! Here, each client makes one change, and retries after a conflict. One unrelated write can happen at any time.
 
 use std::collections::BTreeMap;
+use std::fmt;
+use std::ops::RangeInclusive;
 
-use concord::systems::catalog::durable::{self, Step};
-use concord::systems::catalog::{CommitAt, Memory, Mutation, Store};
-use concord::systems::catalog::{
-    Level, Route, SavePlan, Settings, Snapshot, SplitPlan, Strategies,
-};
-use concord::{Check, Verdict};
-use stateright::{Checker, Model, Property};
+use concord_catalog::durable::{self, Step};
+use concord_catalog::{CommitAt, Memory, Mutation, Store};
+use concord_catalog::{Level, Route, SavePlan, Settings, Snapshot, SplitPlan, Strategies};
+use stateright::{Checker, Expectation, Model, Property};
 
+/// The numbers of clients that the model supports.
+pub const SIZES: RangeInclusive<usize> = 1..=CHANGES.len();
+/// The number of clients, unless another is chosen.
+pub const DEFAULT_SIZE: usize = 3;
 /// The change that each client makes.
-const CHANGES: [Change; 3] = [
+const CHANGES: [Change; 8] = [
     Change::Split { key: "g" },
     Change::Split { key: "p" },
     Change::Move { key: "k", group: 2 },
+    Change::Split { key: "t" },
+    Change::Move { key: "r", group: 3 },
+    Change::Split { key: "d" },
+    Change::Move { key: "e", group: 4 },
+    Change::Split { key: "w" },
 ];
 
 #[derive(Clone, Copy)]
@@ -35,15 +43,18 @@ enum Change {
     Move { key: &'static str, group: u64 },
 }
 
+/// The model.
 #[derive(Clone)]
-struct Catalog {
+pub struct Catalog {
+    clients: usize,
     strategies: Strategies,
 }
 
+/// A state of the whole system.
 #[derive(Clone, Debug, PartialEq, Hash)]
-struct State {
+pub struct State {
     store: Memory,
-    clients: [Client; CHANGES.len()],
+    clients: Vec<Client>,
     /// The oracle: the first key and the group of each route, after the acknowledged changes in their order.
     expected: BTreeMap<&'static str, u64>,
     has_unrelated_write: bool,
@@ -59,8 +70,9 @@ enum Client {
     Done,
 }
 
+/// One atomic step.
 #[derive(Clone, Debug, PartialEq)]
-enum Action {
+pub enum Action {
     Prepare { client: usize },
     Commit { client: usize },
     WriteUnrelatedKey,
@@ -80,7 +92,7 @@ impl Model for Catalog {
         plan.apply(&mut store, &settings).expect("no conflict");
         vec![State {
             store,
-            clients: CHANGES.map(|_| Client::Ready),
+            clients: vec![Client::Ready; self.clients],
             expected: BTreeMap::from([("", group)]),
             has_unrelated_write: false,
         }]
@@ -129,6 +141,23 @@ impl Model for Catalog {
         Some(state)
     }
 
+    fn format_step(&self, state: &State, action: Action) -> Option<String> {
+        let (Action::Prepare { client } | Action::Commit { client }) = action else {
+            return Some("store: writes an unrelated key".into());
+        };
+        let next = self.next_state(state, action.clone())?;
+        let version = self.read(&next.store).version;
+        let event = match (action, &next.clients[client]) {
+            (Action::Prepare { .. }, _) => {
+                format!("reads version {version} to {}", CHANGES[client])
+            }
+            (_, Client::Done) => "commits".into(),
+            (_, Client::Rejected) => "is rejected".into(),
+            _ => "chooses its timestamp".into(),
+        };
+        Some(format!("client {client}: {event}"))
+    }
+
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
             // The stored table is the result of all acknowledged changes, one after the other.
@@ -161,6 +190,19 @@ impl Model for Catalog {
 }
 
 impl Catalog {
+    /// Returns the model of a catalog with `clients`, with or without upstream's bug.
+    pub fn new(clients: usize, has_bug: bool) -> Self {
+        let strategies = if has_bug {
+            Strategies::UPSTREAM
+        } else {
+            Strategies::CORRECT
+        };
+        Self {
+            clients,
+            strategies,
+        }
+    }
+
     /// Selects the base catalog. Level two would also write a log of deltas.
     fn settings(&self) -> Settings {
         Settings {
@@ -216,30 +258,63 @@ fn after<Plan, T>(step: Step<Plan, T>, unfinished: fn(Plan) -> Client) -> Client
     }
 }
 
+impl fmt::Display for Catalog {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let plural = if self.clients == 1 { "" } else { "s" };
+        write!(f, "{} client{plural}, 1 change each, ", self.clients)?;
+        write!(f, "any number of retries, 1 unrelated write")
+    }
+}
+
+impl fmt::Display for Change {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Split { key } => write!(f, "split at {key:?}"),
+            Self::Move { key, group } => write!(f, "move {key:?} to group {group}"),
+        }
+    }
+}
+
+/// The end of a counterexample.
+impl fmt::Display for State {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let table = Catalog::new(self.clients.len(), false).read(&self.store);
+        let routes = table.routes.iter();
+        let stored = routes.map(|route| (String::from_utf8_lossy(&route.start), route.group));
+        let stored = BTreeMap::from_iter(stored);
+        writeln!(
+            f,
+            "the stored routes are {stored:?}, as first key and group"
+        )?;
+        writeln!(f, "the acknowledged changes give {:?}", self.expected)
+    }
+}
+
+/// The program, if this file is copied to `src/main.rs`.
+pub fn main() {
+    println!("All properties hold in {} states.", check());
+}
+
+/// Returns the number of states, or panics if a property fails.
+fn check() -> usize {
+    let model = Catalog::new(DEFAULT_SIZE, false);
+    for property in model.properties() {
+        let is_liveness = property.expectation == Expectation::Eventually;
+        assert!(!is_liveness, "stateright misses violations on cycles");
+    }
+    let checker = model.checker().spawn_bfs().join();
+    checker.assert_properties();
+    checker.unique_state_count()
+}
+
 #[test]
 fn catalog_keeps_every_acknowledged_change() {
-    let model = Catalog {
-        strategies: Strategies::CORRECT,
-    };
-    let concord = Check::new(model.clone()).run();
-    concord.assert_holds();
-    println!("{concord}");
-
-    let stateright = model.checker().spawn_bfs().join();
-    stateright.assert_properties();
-    assert_eq!(stateright.unique_state_count(), concord.states());
+    assert_eq!(check(), 401);
 }
 
 #[test]
 fn upstream_loses_a_concurrent_change() {
-    let model = Catalog {
-        strategies: Strategies::UPSTREAM,
-    };
-    let concord = Check::new(model.clone()).run();
-    println!("{concord}");
-    let property = "no_lost_change";
-    assert_eq!(concord.verdict(property), Verdict::Violated);
-
-    let stateright = model.checker().spawn_bfs().join();
-    stateright.assert_any_discovery(property);
+    let model = Catalog::new(DEFAULT_SIZE, true);
+    let checker = model.checker().spawn_bfs().join();
+    checker.assert_any_discovery("no_lost_change");
 }

@@ -8,31 +8,39 @@
 //! The core also tags each entry of a clock with the *incarnation* (process run) that wrote it, so that a restored disk
 //! cannot reuse a number. No node restarts here, so the clocks are ordinary ones.
 //!
-//! Here, three nodes share a network that reorders, duplicates and loses messages: a message can arrive at any time,
+//! Here, the nodes share a network that reorders, duplicates and loses messages: a message can arrive at any time,
 //! any number of times. Each travels alone, whereas real nodes also batch and relay messages.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use concord::systems::causal::replica::{Commit, Replica, Store, Update};
-use concord::systems::causal::{self, Clock, FramedRequest, Group, Profile, Settings, Strategies};
-use concord::{Check, Verdict};
-use stateright::{Checker, Model, Property};
+use concord_causal::replica::{Commit, Replica, Store, Update};
+use concord_causal::{Clock, FramedRequest, Group, Profile, Settings, Strategies};
+use stateright::{Checker, Expectation, Model, Property};
 
-const NAMES: [&str; 3] = ["a", "b", "c"];
-/// The maximum number of messages that each node broadcasts.
-const MAX_BROADCASTS: [u64; 3] = [2, 1, 0];
+/// The numbers of nodes that the model supports.
+pub const SIZES: RangeInclusive<usize> = 2..=NAMES.len();
+/// The number of nodes, unless another is chosen.
+pub const DEFAULT_SIZE: usize = 3;
+/// The maximum number of messages that the first two nodes broadcast. The others only listen.
+const MAX_BROADCASTS: [u64; 2] = [2, 1];
+/// One letter for each node.
+const NAMES: &str = "abcdefghijklmnopqrstuvwxyz";
 
+/// The model.
 #[derive(Clone)]
-struct Causal {
+pub struct Causal {
+    nodes: usize,
     /// The seeded bug: the application takes a new message on arrival, without waiting for the replica to deliver it.
     delivers_on_arrival: bool,
 }
 
+/// A state of the whole system.
 #[derive(Clone, Debug, PartialEq, Hash)]
-struct State {
-    nodes: [Node; 3],
+pub struct State {
+    nodes: Vec<Node>,
     /// Every message that was ever broadcast.
     network: BTreeMap<Id, Message>,
 }
@@ -58,8 +66,9 @@ struct Message {
     causes: Vec<Id>,
 }
 
+/// One atomic step.
 #[derive(Clone, Debug, PartialEq)]
-enum Action {
+pub enum Action {
     Broadcast { node: usize },
     Receive { node: usize, id: Id },
 }
@@ -70,13 +79,14 @@ impl Model for Causal {
 
     fn init_states(&self) -> Vec<State> {
         vec![State {
-            nodes: [0, 1, 2].map(Node::new),
+            nodes: (0..self.nodes).map(|i| Node::new(i, self.nodes)).collect(),
             network: BTreeMap::new(),
         }]
     }
 
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
-        for (node, maximum) in MAX_BROADCASTS.into_iter().enumerate() {
+        for node in 0..self.nodes {
+            let maximum = MAX_BROADCASTS.get(node).copied().unwrap_or(0);
             if state.nodes[node].broadcasts < maximum {
                 actions.push(Action::Broadcast { node });
             }
@@ -120,6 +130,19 @@ impl Model for Causal {
         Some(state)
     }
 
+    fn format_step(&self, state: &State, action: Action) -> Option<String> {
+        let (Action::Broadcast { node } | Action::Receive { node, .. }) = action;
+        let next = self.next_state(state, action.clone())?;
+        let delivered = &next.nodes[node].delivered[state.nodes[node].delivered.len()..];
+        let event = match action {
+            Action::Broadcast { .. } => format!("broadcasts {}", labels(delivered)),
+            Action::Receive { id, .. } => {
+                format!("receives {} and delivers {}", label(&id), labels(delivered))
+            }
+        };
+        Some(format!("{}: {event}", name(node)))
+    }
+
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
             // A message is delivered at most once, and after all of its causes.
@@ -139,10 +162,21 @@ impl Model for Causal {
                 })
             }),
             // The first message of node 1 can only be waiting for a message of another sender.
-            Property::<Self>::sometimes("answer_overtakes_question", |_, state| {
-                state.nodes[2].waiting().any(|id| *id == (1, 1))
+            Property::<Self>::sometimes("answer_overtakes_question", |model, state| {
+                let listener = &state.nodes[model.nodes - 1];
+                listener.waiting().any(|id| *id == (1, 1))
             }),
         ]
+    }
+}
+
+impl Causal {
+    /// Returns the model of a group of `nodes`, with or without the seeded bug.
+    pub fn new(nodes: usize, has_bug: bool) -> Self {
+        Self {
+            nodes,
+            delivers_on_arrival: has_bug,
+        }
     }
 }
 
@@ -155,12 +189,12 @@ impl State {
 }
 
 impl Node {
-    fn new(index: u16) -> Self {
+    fn new(index: usize, nodes: usize) -> Self {
         let settings = Settings {
             profile: Profile::Framed,
-            group: Group::new(NAMES.map(Into::into)).expect("distinct names"),
-            me: causal::Node(index),
-            initial: Clock::zero(NAMES.len()),
+            group: Group::new((0..nodes).map(|node| name(node).into())).expect("distinct names"),
+            me: concord_causal::Node(u16::try_from(index).expect("few nodes")),
+            initial: Clock::zero(nodes),
             strategies: Strategies::CORRECT,
         };
         let store = Store::new(&settings);
@@ -188,7 +222,7 @@ impl Node {
     }
 }
 
-/// Counterexamples show the clock instead of the whole replica.
+/// The Explorer shows the clock instead of the whole replica.
 impl fmt::Debug for Node {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Node")
@@ -199,7 +233,7 @@ impl fmt::Debug for Node {
     }
 }
 
-/// Counterexamples leave out the encoded bytes.
+/// The Explorer leaves out the encoded bytes.
 impl fmt::Debug for Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Message")
@@ -208,30 +242,77 @@ impl fmt::Debug for Message {
     }
 }
 
+impl fmt::Display for Causal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let nodes = self.nodes;
+        let messages: u64 = MAX_BROADCASTS.iter().sum();
+        write!(f, "{nodes} nodes, {messages} broadcasts, ")?;
+        write!(f, "a network that reorders, duplicates and loses")
+    }
+}
+
+/// The end of a counterexample.
+impl fmt::Display for State {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (index, node) in self.nodes.iter().enumerate() {
+            let delivered = labels(&node.delivered);
+            write!(f, "{} has delivered {delivered}", name(index))?;
+            for (position, id) in node.delivered.iter().enumerate() {
+                let mut causes = self.network[id].causes.iter();
+                if let Some(cause) = causes.find(|id| !node.delivered[..position].contains(id)) {
+                    write!(f, ", although {} must come first", label(cause))?;
+                }
+            }
+            for id in node.waiting() {
+                write!(f, ", and holds back {}", label(id))?;
+            }
+            writeln!(f)?;
+        }
+        Ok(())
+    }
+}
+
+fn name(node: usize) -> &'static str {
+    &NAMES[node..=node]
+}
+
+/// Returns `a2` for the second message of node `a`.
+fn label(&(sender, number): &Id) -> String {
+    format!("{}{number}", name(sender))
+}
+
+fn labels(ids: &[Id]) -> String {
+    if ids.is_empty() {
+        return "nothing".into();
+    }
+    Vec::from_iter(ids.iter().map(label)).join(" ")
+}
+
+/// The program, if this file is copied to `src/main.rs`.
+pub fn main() {
+    println!("All properties hold in {} states.", check());
+}
+
+/// Returns the number of states, or panics if a property fails.
+fn check() -> usize {
+    let model = Causal::new(DEFAULT_SIZE, false);
+    for property in model.properties() {
+        let is_liveness = property.expectation == Expectation::Eventually;
+        assert!(!is_liveness, "stateright misses violations on cycles");
+    }
+    let checker = model.checker().spawn_bfs().join();
+    checker.assert_properties();
+    checker.unique_state_count()
+}
+
 #[test]
 fn replicas_deliver_in_causal_order() {
-    let model = Causal {
-        delivers_on_arrival: false,
-    };
-    let concord = Check::new(model.clone()).run();
-    concord.assert_holds();
-    println!("{concord}");
-
-    let stateright = model.checker().spawn_bfs().join();
-    stateright.assert_properties();
-    assert_eq!(stateright.unique_state_count(), concord.states());
+    assert_eq!(check(), 289);
 }
 
 #[test]
 fn delivery_on_arrival_breaks_causal_order() {
-    let model = Causal {
-        delivers_on_arrival: true,
-    };
-    let concord = Check::new(model.clone()).run();
-    println!("{concord}");
-    let property = "causal_order";
-    assert_eq!(concord.verdict(property), Verdict::Violated);
-
-    let stateright = model.checker().spawn_bfs().join();
-    stateright.assert_any_discovery(property);
+    let model = Causal::new(DEFAULT_SIZE, true);
+    let checker = model.checker().spawn_bfs().join();
+    checker.assert_any_discovery("causal_order");
 }

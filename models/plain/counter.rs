@@ -7,32 +7,40 @@
 //! key, a merge would keep either the old total or the new one, and lose the other. So the key includes a *generation*,
 //! an id that the node draws anew. The old totals return from the peers, and are added to the new ones.
 //!
-//! Here, two nodes count and transfer their totals in any order, and node 0 can lose its disk. A transfer is one step.
+//! Here, the nodes count and transfer their totals in any order, and node 0 can lose its disk. A transfer is one step.
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use concord::systems::counter::transfer::{Config, Replica, Update, Version};
-use concord::systems::counter::{DataKey, Direction, Generation, Text};
-use concord::systems::map::SortedMap;
-use concord::systems::merkle::{Block, Disk, Write};
-use concord::{Check, Verdict};
-use stateright::{Checker, Model, Property};
+use concord_base::map::SortedMap;
+use concord_counter::transfer::{Config, Replica, Update, Version};
+use concord_counter::{DataKey, Direction, Generation, Text};
+use concord_merkle::{Block, Disk, Write};
+use stateright::{Checker, Expectation, Model, Property};
 
-const NAMES: [&str; 2] = ["a", "b"];
+/// The numbers of nodes that the model supports.
+pub const SIZES: RangeInclusive<usize> = 2..=NAMES.len();
+/// The number of nodes, unless another is chosen.
+pub const DEFAULT_SIZE: usize = 2;
+/// One letter for each node.
+const NAMES: &str = "abcdefghijklmnopqrstuvwxyz";
 const KEY: &str = "likes";
 const MAX_OPERATIONS: usize = 3;
 
+/// The model.
 #[derive(Clone)]
-struct Counter {
+pub struct Counter {
+    nodes: usize,
     /// The seeded bug: a node keeps its generation after the loss of its disk.
     reuses_generation: bool,
 }
 
+/// A state of the whole system.
 #[derive(Clone, Debug, PartialEq, Hash)]
-struct State {
-    nodes: [Node; 2],
+pub struct State {
+    nodes: Vec<Node>,
     /// The amount of each operation so far.
     operations: Vec<i64>,
     has_lost_disk: bool,
@@ -47,8 +55,9 @@ struct Node {
     seen: BTreeSet<usize>,
 }
 
+/// One atomic step.
 #[derive(Clone, Debug, PartialEq)]
-enum Action {
+pub enum Action {
     Add { node: usize, amount: i64 },
     Transfer { from: usize, to: usize },
     LoseDisk { node: usize },
@@ -60,7 +69,7 @@ impl Model for Counter {
 
     fn init_states(&self) -> Vec<State> {
         vec![State {
-            nodes: NAMES.map(|name| Node::new(name, 1)),
+            nodes: (0..self.nodes).map(|i| Node::new(name(i), 1)).collect(),
             operations: Vec::new(),
             has_lost_disk: false,
         }]
@@ -68,12 +77,14 @@ impl Model for Counter {
 
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
         if state.operations.len() < MAX_OPERATIONS {
-            for (node, amount) in [(0, 1), (0, -1), (1, 1)] {
-                actions.push(Action::Add { node, amount });
-            }
+            // Only node 0 decrements, which keeps the search small.
+            actions.extend([1, -1].map(|amount| Action::Add { node: 0, amount }));
+            actions.extend((1..self.nodes).map(|node| Action::Add { node, amount: 1 }));
         }
-        actions.push(Action::Transfer { from: 0, to: 1 });
-        actions.push(Action::Transfer { from: 1, to: 0 });
+        for from in 0..self.nodes {
+            let peers = (0..self.nodes).filter(|&to| to != from);
+            actions.extend(peers.map(|to| Action::Transfer { from, to }));
+        }
         if !state.has_lost_disk {
             actions.push(Action::LoseDisk { node: 0 });
         }
@@ -95,27 +106,52 @@ impl Model for Counter {
             }
             Action::LoseDisk { node } => {
                 let generation = if self.reuses_generation { 1 } else { 2 };
-                state.nodes[node] = Node::new(NAMES[node], generation);
+                state.nodes[node] = Node::new(name(node), generation);
                 state.has_lost_disk = true;
             }
         }
         Some(state)
     }
 
+    fn format_step(&self, _: &State, action: Action) -> Option<String> {
+        let (node, event) = match action {
+            Action::Add { node, amount } => (node, format!("adds {amount}")),
+            Action::Transfer { from, to } => (from, format!("sends totals to {}", name(to))),
+            Action::LoseDisk { node } => (node, "loses its disk".into()),
+        };
+        Some(format!("{}: {event}", name(node)))
+    }
+
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
             // Every operation that has reached a node counts exactly once.
             Property::<Self>::always("exact_value", |_, state| {
-                state.nodes.iter().all(|node| {
-                    let amounts = node.seen.iter().map(|&index| state.operations[index]);
-                    node.value() == amounts.sum::<i64>()
-                })
+                let mut nodes = state.nodes.iter();
+                nodes.all(|node| node.value() == state.expected(node))
             }),
-            // Node 1 has only one total, so node 0 has increments of both its generations.
+            // Node 1 has only one total and later nodes have none, so node 0 has increments of both its generations.
             Property::<Self>::sometimes("adds_old_and_new_generation", |_, state| {
-                state.nodes[0].disk.len() == 3 && state.operations == [1, 1, 1]
+                let has_two_writers = state.nodes[2..].iter().all(|node| node.seen.is_empty());
+                has_two_writers && state.nodes[0].disk.len() == 3 && state.operations == [1, 1, 1]
             }),
         ]
+    }
+}
+
+impl Counter {
+    /// Returns the model of a cluster of `nodes`, with or without the seeded bug.
+    pub fn new(nodes: usize, has_bug: bool) -> Self {
+        Self {
+            nodes,
+            reuses_generation: has_bug,
+        }
+    }
+}
+
+impl State {
+    /// Returns the sum of the operations that have reached `node`.
+    fn expected(&self, node: &Node) -> i64 {
+        node.seen.iter().map(|&index| self.operations[index]).sum()
     }
 }
 
@@ -180,7 +216,7 @@ impl Node {
     }
 }
 
-/// Counterexamples show the value instead of the whole replica.
+/// The Explorer shows the value instead of the whole replica.
 impl fmt::Debug for Node {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Node")
@@ -196,30 +232,60 @@ fn no_blocks(_: &Block<Text<u64>>) -> u64 {
     unreachable!("the log of blocks is off")
 }
 
+impl fmt::Display for Counter {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} nodes, {MAX_OPERATIONS} operations, ", self.nodes)?;
+        write!(f, "1 lost disk, any number of transfers")
+    }
+}
+
+/// The end of a counterexample.
+impl fmt::Display for State {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (index, node) in self.nodes.iter().enumerate() {
+            write!(f, "{} reads {}", name(index), node.value())?;
+            let expected = self.expected(node);
+            if node.value() != expected {
+                write!(
+                    f,
+                    ", although the operations that reached it add up to {expected}"
+                )?;
+            }
+            writeln!(f)?;
+        }
+        Ok(())
+    }
+}
+
+fn name(node: usize) -> &'static str {
+    &NAMES[node..=node]
+}
+
+/// The program, if this file is copied to `src/main.rs`.
+pub fn main() {
+    println!("All properties hold in {} states.", check());
+}
+
+/// Returns the number of states, or panics if a property fails.
+fn check() -> usize {
+    let model = Counter::new(DEFAULT_SIZE, false);
+    for property in model.properties() {
+        let is_liveness = property.expectation == Expectation::Eventually;
+        assert!(!is_liveness, "stateright misses violations on cycles");
+    }
+    let checker = model.checker().spawn_bfs().join();
+    checker.assert_properties();
+    checker.unique_state_count()
+}
+
 #[test]
 fn counter_survives_the_loss_of_a_disk() {
-    let model = Counter {
-        reuses_generation: false,
-    };
-    let concord = Check::new(model.clone()).run();
-    concord.assert_holds();
-    println!("{concord}");
-
-    let stateright = model.checker().spawn_bfs().join();
-    stateright.assert_properties();
-    assert_eq!(stateright.unique_state_count(), concord.states());
+    assert_eq!(check(), 811);
 }
 
 #[test]
 fn reused_generation_loses_a_count() {
-    let model = Counter {
-        reuses_generation: true,
-    };
-    let concord = Check::new(model.clone()).run();
-    println!("{concord}");
-    let property = "exact_value";
-    assert_eq!(concord.verdict(property), Verdict::Violated);
-
-    let stateright = model.checker().spawn_bfs().join();
-    stateright.assert_any_discovery(property);
+    let model = Counter::new(DEFAULT_SIZE, true);
+    let checker = model.checker().spawn_bfs().join();
+    checker.assert_any_discovery("exact_value");
 }

@@ -7,36 +7,44 @@
 //!
 //! A sealed range is never requested again. Its chunks must therefore reach the disk before its interval does.
 //!
-//! Here, the server has two chunks and gets a third at any time. Each stream delivers in order. Once, the connection
-//! can break, or the puller can crash, even between two writes.
+//! Here, the server has all chunks but the last, which it gets at any time. Each stream delivers in order. Once, the
+//! connection can break, or the puller can crash, even between two writes.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::fmt;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use concord::systems::machine::Machine;
-use concord::systems::pullsync::{self, Input, Neighbour, Output, Settings, Small, Strategies};
-use concord::systems::pullsync::{Chunk, Disk, Mode, SmallData, Write};
-use concord::{Check, Verdict};
-use stateright::{Checker, Model, Property};
+use concord_base::machine::Machine;
+use concord_pullsync::{self as pullsync, Input, Neighbour, Output, Settings, Small, Strategies};
+use concord_pullsync::{Chunk, Disk, Message, Mode, SmallData, Write};
+use stateright::{Checker, Expectation, Model, Property};
 
 /// Small integers in place of hashes and signatures, with two bins.
 type Space = Small<2>;
 /// The node that opened a stream, and the stream's number.
 type Stream = (u8, u32);
 
+/// The numbers of chunks that the model supports.
+pub const SIZES: RangeInclusive<usize> = 2..=15;
+/// The number of chunks, unless another is chosen.
+pub const DEFAULT_SIZE: usize = 3;
 const SERVER: u8 = 0;
 const PULLER: u8 = 1;
-/// The addresses of the chunks with the numbers 1, 2 and 3. The upper four bits are the bin.
-const CHUNKS: [u8; 3] = [0x11, 0x12, 0x13];
+/// The upper four bits of an address are the bin, and the lower four are the chunk's number from 1.
+const BIN: u8 = 0x10;
 
+/// The model.
 #[derive(Clone)]
-struct Pullsync {
+pub struct Pullsync {
+    chunks: u8,
     /// The seeded bug: the writes of one step reach the puller's disk in reverse order.
     reorders_writes: bool,
 }
 
+/// A state of the whole system.
 #[derive(Clone, Debug, PartialEq, Hash)]
-struct State {
+pub struct State {
     /// The code under check: the server and the puller.
     nodes: [pullsync::State<Space>; 2],
     /// The inputs on their way to each node, by stream.
@@ -46,12 +54,13 @@ struct State {
     /// The puller's writes that have not yet reached `disk`.
     writes: VecDeque<Write<Space>>,
     streams: u32,
-    uploads: usize,
+    uploads: u8,
     has_failed: bool,
 }
 
+/// One atomic step.
 #[derive(Clone, Debug, PartialEq)]
-enum Action {
+pub enum Action {
     Upload,
     Deliver { node: u8, stream: Stream },
     Write,
@@ -73,8 +82,9 @@ impl Model for Pullsync {
             uploads: 0,
             has_failed: false,
         };
-        state.upload();
-        state.upload();
+        for _ in 1..self.chunks {
+            state.upload();
+        }
         state.reconnect();
         vec![state]
     }
@@ -87,7 +97,7 @@ impl Model for Pullsync {
         if !state.writes.is_empty() {
             return actions.push(Action::Write);
         }
-        if state.uploads < CHUNKS.len() {
+        if state.uploads < self.chunks {
             actions.push(Action::Upload);
         }
         for &(node, stream) in state.network.keys() {
@@ -118,41 +128,83 @@ impl Model for Pullsync {
         Some(state)
     }
 
+    fn format_step(&self, state: &State, action: Action) -> Option<String> {
+        Some(match action {
+            Action::Upload => format!("server: gets chunk {}", state.uploads + 1),
+            Action::Deliver { node, stream } => {
+                let name = if node == SERVER { "server" } else { "puller" };
+                let input = state.network.get(&(node, stream))?.front()?;
+                format!("{name}: {}", describe(input))
+            }
+            Action::Write => {
+                let next = self.next_state(state, action)?;
+                if !next.sealed().eq(state.sealed()) {
+                    format!("disk: seals {:?}", Vec::from_iter(next.sealed()))
+                } else if !next.stored().eq(state.stored()) {
+                    format!("disk: stores chunks {:?}", Vec::from_iter(next.stored()))
+                } else {
+                    "disk: stores metadata".into()
+                }
+            }
+            Action::Disconnect => "puller: reconnects".into(),
+            Action::Crash => "puller: crashes and restarts".into(),
+        })
+    }
+
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
-            Property::<Self>::always("sealed_chunks_are_stored", |_, state| {
-                (1..).zip(CHUNKS).all(|(number, address)| {
-                    let is_sealed = state
-                        .sealed()
-                        .any(|(from, to)| (from..=to).contains(&number));
-                    !is_sealed || state.disk.held().any(|held| *held == address)
-                })
+            Property::<Self>::always("sealed_chunks_are_stored", |model, state| {
+                (1..=u64::from(model.chunks)).all(|number| !state.has_skipped(number))
             }),
             // Once nothing is in flight, the intervals have merged into one that covers every upload.
             Property::<Self>::always("no_gap_remains", |_, state| {
                 let is_idle = state.network.is_empty() && state.writes.is_empty();
-                !is_idle || state.sealed().eq([(1, state.uploads as u64)])
+                !is_idle || state.sealed().eq([1..=u64::from(state.uploads)])
             }),
-            Property::<Self>::sometimes("seals_around_a_gap", |_, state| {
-                state.sealed().eq([(1, 1), (3, 3)])
+            Property::<Self>::sometimes("seals_around_a_gap", |model, state| {
+                let last = u64::from(model.chunks);
+                state.sealed().eq([1..=1, last..=last])
             }),
         ]
     }
 }
 
+impl Pullsync {
+    /// Returns the model of a server with `chunks`, with or without the seeded bug.
+    pub fn new(chunks: usize, has_bug: bool) -> Self {
+        assert!(SIZES.contains(&chunks), "a chunk's number has four bits");
+        Self {
+            chunks: chunks as u8,
+            reorders_writes: has_bug,
+        }
+    }
+}
+
 impl State {
-    /// Returns the first and the last number of each interval on the puller's disk.
-    fn sealed(&self) -> impl Iterator<Item = (u64, u64)> {
-        self.disk.sets().flat_map(|(_, set)| set.ranges())
+    /// Returns the intervals on the puller's disk.
+    fn sealed(&self) -> impl Iterator<Item = RangeInclusive<u64>> {
+        let ranges = self.disk.sets().flat_map(|(_, set)| set.ranges());
+        ranges.map(|(first, last)| first..=last)
+    }
+
+    /// Returns the numbers of the chunks on the puller's disk.
+    fn stored(&self) -> impl Iterator<Item = u64> {
+        self.disk.held().map(|address| u64::from(address ^ BIN))
+    }
+
+    /// Returns whether a chunk is sealed, but not stored.
+    fn has_skipped(&self, number: u64) -> bool {
+        let is_sealed = self.sealed().any(|range| range.contains(&number));
+        is_sealed && !self.stored().any(|stored| stored == number)
     }
 
     fn upload(&mut self) {
+        self.uploads += 1;
         let chunk = Chunk {
-            address: CHUNKS[self.uploads],
+            address: BIN | self.uploads,
             data: SmallData::Valid,
             stamp: true,
         };
-        self.uploads += 1;
         let mode = Mode::Upload;
         let chunks = vec![chunk];
         self.step(SERVER, Input::Put { mode, chunks });
@@ -222,30 +274,74 @@ fn start(disk: Disk<Space>) -> pullsync::State<Space> {
     pullsync::State::new(Arc::new(settings), disk)
 }
 
+impl fmt::Display for Pullsync {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} chunks, 1 server, 1 puller, ", self.chunks)?;
+        write!(f, "1 crash or broken connection")
+    }
+}
+
+/// The end of a counterexample.
+impl fmt::Display for State {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let sealed = Vec::from_iter(self.sealed());
+        let stored = Vec::from_iter(self.stored());
+        writeln!(
+            f,
+            "the disk has the intervals {sealed:?} and the chunks {stored:?}"
+        )?;
+        for number in (1..=u64::from(self.uploads)).filter(|&number| self.has_skipped(number)) {
+            writeln!(
+                f,
+                "after a crash, chunk {number} would never be requested again"
+            )?;
+        }
+        Ok(())
+    }
+}
+
+/// Says what a node does with an input from `State::network`.
+fn describe(input: &Input<Space>) -> String {
+    let Input::Message { message, .. } = input else {
+        return "stops waiting for more chunks".into();
+    };
+    match message {
+        Message::Syn => "is asked for its highest number".into(),
+        Message::Ack { .. } | Message::AckWithEpochs { .. } => "learns the highest number".into(),
+        Message::Ruid { ruid } => format!("opens request {ruid}"),
+        Message::GetRange { from, .. } => format!("is asked for chunks from {from}"),
+        Message::Offer { topmost, .. } => format!("is offered chunks up to {topmost}"),
+        Message::Want { .. } => "learns which chunks are wanted".into(),
+        Message::Delivery(_) => "receives a chunk".into(),
+        Message::Cancel { ruid } => format!("cancels request {ruid}"),
+    }
+}
+
+/// The program, if this file is copied to `src/main.rs`.
+pub fn main() {
+    println!("All properties hold in {} states.", check());
+}
+
+/// Returns the number of states, or panics if a property fails.
+fn check() -> usize {
+    let model = Pullsync::new(DEFAULT_SIZE, false);
+    for property in model.properties() {
+        let is_liveness = property.expectation == Expectation::Eventually;
+        assert!(!is_liveness, "stateright misses violations on cycles");
+    }
+    let checker = model.checker().spawn_bfs().join();
+    checker.assert_properties();
+    checker.unique_state_count()
+}
+
 #[test]
 fn puller_seals_only_stored_chunks() {
-    let model = Pullsync {
-        reorders_writes: false,
-    };
-    let concord = Check::new(model.clone()).run();
-    concord.assert_holds();
-    println!("{concord}");
-
-    let stateright = model.checker().spawn_bfs().join();
-    stateright.assert_properties();
-    assert_eq!(stateright.unique_state_count(), concord.states());
+    assert_eq!(check(), 2623);
 }
 
 #[test]
 fn reordered_writes_seal_a_missing_chunk() {
-    let model = Pullsync {
-        reorders_writes: true,
-    };
-    let concord = Check::new(model.clone()).run();
-    println!("{concord}");
-    let property = "sealed_chunks_are_stored";
-    assert_eq!(concord.verdict(property), Verdict::Violated);
-
-    let stateright = model.checker().spawn_bfs().join();
-    stateright.assert_any_discovery(property);
+    let model = Pullsync::new(DEFAULT_SIZE, true);
+    let checker = model.checker().spawn_bfs().join();
+    checker.assert_any_discovery("sealed_chunks_are_stored");
 }

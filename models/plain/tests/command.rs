@@ -1,0 +1,185 @@
+//! Runs the command as a user does.
+
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::process::{Child, Command, Stdio};
+use std::thread;
+use std::time::Duration;
+
+fn plain(arguments: &str) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_plain"));
+    command.args(arguments.split_whitespace());
+    command
+}
+
+/// Asserts the exit code, and returns standard output, or standard error after invalid usage.
+fn run(arguments: &str, code: i32) -> String {
+    let output = plain(arguments).output().expect("the command starts");
+    assert_eq!(output.status.code(), Some(code), "{arguments}: {output:?}");
+    let text = if code == 2 {
+        output.stderr
+    } else {
+        output.stdout
+    };
+    String::from_utf8(text).expect("UTF-8")
+}
+
+#[test]
+fn no_arguments_check_all_five() {
+    assert_eq!(run("", 0), include_str!("all.txt"));
+}
+
+#[test]
+fn subject_prints_what_the_readme_shows() {
+    let shown = format!("$ cargo plain causal\n{}```", run("causal", 0));
+    assert!(include_str!("../README.md").contains(&shown), "{shown}");
+}
+
+#[test]
+fn size_changes_the_model() {
+    let text = run("catalog check 2", 0);
+    assert!(text.starts_with("catalog: 2 clients, "), "{text}");
+    assert!(text.contains("\n  49 states, "), "{text}");
+    let text = run("broadcast check 4", 0);
+    assert!(text.contains("\n  10985 states, "), "{text}");
+}
+
+#[test]
+fn unreached_property_fails() {
+    for arguments in [
+        "causal check 2",
+        "pullsync check 2",
+        "catalog check 1",
+        "broadcast check 1",
+    ] {
+        let text = run(arguments, 1);
+        assert!(text.contains("NOT REACHED"), "{text}");
+        assert!(!text.contains("VIOLATED"), "{text}");
+    }
+}
+
+#[test]
+fn model_with_the_bug_fails() {
+    let text = run("causal check --bug", 1);
+    assert!(
+        text.contains("causal_order               VIOLATED"),
+        "{text}"
+    );
+    assert!(text.contains("3  b receives a2 and delivers a2"), "{text}");
+    assert!(text.ends_with("FAILED: causal\n"), "{text}");
+}
+
+#[test]
+fn bad_sizes_are_refused() {
+    for size in [
+        "0",
+        "1",
+        "16",
+        "259",
+        "-1",
+        "3.0",
+        "many",
+        "18446744073709551619",
+    ] {
+        for verb in ["check", "explore"] {
+            let text = run(&format!("pullsync {verb} {size}"), 2);
+            let expected = format!("pullsync takes 2 to 15 chunks, not `{size}`");
+            assert!(text.contains(&expected), "{text}");
+        }
+    }
+}
+
+#[test]
+fn invalid_usage_names_the_mistake() {
+    for (arguments, expected) in [
+        ("casual", "unknown subject `casual`"),
+        ("causal 4", "expected `check` or `explore`"),
+        ("causal check 3 4", "unexpected argument `4`"),
+        ("causal --fast", "unknown option `--fast`"),
+        ("causal explore 3 3000", "expected a loopback address"),
+        (
+            "causal explore localhost:65536",
+            "expected a loopback address",
+        ),
+    ] {
+        let text = run(arguments, 2);
+        assert!(text.contains(expected), "{text}");
+    }
+}
+
+#[test]
+fn help_lists_the_sizes() {
+    assert!(run("--help", 0).contains("causal     2 to 26 nodes, by default 3"));
+}
+
+#[test]
+fn busy_port_is_refused() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    let text = run(&format!("causal explore {address}"), 2);
+    assert!(
+        text.contains(&format!("cannot listen on {address}")),
+        "{text}"
+    );
+}
+
+#[test]
+fn explorer_serves_the_model_at_the_largest_size() {
+    for (arguments, step) in [
+        ("counter explore 26", "z: adds 1"),
+        ("causal explore 26 --bug", "b: broadcasts b1"),
+        ("pullsync explore 15", "server: gets chunk 15"),
+        ("catalog explore 8", "client 7: reads version 1"),
+        ("broadcast explore 26", "producer 25: locks"),
+    ] {
+        let explorer = Explorer::start(arguments);
+        assert!(explorer.get("/").contains("Stateright Explorer"));
+        assert!(explorer.get("/.states/0").contains(step), "{arguments}");
+    }
+}
+
+/// An Explorer on a free port, which stops when it is dropped.
+struct Explorer {
+    process: Child,
+    address: String,
+}
+
+impl Explorer {
+    fn start(arguments: &str) -> Self {
+        let mut command = plain(&format!("{arguments} 127.0.0.1:0"));
+        let mut explorer = Self {
+            process: command
+                .stdout(Stdio::piped())
+                .spawn()
+                .expect("the command starts"),
+            address: String::new(),
+        };
+        let output = BufReader::new(explorer.process.stdout.as_mut().expect("a pipe"));
+        let address = output.lines().map_while(Result::ok).find_map(|line| {
+            let (_, url) = line.split_once("http://")?;
+            Some(url.split_once('/')?.0.to_owned())
+        });
+        explorer.address = address.expect("a URL");
+        explorer
+    }
+
+    fn get(&self, path: &str) -> String {
+        // The URL is printed just before the server listens.
+        let stream = (0..1000).find_map(|_| {
+            thread::sleep(Duration::from_millis(10));
+            TcpStream::connect(&self.address).ok()
+        });
+        let mut stream = stream.expect("the Explorer listens");
+        write!(stream, "GET {path} HTTP/1.0\r\n\r\n").expect("an open connection");
+        let mut response = String::new();
+        stream.read_to_string(&mut response).expect("a response");
+        response
+    }
+}
+
+impl Drop for Explorer {
+    fn drop(&mut self) {
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+}
