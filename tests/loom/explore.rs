@@ -12,7 +12,7 @@ use loom::model::Builder;
 /// Returns the minimum number of interleavings and the preemption bound with which this suite runs a case.
 ///
 /// The default suite allows fewer preemptions in a case with thousands of interleavings.
-pub(crate) fn scaled(minimum: u64, preemption_bound: Option<usize>) -> (u64, Option<usize>) {
+pub fn scaled(minimum: u64, preemption_bound: Option<usize>) -> (u64, Option<usize>) {
     if minimum <= 1_000 {
         return (minimum, preemption_bound);
     }
@@ -25,7 +25,7 @@ pub(crate) fn scaled(minimum: u64, preemption_bound: Option<usize>) -> (u64, Opt
 /// # Panics
 /// If the case panics, or if there are fewer than `minimum` interleavings, which means that the case lost its
 /// concurrency or the search was cut short.
-pub(crate) fn explore(
+pub fn explore(
     name: &str,
     minimum: u64,
     preemption_bound: Option<usize>,
@@ -54,7 +54,7 @@ pub(crate) fn explore(
 ///
 /// # Panics
 /// Like [`explore`], and if no interleaving reaches the target.
-pub(crate) fn reach(
+pub fn reach(
     name: &str,
     minimum: u64,
     preemption_bound: Option<usize>,
@@ -74,7 +74,7 @@ pub(crate) fn reach(
 /// # Panics
 /// Like [`explore`], and if the result never varies.
 #[track_caller]
-pub(crate) fn both_ways(
+pub fn both_ways(
     name: &str,
     minimum: u64,
     preemption_bound: Option<usize>,
@@ -93,7 +93,7 @@ pub(crate) fn both_ways(
 ///
 /// # Panics
 /// If no such interleaving fails.
-pub(crate) fn fails<T>(case: impl Fn() -> T + Send + Sync + 'static) -> String {
+pub fn fails<T>(case: impl Fn() -> T + Send + Sync + 'static) -> String {
     silence_this_thread(true);
     let case = Arc::new(case);
     // Most bugs need few preemptions, and each further one multiplies the interleavings.

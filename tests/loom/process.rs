@@ -10,6 +10,7 @@ use std::{env, thread};
 const IS_CHILD: &str = "CONCORD_LOOM_CHILD";
 
 /// Runs the enclosing test in a child process, and returns from it. It must be the test's first statement.
+#[macro_export]
 macro_rules! own_process {
     () => {
         if $crate::process::ran_in_child() {
@@ -17,13 +18,13 @@ macro_rules! own_process {
         }
     };
 }
-pub(crate) use own_process;
+pub use own_process;
 
 /// Runs the current test in a child process and returns true, or returns false if the caller must run it.
 ///
 /// # Panics
 /// If the test fails in the child.
-pub(crate) fn ran_in_child() -> bool {
+pub fn ran_in_child() -> bool {
     let thread = thread::current();
     // The harness names a thread after its test, unless it runs one test at a time.
     let test = thread.name().filter(|name| *name != "main");

@@ -1,4 +1,4 @@
-//! A replacement for `concord_systems::sync` that uses the primitives of loom or shuttle, as the test crate's root
+//! A replacement for `concord_base::sync` that uses the primitives of loom or shuttle, as the crate's root
 //! selects.
 
 use std::mem;
@@ -10,10 +10,10 @@ use crate::primitives::atomic::{AtomicBool, AtomicUsize};
 pub use crate::primitives::atomic::{AtomicU8, AtomicU64, Ordering};
 pub use crate::primitives::{Mutex, MutexGuard};
 
-/// Replaces `concord_systems::sync::SmallMutex`.
+/// Replaces `concord_base::sync::SmallMutex`.
 pub type SmallMutex<T> = Mutex<T>;
 
-/// Replaces `concord_systems::sync::lock_small`.
+/// Replaces `concord_base::sync::lock_small`.
 pub fn lock_small<T>(mutex: &SmallMutex<T>) -> MutexGuard<'_, T> {
     lock(mutex)
 }
@@ -61,7 +61,7 @@ impl<T> Drop for Arc<T> {
     }
 }
 
-/// Replaces `concord_systems::sync::SeqCstU64`. Loom treats `SeqCst` accesses as acquire and release but supports
+/// Replaces `concord_base::sync::SeqCstU64`. Loom treats `SeqCst` accesses as acquire and release but supports
 /// fences, so a fence after every access puts exactly these accesses in one total order.
 #[derive(Debug, Default)]
 pub struct SeqCstU64(AtomicU64);
@@ -94,7 +94,7 @@ impl SeqCstU64 {
     }
 }
 
-/// Replaces `concord_systems::sync::SingleWriterU64`.
+/// Replaces `concord_base::sync::SingleWriterU64`.
 #[derive(Debug)]
 pub struct SingleWriterU64 {
     number: AtomicU64,
@@ -125,7 +125,7 @@ impl SingleWriterU64 {
     }
 }
 
-/// Replaces `concord_systems::sync::Count`.
+/// Replaces `concord_base::sync::Count`.
 #[derive(Debug)]
 pub struct Count {
     number: AtomicU64,
@@ -169,7 +169,7 @@ impl Count {
     }
 }
 
-/// Replaces `concord_systems::sync::fence`.
+/// Replaces `concord_base::sync::fence`.
 pub fn fence() {
     ordered(());
 }
@@ -199,7 +199,7 @@ pub fn weakened(case: impl FnOnce()) {
     case();
 }
 
-/// Replaces `concord_systems::sync::Identity`. It does not synchronize.
+/// Replaces `concord_base::sync::Identity`. It does not synchronize.
 #[derive(Clone, Debug, Default)]
 pub struct Identity(std::sync::Arc<()>);
 
@@ -209,7 +209,7 @@ impl PartialEq for Identity {
     }
 }
 
-/// Replaces `concord_systems::sync::Published` with an atomic index into all values stored so far. The index has only
+/// Replaces `concord_base::sync::Published` with an atomic index into all values stored so far. The index has only
 /// acquire and release ordering, so a thread may load a stale value unless it has synchronized with the store.
 #[derive(Debug)]
 pub struct Published<T>(std::sync::Arc<Stored<T>>);
@@ -276,7 +276,7 @@ impl<T> Drop for Stored<T> {
     }
 }
 
-/// Replaces `concord_systems::sync::Cached`.
+/// Replaces `concord_base::sync::Cached`.
 #[derive(Debug)]
 pub struct Cached<T> {
     of: std::sync::Arc<Stored<T>>,
@@ -332,7 +332,7 @@ impl<T> OnceLock<T> {
     }
 }
 
-/// Replaces `concord_systems::sync::Condvar`.
+/// Replaces `concord_base::sync::Condvar`.
 #[derive(Debug)]
 pub struct Condvar(crate::primitives::Condvar);
 
@@ -353,7 +353,7 @@ impl Condvar {
     }
 }
 
-/// Replaces `concord_systems::sync::Hint`, but never signals. A waiter may rely only on other threads being able to
+/// Replaces `concord_base::sync::Hint`, but never signals. A waiter may rely only on other threads being able to
 /// take the lock during the wait.
 #[derive(Debug, Default)]
 pub struct Hint(());

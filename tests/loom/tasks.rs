@@ -9,7 +9,7 @@ use std::task::{Context, Poll, Wake, Waker};
 use crate::sync::{Condvar, Mutex, lock};
 
 /// Runs a future to completion on this thread, and also returns whether it had to be woken.
-pub(crate) fn finish<F: Future + Unpin>(future: F) -> (F::Output, bool) {
+pub fn finish<F: Future + Unpin>(future: F) -> (F::Output, bool) {
     // The future is leaked if a deadlock ends the execution, when its destructor must not run.
     let mut future = ManuallyDrop::new(future);
     let mut poll = |context: &mut Context<'_>| Pin::new(&mut *future).poll(context);
@@ -29,7 +29,7 @@ pub(crate) fn finish<F: Future + Unpin>(future: F) -> (F::Output, bool) {
 }
 
 /// Polls a future once and drops it.
-pub(crate) fn poll_once<F: Future + Unpin>(mut future: F) -> Option<F::Output> {
+pub fn poll_once<F: Future + Unpin>(mut future: F) -> Option<F::Output> {
     let waker = Waker::from(Notice::new());
     match Pin::new(&mut future).poll(&mut Context::from_waker(&waker)) {
         Poll::Ready(output) => Some(output),

@@ -7,7 +7,8 @@ use concord::systems::broadcast::{
 };
 
 use concord::models::broadcast::cases::{
-    ALL, Case, Outcomes, Returned, W1, W2, W3, W4, W5, W6, W7, W8A, W8B, W8C, W8D, W9, outcomes,
+    ALL, Case, Outcomes, Returned, TWO_WAIT, W1, W2, W3, W4, W5, W6, W7, W8A, W8B, W8C, W8D, W9,
+    outcomes,
 };
 
 const CORRECT: Strategies = Strategies::CORRECT;
@@ -31,6 +32,28 @@ fn assert_ends_in(case: Case, strategies: Strategies, expected: &[&str]) {
     let found = texts(&outcomes(&case, strategies, &[]));
     let expected: BTreeSet<_> = expected.iter().map(|text| (*text).to_owned()).collect();
     assert_eq!(found, expected, "{}", case.name);
+}
+
+/// The loom tests compare the outcomes of the thread-safe broadcaster with this snapshot.
+#[test]
+fn outcomes_match_the_snapshot_that_loom_reads() {
+    // A task polls the select cases in a fixed order, whereas a thread may take any.
+    let task = [Choice::Data, Choice::Caller, Choice::Parent];
+    let mut lines = Vec::new();
+    for case in ALL.iter().chain([&TWO_WAIT]) {
+        for (name, strategies) in [("reference", Strategies::UPSTREAM), ("remedied", CORRECT)] {
+            for (drive, order) in [("Thread", &[][..]), ("Task", &task)] {
+                let outcomes = outcomes(case, strategies, order);
+                let texts = texts(&outcomes);
+                assert_eq!(texts.len(), outcomes.ended.len(), "two outcomes read alike");
+                lines.push(format!("{} {name} {drive}", case.name));
+                lines.extend(texts.iter().map(|text| format!("  {text}")));
+            }
+        }
+    }
+    insta::with_settings!({ snapshot_path => "../snapshots", prepend_module_to_snapshot => false, omit_expression => true }, {
+        insta::assert_snapshot!("broadcast_outcomes", lines.join("\n"));
+    });
 }
 
 #[test]

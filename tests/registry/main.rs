@@ -9,6 +9,7 @@ mod changed_bounds;
 mod each_system;
 mod listing;
 mod parallel;
+mod plain;
 mod repeated_calls;
 mod reports;
 mod requirements;
@@ -17,6 +18,14 @@ mod scale;
 mod second_opinion;
 mod walks;
 mod workloads;
+
+// The unit tests of the models, which would otherwise be optimized a second time.
+#[path = "../../models/definitions/mismatch.rs"]
+#[allow(unused, reason = "the tests use only a part")]
+mod mismatch;
+#[path = "../../models/definitions/violation.rs"]
+#[allow(unused, reason = "the tests use only a part")]
+mod violation;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

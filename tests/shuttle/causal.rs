@@ -12,7 +12,7 @@ use crate::explore::{explore, fails};
 #[allow(dead_code, unused_imports, reason = "each case takes what it needs")]
 pub(crate) mod shell;
 
-#[path = "../loom/small_node.rs"]
+#[path = "../loom/causal/small_node.rs"]
 #[allow(dead_code, reason = "each case takes what it needs")]
 mod small_node;
 

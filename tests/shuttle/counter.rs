@@ -4,7 +4,7 @@ use fuzzer::sized;
 use shuttle::sync::{Arc, Mutex};
 use shuttle::thread;
 
-pub(crate) use concord_systems::counter::{DataKey, Direction, Totals, saturate};
+use concord_systems::counter::{DataKey, Direction};
 
 use crate::explore::{explore, fails};
 

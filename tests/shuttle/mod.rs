@@ -9,6 +9,10 @@ mod causal;
 mod counter;
 mod explore;
 
+// The shells import these names from their own crates' roots.
+use broadcast::*;
+use concord_systems::counter::{DataKey, Direction, Totals, saturate};
+
 mod primitives {
     pub use shuttle::sync::*;
 

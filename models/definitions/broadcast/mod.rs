@@ -8,6 +8,7 @@ mod causes;
 mod history;
 mod oracle;
 mod properties;
+mod scenarios;
 mod state;
 pub mod steps;
 mod text;
@@ -24,9 +25,11 @@ use crate::checker::Checkable;
 use crate::registry::{Budget, Precompiled};
 
 use properties::properties;
+use scenarios::{ONE, TWO};
 use variants::{dropped_with_room, variants};
 
-pub use threads::{Action, Call, End, Process, Program, Publications, Returned, Thread, Threads};
+pub use scenarios::{Call, Returned};
+pub use threads::{Action, End, Process, Program, Publications, Thread, Threads};
 
 /// Returns the models of concurrent calls, one for each capacity of the queue.
 pub fn capacities() -> [Precompiled<impl Checkable>; 3] {
@@ -49,8 +52,6 @@ pub fn capacities() -> [Precompiled<impl Checkable>; 3] {
     ]
 }
 
-const ONE: NonZeroU64 = NonZeroU64::MIN;
-const TWO: NonZeroU64 = NonZeroU64::new(2).expect("two is not zero");
 const THREE: NonZeroU64 = NonZeroU64::new(3).expect("three is not zero");
 
 /// Returns the model with a queue of capacity 1, in which one consumer's caller cancels its call.

@@ -8,7 +8,8 @@ use serde::{Serialize, Serializer};
 
 use crate::processes::{Part, Parts};
 
-use super::threads::{self, Program};
+use super::scenarios;
+use super::threads::Program;
 
 /// The broadcaster's state. It has the debug and JSON forms of [`concord_systems::broadcast::State`] and runs the same
 /// code.
@@ -29,7 +30,7 @@ struct Calls {
 
 impl State {
     pub(super) fn new(capacity: NonZeroU64, strategies: Strategies, programs: &[Program]) -> Self {
-        let consumes = |program: &Program| program.calls.contains(&threads::Call::Next);
+        let consumes = |program: &Program| program.calls.contains(&scenarios::Call::Next);
 
         State {
             channel: Part::new(Channel::new(capacity, strategies)),

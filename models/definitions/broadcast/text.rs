@@ -10,7 +10,8 @@ use crate::readable;
 
 use super::oracle::{self, Fate};
 use super::properties;
-use super::threads::{Action, Call, End, Process, Threads};
+use super::scenarios::Call;
+use super::threads::{Action, End, Process, Threads};
 
 const KINDS: [&str; 10] = [
     "begin_receive",

@@ -4,8 +4,8 @@
 use std::num::NonZeroU64;
 
 use concord_systems::broadcast::{
-    Broadcast, Call as InCall, CallId, Choice, Choices, Input, NextStep, Output, Reason, Receipt,
-    ReceiveStep, StateLayout as _, Stop, Strategies, Taken,
+    Broadcast, Call as InCall, CallId, Choice, Choices, Input, NextStep, Output, Reason,
+    ReceiveStep, StateLayout as _, Stop, Strategies,
 };
 use serde::{Deserialize, Serialize};
 use stateright::{Model, Property as Peer};
@@ -14,6 +14,7 @@ use crate::checker::{self, Checkable as _};
 use crate::processes::{Part, Parts, Processes};
 
 use super::history::History;
+use super::scenarios::{Call, Returned};
 use super::state::State;
 
 /// The model of threads that share one broadcaster.
@@ -51,21 +52,6 @@ pub struct Program {
     pub repeats: bool,
 }
 
-/// A call that a thread makes on the broadcaster.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Call {
-    /// Hands a message from the network to the queue (spec BRC-5). The messages of one model are distinct.
-    Receive(u8),
-    /// Takes the next message, or waits for one until the thread's own signal is set (spec BRC-6).
-    Next,
-    /// Publishes a message (spec BRC-4).
-    Broadcast(u8),
-    /// Cancels the parent context (step X of the spec).
-    Cancel,
-    /// Sets the cancellation signal of the thread with this index, which interrupts that thread's `Next` call.
-    Signal(u8),
-}
-
 /// The rule for when a `Broadcast` call's publication to the network may complete.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Publications {
@@ -73,17 +59,6 @@ pub enum Publications {
     Whenever,
     /// A publication ends once every thread that does not publish has ended.
     Last,
-}
-
-/// The result of a call.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
-pub enum Returned {
-    /// The result of a Receive.
-    Received(Receipt),
-    /// The result of a Next.
-    Taken(Result<Taken<u8>, Stop>),
-    /// The completion of a Broadcast, a cancellation or a signal.
-    Done,
 }
 
 /// The model's state: the broadcaster, the positions of its threads, and the history variables.

@@ -202,16 +202,24 @@ fn patches(sources: &Path) -> Result<String> {
     table += "# Uncomment these if you enable further features of concord.\n";
     for name in [
         "adapters",
+        "base",
+        "broadcast",
+        "catalog",
+        "causal",
         "cli",
+        "counter",
         "distributed",
         "foreign",
         "goals",
+        "merkle",
         "model-definitions",
         "models",
         "proofs",
         "prove",
         "prove-macros",
+        "pullsync",
         "scale",
+        "stats",
         "systems",
     ] {
         table += &format!("# {}", patch(name)?);

@@ -53,7 +53,7 @@ pub trait StateLayout<M>: Sized {
         free && self.aborted().is_none()
     }
 
-    /// Handles an input, as [`Machine::step`](crate::machine::Machine::step) does for a `State`.
+    /// Handles an input, as [`Machine::step`](concord_base::machine::Machine::step) does for a `State`.
     fn apply(&mut self, input: Input<M>, outputs: &mut Vec<Output<M>>)
     where
         M: Clone,

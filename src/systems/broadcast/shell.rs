@@ -16,11 +16,11 @@ use std::task::Waker;
 
 use smallvec::SmallVec;
 
-use crate::broadcast::{
+use crate::sync::{Arc, Condvar, Hint, Mutex, MutexGuard, is_awaited, let_in, lock};
+use crate::{
     Channel, Choice, Choices, Counts, Next, NextStep, Progress, Publication, Receipt, Receive,
     Stop, Strategies, TOPIC, Taken,
 };
-use crate::sync::{Arc, Condvar, Hint, Mutex, MutexGuard, is_awaited, let_in, lock};
 
 // Explicit paths let tests that include this file by `#[path]` find the submodules.
 #[path = "shell/faulty.rs"]

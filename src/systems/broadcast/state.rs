@@ -2,9 +2,8 @@
 
 use std::num::NonZeroU64;
 
+use concord_base::map::SortedMap;
 use serde::Serialize;
-
-use crate::map::SortedMap;
 
 use super::call::{Next, Receive};
 use super::channel::{Channel, Choices};

@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 use std::hash::Hash;
 
-use crate::machine::Machine;
+use concord_base::machine::Machine;
 
 use super::call::{Next, Progress, Receive, ReceiveStep};
 use super::channel::{Channel, Choices};

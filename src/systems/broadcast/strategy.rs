@@ -1,6 +1,6 @@
 //! Switches between correct and defective broadcaster behavior: upstream's current and former defects, and seeded bugs.
 
-use crate::choices::{choices, strategies};
+use concord_base::{choices, strategies};
 
 strategies! {
     /// A broadcaster's choice between correct and defective behaviour, for each defect. Use [`Strategies::CORRECT`] in

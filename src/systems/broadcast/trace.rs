@@ -3,11 +3,10 @@
 use std::io::{self, BufRead, Seek};
 use std::num::NonZeroU64;
 
+use concord_base::machine::Machine;
+use concord_trace::{Answer, Args, Flaw, Interpreter, Replayed, Vocabulary};
 use data_encoding::HEXLOWER;
 use serde_json::{Value, json};
-
-use crate::machine::Machine;
-use crate::replay::{self, Answer, Args, Flaw, Interpreter, Replayed, Vocabulary};
 
 use super::call::ReceiveStep;
 use super::channel::Choices;
@@ -22,7 +21,7 @@ type Message = Vec<u8>;
 /// # Errors
 /// If reading `source` fails.
 pub fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
-    replay::replay(source, |words: &Words| {
+    concord_trace::replay(source, |words: &Words| {
         Ok(Replay {
             state: State::new(words.capacity, Strategies::UPSTREAM),
             open: None,

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use concord_base::machine::Machine;
+use concord_base::map::SortedMap;
 use serde::Serialize;
 
 use super::engine::Engine;
@@ -10,8 +12,6 @@ use super::step::StateLayout;
 use super::store::Memory;
 use super::strategy::Settings;
 use super::task::Task;
-use crate::machine::Machine;
-use crate::map::SortedMap;
 
 /// An in-memory store, its nodes and their operations in progress. A step shares unchanged parts with the previous
 /// state.

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use concord_base::map::SortedMap;
+
 use super::durable::Step;
 use super::engine::Engine;
 use super::error::Error;
@@ -10,7 +12,6 @@ use super::state::Node;
 use super::store::{CommitAt, Memory, Store, faulty};
 use super::strategy::Settings;
 use super::task::Task;
-use crate::map::SortedMap;
 
 /// Access to the fields of a [`State`](super::State), so that a model can store each one separately.
 pub trait StateLayout: Sized {
@@ -26,7 +27,7 @@ pub trait StateLayout: Sized {
     /// Returns the slot of a node, which is empty while the node is down.
     fn node_mut(&mut self, node: u8) -> Option<&mut Option<Arc<Node>>>;
 
-    /// Handles an input, as [`Machine::step`](crate::machine::Machine::step) does for a `State`.
+    /// Handles an input, as [`Machine::step`](concord_base::machine::Machine::step) does for a `State`.
     fn apply(&mut self, input: Input, outputs: &mut Vec<Output>) {
         match input {
             Input::Start {

@@ -1,9 +1,8 @@
 //! The catalog's settings, and the switches between correct and defective behaviour: one for each of upstream's known
 //! defects (spec 14), and one for each seeded bug.
 
+use concord_base::{choices, strategies};
 use serde::Serialize;
-
-use crate::choices::{choices, strategies};
 
 /// The settings of a catalog, its nodes and its store. Use [`Settings::strict`] in production.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]

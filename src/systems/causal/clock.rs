@@ -2,10 +2,9 @@
 
 use std::cmp::Ordering;
 
+use concord_base::simd::raise;
 use multiversion::multiversion;
 use smallvec::SmallVec;
-
-use crate::simd::raise;
 
 /// A group member, identified by the index of its name in byte order.
 #[derive(

@@ -6,15 +6,14 @@ mod faulty;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use concord_base::map::SortedMap;
+use concord_base::provable;
+pub(super) use effect::Edit;
 
 use super::Name;
 use super::clock::{Clock, Node};
 use super::message::{Message, Operation};
 use super::strategy::Strategies;
-use crate::map::SortedMap;
-use crate::provable::provable;
-
-pub(super) use effect::Edit;
 
 /// The contents of an element, if it has any.
 pub type Contents = Option<Bytes>;

@@ -1,6 +1,6 @@
 //! Switches between correct and defective behavior: one per known upstream defect (spec 9) or additional seeded bug.
 
-use crate::choices::{choices, strategies};
+use concord_base::{choices, strategies};
 
 strategies! {
     /// The correct or defective behaviors that a node uses. Production nodes use [`Strategies::CORRECT`].

@@ -2,10 +2,10 @@
 
 use std::ops::Range;
 
+use concord_base::simd::raise;
 use multiversion::multiversion;
 
 use super::saturate;
-use crate::simd::raise;
 
 /// A grow-only counter: the largest total seen for each sub-counter id. The caller maps each node and generation to an
 /// id, in any order. 32 bits suffice, since 2^32 sub-counters of one data key would take 48 GiB.

@@ -9,14 +9,13 @@ use std::hash::Hash;
 use std::marker::PhantomData;
 use std::sync::Arc;
 
+use concord_base::provable;
+use concord_merkle::driver::mixed;
+use concord_merkle::key::norm;
+use concord_merkle::value::{Bytes, decode, encode};
+use concord_merkle::{Block, Ids};
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize, Serializer};
-
-use crate::merkle::driver::mixed;
-use crate::merkle::key::norm;
-use crate::merkle::value::{Bytes, decode, encode};
-use crate::merkle::{Block, Ids};
-use crate::provable::provable;
 
 /// The maximum amount of one increment or decrement on a node. It keeps a few mistaken requests from exhausting a sum
 /// (CTR-30).

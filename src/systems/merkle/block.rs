@@ -4,9 +4,8 @@ use std::fmt::Debug;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
+use concord_base::map::{SortedMap, SortedSet};
 use serde::Serialize;
-
-use crate::map::{SortedMap, SortedSet};
 
 /// The identifier types of a replicated store. The store only compares and copies them, so a model can use small
 /// integers instead of strings and hashes.
@@ -140,5 +139,19 @@ impl<I: Ids> Hash for Disk<I> {
         self.processed.hash(state);
         self.heads.hash(state);
         self.dirty.hash(state);
+    }
+}
+
+/// The identifiers of a model, whose blocks have 64-bit addresses. Only this crate can give [`Block`] a method, so
+/// `stats` supplies the hash through this trait.
+pub trait SmallIds: Ids {
+    /// Returns a 64-bit hash of the block's contents.
+    fn address_of(block: &Block<Self>) -> u64;
+}
+
+impl<I: SmallIds> Block<I> {
+    /// Returns a 64-bit hash of the block's contents, as its address in the model key space of `stats`.
+    pub fn small_address(&self) -> u64 {
+        I::address_of(self)
     }
 }

@@ -1,8 +1,9 @@
 //! Whole-replica invariants of the store.
 
+use concord_base::map::SortedSet;
+
 use super::block::{Disk, Ids};
 use super::state::Store;
-use crate::map::SortedSet;
 
 impl<I: Ids> Disk<I> {
     /// Returns whether every processed block is a head or an ancestor of a head (CTR-S12). O(blocks).

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use crate::machine::Machine;
+use concord_base::machine::Machine;
 
 use super::block::{Block, Ids, Write};
 use super::message::{Exchanged, Fetched, Input, Output, Patience};

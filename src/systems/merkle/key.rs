@@ -3,7 +3,7 @@
 /// Returns the normal form of a key (CTR-1): one leading slash, no empty or dot segments, `..` resolved.
 ///
 /// ```
-/// use concord_systems::merkle::key::norm;
+/// use concord_merkle::key::norm;
 /// assert_eq!(norm("LIKES//INCR/./t1/"), "/LIKES/INCR/t1");
 /// assert_eq!(norm("a/../../b"), "/b");
 /// assert_eq!(norm(".."), "/");
@@ -34,7 +34,7 @@ pub fn norm(key: &str) -> String {
 /// `Some` (CTR-4).
 ///
 /// ```
-/// use concord_systems::merkle::key::below;
+/// use concord_merkle::key::below;
 /// assert_eq!(below("/a", "/a/b/c"), Some("b/c"));
 /// assert_eq!(below("/a", "/ab"), None);
 /// assert_eq!(below("/a", "/a"), None);
@@ -60,7 +60,7 @@ pub fn floor(prefix: &str) -> String {
 /// other ids are unchanged.
 ///
 /// ```
-/// use concord_systems::merkle::key::escape;
+/// use concord_merkle::key::escape;
 /// assert_eq!(escape("t1"), "t1");
 /// assert_eq!(escape("a/b"), "a%2Fb");
 /// assert_eq!(escape(".."), "%2E%2E");

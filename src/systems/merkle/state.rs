@@ -3,11 +3,11 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use concord_base::map::SortedSet;
 use serde::Serialize;
 
 use super::block::{Block, Disk, Ids, Write};
 use super::strategy::Strategies;
-use crate::map::SortedSet;
 
 /// One replica of the Merkle-CRDT store: its disk image and its operations in progress.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
@@ -132,8 +132,9 @@ impl<I: Ids> Store<I> {
         self.disk
     }
 
-    /// Applies writes that were made outside [`step`](crate::machine::Machine::step) to the image.
-    pub(crate) fn record(&mut self, writes: &[Write<I>]) {
+    /// Applies writes that were made outside [`step`](concord_base::machine::Machine::step) to the image.
+    #[doc(hidden)]
+    pub fn record(&mut self, writes: &[Write<I>]) {
         writes.iter().for_each(|write| self.disk.apply(write));
     }
 

@@ -3,14 +3,14 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use crate::machine::Machine;
+use concord_base::machine::Machine;
+use concord_base::map::SortedSet;
 
 use super::block::{Block, Disk, Entry, Ids, Write};
 use super::faulty;
 use super::message::{Exchanged, Fetched, Input, Output};
 use super::state::{Exchange, Stage, Store, Task, Walk};
 use super::strategy::{Interruption, Merge, Unreadable, WalkRoot};
-use crate::map::SortedSet;
 
 impl<I: Ids> Machine for Store<I> {
     type Input = Input<I>;

@@ -1,6 +1,6 @@
 //! The choices in which the correct store differs from upstream and from seeded bugs.
 
-use crate::choices::{choices, strategies};
+use concord_base::{choices, strategies};
 
 strategies! {
     /// A store's choice between correct and defective behavior, for each defect. Use [`Strategies::CORRECT`] in production;

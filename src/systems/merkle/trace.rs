@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
+use concord_trace::{Args, Flaw};
 use data_encoding::HEXLOWER;
 use serde_json::{Value, json};
-
-use crate::replay::{Args, Flaw};
 
 use super::block::{Disk, Ids, Write};
 use super::driver::{Backend, Durable, Host, exchange};

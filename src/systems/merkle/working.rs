@@ -4,10 +4,11 @@
 //! whole image (`tests/systems/merkle/working.rs`). This assumes that the heads cover all processed blocks (CTR-S12), so that a
 //! local write always outranks its key's entry.
 
+use concord_base::map::{SortedMap, SortedSet};
+
 use super::block::{Disk, Entry, Ids};
 use super::message::{Fetched, Input};
 use super::state::Store;
-use crate::map::{SortedMap, SortedSet};
 
 /// The records that a step of the store may read, and that the driver must load from the disk first.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -4,9 +4,8 @@ pub(super) mod faulty;
 
 use std::mem;
 
+use concord_base::map::SortedSet;
 use serde::Serialize;
-
-use crate::map::SortedSet;
 
 use super::bits::BitVector;
 use super::error::{ArgumentError, ExchangeError, StoreError};

@@ -4,9 +4,8 @@ mod bad_page;
 mod faulty;
 mod lost;
 
+use concord_base::map::{SortedMap, SortedSet};
 use serde::{Deserialize, Serialize};
-
-use crate::map::{SortedMap, SortedSet};
 
 use super::epoch::Epoch;
 use super::error::{SealError, StoreError};

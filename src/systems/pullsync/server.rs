@@ -5,18 +5,16 @@ mod pending;
 mod registry;
 
 use bytes::Bytes;
+use concord_base::map::SortedMap;
+use pending::Pending;
+use registry::Registry;
 use serde::Serialize;
-
-use crate::map::SortedMap;
 
 use super::bits::BitVector;
 use super::error::{HandlerError, PageError};
 use super::space::{Chunk, Space};
 use super::store::{Page, Storage, collect};
 use super::strategy::{EarlyCancel, EarlyWant, Gone, Strategies};
-
-use pending::Pending;
-use registry::Registry;
 
 /// A node's request handlers, each identified by its stream.
 ///

@@ -3,9 +3,8 @@
 use std::cell::Cell;
 use std::sync::Arc;
 
+use concord_base::machine::Machine;
 use serde::Serialize;
-
-use crate::machine::Machine;
 
 use super::message::{Input, Output};
 use super::node::{Host, Node, Settings};

@@ -1,8 +1,7 @@
 //! A node's durable state: the local database (spec section 2) and the replicated store.
 
+use concord_merkle::{self as merkle, Image, SortedMap, SortedSet};
 use serde::Serialize;
-
-use crate::merkle::{self, Image, SortedMap, SortedSet};
 
 use super::message::Stat;
 use super::space::Space;

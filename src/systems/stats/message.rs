@@ -1,9 +1,8 @@
 //! Inputs and outputs of a node.
 
+use concord_merkle as merkle;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
-
-use crate::merkle;
 
 use super::disk::Change;
 use super::space::Space;

@@ -5,17 +5,15 @@ use std::fmt::{self, Debug};
 use std::hash::Hash;
 use std::sync::Arc;
 
+pub use concord_counter::Text;
+use concord_merkle::driver::mixed;
+use concord_merkle::key::{below, escape, floor, norm};
+use concord_merkle::value::{Bytes, decode, encode};
+use concord_merkle::{Block, Ids, SmallIds};
 use serde::{Deserialize, Serialize};
-
-use crate::merkle::driver::mixed;
-use crate::merkle::key::{below, escape, floor, norm};
-use crate::merkle::value::{Bytes, decode, encode};
-use crate::merkle::{Block, Ids};
 
 use super::message::Stat;
 use super::strategy::Isolation;
-
-pub use crate::counter::Text;
 
 /// The order of a key's parts (STA-2).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
@@ -249,19 +247,17 @@ impl Space for Small {
     }
 }
 
-/// Content addressing for blocks in the model key space [`Small`].
-impl Block<Small> {
-    /// Returns a 64-bit hash of the block's contents, as its address.
-    pub fn small_address(&self) -> u64 {
+impl SmallIds for Small {
+    fn address_of(block: &Block<Self>) -> u64 {
         let key = [
-            self.key.layout as u64,
-            u64::from(self.key.tweet),
-            self.key.under as u64,
-            u64::from(self.key.nested),
-            self.key.stat as u64,
-            u64::from(self.key.node),
+            block.key.layout as u64,
+            u64::from(block.key.tweet),
+            block.key.under as u64,
+            u64::from(block.key.nested),
+            block.key.stat as u64,
+            u64::from(block.key.node),
         ];
-        let words = [self.height, self.value].into_iter().chain(key);
-        mixed(words.chain(self.parents.iter().copied()))
+        let words = [block.height, block.value].into_iter().chain(key);
+        mixed(words.chain(block.parents.iter().copied()))
     }
 }

@@ -2,11 +2,10 @@
 
 use std::collections::VecDeque;
 
+use concord_base::map::FlatMap;
+use concord_merkle::driver::Host;
+use concord_merkle::{self as merkle, Store};
 use serde::Serialize;
-
-use crate::map::FlatMap;
-use crate::merkle::driver::Host;
-use crate::merkle::{self, Store};
 
 use super::disk::{Disk, Local};
 use super::message::{CallId, Failure, Input, Op, Output, Query, Returns, Stat, TweetStats};

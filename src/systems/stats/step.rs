@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::machine::Machine;
-use crate::merkle;
+use concord_base::machine::Machine;
+use concord_merkle as merkle;
 
 use super::disk::Change;
 use super::faulty;

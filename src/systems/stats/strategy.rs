@@ -3,8 +3,8 @@
 //! The key layout (T-1) is a format, not a strategy: see [`super::Layout`]. The loss of a disk (T-3) has no fix in this
 //! design.
 
-use crate::choices::{choices, strategies};
-use crate::merkle;
+use concord_base::{choices, strategies};
+use concord_merkle as merkle;
 
 strategies! {
     /// A node's choice between correct and defective behaviour, for each defect. [`Strategies::CORRECT`] is the best that

@@ -4,12 +4,11 @@ use std::collections::BTreeMap;
 use std::io::{self, BufRead, Seek};
 use std::sync::Arc;
 
+use concord_merkle::driver::{Backend, Interner, drive};
+use concord_merkle::trace::{Replica, Told, broken, entries, read_node, read_nodes, run_exchange};
+use concord_merkle::{self as merkle, Memory, Store};
+use concord_trace::{Answer, Args, Flaw, Interpreter, Replayed, Vocabulary};
 use serde_json::{Value, json};
-
-use crate::merkle::driver::{Backend, Interner, drive};
-use crate::merkle::trace::{Replica, Told, broken, entries, read_node, read_nodes, run_exchange};
-use crate::merkle::{self, Memory, Store};
-use crate::replay::{self, Answer, Args, Flaw, Interpreter, Replayed, Vocabulary};
 
 use super::disk::{self, Disk};
 use super::message::{CallId, Failure, Input, Op, Output, Query, Returns, Stat};
@@ -41,7 +40,7 @@ pub fn replay_on<B: Backend<Disk<Ids>, Write>>(
     source: impl BufRead + Seek,
     disk: impl FnMut(&str) -> Result<B, B::Error>,
 ) -> io::Result<Replayed> {
-    replay::replay(source, |words: &Words| {
+    concord_trace::replay(source, |words: &Words| {
         Ok(Replay {
             layout: words.layout,
             nodes: Replica::all(&words.nodes, disk)?,

@@ -1,23 +1,25 @@
 //! Runs the scenarios of spec 5 on upstream's broadcaster and on the fixed one. Every interleaving satisfies the
 //! properties, the required outcomes occur, and the set of outcomes equals the model's.
+//!
+//! The model's outcomes come from a snapshot, so that these tests do not build the checker. `tests/registry` compares
+//! that snapshot with the model.
 
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
-use concord_model_definitions::broadcast::cases::{
-    Case, Outcome, Returned, W1, W2, W3, W4, W5, W6, W7, W8A, W8B, W8C, W8D, W9, outcomes,
+use crate::broadcast::scenarios::{
+    Case, Outcome, Returned, TWO_WAIT, W1, W2, W3, W4, W5, W6, W7, W8A, W8B, W8C, W8D, W9,
 };
 use fuzzer::soak;
 
-use crate::broadcast::{Choice, Receipt, Stop, Strategies};
+use crate::broadcast::{Receipt, Stop, Strategies};
 use crate::explore::{explore, scaled};
 use crate::process::own_process;
 
 use super::checks::{assert_reference, assert_remedied};
 use super::run::{Look, Ran, run};
-use super::setting::{Drive, Setting, TWO_WAIT, choices, options};
+use super::setting::{Drive, Setting, choices, options};
 
 /// A named condition that must hold in some interleaving.
 type Sight = (&'static str, fn(&Ran) -> bool);
@@ -150,15 +152,11 @@ impl Exploration {
     /// Asserts that the outcomes match the model's. Some may be missing in a bounded search, and for tasks on
     /// upstream's broadcaster, where the shell chooses a case and closes in one atomic step.
     fn agrees(&self, strategies: Strategies, found: &BTreeSet<Outcome>) {
-        let order: &[Choice] = match self.drive {
-            Drive::Thread => &[],
-            Drive::Task => &[Choice::Data, Choice::Caller, Choice::Parent],
-        };
-        let expected = outcomes(&self.case, strategies, order);
         let name = self.case.name;
-        assert_eq!(expected.stuck, BTreeSet::new(), "{name}: by the model");
-        let surplus = listed(found.difference(&expected.ended));
-        let missing = listed(expected.ended.difference(found));
+        let expected = outcomes_of_model(name, strategies, self.drive);
+        let found: BTreeSet<String> = found.iter().map(ToString::to_string).collect();
+        let surplus = listed(found.difference(&expected));
+        let missing = listed(expected.difference(&found));
         let prefers = self.drive == Drive::Task && strategies == Strategies::UPSTREAM;
         let is_complete = missing.is_empty() || prefers || self.preemption_bound.is_some();
         assert!(
@@ -182,11 +180,19 @@ fn named(strategies: Strategies) -> &'static str {
     }
 }
 
-fn listed<'a>(ends: impl Iterator<Item = &'a Outcome>) -> String {
-    ends.fold(String::new(), |mut list, end| {
-        writeln!(list, "  {end}").expect("text takes text");
-        list
-    })
+/// Returns the outcomes in which the model of a case can end.
+fn outcomes_of_model(case: &str, strategies: Strategies, drive: Drive) -> BTreeSet<String> {
+    let snapshot = include_str!("../../snapshots/broadcast_outcomes.snap");
+    let heading = format!("{case} {} {drive:?}", named(strategies));
+    let section = snapshot.lines().skip_while(|line| *line != heading).skip(1);
+    let outcomes = section.map_while(|line| line.strip_prefix("  "));
+    let outcomes: BTreeSet<String> = outcomes.map(str::to_owned).collect();
+    assert!(!outcomes.is_empty(), "the snapshot lacks {heading}");
+    outcomes
+}
+
+fn listed<'a>(ends: impl Iterator<Item = &'a String>) -> String {
+    ends.flat_map(|end| ["  ", end, "\n"]).collect()
 }
 
 fn took(ran: &Ran, message: Option<u8>) -> bool {

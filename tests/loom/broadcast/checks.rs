@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use concord_model_definitions::broadcast::cases::{Call, Case, Returned};
+use crate::broadcast::scenarios::{Call, Case, Returned};
 
 use crate::broadcast::Receipt;
 

@@ -2,9 +2,7 @@
 
 use std::sync::Arc;
 
-use concord_model_definitions::broadcast::cases::{
-    Case, W2, W3, W4, W5, W6, W7, W8A, W8B, W8C, W8D, W9,
-};
+use crate::broadcast::scenarios::{Case, TWO_WAIT, W2, W3, W4, W5, W6, W7, W8A, W8B, W8C, W8D, W9};
 
 use loom::thread;
 
@@ -15,7 +13,7 @@ use crate::explore::{explore, fails};
 
 use super::checks::{assert_reference, assert_remedied};
 use super::run::{prepared, run};
-use super::setting::{Drive, Setting, TWO_WAIT, options};
+use super::setting::{Drive, Setting, options};
 
 const CORRECT: Strategies = Strategies::CORRECT;
 

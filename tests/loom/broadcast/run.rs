@@ -5,7 +5,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use concord_model_definitions::broadcast::cases::{Call, Case, Outcome, Returned};
+use crate::broadcast::scenarios::{Call, Case, Outcome, Returned};
 use loom::thread::{self, JoinHandle};
 
 use crate::broadcast::{

@@ -1,23 +1,8 @@
 //! The configuration with which a scenario runs.
 
-use std::num::NonZeroU64;
-
-use concord_model_definitions::broadcast::cases::{Call, Case};
+use crate::broadcast::scenarios::{Call, Case};
 
 use crate::broadcast::{Choice, Strategies};
-
-/// Two Next calls that may wait, one spinning and one sleeping, concurrent with a Receive for each.
-pub(super) const TWO_WAIT: Case = Case {
-    name: "two wait",
-    capacity: NonZeroU64::new(2).expect("two is not zero"),
-    pending: &[],
-    cancelled: false,
-    threads: &[
-        &[Call::Next],
-        &[Call::Next],
-        &[Call::Receive(1), Call::Receive(2)],
-    ],
-};
 
 /// How a Next waits.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -101,7 +86,7 @@ pub(super) fn publishes(calls: &[Call]) -> bool {
 
 #[test]
 fn choices_enumerate_every_combination() {
-    use concord_model_definitions::broadcast::cases::{W5, W8C};
+    use crate::broadcast::scenarios::{W5, W8C};
 
     let made = choices(&options(&W5, Drive::Thread));
     let made: Vec<_> = made.iter().map(|threads| threads.concat()).collect();

@@ -1,6 +1,6 @@
 //! Tests the catalog's thread-safe engine under loom.
 
-pub use concord_systems::catalog::*;
+pub use concord_catalog::*;
 
 // The production shell, compiled with loom's primitives.
 #[path = "../../../src/systems/catalog/shell/mod.rs"]

@@ -9,7 +9,6 @@ mod wakes;
 #[allow(dead_code, unused_imports, reason = "each case takes what it needs")]
 pub(crate) mod shell;
 
-#[path = "../small_node.rs"]
 #[allow(dead_code, reason = "each case takes what it needs")]
 mod small_node;
 

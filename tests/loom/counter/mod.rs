@@ -5,7 +5,7 @@ mod flushes;
 mod local;
 mod reads;
 
-pub(crate) use concord_systems::counter::{DataKey, Direction, Totals, saturate};
+use concord_counter::{DataKey, Direction, Totals};
 
 #[path = "../../../src/systems/counter/shell/mod.rs"]
 #[allow(dead_code, unused_imports, reason = "each case takes what it needs")]

@@ -1,6 +1,6 @@
 //! Tests the pullsync shell under loom: the registry on one key, the seals of one set, and closing the node.
 
-pub use concord_systems::pullsync::*;
+pub use concord_pullsync::*;
 
 // The production shell, compiled with loom's primitives.
 #[path = "../../../src/systems/pullsync/shell/mod.rs"]

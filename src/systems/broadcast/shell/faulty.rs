@@ -1,9 +1,8 @@
 //! The code paths of defective shells: a publication that holds the mutex (B-H6), and lost wake-ups.
 
-use crate::broadcast::{TOPIC, Waiting};
-use crate::sync::MutexGuard;
-
 use super::{Broadcaster, Inbox, Inner, PubSub};
+use crate::sync::MutexGuard;
+use crate::{TOPIC, Waiting};
 
 /// Publishes a message while holding the mutex, which blocks all incoming messages (defect B-H6).
 pub(super) fn broadcast_locked<P: PubSub<M>, M>(

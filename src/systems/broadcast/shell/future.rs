@@ -5,9 +5,8 @@ use std::mem;
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 
-use crate::broadcast::{Next, Stop, Taken};
-
 use super::{Inbox, Inner, NextOutcome, OFFER, Signal, Wait, preferred};
+use crate::{Next, Stop, Taken};
 
 /// The future returned by [`Inbox::next`].
 #[derive(Debug)]

@@ -2,10 +2,9 @@
 
 use std::fmt;
 
-use crate::broadcast::Reason;
-use crate::sync::{Arc, AtomicU8, Ordering};
-
 use super::Inbox;
+use crate::Reason;
+use crate::sync::{Arc, AtomicU8, Ordering};
 
 const UNSET: u8 = 0;
 const CANCELLED: u8 = 1;

@@ -4,9 +4,9 @@ use bytes::Bytes;
 
 use super::cursor::{Cursor, FieldError};
 use super::route::{append, decode_route, encoded_len};
-use crate::catalog::delta::{Change, ChangeKind, Delta};
-use crate::catalog::error::Error;
-use crate::catalog::strategy::{Settings, Validation};
+use crate::delta::{Change, ChangeKind, Delta};
+use crate::error::Error;
+use crate::strategy::{Settings, Validation};
 
 const CODEC: u8 = 1;
 const UPSERT: u8 = 1;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::catalog::error::Error;
+use crate::error::Error;
 
 const CODEC: u8 = 1;
 

@@ -3,9 +3,9 @@
 use bytes::Bytes;
 
 use super::cursor::{Cursor, FieldError};
-use crate::catalog::error::Error;
-use crate::catalog::route::Route;
-use crate::catalog::strategy::{Level, OpenEnd, Settings, Surplus, Truncation, Validation};
+use crate::error::Error;
+use crate::route::Route;
+use crate::strategy::{Level, OpenEnd, Settings, Surplus, Truncation, Validation};
 
 const UNBOUNDED: u8 = 0;
 const BOUNDED: u8 = 1;

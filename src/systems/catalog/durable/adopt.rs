@@ -4,10 +4,10 @@ use serde::Serialize;
 
 use super::read::table_info;
 use super::{Reading, Snapshot, Step};
-use crate::catalog::engine::{Engine, Next};
-use crate::catalog::error::Error;
-use crate::catalog::store::Store;
-use crate::catalog::strategy::{Settings, StaleAfterSplit};
+use crate::engine::{Engine, Next};
+use crate::error::Error;
+use crate::store::Store;
+use crate::strategy::{Settings, StaleAfterSplit};
 
 /// The operation that loads a committed split into the engine. Its atomic steps are the two reads of the snapshot at
 /// the commit timestamp, and the update of the engine.

@@ -4,11 +4,11 @@
 use serde::Serialize;
 
 use super::{Reading, SavePlan, Saved, Snapshot, Step};
-use crate::catalog::engine::{Engine, EngineRoute};
-use crate::catalog::error::Error;
-use crate::catalog::route::Route;
-use crate::catalog::store::Store;
-use crate::catalog::strategy::{LateBootstrap, Settings};
+use crate::engine::{Engine, EngineRoute};
+use crate::error::Error;
+use crate::route::Route;
+use crate::store::Store;
+use crate::strategy::{LateBootstrap, Settings};
 
 /// A bootstrap in progress. Its atomic steps are the two reads of a snapshot, preparing the save (from the engine's
 /// current routes), committing it, the two reads of a competing node's save, and the update of the engine.

@@ -5,13 +5,13 @@ use serde::Serialize;
 
 use super::Snapshot;
 use super::read::{Reading, record_at, version_at};
-use crate::catalog::codec::{decode_delta, decode_delta_floor, encode_delta, encode_number};
-use crate::catalog::delta::Delta;
-use crate::catalog::error::Error;
-use crate::catalog::keys;
-use crate::catalog::limits::{DELTA_WINDOW, MOST_DELETED};
-use crate::catalog::store::{Mutation, Store};
-use crate::catalog::strategy::{CleanUp, LogRead, Settings};
+use crate::codec::{decode_delta, decode_delta_floor, encode_delta, encode_number};
+use crate::delta::Delta;
+use crate::error::Error;
+use crate::keys;
+use crate::limits::{DELTA_WINDOW, MOST_DELETED};
+use crate::store::{Mutation, Store};
+use crate::strategy::{CleanUp, LogRead, Settings};
 
 /// The result of reading the delta log (spec 13.4).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]

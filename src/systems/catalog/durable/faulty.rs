@@ -1,10 +1,10 @@
 //! Seeded bugs: syncs that read at two timestamps, and splits with an incomplete delta.
 
 use super::Reading;
-use crate::catalog::delta::Delta;
-use crate::catalog::error::Error;
-use crate::catalog::store::Store;
-use crate::catalog::strategy::{Settings, SplitDelta, SyncRead};
+use crate::delta::Delta;
+use crate::error::Error;
+use crate::store::Store;
+use crate::strategy::{Settings, SplitDelta, SyncRead};
 
 /// Moves a sync's read of the routes to the last commit timestamp, if the seeded bug `SyncRead::Newest` is enabled.
 pub(super) fn move_on<S: Store>(

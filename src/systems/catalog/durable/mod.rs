@@ -19,10 +19,9 @@ pub use read::{
     Reading, next_route_id, next_route_id_at, routes_at, snapshot, snapshot_at, version, version_at,
 };
 pub use save::{SavePlan, SaveStep, Saved};
+use serde::Serialize;
 pub use split::{Split, SplitPlan, SplitStep};
 pub use sync::{Follower, SyncStep, Syncing};
-
-use serde::Serialize;
 
 use super::error::Error;
 use super::route::Route;

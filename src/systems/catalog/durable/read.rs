@@ -1,17 +1,17 @@
 //! Reads of the durable catalog (spec 6.1).
 
 use bytes::Bytes;
+use concord_base::provable;
 use serde::Serialize;
 
 use super::Snapshot;
-use crate::catalog::codec::{decode_next_route_id, decode_route, decode_version};
-use crate::catalog::error::Error;
-use crate::catalog::keys::{self, route as route_key, route_id};
-use crate::catalog::route::{self, Route};
-use crate::catalog::store::summary::{TableId, TableInfo};
-use crate::catalog::store::{KeyRange, Pair, Store};
-use crate::catalog::strategy::{Settings, Strategies};
-use crate::provable::provable;
+use crate::codec::{decode_next_route_id, decode_route, decode_version};
+use crate::error::Error;
+use crate::keys::{self, route as route_key, route_id};
+use crate::route::{self, Route};
+use crate::store::summary::{TableId, TableInfo};
+use crate::store::{KeyRange, Pair, Store};
+use crate::strategy::{Settings, Strategies};
 
 const ROUTES: KeyRange<'static> = KeyRange::new(keys::ROUTE_PREFIX, Some(keys::ROUTE_END));
 

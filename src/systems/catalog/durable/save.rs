@@ -2,18 +2,18 @@
 
 use std::sync::Arc;
 
+use concord_base::provable;
 use serde::Serialize;
 
 use super::read::{routes_at, stored_next_id_at, version_at};
 use super::{Step, delta_mutations};
-use crate::catalog::codec::{encode_number, encode_route};
-use crate::catalog::delta::Delta;
-use crate::catalog::error::Error;
-use crate::catalog::keys::{NEXT_ROUTE_ID, VERSION, route as route_key};
-use crate::catalog::route::{self, Route};
-use crate::catalog::store::{Commit, CommitAt, CommitStep, Mutation, Store};
-use crate::catalog::strategy::{Admission, Counter, Level, Neighbours, Retired, Settings};
-use crate::provable::provable;
+use crate::codec::{encode_number, encode_route};
+use crate::delta::Delta;
+use crate::error::Error;
+use crate::keys::{NEXT_ROUTE_ID, VERSION, route as route_key};
+use crate::route::{self, Route};
+use crate::store::{Commit, CommitAt, CommitStep, Mutation, Store};
+use crate::strategy::{Admission, Counter, Level, Neighbours, Retired, Settings};
 
 /// A save that is validated and prepared (spec 6.2, steps 1 to 12), but not yet written.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]

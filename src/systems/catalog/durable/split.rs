@@ -3,19 +3,19 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use concord_base::provable;
 use serde::Serialize;
 
 use super::read::{find_at, stored_next_id_at};
 use super::save::{put_numbers, put_route};
 use super::{Adopting, Reading, Step, delta_mutations, faulty};
-use crate::catalog::delta::{Change, Delta};
-use crate::catalog::engine::Engine;
-use crate::catalog::error::Error;
-use crate::catalog::keys::route as route_key;
-use crate::catalog::route::Route;
-use crate::catalog::store::{Commit, CommitAt, CommitStep, Mutation, Store};
-use crate::catalog::strategy::{Children, Level, Settings};
-use crate::provable::provable;
+use crate::delta::{Change, Delta};
+use crate::engine::Engine;
+use crate::error::Error;
+use crate::keys::route as route_key;
+use crate::route::Route;
+use crate::store::{Commit, CommitAt, CommitStep, Mutation, Store};
+use crate::strategy::{Children, Level, Settings};
 
 /// The choice of a split's commit timestamp: the one after the store's last commit (spec 7).
 const AT: CommitAt = CommitAt::After(0);

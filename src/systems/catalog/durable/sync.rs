@@ -5,13 +5,13 @@ use std::collections::VecDeque;
 use serde::Serialize;
 
 use super::{Changes, Reading, Snapshot, Step, changes_since, faulty};
-use crate::catalog::delta::Delta;
-use crate::catalog::engine::Engine;
-use crate::catalog::error::Error;
-use crate::catalog::limits::DEFAULT_BATCH;
-use crate::catalog::route::Route;
-use crate::catalog::store::Store;
-use crate::catalog::strategy::{Level, Settings};
+use crate::delta::Delta;
+use crate::engine::Engine;
+use crate::error::Error;
+use crate::limits::DEFAULT_BATCH;
+use crate::route::Route;
+use crate::store::Store;
+use crate::strategy::{Level, Settings};
 
 /// A sync in progress. At level 1, its atomic steps read the version, read the routes at that timestamp if the version
 /// is newer, and update the engine. At level 2, they read the changes and apply one delta at a time.

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::{Engine, EngineRoute, table};
-use crate::catalog::derived::Derived;
-use crate::catalog::strategy::{HalfLoads, Halves, Level, SecondLook, Strategies};
+use crate::derived::Derived;
+use crate::strategy::{HalfLoads, Halves, Level, SecondLook, Strategies};
 
 /// The result of counting an access to a route.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

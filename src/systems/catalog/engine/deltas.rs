@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{Engine, EngineRoute, table};
-use crate::catalog::delta::Delta;
-use crate::catalog::error::Error;
-use crate::catalog::strategy::DeltaBase;
+use crate::delta::Delta;
+use crate::error::Error;
+use crate::strategy::DeltaBase;
 
 impl Engine {
     /// Applies a delta to the table. Does nothing if the engine is already at the delta's version. On failure, nothing

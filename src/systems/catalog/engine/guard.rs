@@ -1,8 +1,8 @@
 //! The commit guard, which checks that a group owns the keys that it writes (spec 13.7).
 
 use super::{Engine, Table};
-use crate::catalog::error::Error;
-use crate::catalog::strategy::Guard;
+use crate::error::Error;
+use crate::strategy::Guard;
 
 impl Engine {
     /// Checks that `group` owns all `keys`, both at the catalog version that the transaction observed and at the

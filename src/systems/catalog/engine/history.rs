@@ -12,8 +12,8 @@ use serde::ser::SerializeStruct as _;
 use serde::{Serialize, Serializer};
 
 use super::{Engine, EngineRoute, table};
-use crate::catalog::limits::HISTORY;
-use crate::catalog::store::summary::Halves;
+use crate::limits::HISTORY;
+use crate::store::summary::Halves;
 
 /// A ring buffer of an engine's route tables for the last [`HISTORY`] catalog versions, in recording order.
 #[derive(Clone, Default)]

@@ -10,21 +10,20 @@ mod snapshot;
 mod splits;
 pub mod table;
 
-pub use access::Access;
-pub use history::{History, Table};
-pub use snapshot::Prepared;
-pub(in crate::catalog) use splits::Next;
-pub use table::EngineRoute;
-
 use std::sync::Arc;
 use std::{fmt, mem};
 
+pub use access::Access;
 use bytes::Bytes;
+pub use history::{History, Table};
 use serde::Serialize;
+pub use snapshot::Prepared;
+pub(crate) use splits::Next;
+use splits::Origin;
+pub use table::EngineRoute;
 
 use super::derived::Derived;
 use super::strategy::{Level, Ring, Settings};
-use splits::Origin;
 
 /// A node's routing table, for use by one thread. `shell` has the thread-safe version.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize)]

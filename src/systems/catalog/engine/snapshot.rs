@@ -5,9 +5,9 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::{Engine, EngineRoute, table};
-use crate::catalog::error::Error;
-use crate::catalog::route::{Route, validate_each};
-use crate::catalog::strategy::{Overlapping, Recheck, Stale};
+use crate::error::Error;
+use crate::route::{Route, validate_each};
+use crate::strategy::{Overlapping, Recheck, Stale};
 
 /// A snapshot's route table that is validated, but not yet installed in the engine.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]

@@ -7,11 +7,11 @@ use std::sync::Arc;
 use serde::{Serialize, Serializer};
 
 use super::{Engine, EngineRoute, table};
-use crate::catalog::derived::Derived;
-use crate::catalog::error::Error;
-use crate::catalog::route::Route;
-use crate::catalog::store::summary::{Halves, TableId};
-use crate::catalog::strategy::Strategies;
+use crate::derived::Derived;
+use crate::error::Error;
+use crate::route::Route;
+use crate::store::summary::{Halves, TableId};
+use crate::strategy::Strategies;
 
 /// Identifies the durable table that an engine's route list equals, apart from access counts.
 #[derive(Clone, Debug)]
@@ -24,7 +24,7 @@ pub(super) struct Origin {
 /// A route table from the store that the engine is about to validate and install. Equality compares the version and the
 /// routes, not their representation.
 #[derive(Clone, Debug)]
-pub(in crate::catalog) struct Next {
+pub(crate) struct Next {
     version: u64,
     id: TableId,
     routes: Routes,
@@ -43,7 +43,7 @@ enum Routes {
 
 impl Next {
     /// Creates a table from routes in catalog order.
-    pub(in crate::catalog) const fn read(version: u64, routes: Vec<Route>, id: TableId) -> Self {
+    pub(crate) const fn read(version: u64, routes: Vec<Route>, id: TableId) -> Self {
         let routes = Routes::Read(routes);
         Self {
             version,
@@ -87,17 +87,12 @@ impl Serialize for Next {
 
 impl Engine {
     /// Returns the id of the durable table that the engine's routes equal, if known.
-    pub(in crate::catalog) fn table_id(&self) -> Option<&TableId> {
+    pub(crate) fn table_id(&self) -> Option<&TableId> {
         self.origin.0.as_ref().map(|origin| &origin.table)
     }
 
     /// Returns the table that results from applying `splits` to the engine's routes, or `None` if they do not apply.
-    pub(in crate::catalog) fn after(
-        &self,
-        splits: Vec<Halves>,
-        version: u64,
-        id: &TableId,
-    ) -> Option<Next> {
+    pub(crate) fn after(&self, splits: Vec<Halves>, version: u64, id: &TableId) -> Option<Next> {
         let has_loads = self.origin.0.as_ref()?.has_loads;
         are_splits(&self.routes, &splits).then(|| Next {
             version,
@@ -111,7 +106,7 @@ impl Engine {
     }
 
     /// Installs `next`, with the same effect as [`Engine::apply_snapshot`] on its version and routes.
-    pub(in crate::catalog) fn take_over(&mut self, next: Next) -> Result<(), Error> {
+    pub(crate) fn take_over(&mut self, next: Next) -> Result<(), Error> {
         let Next {
             version,
             id,

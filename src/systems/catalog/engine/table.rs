@@ -3,10 +3,10 @@
 use bytes::Bytes;
 use serde::Serialize;
 
-use crate::catalog::error::Error;
-use crate::catalog::limits::DEFAULT_GROUP;
-use crate::catalog::route::Route;
-use crate::catalog::strategy::EqualStarts;
+use crate::error::Error;
+use crate::limits::DEFAULT_GROUP;
+use crate::route::Route;
+use crate::strategy::EqualStarts;
 
 /// A route in an engine's table: a key range, its owning group and its access count (spec 1.1).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
@@ -19,7 +19,7 @@ pub struct EngineRoute {
     pub end: Option<Bytes>,
     /// The replication group that owns the range; may be 0 for a route added by `update_route`.
     pub group: u64,
-    /// The route's state: see [`crate::catalog::limits::LAST_STATE`].
+    /// The route's state: see [`crate::limits::LAST_STATE`].
     pub state: u8,
     /// The number of accesses since the route entered the table.
     pub load: u64,

@@ -2,13 +2,12 @@
 
 use std::ops::Deref;
 
-use crate::sync::{lock, on_drop};
-
 use super::engine::SharedEngine;
 use super::found::{Found, Seen};
 use super::reader::Reader;
 use super::routing::Routing;
 use super::stripes::Stripe;
+use crate::sync::{lock, on_drop};
 
 /// A per-thread handle that looks up routes and counts accesses to them. It counts in its own *stripe* (an array of
 /// counters) if one is free, and caches the table like a [`Reader`].

@@ -4,17 +4,16 @@ use std::slice;
 
 use bytes::Bytes;
 
-use crate::catalog::engine::table;
-use crate::catalog::strategy::{Level, Settings};
-use crate::catalog::{Delta, Engine, EngineRoute, Error, Route, Table};
-use crate::sync::{Arc, Identity, Mutex, Published, SeqCstU64, lock};
-
 use super::access::Accessor;
 use super::found::Found;
 use super::loads::Loads;
 use super::reader::Reader;
 use super::routing::{Layout, Routing};
 use super::stripes::{Strategies, Stripe};
+use crate::engine::table;
+use crate::strategy::{Level, Settings};
+use crate::sync::{Arc, Identity, Mutex, Published, SeqCstU64, lock};
+use crate::{Delta, Engine, EngineRoute, Error, Route, Table};
 
 /// A thread-safe routing table of one node. Clones share it.
 ///

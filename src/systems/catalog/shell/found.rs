@@ -2,11 +2,10 @@
 
 use std::ops::Deref;
 
-use crate::catalog::EngineRoute;
-use crate::sync::{Identity, Loaded};
-
 use super::routing::Routing;
 use super::stripes::{Stripe, Threshold};
+use crate::EngineRoute;
+use crate::sync::{Identity, Loaded};
 
 /// A reference to a route in the table that was current at the lookup. It keeps that table in memory.
 #[derive(Debug)]
@@ -52,7 +51,7 @@ impl<R: Deref<Target = Routing>> Found<R> {
         self.routing.target(self.at).group
     }
 
-    /// Returns the route's state: see [`crate::catalog::limits::LAST_STATE`].
+    /// Returns the route's state: see [`crate::limits::LAST_STATE`].
     #[inline]
     pub fn state(&self) -> u8 {
         self.entry().state

@@ -2,9 +2,8 @@
 
 use std::ops::Range;
 
-use crate::sync::{Arc, Identity};
-
 use super::stripes::{Strategies, Stripe, Stripes, Threshold};
+use crate::sync::{Arc, Identity};
 
 /// The access counts of a table's routes. Each route has a counter slot, which successive tables share.
 #[derive(Clone, Debug)]

@@ -6,7 +6,7 @@
 //! split. See sections 8, 11 and 13.5 to 13.7 of `docs/spec/catalog.md`; its "lock, shared" is implemented as a read of
 //! an immutable table. The interleaving tests compile and check these same files.
 //!
-//! A table consists of the core's [`Engine`](crate::catalog::Engine), an [`Index`](crate::catalog::index::Index) over
+//! A table consists of the core's [`Engine`](crate::Engine), an [`Index`](crate::index::Index) over
 //! its route starts, and its access counts. A change steps a copy of that engine.
 //!
 //! Any thread can look routes up on the engine directly. For frequent lookups, a [`Reader`] caches the table until it
@@ -26,8 +26,8 @@
 //! Keys are [`bytes::Bytes`], which are immutable, so the aliasing defect C2 does not compile.
 //!
 //! ```compile_fail,E0382
-//! # use concord_systems::catalog::shell::SharedEngine;
-//! # use concord_systems::catalog::strategy::{Level, Settings};
+//! # use concord_catalog::shell::SharedEngine;
+//! # use concord_catalog::strategy::{Level, Settings};
 //! let engine = SharedEngine::new(Settings::strict(Level::One), false, 0, 1);
 //! let mut start = b"a".to_vec();
 //! engine.update_route(start.into(), None, 1);
@@ -35,8 +35,8 @@
 //! ```
 //!
 //! ```compile_fail,E0594
-//! # use concord_systems::catalog::shell::SharedEngine;
-//! # use concord_systems::catalog::strategy::{Level, Settings};
+//! # use concord_catalog::shell::SharedEngine;
+//! # use concord_catalog::strategy::{Level, Settings};
 //! let engine = SharedEngine::new(Settings::strict(Level::One), true, 0, 1);
 //! let found = engine.lookup(b"a").expect("the default route has all keys");
 //! found.start()[0] = b'b'; // the result of a lookup is read-only

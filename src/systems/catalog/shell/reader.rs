@@ -1,9 +1,8 @@
 //! The per-thread handle for route lookups.
 
-use crate::sync::Cached;
-
 use super::found::{Found, Seen};
 use super::routing::Routing;
+use crate::sync::Cached;
 
 /// A per-thread handle that caches the table between lookups, so a lookup writes no memory while the table is current.
 /// An idle reader keeps an old table alive.

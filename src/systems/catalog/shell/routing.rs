@@ -4,10 +4,9 @@ use std::ptr;
 
 use bytes::Bytes;
 
-use crate::catalog::index::Index;
-use crate::catalog::{Delta, Engine, EngineRoute, Error};
-
 use super::loads::Loads;
+use crate::index::Index;
+use crate::{Delta, Engine, EngineRoute, Error};
 
 /// A route table with its index and access counts. The loads in `engine` are 0; the real ones are in `loads`.
 #[derive(Debug)]

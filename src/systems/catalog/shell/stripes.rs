@@ -3,9 +3,8 @@
 
 use crossbeam_utils::CachePadded;
 
-use crate::sync::{AtomicU64, Count, Ordering, fence};
-
 use super::faulty;
+use crate::sync::{AtomicU64, Count, Ordering, fence};
 
 /// The number of counts per block. Blocks are cache-padded, so stripes never share a cache line.
 const BLOCK: usize = 8;

@@ -4,12 +4,12 @@ mod faulty;
 
 use std::sync::Arc;
 
+use faulty::Stage;
 use serde::Serialize;
 
 use super::{CommitAt, Mutation, Store};
-use crate::catalog::error::Error;
-use crate::catalog::strategy::Strategies;
-use faulty::Stage;
+use crate::error::Error;
+use crate::strategy::Strategies;
 
 /// A batch of mutations that is being committed to a store.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]

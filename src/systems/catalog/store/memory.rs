@@ -4,19 +4,19 @@ use std::fmt;
 use std::ops::Bound;
 
 use bytes::Bytes;
+use concord_base::map::SortedMap;
 use serde::Serialize;
 
 use super::rules::{self, Version};
 use super::summary::{Summary, TableId, TableInfo};
 use super::{CommitAt, KeyRange, Mutation, Op, Pair, Store, faulty};
-use crate::catalog::derived::Derived;
-use crate::catalog::error::Error;
-use crate::catalog::keys;
-use crate::catalog::strategy::{
+use crate::derived::Derived;
+use crate::error::Error;
+use crate::keys;
+use crate::strategy::{
     Batch, Compaction, Conflicts, Expiry, LastCommit, Level, ReadGuard, Rollback, ScanEnd,
     Strategies,
 };
-use crate::map::SortedMap;
 
 /// The minimum number of keys for which a store keeps a summary of its routes. Fewer are faster to read directly, and
 /// models have fewer.

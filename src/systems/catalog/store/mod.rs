@@ -8,15 +8,14 @@ pub mod rules;
 mod shared;
 pub mod summary;
 
+use bytes::Bytes;
 pub use commit::{Commit, CommitStep};
 pub use memory::Memory;
-
-use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use summary::{TableId, TableInfo};
 
 use super::error::Error;
 use super::strategy::Level;
-use summary::{TableId, TableInfo};
 
 /// A half-open range of keys.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use serde::Serialize;
 
 use super::{Mutation, Op};
-use crate::catalog::error::Error;
+use crate::error::Error;
 
 /// One version of a key (spec 5.1).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use super::rules::{self, Version};
 use super::{Mutation, Op};
-use crate::catalog::codec::decode_route;
-use crate::catalog::keys;
-use crate::catalog::route::Route;
-use crate::catalog::strategy::{Level, Settings};
+use crate::codec::decode_route;
+use crate::keys;
+use crate::route::Route;
+use crate::strategy::{Level, Settings};
 
 /// The number of recent splits that a summary keeps. A node that has missed more must read all routes.
 const SPLITS: usize = 64;

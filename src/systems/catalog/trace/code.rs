@@ -1,6 +1,6 @@
 //! The error codes with which a step of a catalog trace can fail (spec 15.8).
 
-use crate::catalog::Error;
+use crate::Error;
 
 /// The error code of a failed step.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

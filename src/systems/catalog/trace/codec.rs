@@ -1,14 +1,13 @@
 //! Parses and replays the trace operations that encode and decode keys and records (spec 15.2, 15.7).
 
 use bytes::Bytes;
+use concord_trace::{Args, Flaw};
 use serde_json::{Value, json};
-
-use crate::catalog::strategy::{Level, Settings};
-use crate::catalog::{Delta, Route, codec, floor, keys};
-use crate::replay::{Args, Flaw};
 
 use super::json::{self, bytes, hex, read_delta, read_route, read_routes};
 use super::{Fields, StepResult};
+use crate::strategy::{Level, Settings};
+use crate::{Delta, Route, codec, floor, keys};
 
 /// A trace operation that builds or parses a store key or record, and needs no node or store.
 #[derive(Debug)]

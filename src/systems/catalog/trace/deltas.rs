@@ -1,15 +1,14 @@
 //! Parses and replays the trace operations of feature level 2: on deltas, the table history and commit checks (spec
 //! 15.7).
 
+use concord_trace::Args;
 use serde_json::{Value, json};
-
-use crate::catalog::Store;
-use crate::catalog::durable::{self, Changes};
-use crate::catalog::strategy::Level;
-use crate::replay::Args;
 
 use super::json::{self, bytes, int, read_delta};
 use super::node::{Read, call};
+use crate::Store;
+use crate::durable::{self, Changes};
+use crate::strategy::Level;
 
 /// Returns the argument parser for `op`, if it is an operation of level 2 and `level` is 2.
 pub(super) fn reader(op: &str, level: Level) -> Option<Read> {

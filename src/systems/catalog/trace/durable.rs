@@ -1,16 +1,15 @@
 //! Parses and replays the trace operations on the durable catalog: reads, saves, splits and bootstraps (spec 15.5).
 
 use bytes::Bytes;
+use concord_trace::{Args, Flaw};
 use serde_json::json;
-
-use crate::catalog::strategy::{Level, Settings};
-use crate::catalog::{Bootstrapping, Error, Route, SavePlan, SplitPlan, durable};
-use crate::replay::{Args, Flaw};
 
 use super::json::{self, bytes, read_routes};
 use super::node::{Node, Plan, Read, call, plan};
 use super::store::Shared;
 use super::{Fields, StepResult};
+use crate::strategy::{Level, Settings};
+use crate::{Bootstrapping, Error, Route, SavePlan, SplitPlan, durable};
 
 /// The arguments of a save.
 struct Save {

@@ -1,13 +1,12 @@
 //! Parses and replays the trace operations on a node's in-memory route table, its engine (spec 15.6).
 
 use bytes::Bytes;
+use concord_trace::Args;
 use serde_json::{Value, json};
-
-use crate::catalog::strategy::Level;
-use crate::replay::Args;
 
 use super::json::{self, bytes, nullable_bytes, read_routes};
 use super::node::{Plan, Read, call, plan};
+use crate::strategy::Level;
 
 /// Returns the argument parser for `op`, if it is an engine operation at this feature level.
 pub(super) fn reader(op: &str, level: Level) -> Option<Read> {

@@ -1,15 +1,14 @@
 //! The JSON forms of byte strings, routes, tables, mutations and deltas (spec 15.1, 15.7).
 
 use bytes::Bytes;
+pub(super) use concord_base::hex::{bytes, hex};
+use concord_trace::{Args, Flaw};
 use serde_json::{Value, json};
 
-use crate::catalog::delta::{Change, ChangeKind, Delta};
-use crate::catalog::strategy::Level;
-use crate::catalog::{EngineRoute, Mutation, Op, Route, Snapshot, Table};
-pub(super) use crate::hex::{bytes, hex};
-use crate::replay::{Args, Flaw};
-
 use super::Fields;
+use crate::delta::{Change, ChangeKind, Delta};
+use crate::strategy::Level;
+use crate::{EngineRoute, Mutation, Op, Route, Snapshot, Table};
 
 /// Reads a required field that is a byte string or null.
 pub(super) fn nullable_bytes(args: &Args<'_>, field: &str) -> Result<Option<Bytes>, Flaw> {

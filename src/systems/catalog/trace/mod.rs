@@ -15,18 +15,14 @@ mod watcher;
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, Seek};
 
+use code::Code;
+use concord_trace::{Answer, Args, Exact, Flaw, Interpreter, Replayed, Vocabulary};
+use node::{Call, Nodes};
 use serde_json::Value;
 use smol_str::SmolStr;
-
-use crate::catalog::strategy::{Admission, Level, Settings, Strategies};
-use crate::replay::{Answer, Args, Exact, Flaw, Interpreter, Replayed, Vocabulary};
-
-use code::Code;
-use node::{Call, Nodes};
 use store::Shared;
 
-#[allow(deprecated, reason = "keeps the old path")]
-pub use crate::compat::replay_on;
+use crate::strategy::{Admission, Level, Settings, Strategies};
 
 /// Replays a trace on the correct code. Memory grows with the store, its checkpoints, the engines and the pending
 /// operations, not with the length of the trace.
@@ -35,6 +31,13 @@ pub use crate::compat::replay_on;
 /// If reading `source` fails.
 pub fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
     faulty::replay(source, Strategies::CORRECT)
+}
+
+/// Earlier name of [`faulty::replay()`].
+#[doc(hidden)]
+#[deprecated(note = "use `replay`")]
+pub fn replay_on(source: impl BufRead + Seek, strategies: Strategies) -> io::Result<Replayed> {
+    faulty::replay(source, strategies)
 }
 
 /// The configuration in a trace's header, which determines how its steps are parsed (spec 15.1).

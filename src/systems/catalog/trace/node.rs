@@ -4,16 +4,15 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use concord_trace::{Args, Flaw};
 use serde_json::Value;
 use smol_str::SmolStr;
-
-use crate::catalog::strategy::{Level, Settings};
-use crate::catalog::{Bootstrapping, Engine, SavePlan, Snapshot, SplitPlan};
-use crate::replay::{Args, Flaw};
 
 use super::code::{Code, NODE_DOWN, NODE_RUNNING, UNKNOWN_PLAN};
 use super::store::Shared;
 use super::{Fields, StepResult, deltas, durable, engine, watcher};
+use crate::strategy::{Level, Settings};
+use crate::{Bootstrapping, Engine, SavePlan, Snapshot, SplitPlan};
 
 /// The nodes that the trace's header declares; `None` while a node is down.
 #[derive(Debug)]

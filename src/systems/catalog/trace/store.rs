@@ -4,16 +4,15 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use concord_trace::{Args, Flaw};
 use serde_json::{Value, json};
 use smol_str::SmolStr;
-
-use crate::catalog::strategy::Strategies;
-use crate::catalog::{CommitAt, KeyRange, Memory, Mutation, Op, Pair, Store};
-use crate::replay::{Args, Flaw};
 
 use super::code::{Code, INJECTED_FAULT, UNKNOWN_CHECKPOINT};
 use super::json::{bytes, count, hex, int, nullable_bytes};
 use super::{Fields, StepResult};
+use crate::strategy::Strategies;
+use crate::{CommitAt, KeyRange, Memory, Mutation, Op, Pair, Store};
 
 /// The store and its checkpoints, which all nodes share.
 #[derive(Debug)]

@@ -1,17 +1,16 @@
 //! Parses and replays the trace operations of a node's watcher, which syncs its engine with the catalog (spec 15.6).
 
+use concord_trace::Flaw;
 use serde_json::{Value, json};
-
-use crate::catalog::durable::{Reading, Syncing};
-use crate::catalog::strategy::{Level, Settings};
-use crate::catalog::{Error, Snapshot};
-use crate::replay::Flaw;
 
 use super::Fields;
 use super::code::Code;
 use super::json::{count, int};
 use super::node::{Node, Plan, Read, call, plan};
 use super::store::Shared;
+use crate::durable::{Reading, Syncing};
+use crate::strategy::{Level, Settings};
+use crate::{Error, Snapshot};
 
 /// Returns the argument parser for `op`, if it is a watcher operation at this feature level.
 pub(super) fn reader(op: &str, level: Level) -> Option<Read> {

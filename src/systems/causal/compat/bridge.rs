@@ -9,12 +9,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use concord_base::map::from_insertions;
 use thiserror::Error;
 
 use super::incarnation::{Element, Greeting, Holdings, Welcome};
-use crate::causal::replica::{Commit, MessageId, Replica, Store, Update, UpdateError, wire};
-use crate::causal::{Name, Node, ReceiveError, Settings, State, framed};
-use crate::map::from_insertions;
+use crate::replica::{Commit, MessageId, Replica, Store, Update, UpdateError, wire};
+use crate::{Name, Node, ReceiveError, Settings, State, framed};
 
 /// The prefix of the `operation` field of an annotation: a dummy message that stores an incarnation number at a peer of
 /// an earlier release.
@@ -199,7 +199,7 @@ impl Replica {
     }
 
     /// Returns the elements of all sets without their incarnations.
-    pub(in crate::causal) fn elements(&self) -> impl Iterator<Item = Element> {
+    pub(crate) fn elements(&self) -> impl Iterator<Item = Element> {
         let dots = self.store.snapshot.dots();
         dots.map(|(user, pair, id, contents)| Element {
             user: user.to_string(),
@@ -369,7 +369,7 @@ fn report(settings: &Settings, peer: Node, heads: &[MessageId], incarnation: u64
 
 /// Decodes a record that announces an incarnation (an annotation) as its member, its first sequence number and the
 /// incarnation number. Returns `None` for other records.
-pub(in crate::causal) fn read_annotation(record: &Bytes) -> Option<(Name, u64, u64)> {
+pub(crate) fn read_annotation(record: &Bytes) -> Option<(Name, u64, u64)> {
     let msg = framed::Msg::decode(record).ok()?;
     let incarnation = msg.operation.strip_prefix(ANNOTATION)?.parse().ok()?;
     let first = u64::from(u32::MAX - msg.vclock.get(&msg.replica)?) + 1;

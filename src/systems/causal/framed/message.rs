@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use concord_base::proto;
 
 use super::Error;
-use super::wire::{self, Field, Fields, Reader};
-use crate::causal::Name;
-use crate::proto;
+use super::wire::{self, Field, FieldExt as _, Fields, Reader};
+use crate::Name;
 
 /// The protobuf message `Msg`, as decoded. Absent strings are empty.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, serde::Serialize, serde::Deserialize)]

@@ -1,10 +1,10 @@
 //! The transport envelopes `BinMsgs` (request) and `Conf` (reply) (spec 4.2 and 10).
 
 use bytes::Bytes;
+use concord_base::proto;
 
 use super::Error;
 use super::wire::Reader;
-use crate::proto;
 
 /// Wraps a batch of framed messages in a `BinMsgs` request.
 pub fn encode_bulk(data: &[u8]) -> Bytes {

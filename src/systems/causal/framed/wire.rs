@@ -2,11 +2,11 @@
 //!
 //! prost's map writer is not used, because it omits empty keys and zeros.
 
+use concord_base::proto::{self, DecodeError, ErrorKind};
 use prost::encoding::{self, WireType};
 
 use super::{Error, Reason};
-use crate::causal::Name;
-use crate::proto::{self, DecodeError, ErrorKind};
+use crate::Name;
 
 pub(super) type Reader<'a> = proto::Reader<'a, true>;
 pub(super) type Field<'a> = proto::Field<'a, true>;
@@ -19,16 +19,22 @@ pub(super) trait Fields: Default {
     fn each<'a>(&'a self, give: &mut dyn FnMut(u32, &'a [u8]));
 }
 
-impl Field<'_> {
+/// Decodes the values that only this format has.
+pub(super) trait FieldExt {
     /// Returns the value as a string, which must be UTF-8.
-    pub(super) fn string(&self) -> Result<Name, Error> {
+    fn string(&self) -> Result<Name, Error>;
+    /// Decodes this field as a sub-message, and merges it into `message`.
+    fn merge_into<M: Fields>(&self, message: &mut Option<M>) -> Result<(), Error>;
+}
+
+impl FieldExt for Field<'_> {
+    fn string(&self) -> Result<Name, Error> {
         let text = str::from_utf8(self.slice()?);
         text.map(Name::new)
             .map_err(|_| error(Reason::Utf8, Some(self.number), self.offset))
     }
 
-    /// Decodes this field as a sub-message, and merges it into `message`.
-    pub(super) fn merge_into<M: Fields>(&self, message: &mut Option<M>) -> Result<(), Error> {
+    fn merge_into<M: Fields>(&self, message: &mut Option<M>) -> Result<(), Error> {
         let mut reader = self.reader()?;
         let message = message.get_or_insert_default();
         while let Some(field) = reader.next()? {

@@ -3,9 +3,9 @@
 use bytes::Bytes;
 
 use super::{Submittable, TextRequest, parsed};
-use crate::causal::error::SubmitError;
-use crate::causal::orset::UserSets;
-use crate::causal::text::Operation;
+use crate::error::SubmitError;
+use crate::orset::UserSets;
+use crate::text::Operation;
 
 /// Builds the payload without checking that it can be parsed again.
 pub(super) fn payload(

@@ -5,11 +5,11 @@ use std::slice;
 use bytes::Bytes;
 
 use super::{Contents, Dot, Pair, Set, UserSets, faulty};
-use crate::causal::clock::Clock;
-use crate::causal::message::{Message, Operation};
-use crate::causal::strategy::{Identity, Strategies};
-use crate::causal::text::{Action, Triple};
-use crate::causal::{Name, framed, text};
+use crate::clock::Clock;
+use crate::message::{Message, Operation};
+use crate::strategy::{Identity, Strategies};
+use crate::text::{Action, Triple};
+use crate::{Name, framed, text};
 
 /// The identity and vector clock of the message being applied, with the node's strategies.
 struct Cause<'a> {
@@ -19,18 +19,18 @@ struct Cause<'a> {
 }
 
 /// An operation of the framed profile as removals from one mailbox, followed by at most one addition (spec 7.2).
-pub(in crate::causal) struct Edit<'a> {
-    pub(in crate::causal) user: &'a Name,
-    pub(in crate::causal) mailbox: &'a Name,
+pub(crate) struct Edit<'a> {
+    pub(crate) user: &'a Name,
+    pub(crate) mailbox: &'a Name,
     /// The tags to remove.
-    pub(in crate::causal) removed: &'a [Name],
+    pub(crate) removed: &'a [Name],
     /// The tag to add, with its contents.
-    pub(in crate::causal) added: Option<(&'a Name, Option<&'a Bytes>)>,
+    pub(crate) added: Option<(&'a Name, Option<&'a Bytes>)>,
 }
 
 impl<'a> Edit<'a> {
     #[inline]
-    pub(in crate::causal) fn of(operation: &'a framed::Operation) -> Self {
+    pub(crate) fn of(operation: &'a framed::Operation) -> Self {
         use framed::Operation::{Append, Create, Delete, Expunge, Store};
         let edit = |user, mailbox, removed, added| Self {
             user,

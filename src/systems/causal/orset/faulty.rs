@@ -1,11 +1,11 @@
 //! Seeded bugs: upstream's effects of operations on a user's sets (D19, D25 to D29).
 
 use super::{Contents, Dot, Pair, Set, UserSets};
-use crate::causal::clock::Node;
-use crate::causal::message::Operation;
-use crate::causal::strategy::{Absent, CreateEffect, DeleteEffect, RenameContents, Strategies};
-use crate::causal::text::Action;
-use crate::causal::{Name, framed};
+use crate::clock::Node;
+use crate::message::Operation;
+use crate::strategy::{Absent, CreateEffect, DeleteEffect, RenameContents, Strategies};
+use crate::text::Action;
+use crate::{Name, framed};
 
 /// A placeholder message identity (dot) with sequence number 0, which every message has therefore observed.
 const NOBODY: Dot = Dot {

@@ -3,7 +3,7 @@
 use std::num::NonZeroU64;
 
 use super::log::LogName;
-use crate::causal::message::{Change, Output, Write};
+use crate::message::{Change, Output, Write};
 
 /// The point within an operation at which a node crashes.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, serde::Serialize)]

@@ -5,11 +5,11 @@ use std::hash::{Hash, Hasher};
 use std::ops::Range;
 
 use bytes::Bytes;
+use concord_base::map::SortedMap;
 use serde::{Serialize, Serializer};
 
-use crate::causal::framed;
-use crate::causal::group::Profile;
-use crate::map::SortedMap;
+use crate::framed;
+use crate::group::Profile;
 
 /// One of the two logs of a node.
 #[derive(
@@ -156,7 +156,7 @@ impl Log {
 }
 
 /// Frames a record: appends LF in the text profile, and prepends the length in the framed profile.
-pub(in crate::causal) fn framed_record(profile: Profile, record: &[u8]) -> Bytes {
+pub(crate) fn framed_record(profile: Profile, record: &[u8]) -> Bytes {
     match profile {
         Profile::Text => [record, b"\n"].concat().into(),
         Profile::Framed => framed::frame(record),

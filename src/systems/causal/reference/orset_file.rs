@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::text::{self, Decoder, Error, Place};
-use crate::causal::{Name, base64};
+use crate::{Name, base64};
 
 /// Formats a map from tags to values, sorted by tag.
 ///

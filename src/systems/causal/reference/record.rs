@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use super::step::faulty;
-use crate::causal::clock::{Clock, Node};
-use crate::causal::message::{Change, Message};
-use crate::causal::orset::Sets;
-use crate::causal::strategy::{Dependencies, Strategies};
+use crate::clock::{Clock, Node};
+use crate::message::{Change, Message};
+use crate::orset::Sets;
+use crate::strategy::{Dependencies, Strategies};
 
 /// A node's clock, OR-sets and ack cursors, which are saved together atomically.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]

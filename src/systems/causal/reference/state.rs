@@ -5,14 +5,14 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use concord_base::map::SortedSet;
 use serde::ser::{Serialize, SerializeTuple as _, Serializer};
 
 use super::delivery::{Pending, Scan};
 use super::log::{Log, LogName};
 use super::record::Record;
 use super::step::faulty::{self, Obstacles, Volatile};
-use crate::causal::{Clock, Entry, Profile, Settings, Strategies, Write};
-use crate::map::SortedSet;
+use crate::{Clock, Entry, Profile, Settings, Strategies, Write};
 
 /// The contents of a node's disk.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]
@@ -65,8 +65,8 @@ pub struct State {
     /// An index of the receive log's entries by their missing dependency.
     pub(super) pending: Pending<Entry>,
     /// The records of the send log, decoded.
-    pub(in crate::causal) sent: VecDeque<Entry>,
-    pub(in crate::causal) halt: Option<Halt>,
+    pub(crate) sent: VecDeque<Entry>,
+    pub(crate) halt: Option<Halt>,
     /// In-memory state that only seeded bugs use.
     pub(super) volatile: Volatile,
     /// The records of the receive log at which a node with a seeded bug crashes or hangs.
@@ -159,7 +159,7 @@ impl State {
     }
 
     /// Returns a shared handle to the node's configuration.
-    pub(in crate::causal) fn shared_settings(&self) -> Arc<Settings> {
+    pub(crate) fn shared_settings(&self) -> Arc<Settings> {
         Arc::clone(&self.settings)
     }
 

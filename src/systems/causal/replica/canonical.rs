@@ -9,7 +9,7 @@ use prost::encoding::WireType;
 use super::history::MessageId;
 use super::message::Message;
 use super::wire::checked_seq;
-use crate::causal::{self, Clock, Group, Node, Operation, Profile, Settings, framed};
+use crate::{Clock, Group, Node, Operation, Profile, Settings, framed};
 
 /// Returns the result of [`Message::decode_any`], or `None` if the record is invalid or has another layout.
 pub(super) fn decode(settings: &Settings, record: &[u8]) -> Option<Message> {
@@ -44,7 +44,7 @@ pub(super) fn decode(settings: &Settings, record: &[u8]) -> Option<Message> {
     Some(Message {
         id: MessageId::new((sender, incarnation), seq),
         past,
-        plain: Box::new(causal::Message {
+        plain: Box::new(crate::Message {
             sender,
             stamp,
             operation: operation.map(Operation::Framed),

@@ -2,7 +2,7 @@
 
 use std::hash::{Hash, Hasher};
 
-use crate::provable::provable;
+use concord_base::provable;
 
 /// The number of leading dependencies that are known to be delivered, or `None` until the message has had to wait.
 ///

@@ -1,6 +1,6 @@
 //! The seeded bugs of the replica.
 
-crate::choices::choices! {
+concord_base::choices! {
     /// A seeded bug, which [`Replica::with_defect`](super::Replica::with_defect) enables.
     #[non_exhaustive]
     Defect {

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use super::journal::{Contents, Format};
 use super::wire::Kind;
 use super::{Commit, Replica, Store, Update, UpdateError};
-use crate::causal::{Node, Settings};
+use crate::{Node, Settings};
 
 /// Answers with the replica's own messages only.
 #[cold]

@@ -6,13 +6,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter;
 
+use concord_base::map::SortedMap;
+use concord_base::provable;
 use serde::Serialize;
 
 use super::id_list;
-use crate::causal::orset::AnyDot;
-use crate::causal::{Clock, Node};
-use crate::map::SortedMap;
-use crate::provable::provable;
+use crate::orset::AnyDot;
+use crate::{Clock, Node};
 
 /// The identity of a message.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]

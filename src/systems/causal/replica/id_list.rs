@@ -7,7 +7,7 @@ use std::ops::Deref;
 use serde::Serialize;
 
 use super::history::MessageId;
-use crate::causal::Node;
+use crate::Node;
 
 /// Identifiers in the order in which a peer sent them. Replicas sort them, but the protocol does not require it.
 ///

@@ -24,7 +24,7 @@ use std::ops::Range;
 use bytes::Bytes;
 
 use super::{Defect, Store, Update, faulty};
-use crate::causal::{Clock, Settings};
+use crate::{Clock, Settings};
 
 const HEADER: usize = 32;
 

@@ -11,7 +11,7 @@ use super::canonical;
 use super::cursor::Cursor;
 use super::history::{History, MessageId};
 use super::wire::{self, UpdateError};
-use crate::causal::{self, Clock, Operation, Settings, framed};
+use crate::{Clock, Operation, Settings, framed};
 
 #[derive(Clone, PartialEq, Eq, Hash, Serialize)]
 pub(super) struct Message {
@@ -20,7 +20,7 @@ pub(super) struct Message {
     /// clock.
     pub(super) past: Option<Vec<MessageId>>,
     /// The message without incarnations, as earlier releases read it. It is large, and queues move their messages.
-    pub(super) plain: Box<causal::Message>,
+    pub(super) plain: Box<crate::Message>,
     pub(super) record: Bytes,
     #[serde(skip)]
     pub(super) cursor: Cursor,
@@ -65,7 +65,7 @@ impl Message {
         Self {
             id,
             past: Some(past.to_vec()),
-            plain: Box::new(causal::Message {
+            plain: Box::new(crate::Message {
                 sender: id.member,
                 stamp,
                 operation: payload.operation().map(Operation::Framed),
@@ -120,7 +120,7 @@ impl Message {
 
     /// Derives the message's dependencies from its vector clock. Returns `None` if one is not found in `history`.
     fn resolve_stamp(&self, history: &History) -> Option<Vec<MessageId>> {
-        let entries = (0..).map(causal::Node).zip(self.plain.stamp.entries());
+        let entries = (0..).map(crate::Node).zip(self.plain.stamp.entries());
         let past = entries.filter_map(|(member, &seq)| match member == self.id.member {
             true => (seq > 1).then(|| Some(MessageId::new(self.id.origin(), seq - 1))),
             false => (seq > 0).then(|| {

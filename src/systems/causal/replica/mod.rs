@@ -28,18 +28,17 @@ pub(super) mod wire;
 use std::fmt;
 use std::sync::Arc;
 
-use serde::Serialize;
-
-pub use super::compat::bridge::{Bridge, Incompatible, LegacyRequest};
 pub use defect::Defect;
 pub use history::MessageId;
+use message::Message;
+use serde::Serialize;
+use store::UpdateResult;
 pub use store::{Progress, Store};
+use wire::Kind;
 pub use wire::{Update, UpdateError};
 
+pub use super::compat::bridge::{Bridge, Incompatible, LegacyRequest};
 use super::{Delivery, FramedRequest, Node, Settings, SubmitError, Submitted, framed};
-use message::Message;
-use store::UpdateResult;
-use wire::Kind;
 
 /// A running node of the framed profile.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize)]
@@ -151,6 +150,7 @@ impl Replica {
     }
 
     /// Returns the message that [`Self::submit`] would deliver, without its incarnations.
+    #[cfg(feature = "trace")]
     pub(super) fn preview(&self, request: &FramedRequest) -> Option<super::Message> {
         self.draft(request).ok().map(|message| *message.plain)
     }

@@ -1,14 +1,14 @@
 //! The delivered messages and the OR-sets that result from them.
 
 use bytes::Bytes;
+use concord_base::map::SortedMap;
 use serde::Serialize;
 
 use super::history::{History, MessageId, Span};
 use super::message::Message;
 use super::wire::{self, UpdateError};
-use crate::causal::orset::Edit;
-use crate::causal::{Group, Name, Operation, Pair, Set};
-use crate::map::SortedMap;
+use crate::orset::Edit;
+use crate::{Group, Name, Operation, Pair, Set};
 
 const EMPTY: &Set<MessageId> = &Set::new();
 

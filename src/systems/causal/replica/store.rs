@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::{fmt, mem};
 
 use bytes::Bytes;
+use concord_base::map::SortedMap;
+use concord_base::provable;
 use prost::Message as _;
 use serde::Serialize;
 
@@ -12,9 +14,7 @@ use super::id_list::IdList;
 use super::message::Message;
 use super::snapshot::Snapshot;
 use super::wire::{self, Kind, Update, UpdateError};
-use crate::causal::{BACKLOG, Clock, Delivery, Name, Node, Set, Settings};
-use crate::map::SortedMap;
-use crate::provable::provable;
+use crate::{BACKLOG, Clock, Delivery, Name, Node, Set, Settings};
 
 /// The durable state of a replica: a checkpoint with all later updates applied.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize)]

@@ -5,7 +5,7 @@ use prost::Message as _;
 use thiserror::Error;
 
 use super::history::MessageId;
-use crate::causal::{Group, Node, Profile, ReceiveError, Settings};
+use crate::{Group, Node, Profile, ReceiveError, Settings};
 
 /// A request or reply between two replicas. It is also the unit of a replica's journal.
 #[derive(Clone, PartialEq, Eq, Debug)]

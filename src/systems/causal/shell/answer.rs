@@ -3,9 +3,8 @@
 use std::fmt;
 use std::mem;
 
-use crate::sync::{Arc, on_drop};
-
 use super::monitor::Monitor;
+use crate::sync::{Arc, on_drop};
 
 /// Creates a one-shot channel, and returns its sending and receiving halves.
 pub fn answer<T>() -> (Answer<T>, Ticket<T>) {

@@ -1,11 +1,10 @@
 //! Seeded bugs: threads that block each other on a channel of capacity 1 (D13) or on the state lock (D14, D15).
 
-use crate::sync::{MutexGuard, lock};
-
 use super::monitor::Monitor;
 use super::strategy::Handover;
 use super::wake::Signal;
 use super::{Refused, Shared, Shell};
+use crate::sync::{MutexGuard, lock};
 
 /// Posts a request while holding the state lock, acquired before (D15) or after (D14) the request is built.
 pub(super) fn hand_over<R>(shell: &Shell<R>, build: impl FnOnce() -> R) -> Result<(), Refused<R>> {

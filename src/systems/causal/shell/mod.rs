@@ -26,18 +26,17 @@ mod requests;
 mod strategy;
 mod wake;
 
+use std::fmt;
+use std::num::NonZeroUsize;
+
 pub use answer::{Abandoned, Answer, Ticket, answer};
 pub use requests::Refused;
+use requests::RequestQueue;
 #[doc(hidden)]
 pub use strategy::{Closing, Handover, Strategies, Waking};
 pub use wake::Wake;
 
-use std::fmt;
-use std::num::NonZeroUsize;
-
 use crate::sync::{Arc, Mutex, on_drop};
-
-use requests::RequestQueue;
 
 /// The handle through which other threads send requests to a node and wait for wake-ups. Dropping it closes the node.
 pub struct Shell<R>(Arc<Shared<R>>);

@@ -3,17 +3,16 @@
 use std::num::NonZeroU64;
 
 use bytes::Bytes;
-
-use crate::causal::Name;
-use crate::causal::group::Profile;
-use crate::causal::incarnation::Rejoin;
-use crate::causal::local::{FramedRequest, Request, TextRequest};
-use crate::causal::message::Input;
-use crate::causal::reference::crash::CrashPoint;
-use crate::replay::{Args, Flaw};
+use concord_trace::{Args, Flaw};
 
 use super::Words;
 use super::json::{self, bytes, fields, name};
+use crate::Name;
+use crate::group::Profile;
+use crate::incarnation::Rejoin;
+use crate::local::{FramedRequest, Request, TextRequest};
+use crate::message::Input;
+use crate::reference::crash::CrashPoint;
 
 /// A trace operation on one node.
 #[derive(Clone, Debug)]

@@ -3,17 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use concord_base::map::from_insertions;
+use concord_trace::{Answer, Args, Flaw};
 use serde_json::{Value, json};
 
-use crate::causal::clock::{Clock, Deliverability, Node};
-use crate::causal::framed::{self, Msg};
-use crate::causal::group::Profile;
-use crate::causal::text::{self, Line, Operation};
-use crate::causal::{Name, areas, clock_file, orset_file};
-use crate::map::from_insertions;
-use crate::replay::{Answer, Args, Flaw};
-
 use super::json::{self, Entries, bytes, hex, name};
+use crate::clock::{Clock, Deliverability, Node};
+use crate::framed::{self, Msg};
+use crate::group::Profile;
+use crate::text::{self, Line, Operation};
+use crate::{Name, areas, clock_file, orset_file};
 
 /// A stateless trace operation, which calls an encoder, a decoder or a vector clock function.
 #[derive(Debug)]

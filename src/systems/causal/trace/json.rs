@@ -4,17 +4,17 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
+pub(super) use concord_base::hex::{bytes, hex};
+use concord_base::map::from_insertions;
+use concord_trace::{Args, Flaw};
 use serde_json::{Value, json};
 
-use crate::causal::Name;
-use crate::causal::clock::Clock;
-use crate::causal::framed::{self, Msg};
-use crate::causal::group::{Group, Profile};
-use crate::causal::orset::Pair;
-use crate::causal::text::{Action, Operation, Triple};
-pub(super) use crate::hex::{bytes, hex};
-use crate::map::from_insertions;
-use crate::replay::{Args, Flaw};
+use crate::Name;
+use crate::clock::Clock;
+use crate::framed::{self, Msg};
+use crate::group::{Group, Profile};
+use crate::orset::Pair;
+use crate::text::{Action, Operation, Triple};
 
 /// A vector clock keyed by node name, as the codec operations of a trace take it.
 pub(super) type Entries = BTreeMap<Name, i64>;
@@ -55,7 +55,7 @@ impl Field for Bytes {
 macro_rules! fields {
     ($args:ident, $($path:ident)::+: $($field:ident),+) => {
         $($path)::+ {
-            $($field: <_ as $crate::causal::trace::json::Field>::READ($args, stringify!($field))?),+
+            $($field: <_ as $crate::trace::json::Field>::READ($args, stringify!($field))?),+
         }
     };
 }

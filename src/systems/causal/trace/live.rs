@@ -1,14 +1,8 @@
 //! Parses the requests to a running node of the framed profile, and converts its steps to trace records (spec 11.3).
 
+use concord_base::map::from_insertions;
+use concord_trace::{Answer, Args, Flaw};
 use serde_json::{Map, Value, json};
-
-use crate::causal::group::Group;
-use crate::causal::incarnation::Rejoin;
-use crate::causal::local::{FramedRequest, Request};
-use crate::causal::message::{Input, Output};
-use crate::causal::reference::state::{Recovered, State};
-use crate::map::from_insertions;
-use crate::replay::{Answer, Args, Flaw};
 
 use super::Words;
 pub use super::call::Look;
@@ -16,6 +10,11 @@ use super::call::{self, Call};
 use super::json::{self, hex};
 use super::node;
 pub use super::replica::{started, stopped, updated};
+use crate::group::Group;
+use crate::incarnation::Rejoin;
+use crate::local::{FramedRequest, Request};
+use crate::message::{Input, Output};
+use crate::reference::state::{Recovered, State};
 
 /// A client's request to a running node.
 #[derive(Clone, PartialEq, Eq, Debug)]

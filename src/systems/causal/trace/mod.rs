@@ -8,16 +8,14 @@ mod node;
 mod replica;
 pub mod together;
 
-pub use node::held;
-
 use std::io::{self, BufRead, Seek};
-
-use crate::replay::{self, Answer, Args, Flaw, Interpreter, Replayed, Vocabulary};
 
 use call::Call;
 use codec::Codec;
+use concord_trace::{Answer, Args, Flaw, Interpreter, Replayed, Vocabulary};
 use json::name;
 use node::Nodes;
+pub use node::held;
 
 use super::Name;
 use super::clock::{Clock, Node};
@@ -28,7 +26,7 @@ use super::group::{Group, Profile};
 /// # Errors
 /// If reading `source` fails.
 pub fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
-    replay::replay(source, |words: &Words| Ok(Replay(Nodes::new(words))))
+    concord_trace::replay(source, |words: &Words| Ok(Replay(Nodes::new(words))))
 }
 
 /// The parser of `causal` trace steps, configured with a profile and a group (spec 11.1).

@@ -3,28 +3,27 @@
 use std::mem;
 use std::sync::Arc;
 
+use concord_base::machine::Machine;
+use concord_base::map::from_insertions;
+use concord_trace::Answer;
 use serde_json::{Map, Value, json};
-
-use crate::causal::Name;
-use crate::causal::Settings;
-use crate::causal::clock::{Clock, Node};
-use crate::causal::error::{AckError, FlushError, ReceiveError, SubmitError};
-use crate::causal::group::{Group, Profile};
-use crate::causal::incarnation::Element;
-use crate::causal::message::{Applied, Delivery, Input, Output};
-use crate::causal::orset::{AnyDot, Set, UserSets};
-use crate::causal::reference::crash::CrashPoint;
-use crate::causal::reference::state::{Disk, Recovered, State};
-use crate::causal::replica::{Replica, Store};
-use crate::causal::strategy::Strategies;
-use crate::machine::Machine;
-use crate::map::from_insertions;
-use crate::replay::Answer;
 
 use super::Words;
 use super::call::{Call, Look};
 use super::json::{self, hex};
 use super::replica;
+use crate::Name;
+use crate::Settings;
+use crate::clock::{Clock, Node};
+use crate::error::{AckError, FlushError, ReceiveError, SubmitError};
+use crate::group::{Group, Profile};
+use crate::incarnation::Element;
+use crate::message::{Applied, Delivery, Input, Output};
+use crate::orset::{AnyDot, Set, UserSets};
+use crate::reference::crash::CrashPoint;
+use crate::reference::state::{Disk, Recovered, State};
+use crate::replica::{Replica, Store};
+use crate::strategy::Strategies;
 
 /// The error code of a node that is down.
 const DOWN: &str = "node_down";

@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use concord_base::map::from_insertions;
+use concord_trace::Answer;
 use serde_json::{Map, Value, json};
 
 use super::call::{Call, Look};
 use super::json;
 use super::node;
-use crate::causal::replica::{Commit, Replica, Store, Update};
-use crate::causal::{CrashPoint, Input, Output, Recovered, Request, Settings, SubmitError};
-use crate::map::from_insertions;
-use crate::replay::Answer;
+use crate::replica::{Commit, Replica, Store, Update};
+use crate::{CrashPoint, Input, Output, Recovered, Request, Settings, SubmitError};
 
 /// The error code for a trace operation that a replica does not support.
 pub(super) const UNSUPPORTED: &str = "unsupported_operation";

@@ -1,12 +1,12 @@
 //! The code paths of defective counters, kept separate from the correct code.
 
-use crate::counter::{Direction, Place, Space};
-use crate::merkle;
+use concord_merkle as merkle;
 
 use super::message::{CallId, Output, QueryEnd};
 use super::state::{Pending, Read, State, Writer};
 use super::step::returned;
 use super::strategy::{FlushedTotal, Fold, Lock, PublishFailure, Snapshot, TotalSource};
+use crate::{Direction, Place, Space};
 
 /// Returns the total that an increment or decrement adds to, under the defects that do not cache totals (C-H1, C-H4).
 pub(super) fn base<S: Space>(

@@ -6,13 +6,12 @@
 //! one sync. Only then is it announced, and only then do the waiting calls return. The driver decides when to flush.
 //! Models: `counter/grouped`, `counter/deferred`.
 
-use crate::counter::{Direction, Space};
-
 use super::faulty;
 use super::message::{CallId, Failure, Output};
 use super::state::{Flush, Pending, State, Writer};
 use super::step::returned;
 use super::strategy::{Acknowledged, Commit, FlushedTotal};
+use crate::{Direction, Space};
 
 /// The direction and counter name that identify one of this generation's sub-counters.
 type SubCounter<S> = (Direction, <S as Space>::DataKey);
@@ -73,7 +72,7 @@ impl<S: Space> State<S> {
     /// Returns the difference of a counter's [exact sums](State::exact_sum), clamped to the range of `u64` (CTR-30).
     pub fn exact_value(&self, key: &S::DataKey) -> u64 {
         let incr = self.exact_sum(Direction::Incr, key);
-        crate::counter::saturate(incr.saturating_sub(self.exact_sum(Direction::Decr, key)))
+        crate::saturate(incr.saturating_sub(self.exact_sum(Direction::Decr, key)))
     }
 
     /// Returns the counted total minus this generation's stored entry, modulo 2^64.

@@ -1,10 +1,10 @@
 //! Inputs and outputs of the counter.
 
+use concord_merkle as merkle;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::counter::{Direction, Space};
-use crate::merkle;
+use crate::{Direction, Space};
 
 /// The id of a call in progress. The caller chooses it, unique until the replica restarts.
 pub type CallId = u32;
@@ -14,14 +14,14 @@ pub type CallId = u32;
 #[serde(bound = "")]
 pub enum Input<S: Space> {
     /// A caller increments or decrements a counter by one (CTR-8). With grouped commits it is counted in memory, and
-    /// [`crate::counter::Acknowledged`] determines when the call returns.
+    /// [`crate::Acknowledged`] determines when the call returns.
     Bump {
         call: CallId,
         /// Whether to increment or decrement.
         direction: Direction,
         key: S::DataKey,
         /// Whether reading this generation's stored total fails during this call. Used only by
-        /// [`crate::counter::TotalSource::ReadBack`].
+        /// [`crate::TotalSource::ReadBack`].
         unreadable: bool,
     },
     /// A caller that keeps the counts itself reports this generation's total of a counter. Ignored after closing, or if
@@ -147,7 +147,7 @@ pub enum Failure {
     /// The store was closed before the call was done.
     #[error("the store is closed; nothing was applied")]
     Closed,
-    /// The counter that was read has no entries. Occurs only with [`crate::counter::EmptyRead::Error`].
+    /// The counter that was read has no entries. Occurs only with [`crate::EmptyRead::Error`].
     #[error("the key has no entries; nothing was changed")]
     NotFound,
 }

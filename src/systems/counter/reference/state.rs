@@ -2,16 +2,15 @@
 
 use std::collections::VecDeque;
 
+use concord_base::map::FlatMap;
+use concord_merkle::driver::Host;
+use concord_merkle::{self as merkle, Disk, Lookups, Records, SortedMap, Store};
 use serde::Serialize;
-
-use crate::counter::{Direction, Place, Space};
-use crate::map::FlatMap;
-use crate::merkle::driver::Host;
-use crate::merkle::{self, Disk, Lookups, Records, SortedMap, Store};
 
 use super::faulty;
 use super::message::{CallId, Failure, Input, Output};
 use super::strategy::{Difference, EmptyRead, Isolation, Strategies, TotalSource};
+use crate::{Direction, Place, Space};
 
 /// The state of a running counter replica (spec section 3). Only its store's disk contents survive a crash (CTR-13).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
@@ -20,11 +19,11 @@ pub struct State<S: Space> {
     pub(super) node: S::Node,
     pub(super) generation: S::Generation,
     pub(super) strategies: Strategies,
-    pub(in crate::counter) store: Store<S>,
+    pub(crate) store: Store<S>,
     /// The totals that this generation has written to the store, by direction and counter; absent means 0.
-    pub(in crate::counter) totals: SortedMap<(Direction, S::DataKey), u64>,
+    pub(crate) totals: SortedMap<(Direction, S::DataKey), u64>,
     /// The totals that were raised in memory and are not yet flushed, by direction and counter.
-    pub(in crate::counter) counted: SortedMap<(Direction, S::DataKey), u64>,
+    pub(crate) counted: SortedMap<(Direction, S::DataKey), u64>,
     /// The calls that wait for the next flush to begin and complete, oldest first.
     pub(super) callers: Vec<CallId>,
     /// The call that holds the write mutex, with its write.
@@ -35,7 +34,7 @@ pub struct State<S: Space> {
     pub(super) publishing: FlatMap<CallId, Publication<S>>,
     /// Reads in progress, each with its sum of increments once that is known.
     pub(super) reads: FlatMap<CallId, Read<S>>,
-    /// The number of writes in this incarnation, for [`crate::counter::TotalSource::Events`].
+    /// The number of writes in this incarnation, for [`crate::TotalSource::Events`].
     pub(super) events: u64,
     pub(super) closed: bool,
 }

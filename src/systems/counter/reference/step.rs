@@ -1,13 +1,13 @@
 //! How a counter replica handles each input.
 
-use crate::counter::{Direction, Space};
-use crate::machine::Machine;
-use crate::merkle;
+use concord_base::machine::Machine;
+use concord_merkle as merkle;
 
 use super::faulty;
 use super::message::{CallId, Failure, Input, Output, QueryEnd};
 use super::state::{Pending, Publication, Read, State, Writer};
 use super::strategy::{ClosedReads, Commit, PublishFailure, Snapshot, TotalSource};
+use crate::{Direction, Space};
 
 impl<S: Space> Machine for State<S> {
     type Input = Input<S>;
@@ -126,7 +126,7 @@ impl<S: Space> State<S> {
         self.store_step(input, outputs);
     }
 
-    pub(in crate::counter) fn own_key(&self, direction: Direction, key: &S::DataKey) -> S::Key {
+    pub(crate) fn own_key(&self, direction: Direction, key: &S::DataKey) -> S::Key {
         if self.strategies.total == TotalSource::Events {
             return faulty::event_key(self, direction, key);
         }

@@ -3,8 +3,8 @@
 //!
 //! A *bump* is an increment or a decrement.
 
-use crate::choices::{choices, strategies};
-use crate::merkle;
+use concord_base::{choices, strategies};
+use concord_merkle as merkle;
 
 strategies! {
     /// A replica's choice between correct and defective behaviour, for each defect. Use [`Strategies::CORRECT`] in
@@ -107,7 +107,7 @@ choices! {
     Commit {
         /// Every increment or decrement is a separate write, durable before its call returns (CTR-8).
         EachBump,
-        /// Increments and decrements are counted in memory. A [flush](crate::counter::Input::Flush) writes all changed
+        /// Increments and decrements are counted in memory. A [flush](crate::Input::Flush) writes all changed
         /// totals with one sync, and then the waiting calls return.
         Grouped(Acknowledged),
     }

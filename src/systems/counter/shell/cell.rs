@@ -2,11 +2,10 @@
 
 use crossbeam_utils::CachePadded;
 
-use crate::counter::{DataKey, Direction, Totals, saturate};
-use crate::sync::{Arc, OnceLock, SeqCstU64, SmallMutex, fence, lock_small};
-
 use super::counts::{Counts, Owner};
 use super::single::{Arena, Node, Single, Singles};
+use crate::sync::{Arc, OnceLock, SeqCstU64, SmallMutex, fence, lock_small};
+use crate::{DataKey, Direction, Totals, saturate};
 
 /// The maximum number of per-handle slots for a counter's increments or decrements. Further handles share them.
 const STRIPES: u64 = 16;

@@ -1,9 +1,8 @@
 //! Group commit: one durable write for all waiting callers.
 
-use crate::sync::{Condvar, Mutex, MutexGuard, lock};
-
 use super::flush::Counted;
 use super::live::Live;
+use crate::sync::{Condvar, Mutex, MutexGuard, lock};
 
 /// The round of group commit that a caller waits for.
 #[doc(hidden)]

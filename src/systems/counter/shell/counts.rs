@@ -1,10 +1,9 @@
 //! A registry of all per-thread counts, which a flush scans to find the counters that changed.
 
-use crate::counter::Direction;
-use crate::sync::{Arc, Mutex, lock};
-
 use super::cell::PaddedSlot;
 use super::single::Block;
+use crate::Direction;
+use crate::sync::{Arc, Mutex, lock};
 
 /// The counter and direction that a per-thread count belongs to.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

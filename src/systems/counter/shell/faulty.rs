@@ -1,9 +1,8 @@
 //! Defective reads, which can return a value that never occurred (C-3).
 
-use crate::counter::Direction;
-
 use super::cell::{Cell, Collect, Side};
 use super::handle::Reader;
+use crate::Direction;
 
 impl Reader {
     /// Like [`Self::value`], but `collect` selects between the correct read and a defective single pass.

@@ -1,11 +1,10 @@
 //! Flushes: collecting the changed totals, so that a driver can make them durable.
 
-use crate::counter::{DataKey, Direction};
-use crate::sync::{Arc, MutexGuard};
-
 use super::cell::Cell;
 use super::counts::{CountList, Owner};
 use super::live::Live;
+use crate::sync::{Arc, MutexGuard};
+use crate::{DataKey, Direction};
 
 /// This process's total for one direction of one counter, as ((direction, key), total).
 pub type Counted = ((Direction, DataKey), u64);

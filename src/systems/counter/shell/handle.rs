@@ -1,10 +1,9 @@
 //! Handles that increment, decrement or read one counter without looking up its key.
 
-use crate::counter::Direction;
-use crate::sync::{Arc, on_drop};
-
 use super::cell::{Cell, PaddedSlot};
 use super::single::{Arena, Node, Single};
+use crate::Direction;
+use crate::sync::{Arc, on_drop};
 
 /// A handle that counts either the increments or the decrements of one counter. Each clone counts in a separate cache
 /// line, so give every thread its own.

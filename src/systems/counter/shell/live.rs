@@ -2,14 +2,13 @@
 
 use hashbrown::HashTable;
 
-use crate::counter::{DataKey, Direction, Totals};
-use crate::sync::{Arc, Mutex, lock};
-
 use super::cell::Cell;
 use super::counts::Counts;
 use super::flush::{Counted, Flush, Flushed, totals};
 use super::handle::{Handle, LocalHandle, Reader};
 use super::writer::{Lane, Writer, hash};
+use crate::sync::{Arc, Mutex, lock};
+use crate::{DataKey, Direction, Totals};
 
 /// The in-memory counts of all counters in one run of a process. Clones share them.
 ///

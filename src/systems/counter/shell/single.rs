@@ -2,10 +2,9 @@
 
 use crossbeam_utils::CachePadded;
 
-use crate::counter::Direction;
-use crate::sync::{Arc, AtomicU64, OnceLock, Ordering, SingleWriterU64};
-
 use super::counts::Owner;
+use crate::Direction;
+use crate::sync::{Arc, AtomicU64, OnceLock, Ordering, SingleWriterU64};
 
 /// The number of counts in a pair of cache lines, which processors fetch together.
 const LINE: usize = 16;

@@ -5,11 +5,10 @@ use std::hash::{BuildHasher, Hasher};
 use foldhash::fast::FixedState;
 use hashbrown::HashTable;
 
-use crate::counter::{DataKey, Direction};
-use crate::sync::on_drop;
-
 use super::live::Live;
 use super::single::{Arena, Single};
+use crate::sync::on_drop;
+use crate::{DataKey, Direction};
 
 /// A single-thread handle that increments or decrements any counter by key. It caches its counts, so a known key costs
 /// a hash, a comparison, a load and a store, and no lock.

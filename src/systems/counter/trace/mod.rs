@@ -6,14 +6,13 @@ use std::collections::BTreeMap;
 use std::io::{self, BufRead, Seek};
 use std::sync::Arc;
 
+use concord_merkle::driver::{Backend, Interner, drive};
+use concord_merkle::key::norm;
+use concord_merkle::trace::{Replica, Told, broken, entries, read_node, read_nodes, run_exchange};
+use concord_merkle::value::Bytes;
+use concord_merkle::{self as merkle, Block, Disk, Exchanged, Memory, Write};
+use concord_trace::{Answer, Args, Flaw, Interpreter, Replayed, Vocabulary};
 use serde_json::{Value, json};
-
-use crate::merkle::driver::{Backend, Interner, drive};
-use crate::merkle::key::norm;
-use crate::merkle::trace::{Replica, Told, broken, entries, read_node, read_nodes, run_exchange};
-use crate::merkle::value::Bytes;
-use crate::merkle::{self, Block, Disk, Exchanged, Memory, Write};
-use crate::replay::{self, Answer, Args, Flaw, Interpreter, Replayed, Vocabulary};
 
 use super::{DataKey, Direction, Failure, Generation, Input, Output, State, Strategies, Text};
 
@@ -25,7 +24,7 @@ pub type Ids = Text<u32>;
 /// # Errors
 /// If reading `source` fails.
 pub fn replay(mut source: impl BufRead + Seek) -> io::Result<Replayed> {
-    if replay::configured(&mut source, "profile")? == Some("node".into()) {
+    if concord_trace::configured(&mut source, "profile")? == Some("node".into()) {
         return node::replay(source);
     }
     replay_on(source, |_| Ok(Memory::<Disk<Ids>>::default()))
@@ -39,7 +38,7 @@ pub fn replay_on<B: Backend<Disk<Ids>, Write<Ids>>>(
     source: impl BufRead + Seek,
     disk: impl FnMut(&str) -> Result<B, B::Error>,
 ) -> io::Result<Replayed> {
-    replay::replay(source, |words: &Words| {
+    concord_trace::replay(source, |words: &Words| {
         Ok(Replay {
             nodes: Replica::all(&words.nodes, disk)?,
             blocks: Interner::new(),

@@ -9,23 +9,22 @@ use std::convert::Infallible;
 use std::io::{self, BufRead, Seek};
 use std::sync::Arc;
 
+use concord_base::map::from_insertions;
+use concord_merkle::driver::{drive, exchange};
+use concord_merkle::trace::{read_node, read_nodes};
+use concord_merkle::value::{Bytes, decode};
+use concord_merkle::{self as merkle, Block, Disk, Entry};
+use concord_trace::{Answer, Args, Flaw, Interpreter, Replayed, Vocabulary};
 use serde_json::{Value, json};
 
-use crate::counter::{
+use super::{Ids, generation};
+use crate::{
     Acknowledged, DataKey, Direction, Generation, Input, MAX_AMOUNT, Output, Space as _, State,
     Strategies, Text,
 };
-use crate::map::from_insertions;
-use crate::merkle::driver::{drive, exchange};
-use crate::merkle::trace::{read_node, read_nodes};
-use crate::merkle::value::{Bytes, decode};
-use crate::merkle::{self, Block, Disk, Entry};
-use crate::replay::{self, Answer, Args, Flaw, Interpreter, Replayed, Vocabulary};
-
-use super::{Ids, generation};
 
 pub(super) fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
-    replay::replay(source, |words: &TraceConfig| {
+    concord_trace::replay(source, |words: &TraceConfig| {
         let nodes = words.nodes.iter();
         Ok(Replay {
             nodes: nodes.map(|name| Node::new(name)).collect(),

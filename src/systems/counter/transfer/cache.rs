@@ -23,8 +23,8 @@ use super::slot::{Counts, Slot};
 use super::slots::{SLOT_BYTES, Slots};
 use super::summary::Summary;
 use super::table::Table;
-use crate::counter::space::{parse_prefix, place, prefix_of, push_prefix};
-use crate::counter::{DataKey, Direction, Place};
+use crate::space::{parse_prefix, place, prefix_of, push_prefix};
+use crate::{DataKey, Direction, Place};
 
 const DIRECTIONS: [Direction; 2] = [Direction::Incr, Direction::Decr];
 

@@ -1,6 +1,6 @@
 //! The seeded bugs of state transfer, which model variants enable.
 
-crate::choices::choices! {
+concord_base::choices! {
     /// A seeded bug in state transfer. The variants in `models/definitions/counter/node` describe each one.
     #[non_exhaustive]
     Defect {

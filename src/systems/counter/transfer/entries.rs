@@ -3,13 +3,13 @@
 use std::cmp::Ordering;
 use std::fmt;
 
+use concord_base::provable;
+use concord_merkle::value::{Bytes, decode, encode};
+use concord_merkle::{Entry, Ids};
 use serde::Serialize;
 
-use crate::counter::space::{counter_of, prefix_of};
-use crate::counter::{DataKey, Direction};
-use crate::merkle::value::{Bytes, decode, encode};
-use crate::merkle::{Entry, Ids};
-use crate::provable::provable;
+use crate::space::{counter_of, prefix_of};
+use crate::{DataKey, Direction};
 
 provable!(
     mod counter_version {
@@ -123,7 +123,7 @@ provable!(
             /// associative and idempotent. O(n + m).
             ///
             /// ```
-            /// use concord_systems::counter::transfer::{Entries, Version};
+            /// use concord_counter::transfer::{Entries, Version};
             ///
             /// let entry = |node: &str, total| (format!("/STATS/incr/k/{node}/0"), Version { priority: total, total });
             /// let mut ours = Entries::from_iter([entry("a", 5), entry("b", 1)]);

@@ -6,6 +6,8 @@
 
 use std::mem;
 
+use concord_merkle::Input;
+
 use super::cache::{Cache, Published};
 use super::defect::Defect;
 use super::entries::{Entries, Version};
@@ -19,8 +21,7 @@ use super::sender::{InFlight, Sender};
 use super::slot::Counts;
 use super::summary::Summary;
 use super::table::{Table, Visitor};
-use crate::counter::{DataKey, Direction, Generation, Text};
-use crate::merkle::Input;
+use crate::{DataKey, Direction, Generation, Text};
 
 /// Runs `step` with the defect switched off, so that it takes the correct path.
 fn correctly<A: BlockAddress, R>(

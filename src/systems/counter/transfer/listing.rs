@@ -3,8 +3,8 @@
 use std::ops::ControlFlow;
 
 use super::table::Table;
-use crate::counter::Direction;
-use crate::counter::space::{prefix_of, push_prefix};
+use crate::Direction;
+use crate::space::{prefix_of, push_prefix};
 
 /// The total length of the keys at which a page is full, in bytes.
 pub(super) const MAX_BYTES: usize = 1 << 16;

@@ -5,6 +5,9 @@ use std::fmt::Debug;
 use std::hash::Hash;
 use std::sync::Arc;
 
+use concord_base::map::SortedMap;
+use concord_merkle::value::{Bytes, decode, encode};
+use concord_merkle::{Block, Disk, Input, Store, Write};
 use serde::Serialize;
 
 use super::defect::Defect;
@@ -14,13 +17,10 @@ use super::replica::{Replica, Update};
 use super::retention::Retention;
 use super::table::{self, Table};
 use super::withheld::Withheld;
-use crate::counter::Text;
-use crate::map::SortedMap;
-use crate::merkle::value::{Bytes, decode, encode};
-use crate::merkle::{Block, Disk, Input, Store, Write};
+use crate::Text;
 
 /// A type that can be the address of a block: shorthand for the bounds of
-/// [`Ids::Address`](crate::merkle::Ids::Address).
+/// [`Ids::Address`](concord_merkle::Ids::Address).
 pub trait BlockAddress: Copy + Ord + Hash + Debug + Serialize + Send + Sync + 'static {}
 
 impl<A: Copy + Ord + Hash + Debug + Serialize + Send + Sync + 'static> BlockAddress for A {}

@@ -3,7 +3,7 @@
 
 use serde::Serialize;
 
-use crate::counter::Generation;
+use crate::Generation;
 
 /// The record that a graceful close leaves in a store, so that the next process may resume its generation.
 ///

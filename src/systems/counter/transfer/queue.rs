@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use concord_base::map::SortedMap;
 use serde::Serialize;
 
 use super::entries::{ENTRY_OVERHEAD, Entries, Version};
-use crate::map::SortedMap;
 
 /// The size up to which a queue is one sorted array. Each join copies that array, so further keys go into a tree.
 const MAX_FLAT_BYTES: usize = 2 << 20;

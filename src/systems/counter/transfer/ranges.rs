@@ -5,6 +5,7 @@
 
 use std::ops::{Bound, ControlFlow};
 
+use concord_base::map::SortedMap;
 use serde::Serialize;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -14,7 +15,6 @@ use super::faulty;
 use super::message::{Digester, RangeDigest};
 use super::replica::Config;
 use super::table::Table;
-use crate::map::SortedMap;
 
 /// The known digests of disjoint ranges, by their last key.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]

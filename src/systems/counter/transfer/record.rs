@@ -6,8 +6,8 @@
 use prost::encoding::{decode_varint, encode_varint};
 
 use super::entries::{Entries, Version, sorted};
-use crate::counter::Direction;
-use crate::counter::space::push_prefix;
+use crate::Direction;
+use crate::space::push_prefix;
 
 /// A key and a version, where the key is a counter's path and the entry belongs to the last [`WRITER`].
 const INCR: u8 = 0;

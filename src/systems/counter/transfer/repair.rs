@@ -9,7 +9,7 @@ use super::defect::Defect;
 use super::faulty;
 use super::log::BlockAddress;
 use super::replica::Replica;
-use crate::counter::{DataKey, Direction, Space as _, Text};
+use crate::{DataKey, Direction, Space as _, Text};
 
 /// The keys strictly between two keys. `None` is no bound, so the default range has all keys.
 #[doc(hidden)]

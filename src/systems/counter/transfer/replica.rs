@@ -7,6 +7,8 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
+use concord_base::map::SortedMap;
+use concord_merkle::{Disk, Write};
 use serde::Serialize;
 
 use super::cache::Published;
@@ -22,10 +24,8 @@ use super::repair::KeyRange;
 use super::sender::{Context, Sender, Suspension};
 use super::summary::Summary;
 use super::table::{self, Table};
-use crate::counter::space::{place, push_writer};
-use crate::counter::{DataKey, Direction, Generation, Place, Space, Text, saturate};
-use crate::map::SortedMap;
-use crate::merkle::{Disk, Write};
+use crate::space::{place, push_writer};
+use crate::{DataKey, Direction, Generation, Place, Space, Text, saturate};
 
 /// Identifies one run of a peer's process. Unlike its generation, it is new after every start.
 pub type Incarnation = u64;

@@ -74,10 +74,11 @@ impl<A: BlockAddress> Replica<A> {
 mod tests {
     use std::sync::Arc;
 
+    use concord_merkle::{Disk, SortedMap};
+
     use super::super::{Config, Version};
     use super::*;
-    use crate::counter::Generation;
-    use crate::merkle::{Disk, SortedMap};
+    use crate::Generation;
 
     /// Opens node `a` on a log with one head, and on one entry of `writer`.
     fn open(writer: &str) -> (Replica<u64>, SortedMap<Arc<str>, Version>) {

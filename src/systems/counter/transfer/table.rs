@@ -4,8 +4,9 @@ use std::convert::Infallible;
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
+use concord_base::map::SortedMap;
+
 use super::entries::{Entries, Version};
-use crate::map::SortedMap;
 
 /// A callback that receives each entry of a scan, and returns `Break` to stop the scan.
 pub type Visitor<'a> = dyn FnMut(&str, Version) -> ControlFlow<()> + 'a;

@@ -6,10 +6,10 @@
 
 use std::sync::Arc;
 
+use concord_base::map::{SortedMap, SortedSet};
 use serde::Serialize;
 
 use super::entries::{Entries, Version};
-use crate::map::{SortedMap, SortedSet};
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct Withheld {

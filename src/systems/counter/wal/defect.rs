@@ -1,6 +1,6 @@
 //! The seeded bugs of the log, which model variants enable.
 
-crate::choices::choices! {
+concord_base::choices! {
     /// A seeded bug in the log. The variants of the model `counter/log` describe each one.
     #[non_exhaustive]
     Defect {

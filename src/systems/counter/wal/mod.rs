@@ -17,11 +17,10 @@ mod recovery;
 
 use std::ops::Range;
 
-use serde::Serialize;
-
 use anchor::{Anchor, Mark};
 pub use defect::Defect;
 pub use recovery::Recovered;
+use serde::Serialize;
 
 /// The number of pages of the area that are copied between two syncs. One large sync would delay concurrent appends.
 const PAGES_PER_SYNC: u64 = 768;

@@ -1,9 +1,8 @@
 //! Content addresses: the root of a binary Merkle tree, hashed with the span (spec 2.1).
 
-use crate::pullsync::limits::{CHUNK_SIZE, SPAN_SIZE};
-
 use super::keccak::{Hash, hash_blocks, keccak};
 use super::{Address, SizeError};
+use crate::limits::{CHUNK_SIZE, SPAN_SIZE};
 
 /// Returns the content address of 8 to 4104 bytes of span and payload (spec 2.1). Computes at most 128 hashes, fewer if
 /// the payload is short or ends in zeros. Does not allocate.

@@ -6,7 +6,7 @@
 use multiversion::multiversion;
 use sha3::{Digest as _, Keccak256};
 
-use crate::pullsync::limits::HASH_SIZE;
+use crate::limits::HASH_SIZE;
 
 /// A hash as little-endian words.
 pub(super) type Hash = [u64; 4];

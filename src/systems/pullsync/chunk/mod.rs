@@ -5,10 +5,9 @@ mod keccak;
 mod soc;
 
 pub use bmt::address;
-pub use soc::{OWNER_SIZE, Soc, SocError, soc_address};
-
 use bytes::{BufMut as _, Bytes, BytesMut};
 use serde::Serialize;
+pub use soc::{OWNER_SIZE, Soc, SocError, soc_address};
 
 use super::limits::{BINS, CHUNK_SIZE, HASH_SIZE, SPAN_SIZE};
 use super::space::Address;

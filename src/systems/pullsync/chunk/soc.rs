@@ -2,10 +2,9 @@
 
 use k256::ecdsa::{RecoveryId, Signature, VerifyingKey};
 
-use crate::pullsync::limits::{HASH_SIZE, SIGNATURE_SIZE};
-
 use super::keccak::keccak;
 use super::{Address, SizeError, bmt};
+use crate::limits::{HASH_SIZE, SIGNATURE_SIZE};
 
 /// The length of an owner's identifier in bytes.
 pub const OWNER_SIZE: usize = 20;

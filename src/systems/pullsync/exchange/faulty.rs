@@ -1,11 +1,11 @@
 //! Seeded bugs: mishandled topmost IDs and stamps (D15 to D17), and accepted unsolicited chunks.
 
-use crate::pullsync::error::ExchangeError;
-use crate::pullsync::limits::MAX;
-use crate::pullsync::strategy::{Solicited, Stamps, Topmost};
+use crate::error::ExchangeError;
+use crate::limits::MAX;
+use crate::strategy::{Solicited, Stamps, Topmost};
 
 /// Returns whether a seeded bug accepts an offer's `topmost` ID that the correct check rejects (D15, D16).
-pub(in crate::pullsync) const fn accepts(topmost: u64, how: Topmost) -> bool {
+pub(crate) const fn accepts(topmost: u64, how: Topmost) -> bool {
     match how {
         Topmost::Checked => false,
         Topmost::Unchecked => topmost != MAX,

@@ -4,7 +4,7 @@ use super::blocks::{Blocks, CAPACITY};
 use super::list::Range;
 use super::text::{self, ParseError};
 use super::{Form, Gap, IntervalSet, InvalidRange};
-use crate::pullsync::strategy::{Edge, Full, Inside, Intervals, Inverted, Parse, ZeroEnd};
+use crate::strategy::{Edge, Full, Inside, Intervals, Inverted, Parse, ZeroEnd};
 
 /// Adds `from..=to` to `set`, with the defects that `how` selects (D1 to D3). O(n), unless `how` is correct.
 ///

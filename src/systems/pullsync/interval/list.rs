@@ -2,7 +2,7 @@
 
 use std::hint::select_unpredictable;
 
-use crate::provable::provable;
+use concord_base::provable;
 
 /// A range with inclusive ends.
 pub(super) type Range = (u64, u64);

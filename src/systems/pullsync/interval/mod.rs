@@ -17,15 +17,13 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::{iter, mem, slice};
 
-use serde::{Serialize, Serializer};
-
-use crate::provable::provable;
 use bits::Bits;
 use blocks::{Blocks, CAPACITY};
+use concord_base::provable;
 use list::{Range, add};
-use union::union;
-
+use serde::{Serialize, Serializer};
 pub use text::ParseError;
+use union::union;
 
 /// A set of numbers at or above a start limit, stored as canonical ranges: ascending, not inverted, and separated by
 /// gaps. Equality, hashing and serialization (as text) depend only on the contents. In complexities, n is the number of

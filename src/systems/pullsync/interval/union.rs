@@ -2,9 +2,10 @@
 
 use std::hint::select_unpredictable;
 
+use concord_base::provable;
+
 use super::blocks::{CAPACITY, FILL};
 use super::list::Range;
-use crate::provable::provable;
 
 provable!(
     mod pullsync_union {

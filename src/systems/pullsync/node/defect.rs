@@ -1,6 +1,6 @@
-//! The seeded bugs of the node that [`Strategies`](crate::pullsync::Strategies) cannot select.
+//! The seeded bugs of the node that [`Strategies`](crate::Strategies) cannot select.
 
-crate::choices::choices! {
+concord_base::choices! {
     /// A seeded bug, which [`Node::with_defect`](super::Node::with_defect) enables.
     #[non_exhaustive]
     Defect {

@@ -3,14 +3,14 @@
 
 use super::pull::{Cause, cancel};
 use super::{Defect, Host, Node, Running};
-use crate::pullsync::error::Reason;
-use crate::pullsync::exchange::Delivered;
-use crate::pullsync::interval::IntervalSet;
-use crate::pullsync::message::{Failure, Output};
-use crate::pullsync::puller::set_of;
-use crate::pullsync::space::Space;
-use crate::pullsync::store::Storage;
-use crate::pullsync::strategy::{CancelDeadline, Fetching, Hook, Partial, Sealing, Unopened};
+use crate::error::Reason;
+use crate::exchange::Delivered;
+use crate::interval::IntervalSet;
+use crate::message::{Failure, Output};
+use crate::puller::set_of;
+use crate::space::Space;
+use crate::store::Storage;
+use crate::strategy::{CancelDeadline, Fetching, Hook, Partial, Sealing, Unopened};
 
 impl<S: Space> Node<S> {
     /// Returns the node with a seeded bug, or with none.

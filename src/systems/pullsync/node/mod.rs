@@ -7,9 +7,10 @@ mod serve;
 
 use std::sync::Arc;
 
+use concord_base::map::{SortedMap, SortedSet};
+pub use defect::Defect;
+use pull::Cause;
 use serde::Serialize;
-
-use crate::map::{SortedMap, SortedSet};
 
 use super::error::{Reason, StoreError};
 use super::exchange::Exchange;
@@ -21,9 +22,6 @@ use super::space::{Chunk, Space};
 use super::store::{Mode, Placed, Storage};
 use super::strategy::{Eviction, SecondClose, Strategies};
 use super::wire::Kind;
-
-pub use defect::Defect;
-use pull::Cause;
 
 /// A node's immutable configuration.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]

@@ -1,14 +1,14 @@
 //! Outgoing streams: cursor fetches, exchanges and cancels (spec 7 and 9).
 
 use super::{Defect, Host, Node, Running, WorkerKey, failed, faulty, reset_unless_reset};
-use crate::pullsync::epoch::Epoch;
-use crate::pullsync::error::{ExchangeError, Reason, SealError, StoreError};
-use crate::pullsync::exchange::{Complete, Exchange};
-use crate::pullsync::message::{Exchanged, Failure, Message, Output, Purpose};
-use crate::pullsync::puller::{Neighbour, Outcome, Range, Start, seal, seal_in};
-use crate::pullsync::space::{Chunk, Delivery, Space};
-use crate::pullsync::store::{Mode, Storage as _};
-use crate::pullsync::strategy::{Eviction, Hook, PutError};
+use crate::epoch::Epoch;
+use crate::error::{ExchangeError, Reason, SealError, StoreError};
+use crate::exchange::{Complete, Exchange};
+use crate::message::{Exchanged, Failure, Message, Output, Purpose};
+use crate::puller::{Neighbour, Outcome, Range, Start, seal, seal_in};
+use crate::space::{Chunk, Delivery, Space};
+use crate::store::{Mode, Storage as _};
+use crate::strategy::{Eviction, Hook, PutError};
 
 /// Why an exchange is aborted.
 #[derive(Clone)]

@@ -1,14 +1,14 @@
 //! A node's handling of incoming streams: range requests, cursor requests and cancels (spec 8).
 
 use bytes::Bytes;
+use concord_base::map::SortedSet;
 
 use super::{Host, Node};
-use crate::map::SortedSet;
-use crate::pullsync::error::{HandlerError, Reason};
-use crate::pullsync::message::{Message, Output};
-use crate::pullsync::server::{HandlerState, Ranged};
-use crate::pullsync::space::Space;
-use crate::pullsync::store::Storage as _;
+use crate::error::{HandlerError, Reason};
+use crate::message::{Message, Output};
+use crate::server::{HandlerState, Ranged};
+use crate::space::Space;
+use crate::store::Storage as _;
 
 impl<S: Space> Node<S> {
     /// Registers the stream's handler (spec 8.1, step 1).

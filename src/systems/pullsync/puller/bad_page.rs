@@ -4,13 +4,13 @@
 //! passes over it. That ID stays unsealed, so every restart of the worker asks for it again. No other state is needed.
 
 use super::{Outcome, Puller, Range, Start, Worker, WorkerState, set_of};
-use crate::pullsync::error::StoreError;
-use crate::pullsync::space::Space;
-use crate::pullsync::store::Storage;
+use crate::error::StoreError;
+use crate::space::Space;
+use crate::store::Storage;
 
 impl<S: Space> Puller<S> {
     /// Returns the workers to start after `worker` has failed because `page` has a bad record.
-    pub(in crate::pullsync) fn isolate(
+    pub(crate) fn isolate(
         &mut self,
         storage: &impl Storage<S>,
         peer: S::Peer,
@@ -43,7 +43,7 @@ impl<S: Space> Puller<S> {
 
     /// Returns a worker's next range after it sealed up to `topmost`, or its outcome. A historical worker that has
     /// passed over an ID goes on, and fails at the end so that it is restarted.
-    pub(in crate::pullsync) fn advance(
+    pub(crate) fn advance(
         &self,
         storage: &impl Storage<S>,
         peer: S::Peer,

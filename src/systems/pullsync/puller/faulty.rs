@@ -1,9 +1,10 @@
 //! Seeded bugs: cursors that outlive their peer (D37), and live workers that restart at ID 1 (D44).
 
+use concord_base::map::SortedSet;
+
 use super::{Puller, Range, after};
-use crate::map::SortedSet;
-use crate::pullsync::space::Space;
-use crate::pullsync::strategy::{LiveRetry, Returning};
+use crate::space::Space;
+use crate::strategy::{LiveRetry, Returning};
 
 /// Saves the cursors of the peers outside `near`, which are about to be dropped (D37).
 pub(super) fn remember_all_but<S: Space>(puller: &mut Puller<S>, near: &SortedSet<S::Peer>) {

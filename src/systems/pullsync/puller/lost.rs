@@ -1,10 +1,10 @@
 //! Deletes stale interval sets after a peer's store was lost or restored from a backup (spec 9.2).
 
-use crate::pullsync::epoch::{Epoch, unchanged};
-use crate::pullsync::error::StoreError;
-use crate::pullsync::space::Space;
-use crate::pullsync::store::Storage;
-use crate::pullsync::strategy::{Epochs, LostDatabase, Strategies};
+use crate::epoch::{Epoch, unchanged};
+use crate::error::StoreError;
+use crate::space::Space;
+use crate::store::Storage;
+use crate::strategy::{Epochs, LostDatabase, Strategies};
 
 /// Deletes the peer's interval sets that cover IDs which its store may have reassigned, and returns their bins. The
 /// peer's latest epoch is saved last, so a crash before that repeats the deletion.

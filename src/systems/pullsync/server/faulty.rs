@@ -1,8 +1,8 @@
 //! Seeded bugs: one handler table for all peers (D24), and all-or-nothing deliveries (D29).
 
 use super::Ending;
-use crate::pullsync::space::Space;
-use crate::pullsync::strategy::Collected;
+use crate::space::Space;
+use crate::strategy::Collected;
 
 /// Drops all deliveries if any wanted chunk is missing (D29).
 pub(super) fn withhold<S: Space>(ending: &mut Ending<S>, how: Collected) {

@@ -1,9 +1,9 @@
 //! Pending cancels: those that arrived before their handler registered (spec 8.3).
 
+use concord_base::map::SortedMap;
 use serde::Serialize;
 
-use crate::map::SortedMap;
-use crate::pullsync::space::Space;
+use crate::space::Space;
 
 /// The request IDs (ruids) whose handlers must be cancelled as soon as they register.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]

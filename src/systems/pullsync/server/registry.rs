@@ -1,11 +1,11 @@
 //! The lookup table from a cancel to its handler (spec 8.1).
 
+use concord_base::map::SortedMap;
 use serde::Serialize;
 
 use super::faulty;
-use crate::map::SortedMap;
-use crate::pullsync::space::Space;
-use crate::pullsync::strategy::{Keys, Unregister};
+use crate::space::Space;
+use crate::strategy::{Keys, Unregister};
 
 /// The streams of the running handlers, by peer and request ID.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]

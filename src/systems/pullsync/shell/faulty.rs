@@ -1,10 +1,9 @@
 //! Seeded bugs that split one critical section in two, so that other tasks can interleave (D26, D35 and others).
 
-use crate::pullsync::{Input, Message, Node, Space, Storage};
-use crate::sync::{Mutex, MutexGuard, let_in, lock};
-
 use super::strategy::{Registering, Sealing, Waiting};
 use super::{Core, Shared, StreamEntry};
+use crate::sync::{Mutex, MutexGuard, let_in, lock};
+use crate::{Input, Message, Node, Space, Storage};
 
 /// Releases the lock between a step's check and its action, if a seeded bug applies to `input`.
 pub(super) fn let_in_before<'a, S: Space, D: Storage<S>>(

@@ -26,23 +26,22 @@ mod outbox;
 mod routines;
 mod strategy;
 
-pub use routines::{Driver, Member, Reader, Routines, Writer};
-#[doc(hidden)]
-pub use strategy::{Enrolling, Joining, Registering, Sealing, Stopping, Strategies, Waiting};
-
 use std::collections::BTreeMap;
 use std::fmt;
 use std::future::{Future, poll_fn};
 use std::mem;
 use std::task::{Poll, Waker};
 
-use crate::pullsync::{
+use outbox::{Outbox, Wakers};
+pub use routines::{Driver, Member, Reader, Routines, Writer};
+#[doc(hidden)]
+pub use strategy::{Enrolling, Joining, Registering, Sealing, Stopping, Strategies, Waiting};
+
+use crate::sync::{Arc, Mutex, MutexGuard, lock, on_drop};
+use crate::{
     Chunk, CursorsError, Exchanged, Input, Message, Mode, Neighbour, Node, Output, Placed,
     Protocol, Purpose, Space, Storage, StoreError,
 };
-use crate::sync::{Arc, Mutex, MutexGuard, lock, on_drop};
-
-use outbox::{Outbox, Wakers};
 
 /// A node's core and storage, shared between tasks. Dropping it closes the node and begins shutdown.
 pub struct Shell<S: Space, D: Storage<S>>(Arc<Shared<S, D>>);

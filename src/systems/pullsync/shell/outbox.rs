@@ -3,10 +3,9 @@
 use std::collections::VecDeque;
 use std::task::{Context, Poll, Waker};
 
-use crate::sync::{Mutex, lock};
-
 use super::strategy::{Stopping, Strategies, Waiting};
 use super::{Stopped, faulty};
+use crate::sync::{Mutex, lock};
 
 /// Wakers to call after all locks are released, because wakers run arbitrary user code.
 pub(super) type Wakers = Vec<Waker>;

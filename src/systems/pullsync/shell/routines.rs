@@ -4,12 +4,11 @@ use std::fmt;
 use std::future::{Future, poll_fn};
 use std::task::{Poll, ready};
 
-use crate::pullsync::wire::Kind;
-use crate::pullsync::{Input, Message, Reason, Space, Storage};
-use crate::sync::{Arc, lock, on_drop};
-
 use super::outbox::{Outbox, Wakers};
 use super::{Action, Event, Shared, Stopped};
+use crate::sync::{Arc, lock, on_drop};
+use crate::wire::Kind;
+use crate::{Input, Message, Reason, Space, Storage};
 
 /// The handle of a stream's reader task. Dropping it before the stream ends cancels the stream.
 #[must_use = "a stream without its reader ends"]

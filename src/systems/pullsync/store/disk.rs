@@ -1,18 +1,15 @@
 //! An in-memory storage.
 
+use concord_base::map::SortedMap;
 use serde::Serialize;
 
-use crate::map::SortedMap;
-use crate::pullsync::epoch::Epoch;
-use crate::pullsync::error::StoreError;
-use crate::pullsync::interval::IntervalSet;
-use crate::pullsync::limits::EPOCHS;
-use crate::pullsync::space::{Chunk, Space};
-use crate::pullsync::strategy::{
-    Again, Cursor, KeysOfBins, Numbers, Presence, Restamped, Strategies,
-};
-
 use super::{Mode, Placed, Scan, Storage, Write, faulty};
+use crate::epoch::Epoch;
+use crate::error::StoreError;
+use crate::interval::IntervalSet;
+use crate::limits::EPOCHS;
+use crate::space::{Chunk, Space};
+use crate::strategy::{Again, Cursor, KeysOfBins, Numbers, Presence, Restamped, Strategies};
 
 /// A node's storage as an in-memory value, which never fails. O(log n) per chunk.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]

@@ -1,11 +1,10 @@
 //! Seeded bugs: upstream's incorrect store reads (D22, D23, D30, D31, D45).
 
-use crate::pullsync::error::{PageError, StoreError};
-use crate::pullsync::limits::MAX;
-use crate::pullsync::space::Space;
-use crate::pullsync::strategy::{BinCheck, FailedScan, KeysOfBins, Strategies};
-
 use super::{Disk, Page, Scan, Storage};
+use crate::error::{PageError, StoreError};
+use crate::limits::MAX;
+use crate::space::Space;
+use crate::strategy::{BinCheck, FailedScan, KeysOfBins, Strategies};
 
 /// Returns the highest ID of an undeleted entry in a bin, or 0 (D30).
 pub(super) fn highest_surviving<S: Space>(disk: &Disk<S>, bin: u8) -> u64 {

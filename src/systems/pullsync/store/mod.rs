@@ -8,7 +8,6 @@ mod recording;
 pub use disk::Disk;
 pub use page::{Page, check, collect};
 pub use recording::{Failing, Recording};
-
 use serde::{Deserialize, Serialize};
 
 use super::epoch::Epoch;

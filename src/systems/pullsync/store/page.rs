@@ -2,12 +2,11 @@
 
 use serde::Serialize;
 
-use crate::pullsync::error::{ArgumentError, PageError};
-use crate::pullsync::limits::BINS;
-use crate::pullsync::space::Space;
-use crate::pullsync::strategy::{Pages, RangeCheck, Strategies};
-
 use super::{Storage, faulty};
+use crate::error::{ArgumentError, PageError};
+use crate::limits::BINS;
+use crate::space::Space;
+use crate::strategy::{Pages, RangeCheck, Strategies};
 
 /// The result of collecting a page of addresses for an offer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]

@@ -5,12 +5,11 @@ use std::cell::Cell;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
-use crate::pullsync::epoch::Epoch;
-use crate::pullsync::error::StoreError;
-use crate::pullsync::interval::IntervalSet;
-use crate::pullsync::space::{Chunk, Space};
-
 use super::{Disk, Mode, Placed, Scan, Storage, Write};
+use crate::epoch::Epoch;
+use crate::error::StoreError;
+use crate::interval::IntervalSet;
+use crate::space::{Chunk, Space};
 
 /// The storage operation to fail next.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]

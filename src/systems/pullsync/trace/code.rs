@@ -1,10 +1,11 @@
 //! Converts errors to trace error codes, or to errors for steps that cannot be performed.
 
-use crate::pullsync::chunk::{SizeError, SocError};
-use crate::pullsync::error::{ArgumentError, ExchangeError, HandlerError, PageError, StoreError};
-use crate::pullsync::interval::ParseError;
-use crate::pullsync::wire::FrameError;
-use crate::replay::{Answer, Flaw};
+use concord_trace::{Answer, Flaw};
+
+use crate::chunk::{SizeError, SocError};
+use crate::error::{ArgumentError, ExchangeError, HandlerError, PageError, StoreError};
+use crate::interval::ParseError;
+use crate::wire::FrameError;
 
 /// Converts a storage error to an error that makes the trace step invalid. The in-memory storage never fails.
 pub(super) fn store(error: StoreError) -> Flaw {

@@ -1,18 +1,17 @@
 //! Stateless trace operations on keys, messages, frames and chunks (spec 12.1, 12.3 and 12.4).
 
 use bytes::Bytes;
+use concord_trace::{Answer, Args, Flaw};
 use serde_json::{Value, json};
-
-use crate::pullsync::chunk::{self, Soc};
-use crate::pullsync::limits::HASH_SIZE;
-use crate::pullsync::message::Protocol;
-use crate::pullsync::space::Address;
-use crate::pullsync::store;
-use crate::pullsync::wire::{self, FrameError, Kind, Message, Reader};
-use crate::replay::{Answer, Args, Flaw};
 
 use super::code;
 use super::json::{self, MESSAGES, address, bytes, hex};
+use crate::chunk::{self, Soc};
+use crate::limits::HASH_SIZE;
+use crate::message::Protocol;
+use crate::space::Address;
+use crate::store;
+use crate::wire::{self, FrameError, Kind, Message, Reader};
 
 /// A stateless trace operation on a key, message, frame or chunk.
 #[derive(Debug)]

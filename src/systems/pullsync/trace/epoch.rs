@@ -1,14 +1,13 @@
 //! Trace operations on epochs, and on lost or restored stores (spec 12.5).
 
+use concord_trace::Answer;
 use serde_json::Value;
-
-use crate::pullsync::store::{Disk, Storage};
-use crate::replay::Answer;
 
 use super::code;
 use super::json;
 use super::names::not_created;
 use super::node::{Read, call};
+use crate::store::{Disk, Storage};
 
 /// Returns the parser for `op`, if it is an operation on a whole store.
 pub(super) fn reader(op: &str) -> Option<Read> {

@@ -1,17 +1,17 @@
 //! The JSON forms of addresses, chunks, messages and ranges in traces (spec 12).
 
 use bytes::Bytes;
+pub(super) use concord_base::hex::{bytes, hex};
+use concord_trace::{Args, Flaw};
 use serde_json::{Value, json};
 
-pub(super) use crate::hex::{bytes, hex};
-use crate::pullsync::epoch::Epoch;
-use crate::pullsync::interval::IntervalSet;
-use crate::pullsync::limits::BINS;
-use crate::pullsync::message;
-use crate::pullsync::puller::{Range, Start, Worker};
-use crate::pullsync::space::{Address, Chunk, Real};
-use crate::pullsync::wire::{self, InconsistentHashLength, Kind};
-use crate::replay::{Args, Flaw};
+use crate::epoch::Epoch;
+use crate::interval::IntervalSet;
+use crate::limits::BINS;
+use crate::message;
+use crate::puller::{Range, Start, Worker};
+use crate::space::{Address, Chunk, Real};
+use crate::wire::{self, InconsistentHashLength, Kind};
 
 pub(super) const MESSAGES: &[(&str, Kind)] = &[
     ("syn", Kind::Syn),

@@ -15,20 +15,19 @@ mod value;
 
 use std::io::{self, BufRead, Seek};
 
-use serde_json::Value;
-
-use crate::map::from_insertions;
-use crate::pullsync::Batches;
-use crate::pullsync::limits::BINS;
-use crate::pullsync::space::Address;
-use crate::replay::{self, Answer, Args, Flaw, Interpreter, Replayed, Vocabulary};
-
 use codec::Codec;
+use concord_base::map::from_insertions;
+use concord_trace::{Answer, Args, Flaw, Interpreter, Replayed, Vocabulary};
 use json::address;
 use names::Names;
 use node::{Call, Read, Replica};
+use serde_json::Value;
 use sync::ExchangeCall;
 use value::Values;
+
+use crate::Batches;
+use crate::limits::BINS;
+use crate::space::Address;
 
 /// Replays a trace on the correct code. Memory grows with the nodes' contents and the number of names, not with the
 /// trace's length.
@@ -36,7 +35,7 @@ use value::Values;
 /// # Errors
 /// If reading `source` fails.
 pub fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
-    replay::replay(source, |words: &StepParser| Ok(Replay::new(words.settings)))
+    concord_trace::replay(source, |words: &StepParser| Ok(Replay::new(words.settings)))
 }
 
 /// The trace parser's state: the header's configuration, and the names defined so far.

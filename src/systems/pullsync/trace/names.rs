@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use concord_trace::{Args, Flaw};
 use smol_str::{SmolStr, format_smolstr};
-
-use crate::replay::{Args, Flaw};
 
 /// The prefix reserved for the handler names that `sync_interval` generates.
 const AUTO: &str = "auto-";

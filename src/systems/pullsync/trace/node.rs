@@ -2,20 +2,19 @@
 
 use std::collections::BTreeMap;
 
+use concord_trace::{Answer, Args, Flaw};
 use smol_str::SmolStr;
-
-use crate::pullsync::exchange::Exchange;
-use crate::pullsync::puller::Puller;
-use crate::pullsync::server::Server;
-use crate::pullsync::space::{Address, Batches, Chunk, Real};
-use crate::pullsync::store::{Disk, Mode, Storage};
-use crate::pullsync::strategy::Strategies;
-use crate::replay::{Answer, Args, Flaw};
 
 use super::Settings;
 use super::code;
 use super::names::NodeNames;
 use super::serve::Handlers;
+use crate::exchange::Exchange;
+use crate::puller::Puller;
+use crate::server::Server;
+use crate::space::{Address, Batches, Chunk, Real};
+use crate::store::{Disk, Mode, Storage};
+use crate::strategy::Strategies;
 
 /// The strategies that replay uses as the reference.
 pub(super) const HOW: &Strategies = &Strategies::CORRECT;

@@ -1,16 +1,15 @@
 //! Trace operations on the puller (spec 12.9).
 
+use concord_trace::{Answer, Args, Flaw};
 use serde_json::{Value, json};
-
-use crate::pullsync::error::SealError;
-use crate::pullsync::puller::{self, Arrived, Changed, CursorsError, Neighbour, Outcome, Worker};
-use crate::pullsync::space::{Address, Real};
-use crate::pullsync::store::{Storage, interval_key};
-use crate::replay::{Answer, Args, Flaw};
 
 use super::code;
 use super::json::{self, address, hex};
 use super::node::{Call, HOW, Read, Replica, call};
+use crate::error::SealError;
+use crate::puller::{self, Arrived, Changed, CursorsError, Neighbour, Outcome, Worker};
+use crate::space::{Address, Real};
+use crate::store::{Storage, interval_key};
 
 const WORKERS: &[(&str, Worker)] = &[("hist", Worker::Hist), ("live", Worker::Live)];
 

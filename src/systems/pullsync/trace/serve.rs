@@ -3,19 +3,18 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use concord_trace::{Answer, Flaw};
 use serde_json::{Value, json};
 use smol_str::SmolStr;
-
-use crate::pullsync::error::HandlerError;
-use crate::pullsync::server::{HandlerState, Opened, Ranged};
-use crate::pullsync::space::{Address, Real};
-use crate::replay::{Answer, Flaw};
 
 use super::code;
 use super::json::{self, address, bytes};
 use super::names::{not_created, out_of_turn};
 use super::node::{Read, Replica, call};
 use super::store::{self, Range};
+use crate::error::HandlerError;
+use crate::server::{HandlerState, Opened, Ranged};
+use crate::space::{Address, Real};
 
 /// The next input of a handler.
 enum Step {

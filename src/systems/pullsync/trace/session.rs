@@ -1,22 +1,21 @@
 //! Trace operations on the puller's side of an exchange, frame by frame (spec 12.7).
 
 use bytes::BytesMut;
+use concord_trace::{Answer, Flaw};
 use serde_json::{Value, json};
 use smol_str::SmolStr;
-
-use crate::pullsync::error::{ExchangeError, Reason};
-use crate::pullsync::exchange::{Complete, Delivered, Exchange, Offered};
-use crate::pullsync::message::Message;
-use crate::pullsync::space::Real;
-use crate::pullsync::store::Storage;
-use crate::pullsync::wire::{self, FrameError, Kind};
-use crate::replay::{Answer, Flaw};
 
 use super::code;
 use super::codec::read_frame;
 use super::json::{self, address, bytes, hex};
 use super::names::{not_created, out_of_turn};
 use super::node::{HOW, Read, Replica, call};
+use crate::error::{ExchangeError, Reason};
+use crate::exchange::{Complete, Delivered, Exchange, Offered};
+use crate::message::Message;
+use crate::space::Real;
+use crate::store::Storage;
+use crate::wire::{self, FrameError, Kind};
 
 const REASONS: &[(&str, Reason)] = &[
     ("eof", Reason::Eof),

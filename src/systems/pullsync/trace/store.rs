@@ -1,15 +1,14 @@
 //! Trace operations on stores, pages and wants (spec 12.5).
 
+use concord_trace::{Answer, Args, Flaw};
 use serde_json::{Value, json};
-
-use crate::pullsync::server::{Ending, process_want};
-use crate::pullsync::space::{Address, Real};
-use crate::pullsync::store::{self, Mode, Page, Placed, Storage};
-use crate::replay::{Answer, Args, Flaw};
 
 use super::code;
 use super::json::{self, address, addresses, bytes};
 use super::node::{HOW, Read, Replica, call};
+use crate::server::{Ending, process_want};
+use crate::space::{Address, Real};
+use crate::store::{self, Mode, Page, Placed, Storage};
 
 /// The bin and ID range for which to collect a page, and whether the idle timer fires.
 #[derive(Clone, Copy, Debug)]

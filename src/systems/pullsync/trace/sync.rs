@@ -1,20 +1,19 @@
 //! The trace operation for a whole exchange, with optional fault injection (spec 12.8).
 
 use bytes::Bytes;
+use concord_trace::{Answer, Args, Flaw};
 use serde_json::json;
-
-use crate::pullsync::error::HandlerError;
-use crate::pullsync::exchange::Exchange;
-use crate::pullsync::server::{Opened, Ranged, process_want};
-use crate::pullsync::space::{Address, Chunk, Delivery, Real};
-use crate::pullsync::store::Storage;
-use crate::replay::{Answer, Args, Flaw};
 
 use super::code;
 use super::json::{self, bytes};
 use super::names::{Names, auto};
 use super::node::{HOW, Replica};
 use super::store::Range;
+use crate::error::HandlerError;
+use crate::exchange::Exchange;
+use crate::server::{Opened, Ranged, process_want};
+use crate::space::{Address, Chunk, Delivery, Real};
+use crate::store::Storage;
 
 /// The trace operation `sync_interval`: a whole exchange between a puller and a server, which may be one node.
 #[derive(Debug)]

@@ -2,16 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use concord_trace::{Answer, Args, Flaw};
 use serde_json::{Value, json};
 use smol_str::SmolStr;
-
-use crate::pullsync::bits::{BitVector, InvalidLength};
-use crate::pullsync::interval::IntervalSet;
-use crate::replay::{Answer, Args, Flaw};
 
 use super::code;
 use super::json::{self, bytes, hex};
 use super::names::{Names, not_created};
+use crate::bits::{BitVector, InvalidLength};
+use crate::interval::IntervalSet;
 
 /// The maximum length of a bit vector, which bounds a step's allocation.
 const MAX_LENGTH: u64 = 1_048_576;

@@ -4,11 +4,11 @@
 //! ack is valid without epochs.
 
 use bytes::Bytes;
+use concord_base::proto;
 
-use super::fields::{Field, Fields};
+use super::fields::{Field, Fields, numbers_into};
 use super::message::{number_len, numbers_len, put_number, put_packed};
-use crate::proto;
-use crate::pullsync::epoch::Epoch;
+use crate::epoch::Epoch;
 
 /// The protobuf field number of an epoch in an `Ack`, chosen to avoid those that upstream has since assigned.
 pub(super) const FIELD: u64 = 15;
@@ -44,7 +44,7 @@ fn decode(body: &Bytes) -> Option<Epoch> {
     while let Some(field) = fields.next().ok()? {
         match field.number {
             1 => epoch.id = field.uint64().ok()?,
-            2 => field.numbers_into(&mut epoch.cursors).ok()?,
+            2 => numbers_into(&field, &mut epoch.cursors).ok()?,
             _ => {}
         }
     }

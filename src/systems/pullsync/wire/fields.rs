@@ -1,29 +1,27 @@
 //! Packed numbers and error messages for the protobuf reader (spec section 6).
 
+use concord_base::proto::{self, DecodeError, ErrorKind};
 use prost::encoding::WireType;
 
 use super::Malformed;
-use crate::proto::{self, DecodeError, ErrorKind};
 
 pub(super) type Fields<'a> = proto::Reader<'a, false>;
 pub(super) type Field<'a> = proto::Field<'a, false>;
 
-impl Field<'_> {
-    /// Appends the field's single or packed varints. No varint may cross the end of a packed block (D11).
-    pub(super) fn numbers_into(&self, numbers: &mut Vec<u64>) -> Result<(), Malformed> {
-        if let Ok(number) = self.uint64() {
-            numbers.push(number);
-            return Ok(());
-        }
-        let mut block = self.reader().map_err(|error| Malformed {
-            at: error.offset,
-            what: "another wire type, expected a varint or a block of them",
-        })?;
-        while !block.is_empty() {
-            numbers.push(block.varint(Some(self.number))?);
-        }
-        Ok(())
+/// Appends the field's single or packed varints. No varint may cross the end of a packed block (D11).
+pub(super) fn numbers_into(field: &Field<'_>, numbers: &mut Vec<u64>) -> Result<(), Malformed> {
+    if let Ok(number) = field.uint64() {
+        numbers.push(number);
+        return Ok(());
     }
+    let mut block = field.reader().map_err(|error| Malformed {
+        at: error.offset,
+        what: "another wire type, expected a varint or a block of them",
+    })?;
+    while !block.is_empty() {
+        numbers.push(block.varint(Some(field.number))?);
+    }
+    Ok(())
 }
 
 impl From<DecodeError> for Malformed {

@@ -5,7 +5,7 @@ use prost::encoding;
 use serde::Serialize;
 
 use super::message::{Kind, Malformed, Message};
-use crate::pullsync::limits::MAX_MESSAGE;
+use crate::limits::MAX_MESSAGE;
 
 /// The maximum length of a length prefix in bytes.
 const MAX_LENGTH: usize = 10;

@@ -1,16 +1,16 @@
 //! The protocol's messages and their proto3 encoding (spec 6).
 
 use bytes::Bytes;
+use concord_base::proto;
 use prost::encoding;
 use serde::{Deserialize, Serialize};
 
 use super::epoch;
-use super::fields::Fields;
-use crate::proto;
-use crate::pullsync::epoch::Epoch;
-use crate::pullsync::limits::HASH_SIZE;
-use crate::pullsync::message;
-use crate::pullsync::space::{Address, Delivery, Real};
+use super::fields::{Fields, numbers_into};
+use crate::epoch::Epoch;
+use crate::limits::HASH_SIZE;
+use crate::message;
+use crate::space::{Address, Delivery, Real};
 
 /// The type of a message. It is not encoded, but follows from the stream and the position in it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
@@ -191,7 +191,7 @@ impl Message {
         let mut fields = Fields::new(&body);
         while let Some(field) = fields.next()? {
             match (&mut message, field.number) {
-                (Self::Ack { cursors }, 1) => field.numbers_into(cursors)?,
+                (Self::Ack { cursors }, 1) => numbers_into(&field, cursors)?,
                 (Self::Ack { .. }, epoch::FIELD) => epochs.extend(epoch::read(&field)),
                 // 32-bit fields take the low 32 bits of the varint.
                 (Self::Ruid { ruid } | Self::Cancel { ruid }, 1) => *ruid = field.uint32()?,

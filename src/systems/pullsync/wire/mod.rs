@@ -12,10 +12,9 @@ pub use frame::{FrameError, Reader, frame};
 pub use message::{InconsistentHashLength, Kind, Malformed, Message};
 pub use strategy::{Body, FrameEnd, Leftover, Oversized, Strategies};
 
+use super::message::Protocol;
 #[allow(deprecated, reason = "keeps the old path")]
 pub use crate::compat::frame_by;
-
-use super::message::Protocol;
 
 /// Returns the protocol ID that names a kind of stream (spec 6).
 pub const fn protocol_id(protocol: Protocol) -> &'static str {

@@ -1,6 +1,6 @@
 //! Switches between correct framing and upstream's (spec 11).
 
-use crate::choices::{choices, strategies};
+use concord_base::{choices, strategies};
 
 strategies! {
     /// The correct or defective framing behaviors that one side uses.

@@ -5,9 +5,9 @@
 use serde::Serialize;
 
 use super::{Commit, CommitStep};
-use crate::catalog::error::Error;
-use crate::catalog::store::{CommitAt, Store, rules};
-use crate::catalog::strategy::{ConflictCheck, Strategies, Timestamp, Watermark};
+use crate::error::Error;
+use crate::store::{CommitAt, Store, rules};
+use crate::strategy::{ConflictCheck, Strategies, Timestamp, Watermark};
 
 /// The progress of a multi-step commit.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]

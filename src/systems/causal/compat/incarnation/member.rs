@@ -1,18 +1,18 @@
 //! A node that runs the incarnation handshake (spec 6.8).
 
 use bytes::Bytes;
+use concord_base::machine::Machine;
 use serde::Serialize;
 use thiserror::Error;
 
 use super::Incarnations;
 use super::wire::{Greeting, Held, Holdings, Unreadable, Welcome};
-use crate::causal::Name;
-use crate::causal::Settings;
-use crate::causal::clock::Node;
-use crate::causal::error::RecoverError;
-use crate::causal::message::{Applied, Flushed, Input, Output};
-use crate::causal::reference::state::State;
-use crate::machine::Machine;
+use crate::Name;
+use crate::Settings;
+use crate::clock::Node;
+use crate::error::RecoverError;
+use crate::message::{Applied, Flushed, Input, Output};
+use crate::reference::state::State;
 
 /// A node that runs the incarnation handshake. It starts each outgoing connection with a greeting.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]

@@ -1,18 +1,17 @@
 //! Incarnation numbers, which let peers detect a node whose directory was lost or restored from a backup (spec 6.8).
 //!
 //! This is the handshake of storage format 2. It does not detect a copy of a running node, or a data loss when the first
-//! peer reached never knew the lost directory. Nodes run [`Replica`](crate::causal::replica::Replica) instead.
+//! peer reached never knew the lost directory. Nodes run [`Replica`](crate::replica::Replica) instead.
 
 mod member;
 mod wire;
 
-use serde::{Deserialize, Serialize};
-
 pub use member::{Member, Rejoin, Save, TakeOverError};
-pub(in crate::causal) use wire::Held;
+use serde::{Deserialize, Serialize};
+pub(crate) use wire::Held;
 pub use wire::{Element, Greeting, Holdings, Unreadable, Welcome};
 
-use crate::causal::Node;
+use crate::Node;
 
 /// The number of its own recent incarnations that a node remembers. A peer that knows only an older one assumes a data
 /// loss, which costs a state transfer.

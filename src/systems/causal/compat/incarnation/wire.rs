@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use concord_base::map::from_insertions;
 use prost::Message as _;
 use thiserror::Error;
 
-use crate::causal::Settings;
-use crate::causal::clock::{Clock, Node};
-use crate::causal::message::Entry;
-use crate::causal::orset::{Dot, Pair, Sets, UserSets};
-use crate::causal::reference::state::State;
-use crate::map::from_insertions;
+use crate::Settings;
+use crate::clock::{Clock, Node};
+use crate::message::Entry;
+use crate::orset::{Dot, Pair, Sets, UserSets};
+use crate::reference::state::State;
 
 /// The handshake request: the first message that a node sends on a connection that it opened.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
@@ -112,10 +112,10 @@ pub enum Unreadable {
 
 /// A state snapshot ([`Holdings`]) with its names resolved to group members.
 #[derive(Clone, Debug)]
-pub(in crate::causal) struct Held {
-    pub(in crate::causal) clock: Clock,
-    pub(in crate::causal) payload: Sets,
-    pub(in crate::causal) log: Vec<Entry>,
+pub(crate) struct Held {
+    pub(crate) clock: Clock,
+    pub(crate) payload: Sets,
+    pub(crate) log: Vec<Entry>,
 }
 
 macro_rules! codec {
@@ -143,7 +143,7 @@ codec!(Greeting Welcome Holdings);
 impl Greeting {
     /// Returns whether the sender's directory is outdated. `met` is the sender's latest known incarnation. If it is 0,
     /// `last` supplies the highest sequence number received from the sender instead.
-    pub(in crate::causal) fn is_behind(&self, met: u64, last: impl FnOnce() -> u64) -> bool {
+    pub(crate) fn is_behind(&self, met: u64, last: impl FnOnce() -> u64) -> bool {
         match met {
             0 => last() > self.given,
             _ => !self.incarnations.contains(&met),
@@ -183,7 +183,7 @@ impl State {
 }
 
 impl Holdings {
-    pub(in crate::causal) fn read(&self, settings: &Settings) -> Result<Held, Unreadable> {
+    pub(crate) fn read(&self, settings: &Settings) -> Result<Held, Unreadable> {
         let member = |name: &String| -> Result<Node, Unreadable> {
             let node = settings.group.node(name);
             node.ok_or_else(|| Unreadable::Member(name.clone()))

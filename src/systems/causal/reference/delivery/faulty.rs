@@ -1,8 +1,8 @@
 //! Seeded bugs: duplicates that wait forever (D1), and scans that stop at a waiting entry (D16).
 
 use super::{Decision, Pending, Rules};
-use crate::causal::Message;
-use crate::causal::clock::Clock;
+use crate::Message;
+use crate::clock::Clock;
 
 /// Classifies an already delivered message as upstream does: it is a duplicate only if its sequence number equals the
 /// clock's entry and all its dependencies are delivered (D1).

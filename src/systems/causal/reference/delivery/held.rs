@@ -2,7 +2,7 @@
 
 use std::mem;
 
-use crate::causal::Node;
+use crate::Node;
 
 /// The slot index that marks the end of a hash chain.
 const END: u32 = u32::MAX;

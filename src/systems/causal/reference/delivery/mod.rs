@@ -8,11 +8,12 @@ use std::collections::VecDeque;
 use std::hash::{Hash, Hasher};
 use std::mem;
 
-use crate::causal::Message;
-use crate::causal::clock::{Clock, Node};
-use crate::causal::strategy::{Dependencies, Duplicates};
 use held::Held;
 use index_queue::IndexQueue;
+
+use crate::Message;
+use crate::clock::{Clock, Node};
+use crate::strategy::{Dependencies, Duplicates};
 
 /// The order in which the receive log is scanned (spec 6.4).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, serde::Serialize)]

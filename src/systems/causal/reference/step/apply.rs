@@ -4,11 +4,11 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use super::faulty;
-use crate::causal::error::Refusal;
-use crate::causal::message::{Applied, Change, Delivery, Entry, Output, Write};
-use crate::causal::reference::delivery::Found;
-use crate::causal::reference::state::State;
-use crate::causal::strategy::{DeliveredEntries, DeliveryOrder, Removal};
+use crate::error::Refusal;
+use crate::message::{Applied, Change, Delivery, Entry, Output, Write};
+use crate::reference::delivery::Found;
+use crate::reference::state::State;
+use crate::strategy::{DeliveredEntries, DeliveryOrder, Removal};
 
 /// The results so far of one delivery run over the receive log.
 #[derive(Default)]

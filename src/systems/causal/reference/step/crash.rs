@@ -3,19 +3,20 @@
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
+use concord_base::machine::Machine as _;
+
 use super::wire::Transfer;
-use crate::causal::message::{Change, Input, Write};
-use crate::causal::reference::crash::CrashPoint;
-use crate::causal::reference::delivery::Found;
-use crate::causal::reference::log::{Log, framed_record};
-use crate::causal::reference::state::State;
-use crate::machine::Machine as _;
+use crate::message::{Change, Input, Write};
+use crate::reference::crash::CrashPoint;
+use crate::reference::delivery::Found;
+use crate::reference::log::{Log, framed_record};
+use crate::reference::state::State;
 
 impl State {
     /// Crashes at `point` of an operation and recovers. Returns the number of torn bytes removed from the logs.
     ///
     /// The result equals [`State::recover`] on the disk with the surviving writes. Valid only for correct strategies.
-    pub(in crate::causal) fn interrupt(&mut self, point: CrashPoint, input: Input) -> usize {
+    pub(crate) fn interrupt(&mut self, point: CrashPoint, input: Input) -> usize {
         let reaches = |limit: Option<NonZeroU64>, nth| limit.is_none_or(|limit| limit >= nth);
         match (point, input) {
             (CrashPoint::SendTorn { bytes }, Input::Submit(request)) => {

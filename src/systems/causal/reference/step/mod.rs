@@ -1,6 +1,7 @@
 //! The node's transition function (spec 6).
 
 mod apply;
+#[cfg(feature = "trace")]
 mod crash;
 pub(super) mod faulty;
 mod recover;
@@ -9,15 +10,14 @@ mod take_over;
 mod wire;
 
 use bytes::Bytes;
+use concord_base::machine::Machine;
+use wire::{Admitted, Transfer};
 
 use super::log::LogName;
 use super::state::{Halt, State};
-use crate::causal::error::{AckError, FlushError, ReceiveError, Refusal, SubmitError};
-use crate::causal::message::{Change, Entry, Input, Output, Received, Stopped, Write};
-use crate::causal::strategy::Receivers;
-use crate::machine::Machine;
-
-use wire::{Admitted, Transfer};
+use crate::error::{AckError, FlushError, ReceiveError, Refusal, SubmitError};
+use crate::message::{Change, Entry, Input, Output, Received, Stopped, Write};
+use crate::strategy::Receivers;
 
 impl Machine for State {
     type Input = Input;

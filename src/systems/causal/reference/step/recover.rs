@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use super::faulty::{self, Obstacles, Volatile};
 use super::wire::Admitted;
-use crate::causal::Settings;
-use crate::causal::error::RecoverError;
-use crate::causal::message::{Entry, Message, Output, Write};
-use crate::causal::reference::log::LogName;
-use crate::causal::reference::state::{Disk, Recovered, State};
-use crate::causal::strategy::TornTail;
+use crate::Settings;
+use crate::error::RecoverError;
+use crate::message::{Entry, Message, Output, Write};
+use crate::reference::log::LogName;
+use crate::reference::state::{Disk, Recovered, State};
+use crate::strategy::TornTail;
 
 impl State {
     /// Recovers a node from its disk, and appends the recovery's writes to `outputs`. No message is delivered. If

@@ -6,18 +6,16 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::faulty;
-use crate::causal::Settings;
-use crate::causal::clock::{Clock, Node};
-use crate::causal::error::{AckError, FlushError, SubmitError};
-use crate::causal::group::Profile;
-use crate::causal::local::Request;
-use crate::causal::message::{
-    Change, Entry, Flushed, Message, Operation, Output, Submitted, Write,
-};
-use crate::causal::reference::log::{LogName, framed_record};
-use crate::causal::reference::state::State;
-use crate::causal::strategy::{Overflow, Removal, SubmitOrder};
-use crate::causal::{framed, text};
+use crate::Settings;
+use crate::clock::{Clock, Node};
+use crate::error::{AckError, FlushError, SubmitError};
+use crate::group::Profile;
+use crate::local::Request;
+use crate::message::{Change, Entry, Flushed, Message, Operation, Output, Submitted, Write};
+use crate::reference::log::{LogName, framed_record};
+use crate::reference::state::State;
+use crate::strategy::{Overflow, Removal, SubmitOrder};
+use crate::{framed, text};
 
 /// The payload of a local operation whose preconditions hold.
 pub(super) enum Payload {

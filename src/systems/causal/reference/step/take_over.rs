@@ -4,23 +4,23 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use concord_base::map::SortedSet;
 
 use super::send::Payload;
 use super::wire::text_operation;
-use crate::causal::clock::{Clock, Node};
-use crate::causal::group::Profile;
-use crate::causal::incarnation::{Held, TakeOverError};
-use crate::causal::message::{Change, Entry};
-use crate::causal::reference::delivery::Found;
-use crate::causal::reference::log::{Log, framed_record};
-use crate::causal::reference::record::Record;
-use crate::causal::reference::state::{Disk, State};
-use crate::causal::{framed, text};
-use crate::map::SortedSet;
+use crate::clock::{Clock, Node};
+use crate::group::Profile;
+use crate::incarnation::{Held, TakeOverError};
+use crate::message::{Change, Entry};
+use crate::reference::delivery::Found;
+use crate::reference::log::{Log, framed_record};
+use crate::reference::record::Record;
+use crate::reference::state::{Disk, State};
+use crate::{framed, text};
 
 impl State {
     /// Returns this node's disk after merging another member's state snapshot into it.
-    pub(in crate::causal) fn joined(&self, held: &Held) -> Result<Disk, TakeOverError> {
+    pub(crate) fn joined(&self, held: &Held) -> Result<Disk, TakeOverError> {
         let settings = &self.settings;
         let known = held.clock.get(settings.me);
         if known > self.own() {
@@ -41,7 +41,7 @@ impl State {
 
     /// Returns this node's disk after replacing its state with the merged snapshots of `peers`. Received messages are
     /// kept. The node's own messages get new vector clocks, except those up to `common` that a peer has.
-    pub(in crate::causal) fn taken_over(
+    pub(crate) fn taken_over(
         &self,
         peers: &[(Node, Held)],
         common: u64,
@@ -122,8 +122,8 @@ impl State {
                 Payload::Text(
                     payload,
                     operation.and_then(|operation| match operation {
-                        crate::causal::Operation::Text(operation) => Some(operation),
-                        crate::causal::Operation::Framed(_) => None,
+                        crate::Operation::Text(operation) => Some(operation),
+                        crate::Operation::Framed(_) => None,
                     }),
                 )
             }

@@ -6,15 +6,15 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::faulty;
-use crate::causal::Settings;
-use crate::causal::clock::{Clock, Node};
-use crate::causal::error::ReceiveError;
-use crate::causal::group::Profile;
-use crate::causal::local::parsed;
-use crate::causal::message::{Message, Operation};
-use crate::causal::reference::log::framed_record;
-use crate::causal::strategy::{Malformed, Membership};
-use crate::causal::{Name, framed, text};
+use crate::Settings;
+use crate::clock::{Clock, Node};
+use crate::error::ReceiveError;
+use crate::group::Profile;
+use crate::local::parsed;
+use crate::message::{Message, Operation};
+use crate::reference::log::framed_record;
+use crate::strategy::{Malformed, Membership};
+use crate::{Name, framed, text};
 
 /// A message whose names are not yet resolved to members.
 pub(super) struct Decoded {
@@ -57,10 +57,7 @@ impl Settings {
     }
 
     /// Splits a transfer into the bytes to append and the individual records.
-    pub(in crate::causal) fn records(
-        &self,
-        wire: &Bytes,
-    ) -> Result<(Bytes, Vec<Bytes>), ReceiveError> {
+    pub(crate) fn records(&self, wire: &Bytes) -> Result<(Bytes, Vec<Bytes>), ReceiveError> {
         match self.profile {
             Profile::Text => Ok(match text::line_of(wire) {
                 None => (Bytes::new(), Vec::new()),

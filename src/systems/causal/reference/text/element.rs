@@ -4,8 +4,8 @@
 use bytes::Bytes;
 
 use super::{Error, Kind, Place};
-use crate::causal::orset::Pair;
-use crate::causal::{Name, base64};
+use crate::orset::Pair;
+use crate::{Name, base64};
 
 /// A mail as it appears in a payload: value, tag and contents.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, serde::Serialize)]

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt::{Display, Write};
 
 use super::{Error, Kind, Place};
-use crate::causal::Name;
-use crate::causal::group::is_legal;
+use crate::Name;
+use crate::group::is_legal;
 
 const PART: &str = "clock";
 

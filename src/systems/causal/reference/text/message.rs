@@ -7,8 +7,8 @@ use bytes::Bytes;
 
 use super::entries::{self, SIGNED, illegal};
 use super::{Error, Kind, Place, utf8};
-use crate::causal::Name;
-use crate::causal::group::is_legal;
+use crate::Name;
+use crate::group::is_legal;
 
 /// A message line, decoded.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]

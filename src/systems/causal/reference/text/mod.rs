@@ -12,12 +12,11 @@ mod operation;
 
 pub use connection::{PING, connection_of, line_of};
 pub use element::Triple;
+pub(crate) use element::{Decoder, check_field, push_pair};
+pub(crate) use entries::{SIGNED, check_names, parse_entries, push_entries, signed};
 pub use error::{Error, Kind, Place};
 pub use message::{Line, check_payload, format_message, format_message_unchecked, parse_message};
 pub use operation::{Action, Operation, parse_op};
-
-pub(crate) use element::{Decoder, check_field, push_pair};
-pub(crate) use entries::{SIGNED, check_names, parse_entries, push_entries, signed};
 
 /// Decodes `raw` as UTF-8.
 pub(crate) fn utf8<'a>(raw: &'a [u8], part: &'static str) -> Result<&'a str, Error> {

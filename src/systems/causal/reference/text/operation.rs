@@ -4,8 +4,8 @@ use bytes::Bytes;
 
 use super::element::{check_field, pieces, push_pair, push_triple};
 use super::{Decoder, Error, Kind, Place, Triple, utf8};
-use crate::causal::orset::Pair;
-use crate::causal::{Name, base64};
+use crate::orset::Pair;
+use crate::{Name, base64};
 
 /// A mailbox operation: the parsed payload of a text message.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]

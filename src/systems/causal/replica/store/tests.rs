@@ -8,8 +8,8 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
 use super::*;
-use crate::causal::replica::canonical;
-use crate::causal::{Group, Profile, Strategies, framed};
+use crate::replica::canonical;
+use crate::{Group, Profile, Strategies, framed};
 
 /// Returns the settings of member 0 of four.
 fn settings() -> Settings {

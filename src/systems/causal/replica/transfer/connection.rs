@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::Packet;
-use crate::causal::Node;
+use crate::Node;
 
 /// The window with which a node begins a connection, in bytes. It is about as large as the TLS handshake.
 pub const MIN_WINDOW: usize = 1 << 10;

@@ -7,7 +7,7 @@ use serde::Serialize;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::packet::Trailer;
-use crate::causal::replica::{Update, UpdateError};
+use crate::replica::{Update, UpdateError};
 
 /// The part that is arriving, or that arrived last.
 #[derive(Clone, Default, PartialEq, Eq, Hash, Debug, Serialize)]

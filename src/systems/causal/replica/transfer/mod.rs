@@ -18,17 +18,16 @@ mod packet;
 use std::mem;
 
 use bytes::Bytes;
-use serde::Serialize;
-
 pub use connection::{Connection, MAX_WINDOW, MIN_WINDOW};
+use inbox::Inbox;
+use outbox::Outbox;
 pub use packet::Packet;
+use packet::Trailer;
+use serde::Serialize;
 
 use super::wire::Kind;
 use super::{Commit, Replica, Update, UpdateError};
-use crate::causal::{Node, Submitted, framed};
-use inbox::Inbox;
-use outbox::Outbox;
-use packet::Trailer;
+use crate::{Node, Submitted, framed};
 
 /// The unfinished transfers between a replica and its peers.
 #[derive(Clone, Default, PartialEq, Eq, Hash, Debug, Serialize)]

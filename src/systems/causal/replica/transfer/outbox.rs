@@ -8,9 +8,9 @@ use serde::Serialize;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::packet::Trailer;
-use crate::causal::Node;
-use crate::causal::replica::message::Message;
-use crate::causal::replica::{MessageId, Replica, Update};
+use crate::Node;
+use crate::replica::message::Message;
+use crate::replica::{MessageId, Replica, Update};
 
 /// The maximum size of a part with several messages, in windows. Each part costs the receiver a sync.
 const WINDOWS_PER_PART: usize = 4;

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use prost::Message as _;
 
-use crate::causal::replica::{Update, UpdateError, wire};
+use crate::replica::{Update, UpdateError, wire};
 
 /// A request or reply on a connection. Earlier releases read it as its update.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -3,7 +3,7 @@
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::causal::Name;
+use crate::Name;
 
 /// A property that must hold across the logs of a group.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]

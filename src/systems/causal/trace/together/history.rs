@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::Place;
-use crate::causal::trace::Words;
-use crate::causal::trace::call::Call;
-use crate::causal::{Clock, Dot, Message, Name, Node};
+use crate::trace::Words;
+use crate::trace::call::Call;
+use crate::{Clock, Dot, Message, Name, Node};
 
 /// A line number, from 1.
 pub(super) type Line = u64;

@@ -6,26 +6,26 @@ use std::io::{self, BufRead, Seek};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use concord_trace::{Answer, Flaw, Interpreter, Replayed};
 
 use super::history::{Effect, History, Line, Submission, dot_of};
-use crate::causal::compat::bridge::read_annotation;
-use crate::causal::incarnation::Rejoin;
-use crate::causal::reference::log::framed_record;
-use crate::causal::replica::{Replica, Update};
-use crate::causal::trace::call::Call;
-use crate::causal::trace::node::{Core, Nodes};
-use crate::causal::trace::{Op, Replay, Step, Words, replica};
-use crate::causal::{BACKLOG, Clock, Dot, FramedRequest, Input, Message, Node, Request, State};
-use crate::replay::{self, Answer, Flaw, Interpreter, Replayed};
+use crate::compat::bridge::read_annotation;
+use crate::incarnation::Rejoin;
+use crate::reference::log::framed_record;
+use crate::replica::{Replica, Update};
+use crate::trace::call::Call;
+use crate::trace::node::{Core, Nodes};
+use crate::trace::{Op, Replay, Step, Words, replica};
+use crate::{BACKLOG, Clock, Dot, FramedRequest, Input, Message, Node, Request, State};
 
-/// Replays a log like [`trace::replay`](crate::causal::trace::replay()), and also returns its history if a member takes
+/// Replays a log like [`trace::replay`](crate::trace::replay()), and also returns its history if a member takes
 /// a step in it. `file` names the log in findings.
 ///
 /// # Errors
 /// If reading `source` fails.
 pub fn replay(file: &str, source: impl BufRead + Seek) -> io::Result<(Replayed, Option<History>)> {
     let mut recorder = None;
-    let replayed = replay::replay(source, |words: &Words| {
+    let replayed = concord_trace::replay(source, |words: &Words| {
         Ok(Recording {
             file,
             words: words.clone(),

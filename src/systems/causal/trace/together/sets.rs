@@ -2,13 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use concord_base::map::from_insertions;
+
 use super::history::{History, Line};
 use super::{Finding, Rule};
-use crate::causal::incarnation::Element;
-use crate::causal::trace::call::Call;
-use crate::causal::trace::json;
-use crate::causal::trace::node::{Core, Nodes};
-use crate::map::from_insertions;
+use crate::incarnation::Element;
+use crate::trace::call::Call;
+use crate::trace::json;
+use crate::trace::node::{Core, Nodes};
 
 /// The maximum number of elements that a finding lists per node.
 const SHOWN: usize = 3;

@@ -7,16 +7,16 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::super::wire::text_operation;
-use crate::causal::Settings;
-use crate::causal::clock::Clock;
-use crate::causal::clock_file;
-use crate::causal::message::{Change, Entry, Message, Output, Write};
-use crate::causal::reference::log::{Log, LogName};
-use crate::causal::reference::state::{Disk, Halt, State};
-use crate::causal::strategy::{ClockSave, Malformed, Overflow, Removal, Representable, TornTail};
+use crate::Settings;
+use crate::clock::Clock;
+use crate::clock_file;
+use crate::message::{Change, Entry, Message, Output, Write};
+use crate::reference::log::{Log, LogName};
+use crate::reference::state::{Disk, Halt, State};
+use crate::strategy::{ClockSave, Malformed, Overflow, Removal, Representable, TornTail};
 
 /// Applies a kind of write that only seeded bugs make.
-pub(in crate::causal) fn write(disk: &mut Disk, write: &Write, settings: &Settings) {
+pub(crate) fn write(disk: &mut Disk, write: &Write, settings: &Settings) {
     match write {
         Write::Overwrite { log, bytes } => {
             *disk.log_mut(*log) = Log::read(settings.profile, bytes.clone());
@@ -102,7 +102,7 @@ pub(in super::super) fn tear_clock_file(
 }
 
 /// Writes the state record's current clock to the clock file (D10).
-pub(in crate::causal) fn save_clock_file(disk: &mut Disk, settings: &Settings) {
+pub(crate) fn save_clock_file(disk: &mut Disk, settings: &Settings) {
     if settings.strategies.clock_save == ClockSave::InPlace {
         disk.clock_file = Some(settings.clock_file(&disk.record.clock));
     }

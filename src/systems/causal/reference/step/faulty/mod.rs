@@ -8,8 +8,8 @@ mod wire;
 pub(super) use disk::{
     note_kept, purge_in_place, read_clock_file, sent, tear_clock_file, truncate_in_place,
 };
-pub(in crate::causal) use disk::{save_clock_file, write};
-pub(in crate::causal) use scan::{Obstacles, Volatile, raise_own};
+pub(crate) use disk::{save_clock_file, write};
+pub(crate) use scan::{Obstacles, Volatile, raise_own};
 pub(super) use scan::{
     deliver_effect_first, dies_of_opaque, found, index_again, may_stray, push_to_receiver,
 };

@@ -8,17 +8,17 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::super::wire::Admitted;
-use crate::causal::Settings;
-use crate::causal::clock::{Clock, Node};
-use crate::causal::group::Profile;
-use crate::causal::message::{Change, Entry, Message, Output};
-use crate::causal::reference::delivery::{Found, Pending, Scan};
-use crate::causal::reference::state::{Halt, State};
-use crate::causal::strategy::{Malformed, Overflow, Receivers, WaitingEntry};
+use crate::Settings;
+use crate::clock::{Clock, Node};
+use crate::group::Profile;
+use crate::message::{Change, Entry, Message, Output};
+use crate::reference::delivery::{Found, Pending, Scan};
+use crate::reference::state::{Halt, State};
+use crate::strategy::{Malformed, Overflow, Receivers, WaitingEntry};
 
 /// The state that a faulty node loses in a crash. Empty in correct nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
-pub(in crate::causal) struct Volatile {
+pub(crate) struct Volatile {
     /// A separate receiver for each peer, if the node has defect D11.
     receivers: Vec<PeerReceiver>,
     /// The index of the receiver that gets the next transfer.
@@ -40,7 +40,7 @@ struct PeerReceiver {
 /// The records at which a defective scan of the receive log crashes or hangs, and the scan's position. Derived from the
 /// log.
 #[derive(Clone, Debug, Default)]
-pub(in crate::causal) struct Obstacles {
+pub(crate) struct Obstacles {
     /// The number of the oldest record that cannot be decoded.
     undecodable: Option<u64>,
     /// The record number of the oldest message that can never be delivered (defect D33).
@@ -157,7 +157,7 @@ pub(in super::super) fn dies_of_opaque(state: &mut State) -> bool {
 }
 
 /// Merges only the sender's entry of a message's vector clock into `clock`, which gives FIFO instead of causal order.
-pub(in crate::causal) fn raise_own(clock: &mut Clock, message: &Message) {
+pub(crate) fn raise_own(clock: &mut Clock, message: &Message) {
     let seq = clock.get(message.sender).max(message.seq());
     clock.set(message.sender, seq);
 }
@@ -216,7 +216,7 @@ impl Volatile {
     }
 
     /// Returns the entries of all receivers.
-    pub(in crate::causal) fn received(&self) -> impl Iterator<Item = &Entry> {
+    pub(crate) fn received(&self) -> impl Iterator<Item = &Entry> {
         let receivers = self.receivers.iter();
         receivers.flat_map(|receiver| receiver.pending.iter().map(|(_, entry)| entry))
     }

@@ -6,13 +6,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::super::send::Draft;
-use crate::causal::Settings;
-use crate::causal::clock::{Clock, Node};
-use crate::causal::group::Profile;
-use crate::causal::message::{Change, Flushed, Message, Output};
-use crate::causal::reference::state::State;
-use crate::causal::strategy::{Confirmation, Representable, Sending, Stamping, SubmitOrder};
-use crate::causal::text;
+use crate::Settings;
+use crate::clock::{Clock, Node};
+use crate::group::Profile;
+use crate::message::{Change, Flushed, Message, Output};
+use crate::reference::state::State;
+use crate::strategy::{Confirmation, Representable, Sending, Stamping, SubmitOrder};
+use crate::text;
 
 /// Persists a submitted message with its writes in a faulty order.
 pub(in super::super) fn commit(state: &mut State, draft: Draft, outputs: &mut Vec<Output>) {

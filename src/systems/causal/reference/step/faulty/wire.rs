@@ -5,12 +5,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::super::wire::{Admitted, Decoded, Transfer};
-use crate::causal::Settings;
-use crate::causal::clock::Clock;
-use crate::causal::error::ReceiveError;
-use crate::causal::message::{Message, Output};
-use crate::causal::reference::state::State;
-use crate::causal::strategy::{Confirmation, Overflow};
+use crate::Settings;
+use crate::clock::Clock;
+use crate::error::ReceiveError;
+use crate::message::{Message, Output};
+use crate::reference::state::State;
+use crate::strategy::{Confirmation, Overflow};
 
 /// Accepts a transfer even if it cannot be decoded or unframed (D6).
 pub(in super::super) fn transfer(

@@ -1,0 +1,14 @@
+//! Converts byte strings to and from the hexadecimal strings of traces.
+
+use bytes::Bytes;
+use concord_trace::{Args, Flaw};
+use data_encoding::HEXLOWER;
+use serde_json::Value;
+
+pub fn bytes(args: &Args<'_>, field: &str) -> Result<Bytes, Flaw> {
+    args.hex(field).map(Bytes::from)
+}
+
+pub fn hex(bytes: impl AsRef<[u8]>) -> Value {
+    HEXLOWER.encode(bytes.as_ref()).into()
+}

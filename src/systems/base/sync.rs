@@ -1,0 +1,333 @@
+//! The synchronization primitives of the shells, the thread-safe wrappers around the cores. No other file of the
+//! systems uses any directly.
+//!
+//! Shells import this module as `crate::sync`. Loom and shuttle compile the same shell files against their own versions
+//! of these names, called *twins* (`tests/loom`, `tests/shuttle`). Their results rely on these assumptions:
+//!
+//! - [`let_in`] allows no more interleavings than its twin.
+//! - The locks provide mutual exclusion.
+//! - All accesses of [`SeqCstU64`] have one total order, and [`fence`] orders the accesses of [`Count`] around it.
+//! - A value loaded from [`Published`] or [`Cached`] was stored there, stays alive, and makes all earlier writes
+//!   visible.
+
+use std::hint::spin_loop;
+use std::ops::Deref;
+use std::sync::atomic::AtomicU32;
+pub use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
+pub use std::sync::{Arc, MutexGuard, OnceLock};
+use std::sync::{PoisonError, TryLockError};
+
+use arc_swap::{ArcSwap, Cache};
+use crossbeam_utils::CachePadded;
+
+/// A mutex that tracks whether any thread is waiting for it.
+#[derive(Debug, Default)]
+pub struct Mutex<T> {
+    lock: std::sync::Mutex<T>,
+    /// The number of waiting threads. It has its own cache line, so that waiters do not take the lock's line from its
+    /// holder.
+    waiting: CachePadded<AtomicU32>,
+}
+
+impl<T> Mutex<T> {
+    /// Creates an unlocked mutex around `value`.
+    pub const fn new(value: T) -> Self {
+        Self {
+            lock: std::sync::Mutex::new(value),
+            waiting: CachePadded::new(AtomicU32::new(0)),
+        }
+    }
+}
+
+/// A mutex with a tenth of the size of a [`Mutex`], for numerous, uncontended locks.
+#[derive(Debug, Default)]
+pub struct SmallMutex<T>(std::sync::Mutex<T>);
+
+impl<T> SmallMutex<T> {
+    /// Creates an unlocked mutex around `value`.
+    pub const fn new(value: T) -> Self {
+        Self(std::sync::Mutex::new(value))
+    }
+}
+
+/// Locks a [`SmallMutex`], ignoring poisoning like [`lock`].
+pub fn lock_small<T>(mutex: &SmallMutex<T>) -> MutexGuard<'_, T> {
+    mutex.0.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// A wrapping atomic number whose accesses are all sequentially consistent. On x86-64 that costs additions and loads
+/// nothing extra. Loom supports sequential consistency only for fences, so the loom version uses those.
+#[derive(Debug, Default)]
+pub struct SeqCstU64(AtomicU64);
+
+impl SeqCstU64 {
+    /// Creates a number with this value.
+    pub const fn new(value: u64) -> Self {
+        Self(AtomicU64::new(value))
+    }
+
+    /// Returns the current value.
+    #[inline]
+    pub fn load(&self) -> u64 {
+        self.0.load(Ordering::SeqCst)
+    }
+
+    /// Adds 1.
+    #[inline]
+    pub fn add_one(&self) {
+        self.0.fetch_add(1, Ordering::SeqCst);
+    }
+
+    /// Adds 1, and returns the new value.
+    #[inline]
+    pub fn increment(&self) -> u64 {
+        self.0.fetch_add(1, Ordering::SeqCst).wrapping_add(1)
+    }
+
+    /// Sets the value. Only one thread at a time may call this.
+    #[inline]
+    pub fn store(&self, value: u64) {
+        self.0.store(value, Ordering::SeqCst);
+    }
+}
+
+/// A wrapping atomic number with a single writer, so that an addition needs no locked instruction. Loads are
+/// sequentially consistent with [`SeqCstU64`]; an addition enters that order when its thread passes a [`fence`].
+#[derive(Debug, Default)]
+pub struct SingleWriterU64(AtomicU64);
+
+impl SingleWriterU64 {
+    /// Returns the current value.
+    #[inline]
+    pub fn load(&self) -> u64 {
+        self.0.load(Ordering::SeqCst)
+    }
+
+    /// Adds 1. Only one thread at a time may call this: concurrent additions can be lost, and panic in interleaving
+    /// tests.
+    #[inline]
+    pub fn add_one(&self) {
+        let sum = self.0.load(Ordering::Relaxed).wrapping_add(1);
+        self.0.store(sum, Ordering::Release);
+    }
+}
+
+/// A wrapping atomic number with acquire loads and release writes. Any stronger ordering needs a [`fence`].
+#[derive(Debug, Default)]
+pub struct Count(AtomicU64);
+
+impl Count {
+    /// Returns the current value.
+    #[inline]
+    pub fn load(&self) -> u64 {
+        self.0.load(Ordering::Acquire)
+    }
+
+    /// Adds `number`, and returns the new value.
+    #[inline]
+    pub fn add(&self, number: u64) -> u64 {
+        let before = self.0.fetch_add(number, Ordering::AcqRel);
+        before.wrapping_add(number)
+    }
+
+    /// Like [`Self::add`], but several times faster, for a single writer: a load and a store. Concurrent additions can
+    /// be lost, and panic in interleaving tests.
+    #[inline]
+    pub fn add_alone(&self, number: u64) -> u64 {
+        let sum = self.0.load(Ordering::Relaxed).wrapping_add(number);
+        self.0.store(sum, Ordering::Release);
+        sum
+    }
+
+    /// Sets the value.
+    pub fn store(&self, value: u64) {
+        self.0.store(value, Ordering::Release);
+    }
+}
+
+/// Issues a sequentially consistent fence. If two threads each change a [`Count`], call this and load the other's
+/// count, at least one sees the other's change.
+#[inline]
+pub fn fence() {
+    std::sync::atomic::fence(Ordering::SeqCst);
+}
+
+/// A unique token that equals only its clones.
+#[derive(Clone, Debug, Default)]
+pub struct Identity(Arc<()>);
+
+impl PartialEq for Identity {
+    #[inline]
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+}
+
+/// A value that is replaced as a whole and read without locks, using `arc-swap`. Readers never wait. The last reader of
+/// a replaced value may be the one that frees it.
+///
+/// Loads acquire and stores release, and a thread never sees an older value after a newer one. The version for
+/// interleaving tests guarantees no more, so a load that is not ordered after a store may miss it.
+#[derive(Debug)]
+pub struct Published<T>(Arc<ArcSwap<T>>);
+
+impl<T> Published<T> {
+    /// Publishes an initial value.
+    pub fn new(value: T) -> Self {
+        Self(Arc::new(ArcSwap::from_pointee(value)))
+    }
+
+    /// Returns a guard that keeps the current value alive.
+    #[inline]
+    pub fn load(&self) -> Loaded<T> {
+        Loaded(self.0.load())
+    }
+
+    /// Returns a per-thread cache for frequent loads.
+    pub fn cached(&self) -> Cached<T> {
+        Cached(Cache::new(Arc::clone(&self.0)))
+    }
+
+    /// Replaces the value. Only one thread at a time may call this.
+    pub fn store(&self, value: T) {
+        self.0.store(Arc::new(value));
+    }
+}
+
+/// A guard for a value loaded from a [`Published`]. A few guards per thread cost nothing; with more, each load updates
+/// a shared reference count.
+#[derive(Debug)]
+pub struct Loaded<T>(arc_swap::Guard<Arc<T>>);
+
+/// Earlier name of [`Loaded`].
+#[deprecated(note = "use `Loaded`")]
+pub type Held<T> = Loaded<T>;
+
+impl<T> Deref for Loaded<T> {
+    type Target = T;
+
+    #[inline]
+    fn deref(&self) -> &T {
+        &self.0
+    }
+}
+
+/// A cache of a [`Published`] value, so that a load which finds no new value writes no memory. It keeps the cached
+/// value alive until its next load.
+#[derive(Clone, Debug)]
+pub struct Cached<T>(Cache<Arc<ArcSwap<T>>, Arc<T>>);
+
+impl<T> Cached<T> {
+    /// Returns the current value.
+    #[inline]
+    pub fn load(&mut self) -> &T {
+        self.0.load()
+    }
+}
+
+/// A condition variable for use with a [`Mutex`].
+#[derive(Debug, Default)]
+pub struct Condvar(std::sync::Condvar);
+
+impl Condvar {
+    /// Creates a condition variable.
+    pub const fn new() -> Self {
+        Self(std::sync::Condvar::new())
+    }
+
+    /// Releases the lock, waits for a notification and reacquires the lock. Wake-ups may be spurious.
+    pub fn wait<'a, T>(&self, guard: MutexGuard<'a, T>) -> MutexGuard<'a, T> {
+        self.0.wait(guard).unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Wakes all waiting threads.
+    pub fn notify_all(&self) {
+        self.0.notify_all();
+    }
+}
+
+/// A notification for spinning threads, which is faster than waking them from sleep. It is only an optimization: hints
+/// can be missed or spurious, so waiters must check their condition. Interleaving tests send none.
+#[derive(Debug, Default)]
+pub struct Hint(CachePadded<AtomicU32>);
+
+impl Hint {
+    /// The maximum number of spins while waiting for a hint.
+    const TURNS: u32 = 200;
+
+    /// Notifies spinning threads of a change. It works best after the lock is released.
+    pub fn give(&self) {
+        self.0.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Releases the lock, spins briefly or until a hint arrives, and reacquires the lock.
+    pub fn wait<'a, T>(&self, mutex: &'a Mutex<T>, guard: MutexGuard<'a, T>) -> MutexGuard<'a, T> {
+        let before = self.0.load(Ordering::Relaxed);
+        drop(guard);
+        for _ in 0..Self::TURNS {
+            if self.0.load(Ordering::Relaxed) != before {
+                break;
+            }
+            spin_loop();
+        }
+        lock(mutex)
+    }
+}
+
+/// The number of backoffs from a held lock before sleeping, and the spins per backoff. Retrying immediately would take
+/// the lock's cache line from a holder that is about to finish. Backing off makes two threads on one queue four times
+/// as fast (`benches/broadcast/main.rs`).
+const STANDS_BACK: (u32, u32) = (3, 200);
+
+/// Locks the mutex, ignoring poisoning: the guarded data changes only in whole steps.
+#[inline]
+pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    try_lock(mutex).unwrap_or_else(|| wait(mutex))
+}
+
+#[inline]
+fn try_lock<T>(mutex: &Mutex<T>) -> Option<MutexGuard<'_, T>> {
+    match mutex.lock.try_lock() {
+        Ok(guard) => Some(guard),
+        Err(TryLockError::Poisoned(poisoned)) => Some(poisoned.into_inner()),
+        Err(TryLockError::WouldBlock) => None,
+    }
+}
+
+#[cold]
+fn wait<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    let (times, turns) = STANDS_BACK;
+    for _ in 0..times {
+        (0..turns).for_each(|_| spin_loop());
+        if let Some(guard) = try_lock(mutex) {
+            return guard;
+        }
+    }
+    mutex.waiting.fetch_add(1, Ordering::Relaxed);
+    let guard = mutex.lock.lock().unwrap_or_else(PoisonError::into_inner);
+    mutex.waiting.fetch_sub(1, Ordering::Relaxed);
+    guard
+}
+
+/// Returns whether any thread waits for the lock, so that [`let_in`] would release it.
+#[inline]
+pub fn is_awaited<T>(mutex: &Mutex<T>) -> bool {
+    mutex.waiting.load(Ordering::Relaxed) > 0
+}
+
+/// Releases the lock to waiting threads, and reacquires it. Without waiters it keeps the lock, at the cost of one load.
+#[inline]
+pub fn let_in<'a, T>(mutex: &'a Mutex<T>, guard: MutexGuard<'a, T>) -> MutexGuard<'a, T> {
+    if !is_awaited(mutex) {
+        return guard;
+    }
+    drop(guard);
+    lock(mutex)
+}
+
+/// Runs `act`, a destructor's effect on shared state. In interleaving tests it is skipped once the execution has
+/// failed, since the locks no longer exist.
+#[inline]
+pub fn on_drop(act: impl FnOnce()) {
+    act();
+}

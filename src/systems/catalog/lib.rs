@@ -1,0 +1,45 @@
+//! A versioned catalog of routes, which assign key ranges to replication groups. The route table is stored in a
+//! multi-version store; each node routes by an in-memory copy (its *engine*), which a *watcher* keeps up to date.
+//!
+//! Guarantees (spec section 12): no save or split is lost, every snapshot comes from one commit, ids are never reused,
+//! and once saves stop, every synced engine reaches the durable version. This assumes that each store operation is
+//! atomic, that acknowledged writes survive, and that only saves and splits write the reserved keys.
+//!
+//! The spec is `docs/spec/catalog.md`; ids such as D1, C4 and H10 refer to its entries. Models: `catalog/*`.
+
+pub mod codec;
+mod compat;
+pub mod delta;
+mod derived;
+pub mod durable;
+pub mod engine;
+mod error;
+pub mod index;
+pub mod keys;
+pub mod limits;
+mod message;
+mod route;
+pub mod shell;
+mod state;
+mod step;
+pub mod store;
+#[doc(hidden)]
+pub mod strategy;
+pub mod task;
+#[cfg(feature = "trace")]
+pub mod trace;
+
+// The shell imports `crate::sync`, so that loom and shuttle can compile it with their own primitives.
+use concord_base::sync;
+
+pub use delta::{Change, Delta};
+pub use durable::{Bootstrapping, SavePlan, Saved, Snapshot, Split, SplitPlan};
+pub use engine::{Access, Engine, EngineRoute, Table};
+pub use error::Error;
+pub use message::{Input, Output, StoreCall};
+pub use route::{Route, catalog_order, floor, normalise, overlap, validate_each};
+pub use state::{Node, State};
+pub use step::StateLayout;
+pub use store::{CommitAt, KeyRange, Memory, Mutation, Op, Pair, Store};
+pub use strategy::{Admission, Level, Settings, Strategies};
+pub use task::{Call, Progress, Returned, Task};

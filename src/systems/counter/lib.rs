@@ -1,0 +1,36 @@
+//! A replicated PN-counter. Each process writes its own sub-counters, under a unique id called its *generation*.
+//!
+//! **Nodes run [`transfer::Replica`]**, behind the thread-safe counts of [`shell`]. [`State`] is the reference core: it
+//! stores the same entries with one Merkle-CRDT block per change, as upstream does.
+//!
+//! With honest writers, replicas converge, and an acknowledged bump (increment or decrement) is lost only with the last
+//! disk that holds it (CTR-S1 to S15, CTR-L1 to L4). With grouped commits, this holds for bumps that a completed flush
+//! covers. Both cores assume that generations are never reused. The reference core also needs
+//! [`Strategies::CORRECT`], collision-free addresses, and that a block held by a running replica can eventually be
+//! fetched. Spec: `docs/spec/counter.md`. Models: `counter/*`.
+
+mod compat;
+mod dense;
+mod reference;
+pub mod shell;
+mod space;
+#[cfg(feature = "trace")]
+pub mod trace;
+pub mod transfer;
+#[doc(hidden)]
+pub mod wal;
+
+// The shell imports `crate::sync`, so that loom and shuttle can compile it with their own primitives.
+use concord_base::sync;
+
+pub use dense::Totals;
+pub use reference::message::{CallId, Failure, Input, Output, QueryEnd};
+pub use reference::state::State;
+pub use reference::strategy::{
+    Acknowledged, ClosedReads, Commit, Difference, EmptyRead, FlushedTotal, Fold, Isolation, Lock,
+    PublishFailure, Snapshot, Strategies, TotalSource,
+};
+pub use space::{
+    DataKey, Direction, Generation, MAX_AMOUNT, Place, Small, SmallAddress, SmallKey, Space, Text,
+    saturate,
+};
