@@ -3,10 +3,10 @@
 use std::hint::black_box;
 
 use criterion::BenchmarkId;
+use support::groups::{SIZES, group};
 
 use super::peers::Channel as _;
 use super::{Concord, Criterion, message};
-use support::groups::{SIZES, group};
 
 pub(crate) fn grown(criterion: &mut Criterion) {
     let mut group = group(criterion, "broadcast/growth");

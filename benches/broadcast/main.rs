@@ -14,19 +14,18 @@ use std::num::NonZeroU64;
 use std::rc::Rc;
 use std::time::Duration;
 
+use concord_broadcast::Inbox;
 use concord_goals::Bound::AtMost;
-use concord_systems::broadcast::Inbox;
 use criterion::{BenchmarkGroup, BenchmarkId, criterion_group};
 use crossbeam_queue::ArrayQueue;
-use rustix::time::ClockId;
-use tokio::sync::broadcast;
-
 use peers::{Channel, LockFree, Locked, ParkingLot, Std};
+use rustix::time::ClockId;
 use support::cpu::CpuTime;
 use support::groups::group;
 use support::pairs::{Pairs, TOGETHER, Threads};
 use support::rounds::{Rounds, timed};
 use support::{Goals, Group};
+use tokio::sync::broadcast;
 
 type Criterion = criterion::Criterion<CpuTime>;
 

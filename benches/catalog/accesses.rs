@@ -8,16 +8,16 @@ use std::hint::black_box;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, RwLock};
 
+use concord_catalog::shell::{Accessor, Found, SharedEngine};
+use concord_catalog::{Level, Settings};
 use concord_goals::Bound::AtLeast;
-use concord_systems::catalog::shell::{Accessor, Found, SharedEngine};
-use concord_systems::catalog::{Level, Settings};
 use rand::SeedableRng as _;
 use rand::seq::SliceRandom as _;
 use rand_chacha::ChaCha8Rng;
-
-use super::tables::routes;
 use support::pairs::{Pairs, TOGETHER, Threads};
 use support::{Goals, Group};
+
+use super::tables::routes;
 
 const COUNTED: &str = "concord, found before";
 const HOT: &str = "concord, found before, with a threshold";

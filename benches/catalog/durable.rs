@@ -2,13 +2,13 @@
 
 use std::hint::black_box;
 
-use concord_systems::catalog::durable::{Changes, SavePlan, changes_since};
-use concord_systems::catalog::{Level, Memory, Route, Settings};
+use concord_catalog::durable::{Changes, SavePlan, changes_since};
+use concord_catalog::{Level, Memory, Route, Settings};
 use criterion::{BatchSize, Bencher, BenchmarkId, Throughput};
+use support::groups::group;
 
 use super::CpuTime;
 use super::tables::routes;
-use support::groups::group;
 
 type Criterion = super::Criterion;
 
@@ -84,7 +84,7 @@ pub(super) fn synced(criterion: &mut Criterion) {
                 b.iter(asked)
             });
         }
-        let reset = || concord_systems::catalog::durable::snapshot(black_box(&store), &SETTINGS);
+        let reset = || concord_catalog::durable::snapshot(black_box(&store), &SETTINGS);
         assert!(reset().is_ok_and(|snapshot| snapshot.routes.len() == count));
         group.bench_function(BenchmarkId::new("a snapshot", count), |b| b.iter(reset));
     }

@@ -2,13 +2,13 @@
 
 use std::hint::black_box;
 
-use concord_systems::catalog::shell::SharedEngine;
+use concord_catalog::shell::SharedEngine;
 use criterion::{BenchmarkId, Throughput};
+use support::groups::{SIZES, group};
 
 use super::durable::save_one;
 use super::lookups::{AT_ONCE, look};
 use super::tables::{Ours, Table, asked, routes};
-use support::groups::{SIZES, group};
 
 type Criterion = super::Criterion;
 type Key = [u8; 16];

@@ -9,19 +9,19 @@ use std::cell::RefCell;
 use std::hint::black_box;
 
 use bytes::Bytes;
+use concord_base::sync::Published;
+use concord_catalog::engine::table::owner;
+use concord_catalog::shell::SharedEngine;
+use concord_catalog::{EngineRoute, Route};
 use concord_goals::Bound::{AtLeast, AtMost};
-use concord_systems::catalog::engine::table::owner;
-use concord_systems::catalog::shell::SharedEngine;
-use concord_systems::catalog::{EngineRoute, Route};
-use concord_systems::sync::Published;
 use criterion::{BenchmarkGroup, BenchmarkId, Throughput};
-
-use super::CONCORD;
-use super::tables::{Limit, Locked, Ours, Ranges, Shape, Table, Tree, asked, numbers, routes};
 use support::Goals;
 use support::cpu::CpuTime;
 use support::groups::group;
 use support::rounds::Rounds;
+
+use super::CONCORD;
+use super::tables::{Limit, Locked, Ours, Ranges, Shape, Table, Tree, asked, numbers, routes};
 
 type Criterion = super::Criterion;
 

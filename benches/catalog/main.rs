@@ -11,7 +11,6 @@ mod tables;
 
 use criterion::criterion_group;
 use rustix::time::ClockId;
-
 use support::Goals;
 use support::cpu::CpuTime;
 

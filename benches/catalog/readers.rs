@@ -4,14 +4,14 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
 use std::time::Duration;
 
+use concord_catalog::shell::SharedEngine;
+use concord_catalog::{EngineRoute, Route};
 use concord_goals::Bound::AtLeast;
-use concord_systems::catalog::shell::SharedEngine;
-use concord_systems::catalog::{EngineRoute, Route};
+use support::Goals;
+use support::pairs::{Pairs, TOGETHER, Threads};
 
 use super::CONCORD;
 use super::tables::{Locked, Table, asked, routes};
-use support::Goals;
-use support::pairs::{Pairs, TOGETHER, Threads};
 
 const LOCKED: &str = "RwLock<Vec>, binary search";
 const ROUTES: usize = 1_000;

@@ -6,9 +6,9 @@ use std::ops::Bound::{Included, Unbounded};
 use std::sync::RwLock;
 
 use bytes::Bytes;
-use concord_systems::catalog::engine::table;
-use concord_systems::catalog::shell::{Reader, SharedEngine};
-use concord_systems::catalog::{EngineRoute, Level, Route, Settings};
+use concord_catalog::engine::table;
+use concord_catalog::shell::{Reader, SharedEngine};
+use concord_catalog::{EngineRoute, Level, Route, Settings};
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use rangemap::RangeMap;

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use concord_systems::causal::replica::{Replica, Store, Update};
-use concord_systems::causal::{Clock, FramedRequest, Group, Node, Profile, Settings, Strategies};
+use concord_causal::replica::{Replica, Store, Update};
+use concord_causal::{Clock, FramedRequest, Group, Node, Profile, Settings, Strategies};
 use rand::seq::SliceRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;

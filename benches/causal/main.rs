@@ -12,11 +12,10 @@ use std::hint::black_box;
 
 use concord_goals::Bound::AtLeast;
 use criterion::{BenchmarkId, Throughput, criterion_group};
-use mimalloc::MiMalloc;
-use rustix::time::ClockId;
-
 use histories::Arrivals;
+use mimalloc::MiMalloc;
 use naive::rescan;
+use rustix::time::ClockId;
 use support::Goals;
 use support::cpu::CpuTime;
 use support::groups::{SIZES, group};

@@ -9,20 +9,20 @@ use std::hint::black_box;
 use std::mem;
 use std::time::Duration;
 
+use concord_counter::Direction;
+use concord_counter::transfer::{Entries, Message, Record};
 use concord_goals::Bound::AtLeast;
-use concord_systems::counter::Direction;
-use concord_systems::counter::transfer::{Entries, Message, Record};
 use crdt_kit::{Crdt as _, PNCounter};
 use criterion::{BenchmarkGroup, BenchmarkId, Throughput};
 use foldhash::HashMap;
-
-use super::Criterion;
-use super::paths::{BATCH, SIZES, entries, scattered};
-use super::replica::{Node, key};
 use support::Goals;
 use support::cpu::CpuTime;
 use support::groups::group;
 use support::rounds::{Rounds, timed};
+
+use super::Criterion;
+use super::paths::{BATCH, SIZES, entries, scattered};
+use super::replica::{Node, key};
 
 /// One replica's counters, by key.
 trait Counters {

@@ -1,11 +1,11 @@
 //! Measures the cost of counting as the counter grows.
 
-use concord_systems::counter::shell::Live;
-use concord_systems::counter::transfer::{Entries, Version};
+use concord_counter::shell::Live;
+use concord_counter::transfer::{Entries, Version};
 use criterion::{BatchSize, BenchmarkId};
+use support::groups::{SIZES, group};
 
 use super::Criterion;
-use support::groups::{SIZES, group};
 
 pub(crate) fn grown(criterion: &mut Criterion) {
     let mut group = group(criterion, "counter/growth");

@@ -9,7 +9,6 @@ mod replica;
 use criterion::criterion_group;
 use mimalloc::MiMalloc;
 use rustix::time::ClockId;
-
 use support::cpu::CpuTime;
 
 /// The allocator of the command.

@@ -2,16 +2,16 @@
 
 use std::hint::black_box;
 
-use concord_systems::counter::Direction;
-use concord_systems::counter::transfer::{Entries, Message, Record, Version};
+use concord_counter::Direction;
+use concord_counter::transfer::{Entries, Message, Record, Version};
 use criterion::measurement::Measurement as _;
 use criterion::{BatchSize, Bencher, BenchmarkId, Throughput};
 use rustix::time::ClockId;
+use support::cpu::CpuTime;
+use support::groups::group;
 
 use super::Criterion;
 use super::replica::{Node, key};
-use support::cpu::CpuTime;
-use support::groups::group;
 
 pub(crate) const SIZES: [usize; 2] = [1_000, 1_000_000];
 

@@ -1,10 +1,10 @@
 //! A replica with its cache and its table, all in memory.
 
-use concord_systems::counter::transfer::{
+use concord_counter::transfer::{
     Cache, Capacity, Config, Memtable, Message, Record, Replica, Summary,
 };
-use concord_systems::counter::{DataKey, Direction, Generation};
-use concord_systems::merkle::Disk;
+use concord_counter::{DataKey, Direction, Generation};
+use concord_merkle::Disk;
 
 /// Returns the key with this number.
 pub(crate) fn key(number: usize) -> String {

@@ -3,15 +3,15 @@
 use std::hint::black_box;
 
 use concord_goals::Bound::{AtLeast, AtMost};
-use concord_systems::pullsync::chunk::{self, Kind, kind};
+use concord_pullsync::chunk::{self, Kind, kind};
 use criterion::{BenchmarkId, Throughput};
 use k256::ecdsa::{RecoveryId, Signature, SigningKey, VerifyingKey};
 use sha3::{Digest as _, Keccak256};
-
-use crate::{CONCORD, Criterion};
 use support::Goals;
 use support::groups::group;
 use support::rounds::Rounds;
+
+use crate::{CONCORD, Criterion};
 
 const WHOLE_TREE: &str = "sha3 0.12.0, all 128 hashes";
 const LIMIT: &str = "limit: as many hashes with sha3 0.12.0";

@@ -6,19 +6,19 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use concord_goals::Bound::AtMost;
-use concord_systems::pullsync::chunk;
-use concord_systems::pullsync::limits::{MAX_PAGE, PENDING_CANCELS, STAMP_SIZE};
-use concord_systems::pullsync::wire::{self, Kind, Reader};
-use concord_systems::pullsync::{
+use concord_pullsync::chunk;
+use concord_pullsync::limits::{MAX_PAGE, PENDING_CANCELS, STAMP_SIZE};
+use concord_pullsync::wire::{self, Kind, Reader};
+use concord_pullsync::{
     Address, Batches, Chunk, Disk, Exchange, Message, Mode, Ranged, Real, Server, Storage as _,
     Strategies,
 };
 use criterion::{BenchmarkId, Throughput};
-
-use crate::{CONCORD, Criterion};
 use support::Goals;
 use support::groups::group;
 use support::rounds::Rounds;
+
+use crate::{CONCORD, Criterion};
 
 const VALIDATION: &str = "limit: validation alone";
 

@@ -12,7 +12,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use concord_goals::Bound::AtLeast;
-use concord_systems::pullsync::IntervalSet;
+use concord_pullsync::IntervalSet;
 use criterion::{BenchmarkId, Throughput};
 use rand::seq::SliceRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
@@ -20,11 +20,11 @@ use rand_chacha::ChaCha8Rng;
 use range_set_blaze::RangeSetBlaze;
 use rangemap::RangeInclusiveSet;
 use roaring::RoaringTreemap;
-
-use super::CONCORD;
 use support::Goals;
 use support::groups::{SIZES, group};
 use support::rounds::{Rounds, timed};
+
+use super::CONCORD;
 
 type Criterion = super::Criterion;
 type Range = (u64, u64);

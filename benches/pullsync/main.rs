@@ -6,7 +6,6 @@ mod intervals;
 
 use criterion::criterion_group;
 use rustix::time::ClockId;
-
 use support::Goals;
 use support::cpu::CpuTime;
 
