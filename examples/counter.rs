@@ -1,7 +1,7 @@
 //! Checks a PN-counter with the engine and the properties of `concord check --node`. Use it as a baseline for a node
 //! written in another language.
 //!
-//! `cargo run --release --example counter check` checks three nodes with a crash, a loss and a duplicate.
+//! `cargo run --release -p concord-examples --example counter check` checks three nodes with a crash, a loss and a duplicate.
 
 use std::process::ExitCode;
 

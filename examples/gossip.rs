@@ -1,6 +1,6 @@
 //! A gossip protocol under a crash and a lost message, wrapped in concord's command line.
 //!
-//! `cargo run --example gossip check` checks the protocol and its buggy variant. The subcommands `list`, `explore`,
+//! `cargo run -p concord-examples --example gossip check` checks the protocol and its buggy variant. The subcommands `list`, `explore`,
 //! `graph` and `rerun` also work.
 
 use std::process::ExitCode;

@@ -1,6 +1,6 @@
 //! Checks a model of your own: two processes that share Peterson's lock.
 //!
-//! `cargo run --example lock` prints the verdict of each property.
+//! `cargo run -p concord-examples --example lock` prints the verdict of each property.
 
 use concord::Check;
 use concord::stateright::Model;

@@ -1,6 +1,6 @@
 //! Checks that the replicated counter refines a textbook PN-counter under crashes, message loss and duplication.
 //!
-//! `cargo run --release --example refinement -- check`
+//! `cargo run --release -p concord-examples --example refinement -- check`
 
 use std::process::ExitCode;
 

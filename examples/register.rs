@@ -1,6 +1,6 @@
 //! Checks a stateright actor system: whether a register is linearizable with one server, and with two.
 //!
-//! `cargo run --example register` prints the shortest history that is not linearizable.
+//! `cargo run -p concord-examples --example register` prints the shortest history that is not linearizable.
 
 use std::borrow::Cow;
 

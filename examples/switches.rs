@@ -1,6 +1,6 @@
 //! A plain stateright model with a parameter and symmetry reduction, wrapped in concord's command line.
 //!
-//! `cargo run --example switches -- check --bound switches=5 --safety-only --symmetry`
+//! `cargo run -p concord-examples --example switches -- check --bound switches=5 --safety-only --symmetry`
 
 use std::process::ExitCode;
 

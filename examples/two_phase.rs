@@ -1,7 +1,7 @@
 //! Two-phase commit as a state space of adjustable size, for trying out disk-backed search and checkpoints. Each
 //! resource manager multiplies the number of states by six.
 //!
-//! `cargo run --release --example two_phase -- check --bound managers=10 --memory 1G --checkpoint run`
+//! `cargo run --release -p concord-examples --example two_phase -- check --bound managers=10 --memory 1G --checkpoint run`
 
 use std::process::ExitCode;
 

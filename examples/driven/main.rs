@@ -1,6 +1,6 @@
 //! Model-based testing: schedules generated from a model drive real `causal` nodes, with real files and TLS.
 //!
-//! `cargo run --example driven` shows that the nodes follow every schedule, and prints the schedule that catches a node
+//! `cargo run -p concord-examples --example driven` shows that the nodes follow every schedule, and prints the schedule that catches a node
 //! with a seeded bug.
 
 mod observed;

@@ -4,16 +4,13 @@ use concord::{Check, Log, Mapping};
 
 #[test]
 fn buggy_log_is_refused_at_the_faulty_line() -> Result<(), Box<dyn std::error::Error>> {
-    let mapping = Mapping::open("examples/observed/mapping.toml")?;
+    let mapping = Mapping::open("observed/mapping.toml")?;
     let judged = |run| {
-        let files = (0..3).map(|node| format!("examples/observed/{run}/{node}.jsonl"));
+        let files = (0..3).map(|node| format!("observed/{run}/{node}.jsonl"));
         Check::new(super::Register).observed_by(Log::files(files).mapped(mapping.clone()))
     };
     judged("sound")?.assert_conforms();
     let refusal = judged("buggy")?.refusal.ok_or("the bug escapes")?;
-    assert_eq!(
-        refusal.place.to_string(),
-        "examples/observed/buggy/1.jsonl, line 8"
-    );
+    assert_eq!(refusal.place.to_string(), "observed/buggy/1.jsonl, line 8");
     Ok(())
 }

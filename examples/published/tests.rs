@@ -6,8 +6,8 @@ use concord::{Check, Log, Mapping};
 use super::{Anything, ewd998, river, two_phase};
 
 fn verdict(model: &Specification, mapping: Option<&str>, trace: &str) -> Conformance {
-    let mapping = mapping
-        .map(|name| Mapping::open(format!("examples/published/{name}.toml")).expect("it is valid"));
+    let mapping =
+        mapping.map(|name| Mapping::open(format!("published/{name}.toml")).expect("it is valid"));
     let log = Log::default()
         .text("trace", trace)
         .mapped(mapping.unwrap_or_default());

@@ -6,7 +6,7 @@ use crate::page::{Page, root};
 use crate::session::{Session, on_free_ports};
 
 /// The file that includes pages as doctests.
-const PROGRAMS: &str = "src/lib.rs";
+const PROGRAMS: &str = "tests/doctests/lib.rs";
 
 /// The parts of the manual. Each has a test of its own, so that they run in parallel.
 const PARTS: [&str; 5] = ["code", "reference", "running", "start", "systems"];
@@ -84,7 +84,8 @@ fn run(page: Page) {
                 }
             }
             "rust" => {
-                let is_included = programs.contains(&format!("include_str!(\"../{}\")", page.name));
+                let is_included =
+                    programs.contains(&format!("include_str!(\"../../{}\")", page.name));
                 assert!(is_included, "{place}: {PROGRAMS} does not include the page");
             }
             language => panic!("{place}: nothing runs {language:?}, and no mark says why"),

@@ -14,7 +14,7 @@ Each row is an invariant or a liveness requirement of a specification. The colum
 current core, the properties of `SYSTEM/walks`, the files of loom tests, the proofs, and the searched models of other
 cores. A proof covers only the functions that it names. An empty cell means that there is no such evidence.
 
-`INSTA_UPDATE=always cargo test --test registry requirements::` writes this file.
+`INSTA_UPDATE=always cargo test --workspace --test registry requirements::` writes this file.
 ";
 
 /// The files below `tests/loom`, with the requirements that they assert.
