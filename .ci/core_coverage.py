@@ -27,10 +27,11 @@ EXCLUDED = {
     *("shell", "dense", "index"),
 }
 MIN_PERCENT = 90
+CRATES = " | ".join(f"concord_{system}" for system in SYSTEMS)
 # Counters in the search would only slow it down. The models compile the cores' generic functions.
-WRAPPER = """#!/bin/sh
+WRAPPER = f"""#!/bin/sh
 case $CARGO_CRATE_NAME in
-    concord_systems | concord_model*) exec "$@" -C instrument-coverage ;;
+    {CRATES} | concord_model*) exec "$@" -C instrument-coverage ;;
 esac
 exec "$@"
 """

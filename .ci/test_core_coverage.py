@@ -1,10 +1,12 @@
 """Tests of core_coverage.py."""
 
+import subprocess
+import tomllib
 import unittest
 from pathlib import Path
 from typing import Any
 
-from core_coverage import core_path, merge
+from core_coverage import ROOT, SYSTEMS, WRAPPER, core_path, merge
 
 FILE = "concord/src/systems/counter/wal/mod.rs"
 
@@ -14,7 +16,20 @@ def function(first_line: int, *counts: int) -> dict[str, Any]:
     return {"filenames": [FILE], "regions": regions}
 
 
+def is_instrumented(package: str) -> bool:
+    environment = {"CARGO_CRATE_NAME": package.replace("-", "_")}
+    command = ["/bin/sh", "-c", WRAPPER, "wrapper", "/bin/echo"]
+    return "instrument-coverage" in subprocess.check_output(command, env=environment, text=True)
+
+
 class CoverageTest(unittest.TestCase):
+    def test_only_cores_and_models_are_instrumented(self) -> None:
+        for folder in ["models/definitions", *(f"src/systems/{system}" for system in SYSTEMS)]:
+            manifest = tomllib.loads((ROOT / folder / "Cargo.toml").read_text())
+            self.assertTrue(is_instrumented(manifest["package"]["name"]), folder)
+        for package in ["concord-search", "concord-counterexample"]:
+            self.assertFalse(is_instrumented(package), package)
+
     def test_only_current_cores_count(self) -> None:
         self.assertEqual(core_path(FILE), Path("counter/wal/mod.rs"))
         for name in ["counter/wal/defect.rs", "counter/reference/step.rs", "stats/step.rs"]:

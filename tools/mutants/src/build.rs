@@ -11,17 +11,18 @@ use serde::Deserialize;
 
 use crate::copy;
 use crate::mutants::Mutant;
+use crate::systems::{self, BASE};
 use crate::write::{Written, write};
 
 const SWITCH: &str = include_str!("switch.rs");
 
 /// A constant overflow in one mutant must not fail the build of all.
-const LINTS: &str = "#![allow(warnings, arithmetic_overflow, unconditional_panic)]";
+const LINTS: &str = "#![allow(warnings, arithmetic_overflow, unconditional_panic)]\n";
 
 const FEATURES: &str = "concord/cli,concord/nodes,concord/distributed";
 
-/// The key in [`Built::tests`] of the cores' unit tests.
-pub(crate) const UNIT_TESTS: &str = "concord_systems";
+/// The target of the tests that need an adapter. It has one module for each system.
+const ADAPTER_TESTS: &str = "adapters";
 
 /// The directories of a mutation run.
 #[derive(Debug)]
@@ -43,7 +44,7 @@ impl Folders {
 #[derive(Debug)]
 pub(crate) struct Built {
     pub(crate) command: PathBuf,
-    /// The test programs, by the name of their system.
+    /// The test programs, by the name of their target.
     pub(crate) tests: BTreeMap<String, PathBuf>,
     /// The numbers of mutants that do not compile.
     pub(crate) unviable: BTreeSet<usize>,
@@ -84,14 +85,21 @@ pub(crate) fn build(
     mutants: &[Mutant],
     judges: &BTreeSet<&str>,
 ) -> Result<Built> {
-    let mut arguments = vec!["test", "--no-run", "-p", "concord-systems", "--lib"];
-    arguments.extend(["-p", "concord", "-p", "concord-systems-tests"]);
-    // Cargo builds the command for any integration test of its package.
-    arguments.extend(["--test", "architecture"]);
-    arguments.extend(judges.iter().flat_map(|judge| ["--test", judge]));
+    let cores = Vec::from_iter(crates(judges).map(|name| format!("concord-{name}")));
+    let mut packages = vec!["-p", "concord", "-p", "concord-systems-tests"];
+    packages.extend(["-p", "concord-adapters-tests"]);
+    packages.extend(cores.iter().flat_map(|package| ["-p", package]));
     // The proofs include the text of some cores, and cannot be built with switches in it.
-    arguments.extend(["--no-default-features", "--features", FEATURES]);
-    let (mut programs, unviable) = compile(folders, mutants, &arguments, str::to_owned)?;
+    packages.extend(["--no-default-features", "--features", FEATURES]);
+
+    // `cargo test` would build the command only for an integration test of its package, and those need the proofs.
+    let mut command_and_tests = vec!["build", "--bin", "concord", "--test", ADAPTER_TESTS];
+    command_and_tests.extend(judges.iter().flat_map(|judge| ["--test", judge]));
+    let unit_tests = vec!["test", "--no-run", "--lib"];
+    // With equal packages, both commands resolve equal features and share their libraries.
+    let commands =
+        [command_and_tests, unit_tests].map(|targets| [targets, packages.clone()].concat());
+    let (mut programs, unviable) = compile(folders, mutants, &commands, str::to_owned)?;
     Ok(Built {
         command: programs
             .remove("concord")
@@ -101,18 +109,45 @@ pub(crate) fn build(
     })
 }
 
-/// Runs cargo until it succeeds, on sources to which `edit` is applied. Returns the programs by the names of their
-/// targets, and the numbers of the mutants that do not compile.
+/// Returns the keys in [`Built::tests`] of the programs that have tests of `judges`.
+pub(crate) fn test_targets(judges: &BTreeSet<&str>) -> Vec<String> {
+    let integration = judges.iter().copied().chain([ADAPTER_TESTS]);
+    let unit = crates(judges).map(|name| format!("concord_{name}"));
+    integration.map(str::to_owned).chain(unit).collect()
+}
+
+/// Returns whether a test of one of the [`test_targets`] belongs to a system that is not among `judges`.
+pub(crate) fn is_of_other_system(target: &str, test: &str, judges: &BTreeSet<&str>) -> bool {
+    let module = test.split("::").next().unwrap_or_default();
+    let is_system = systems::SYSTEMS.iter().any(|system| system.name == module);
+    target == ADAPTER_TESTS && is_system && !judges.contains(module)
+}
+
+/// Returns the folder names of the crates whose unit tests run.
+fn crates<'a>(judges: &BTreeSet<&'a str>) -> impl Iterator<Item = &'a str> {
+    judges.iter().copied().chain([BASE])
+}
+
+/// Runs cargo's `commands` until they succeed, on sources to which `edit` is applied. Returns the programs by the names of
+/// their targets, and the numbers of the mutants that do not compile.
 pub(crate) fn compile(
     folders: &Folders,
     mutants: &[Mutant],
-    arguments: &[&str],
+    commands: &[Vec<&str>],
     edit: fn(&str) -> String,
 ) -> Result<(BTreeMap<String, PathBuf>, BTreeSet<usize>)> {
     let mut unviable = BTreeSet::new();
     loop {
         let written = write_copy(folders, mutants, &unviable, edit)?;
-        let (succeeded, lines) = cargo(folders, arguments)?;
+        let (mut succeeded, mut lines) = (true, Vec::new());
+        for arguments in commands {
+            let (has_built, output) = cargo(folders, arguments)?;
+            lines.extend(output);
+            if !has_built {
+                succeeded = false;
+                break;
+            }
+        }
         if succeeded {
             return Ok((programs(lines), unviable));
         }
@@ -132,34 +167,42 @@ pub(crate) fn compile(
     }
 }
 
-/// Writes the copy of the workspace, and returns the files that contain mutants.
+/// Writes the copy of the workspace, and returns the files that contain mutants or declare their switch.
 fn write_copy(
     folders: &Folders,
     mutants: &[Mutant],
     without: &BTreeSet<usize>,
     edit: fn(&str) -> String,
 ) -> Result<BTreeMap<PathBuf, Written>> {
-    let mut by_file: BTreeMap<&PathBuf, Vec<_>> = BTreeMap::new();
+    let libraries = systems::libraries(&folders.root);
+    let mut by_file = BTreeMap::from_iter(libraries.iter().map(|file| (file, Vec::new())));
     for (number, mutant) in mutants.iter().enumerate() {
         if !without.contains(&number) {
             let file = by_file.entry(&mutant.file).or_default();
             file.push((number, &mutant.place));
         }
     }
+    // All crates share the switch of the one that they depend on, and name it `crate::mutant`.
+    let base = Path::new(systems::FOLDER).join(BASE);
     let mut written = BTreeMap::new();
     for (file, places) in by_file {
         let source = fs::read_to_string(folders.root.join(file))?;
-        written.insert(file.clone(), write(&source, &places));
+        let mut mutated = write(&source, &places);
+        if libraries.contains(file) {
+            mutated.prepend(LINTS);
+            mutated.text += match file.starts_with(&base) {
+                true => "pub mod mutant;\n",
+                false => "pub use concord_base::mutant;\n",
+            };
+        }
+        written.insert(file.clone(), mutated);
     }
     let texts = written
         .iter()
         .map(|(file, written)| (file.clone(), edit(&written.text)));
     let mut changed: BTreeMap<_, _> = texts.collect();
-    let library = PathBuf::from("src/systems/lib.rs");
-    let text = fs::read_to_string(folders.root.join(&library))?;
-    changed.insert(library, format!("{LINTS}\n{text}\npub mod mutant;\n"));
     let switch = format!("{SWITCH}\nconst MUTANTS: usize = {};\n", mutants.len());
-    changed.insert("src/systems/mutant.rs".into(), switch);
+    changed.insert(base.join("mutant.rs"), switch);
     copy::copy(&folders.root, &folders.copy(), &changed)?;
     Ok(written)
 }
@@ -203,7 +246,7 @@ fn cargo(folders: &Folders, arguments: &[&str]) -> Result<(bool, Vec<Line>)> {
     let cargo = env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let output = Command::new(cargo)
         .args(arguments)
-        .args(["--profile=ci", "--message-format=json"])
+        .args(["--profile=test", "--message-format=json"])
         .current_dir(folders.copy())
         .env("CARGO_TARGET_DIR", folders.work.join("build"))
         .stderr(Stdio::inherit())
@@ -219,7 +262,7 @@ fn cargo(folders: &Folders, arguments: &[&str]) -> Result<(bool, Vec<Line>)> {
 /// Returns the root of the workspace that contains `from`.
 pub(crate) fn workspace(from: &Path) -> Result<PathBuf> {
     let mut folders = from.ancestors();
-    let root = folders.find(|folder| folder.join("src/systems").is_dir());
+    let root = folders.find(|folder| folder.join(systems::FOLDER).is_dir());
     let root = root.with_context(|| format!("{} is not in the workspace", from.display()))?;
     Ok(root.to_owned())
 }
@@ -246,6 +289,16 @@ mod tests {
             spans: spans.collect(),
         };
         blame(&error, &BTreeMap::from([("a.rs".into(), written)]))
+    }
+
+    #[test]
+    fn only_the_adapter_tests_of_other_systems_are_left_out() {
+        let judges = BTreeSet::from(["counter"]);
+        let is_left_out = |target, test| is_of_other_system(target, test, &judges);
+        assert!(is_left_out(ADAPTER_TESTS, "causal::files::reopens"));
+        assert!(!is_left_out(ADAPTER_TESTS, "counter::disk::reopens"));
+        assert!(!is_left_out(ADAPTER_TESTS, "shared::reopens"));
+        assert!(!is_left_out("concord_base", "proto::tests::decodes"));
     }
 
     #[test]

@@ -8,7 +8,7 @@ use std::time::Instant;
 use anyhow::Result;
 use serde::Serialize;
 
-use crate::build::{Built, Folders, UNIT_TESTS};
+use crate::build::{self, Built, Folders};
 use crate::model::{self, Model};
 use crate::parallel;
 use crate::test::{self, Test};
@@ -121,9 +121,10 @@ impl<'a> Judges<'a> {
         })?;
         variants.sort_by(|a, b| a.seconds.total_cmp(&b.seconds));
         let mut listed = Vec::new();
-        for judge in judges.iter().chain([&UNIT_TESTS]) {
-            listed.extend(Test::list(judge, built, folders)?);
+        for target in build::test_targets(judges) {
+            listed.extend(Test::list(&target, built, folders)?);
         }
+        listed.retain(|test| !build::is_of_other_system(&test.judge, &test.name, judges));
         let tests = parallel::each(jobs, &listed, |test| test.baseline(folders))?;
         let (slow, tests): (Vec<_>, _) = tests.into_iter().partition(Test::is_slow);
         Ok(Judges {

@@ -1,8 +1,11 @@
 //! Runs a program that may loop forever, exhaust memory or leave child processes behind.
 
+#![cfg_attr(not(unix), allow(unused, reason = "programs run only on Unix"))]
+
 use std::collections::BTreeSet;
 use std::env;
 use std::fs::{self, File};
+#[cfg(unix)]
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::Path;
 use std::process::{self, Command, Stdio};
@@ -11,6 +14,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
+#[cfg(unix)]
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process_group, waitid};
 
 use crate::build::Folders;
@@ -73,6 +77,12 @@ impl Program<'_> {
         Ok(ended)
     }
 
+    #[cfg(not(unix))]
+    fn run_in(&self, _: &Path, _: &Path) -> Result<Ended> {
+        anyhow::bail!("mutation testing needs the process groups and limits of Unix")
+    }
+
+    #[cfg(unix)]
     fn run_in(&self, folder: &Path, scratch: &Path) -> Result<Ended> {
         // Use files instead of pipes, because leftover processes could keep a pipe open.
         let [output, errors, reached] =
@@ -125,6 +135,7 @@ impl Program<'_> {
     }
 
     /// Waits for the program to exit. Returns the reason if it must be killed instead.
+    #[cfg(unix)]
     fn wait(&self, pid: Pid, started: Instant, output: &Path) -> Result<Option<End>> {
         let options = WaitIdOptions::EXITED | WaitIdOptions::NOWAIT | WaitIdOptions::NOHANG;
         while waitid(WaitId::Pid(pid), options)?.is_none() {
@@ -147,6 +158,7 @@ fn text(file: &Path) -> Result<String> {
 }
 
 #[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use super::*;
 

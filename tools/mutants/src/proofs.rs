@@ -34,7 +34,7 @@ pub(crate) fn run(
 ) -> Result<bool> {
     let (folders, mut all) = prepare(folders)?;
     all.retain(|mutant| paths.is_empty() || paths.iter().any(|path| mutant.file.starts_with(path)));
-    let arguments = [
+    let arguments = vec![
         "build",
         "--package",
         "concord-proofs",
@@ -43,7 +43,7 @@ pub(crate) fn run(
     ];
     // A provable module can call only what it imports. The padding keeps the positions of compile errors.
     let imported = |text: &str| text.replace("crate::mutant::is(", "is_mutant        (");
-    let (programs, unviable) = build::compile(&folders, &all, &arguments, imported)?;
+    let (programs, unviable) = build::compile(&folders, &all, &[arguments], imported)?;
     let driver = programs.get("driver").context("cargo built no driver")?;
     let run = |arguments, mutant| {
         Program {

@@ -5,10 +5,15 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
+/// The folder of `concord-systems`, with one subfolder for the crate of each system.
+pub(crate) const FOLDER: &str = "src/systems";
+/// The subfolder of the crate that all systems depend on.
+pub(crate) const BASE: &str = "base";
+
 /// A core to mutate.
 #[derive(Debug)]
 pub(crate) struct System {
-    /// The name of its module in `src/systems`.
+    /// The name of its folder in [`FOLDER`], or else of its module in [`BASE`].
     pub(crate) name: &'static str,
     /// The systems whose models and tests execute this core.
     pub(crate) judges: &'static [&'static str],
@@ -49,23 +54,37 @@ pub(crate) const SYSTEMS: &[System] = &[
     },
 ];
 
-/// The files and directories in a system's module that are not part of its core.
+/// The files and directories in a system's crate that are not part of its core.
 const BESIDE: &[&str] = &[
     // Shells and their helpers `index` and `dense` are tested by loom, which does not run on mutants.
     // `strategy` and `faulty` select known defects, for which the models have variants.
     "shell", "index", "dense", "trace", "strategy", "faulty", "tests",
 ];
 
+/// The file of a crate's deprecated aliases. A folder `compat` holds code that nodes run, and is part of the core.
+const ALIASES: &str = "compat.rs";
+
 /// Returns the source files of a core, relative to `root` and sorted by name.
 pub(crate) fn files(root: &Path, system: &System) -> Result<Vec<PathBuf>> {
-    let module = Path::new("src/systems").join(system.name);
-    if !root.join(&module).is_dir() {
+    let folder = Path::new(FOLDER).join(system.name);
+    if !root.join(&folder).is_dir() {
+        let module = Path::new(FOLDER).join(BASE).join(system.name);
         return Ok(vec![module.with_extension("rs")]);
     }
     let mut files = Vec::new();
-    collect(root, &module, &mut files)?;
+    collect(root, &folder, &mut files)?;
     files.sort();
     Ok(files)
+}
+
+/// Returns the root files of `concord-systems` and of the crates that it re-exports, relative to `root`.
+pub(crate) fn libraries(root: &Path) -> Vec<PathBuf> {
+    let folders = SYSTEMS.iter().map(|system| system.name).chain([BASE]);
+    let folders = folders.map(|name| Path::new(FOLDER).join(name));
+    let files = folders
+        .chain([FOLDER.into()])
+        .map(|folder| folder.join("lib.rs"));
+    files.filter(|file| root.join(file).is_file()).collect()
 }
 
 /// Adds the source files below `folder`, except those beside a core.
@@ -79,7 +98,7 @@ pub(crate) fn collect(root: &Path, folder: &Path, files: &mut Vec<PathBuf>) -> R
             let mut beside = BESIDE.iter();
             beside.any(|name| stem == *name)
         });
-        if is_beside {
+        if is_beside || entry.file_name() == ALIASES {
             continue;
         }
         if entry.file_type()?.is_dir() {
@@ -89,4 +108,24 @@ pub(crate) fn collect(root: &Path, folder: &Path, files: &mut Vec<PathBuf>) -> R
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::build::workspace;
+
+    #[test]
+    fn every_core_has_files_but_no_deprecated_aliases() -> Result<()> {
+        let root = workspace(Path::new(env!("CARGO_MANIFEST_DIR")))?;
+        for system in SYSTEMS {
+            let files = files(&root, system)?;
+            assert!(!files.is_empty(), "{}", system.name);
+            for file in files {
+                assert!(root.join(&file).is_file(), "{}", file.display());
+                assert!(!file.ends_with(ALIASES), "{}", file.display());
+            }
+        }
+        Ok(())
+    }
 }

@@ -21,7 +21,7 @@ const FAILED: &str = " ... FAILED";
 /// A test that is run against mutants.
 #[derive(Debug)]
 pub(crate) struct Test {
-    /// The system that the test belongs to.
+    /// The target that the test belongs to.
     pub(crate) judge: String,
     program: PathBuf,
     pub(crate) name: String,
@@ -30,7 +30,7 @@ pub(crate) struct Test {
 }
 
 impl Test {
-    /// Returns the tests of a system.
+    /// Returns the tests of a target.
     pub(crate) fn list(judge: &str, built: &Built, folders: &Folders) -> Result<Vec<Self>> {
         let program = &built.tests[judge];
         let arguments = ["--list", "--format", "terse"].map(str::to_owned);

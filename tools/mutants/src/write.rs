@@ -27,6 +27,14 @@ pub(crate) fn write(source: &str, mutants: &[(usize, &Mutation)]) -> Written {
 }
 
 impl Written {
+    /// Inserts `header` before the text, and moves the regions with the text.
+    pub(crate) fn prepend(&mut self, header: &str) {
+        self.text.insert_str(0, header);
+        for (_, region) in &mut self.regions {
+            *region = region.start + header.len()..region.end + header.len();
+        }
+    }
+
     fn part(&mut self, source: &str, range: Range<usize>, mutants: &[(usize, &Mutation)]) {
         let mut at = range.start;
         let mut rest = mutants;
