@@ -7,12 +7,11 @@ mod store;
 
 use std::io::{self, Write as _};
 use std::process::{Command, Stdio};
-use std::time::Duration;
 use std::{env, fs};
 
 use concord::history::{Causal, History, Limits, Model, Operation, Outcome};
-use rustix::time::{ClockId, clock_gettime};
 use serde_json::json;
+use support::cpu::CpuTime;
 
 use store::Store;
 
@@ -55,8 +54,7 @@ fn check() {
     report
         .expect("the history fits the model")
         .assert_conforms();
-    let time =
-        Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).expect("it is not negative");
+    let time = CpuTime::Process.now();
     // Only Linux has this file.
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
     let peak = status

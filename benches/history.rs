@@ -15,8 +15,8 @@ use std::time::Duration;
 
 use concord::history::{Conformance, History, Limits, Model, Operation, Outcome};
 use porcupine_rs::CheckResult;
-use rustix::time::{ClockId, clock_gettime};
 use serde_json::Value;
+use support::cpu::CpuTime;
 
 use workload::Workload;
 
@@ -120,8 +120,7 @@ fn convert<S: State>(operation: &Operation) -> Option<porcupine_rs::Operation<Ba
 
 /// Returns the least processor time of a check in milliseconds, and whether the check was decided.
 fn measure(mut check: impl FnMut() -> Option<bool>, is_valid: bool) -> (f64, bool) {
-    let now =
-        || Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).expect("it is not negative");
+    let now = || CpuTime::Process.now();
     let (started, mut least) = (now(), Duration::MAX);
     loop {
         let before = now();

@@ -19,7 +19,6 @@ use concord_goals::Bound::AtMost;
 use criterion::{BenchmarkGroup, BenchmarkId, criterion_group};
 use crossbeam_queue::ArrayQueue;
 use peers::{Channel, LockFree, Locked, ParkingLot, Std};
-use rustix::time::ClockId;
 use support::cpu::CpuTime;
 use support::groups::group;
 use support::pairs::{Pairs, TOGETHER, Threads};
@@ -86,7 +85,7 @@ fn message(number: u64) -> Message {
 
 criterion_group! {
     name = benches;
-    config = criterion::Criterion::default().with_measurement(CpuTime(ClockId::ThreadCPUTime));
+    config = criterion::Criterion::default().with_measurement(CpuTime::Thread);
     targets = growth::grown, one_thread
 }
 

@@ -10,7 +10,6 @@ mod readers;
 mod tables;
 
 use criterion::criterion_group;
-use rustix::time::ClockId;
 use support::Goals;
 use support::cpu::CpuTime;
 
@@ -30,7 +29,7 @@ fn two_threads(goals: &mut Goals) {
 
 criterion_group! {
     name = benches;
-    config = criterion::Criterion::default().with_measurement(CpuTime(ClockId::ThreadCPUTime));
+    config = criterion::Criterion::default().with_measurement(CpuTime::Thread);
     targets = growth::grown, lookups::compared, lookups::built, durable::saved, durable::synced
 }
 

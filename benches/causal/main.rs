@@ -15,7 +15,6 @@ use criterion::{BenchmarkId, Throughput, criterion_group};
 use histories::Arrivals;
 use mimalloc::MiMalloc;
 use naive::rescan;
-use rustix::time::ClockId;
 use support::Goals;
 use support::cpu::CpuTime;
 use support::groups::{SIZES, group};
@@ -93,7 +92,7 @@ fn growth(criterion: &mut Criterion) {
 
 criterion_group! {
     name = benches;
-    config = criterion::Criterion::default().with_measurement(CpuTime(ClockId::ThreadCPUTime));
+    config = criterion::Criterion::default().with_measurement(CpuTime::Thread);
     targets = growth, deliveries
 }
 

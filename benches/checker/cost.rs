@@ -8,7 +8,6 @@ use std::time::{Duration, Instant};
 use std::{env, fmt, fs};
 
 use classics::promela::Pan;
-use rustix::time::ClockId;
 use serde::{Deserialize, Serialize};
 
 use super::search::{Engine, Search};
@@ -152,7 +151,7 @@ fn measured(cpu: fn() -> Duration, search: impl FnOnce() -> usize) -> Cost {
 
 /// Returns the CPU time of all threads of this process, including those that have ended.
 fn own_cpu() -> Duration {
-    CpuTime(ClockId::ProcessCPUTime).now()
+    CpuTime::Process.now()
 }
 
 /// Returns the CPU time of all child processes that were waited for.

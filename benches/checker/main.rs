@@ -20,7 +20,6 @@ mod table;
 
 use criterion::criterion_group;
 use mimalloc::MiMalloc;
-use rustix::time::ClockId;
 
 use search::Engine;
 use spaces::{SPACES, Space, TENFOLD};
@@ -34,7 +33,7 @@ type Criterion = criterion::Criterion<CpuTime>;
 criterion_group! {
     name = benches;
     // A search has threads of its own.
-    config = criterion::Criterion::default().with_measurement(CpuTime(ClockId::ProcessCPUTime));
+    config = criterion::Criterion::default().with_measurement(CpuTime::Process);
     targets = growth::grown
 }
 

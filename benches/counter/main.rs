@@ -8,7 +8,6 @@ mod replica;
 
 use criterion::criterion_group;
 use mimalloc::MiMalloc;
-use rustix::time::ClockId;
 use support::cpu::CpuTime;
 
 /// The allocator of the command.
@@ -19,7 +18,7 @@ type Criterion = criterion::Criterion<CpuTime>;
 
 criterion_group! {
     name = benches;
-    config = criterion::Criterion::default().with_measurement(CpuTime(ClockId::ThreadCPUTime));
+    config = criterion::Criterion::default().with_measurement(CpuTime::Thread);
     targets = paths::requests, paths::commits, paths::replication, growth::grown, baseline::compared
 }
 

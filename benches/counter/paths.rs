@@ -6,7 +6,6 @@ use concord_counter::Direction;
 use concord_counter::transfer::{Entries, Message, Record, Version};
 use criterion::measurement::Measurement as _;
 use criterion::{BatchSize, Bencher, BenchmarkId, Throughput};
-use rustix::time::ClockId;
 use support::cpu::CpuTime;
 use support::groups::group;
 
@@ -78,7 +77,7 @@ fn time<T>(
     untimed: impl Fn(&mut T),
     timed: impl Fn(&mut T),
 ) {
-    let clock = CpuTime(ClockId::ThreadCPUTime);
+    let clock = CpuTime::Thread;
     bencher.iter_custom(|runs| {
         let times = (0..runs).map(|_| {
             untimed(state);

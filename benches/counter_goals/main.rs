@@ -9,7 +9,6 @@ use concord::models::counter::workload::trace;
 use concord::systems::counter::trace::replay;
 use concord::systems::replay::Outcome;
 use criterion::{Throughput, criterion_group};
-use rustix::time::ClockId;
 use serde_json::Value;
 
 use support::cpu::CpuTime;
@@ -42,7 +41,7 @@ fn replays(criterion: &mut Criterion) {
 
 criterion_group! {
     name = benches;
-    config = criterion::Criterion::default().with_measurement(CpuTime(ClockId::ThreadCPUTime));
+    config = criterion::Criterion::default().with_measurement(CpuTime::Thread);
     targets = replays
 }
 

@@ -2,15 +2,10 @@
 
 use std::env;
 use std::io::{BufRead, BufReader, Write};
-use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::thread::sleep;
-use std::time::{Duration, Instant};
 
-use common::resp::durable_server;
 use serde_json::{Value, json};
-use tempfile::TempDir;
 
 /// The first argument with which this program acts as the `concord` command.
 pub(crate) const SUBCOMMAND: &str = "counter";
@@ -63,8 +58,22 @@ impl Server {
         node
     }
 
+    /// Returns `None`, because the baseline listens on a Unix socket.
+    #[cfg(not(unix))]
+    pub(crate) fn valkey(_: &Path) -> Option<Self> {
+        None
+    }
+
     /// Starts Valkey, or else Redis, with a sync before every response. Returns `None` if neither is in PATH.
+    #[cfg(unix)]
     pub(crate) fn valkey(folder: &Path) -> Option<Self> {
+        use std::os::unix::net::UnixStream;
+        use std::thread::sleep;
+        use std::time::{Duration, Instant};
+
+        use common::resp::durable_server;
+        use tempfile::TempDir;
+
         let (name, program, version) = [("Valkey", "valkey-server"), ("Redis", "redis-server")]
             .into_iter()
             .find_map(|(name, program)| {

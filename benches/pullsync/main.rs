@@ -5,7 +5,6 @@ mod exchange;
 mod intervals;
 
 use criterion::criterion_group;
-use rustix::time::ClockId;
 use support::Goals;
 use support::cpu::CpuTime;
 
@@ -21,7 +20,7 @@ fn goals(goals: &mut Goals) {
 
 criterion_group! {
     name = benches;
-    config = criterion::Criterion::default().with_measurement(CpuTime(ClockId::ThreadCPUTime));
+    config = criterion::Criterion::default().with_measurement(CpuTime::Thread);
     targets = intervals::grown, intervals::added, intervals::coded, chunks::validated, exchange::exchanged
 }
 

@@ -8,7 +8,6 @@ use std::process::{Command, Stdio};
 use concord::Check;
 use concord::crdt::{Convergence, Replicated};
 use concord::node::{Context, Node, Nodes, Scenario, Walks};
-use rustix::time::ClockId;
 
 use super::{number, option, seeds};
 use support::cpu::CpuTime;
@@ -106,7 +105,7 @@ pub(crate) fn answer() -> bool {
     };
     // A short walk first pages in the code.
     walk(subject, Walks::new(0, 1, 10));
-    let clock = CpuTime(ClockId::ProcessCPUTime);
+    let clock = CpuTime::Process;
     let old_peak = peak_bytes();
     let start = clock.now();
     let steps = walk(subject, Walks::new(number(seed), 1, number(depth) as usize));

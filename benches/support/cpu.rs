@@ -2,17 +2,24 @@
 
 use std::time::Duration;
 
+use cpu_time::{ProcessTime, ThreadTime};
 use criterion::measurement::{Measurement, ValueFormatter, WallTime};
-use rustix::time::{ClockId, clock_gettime};
 
-/// A clock that runs only while the calling thread, or any thread of this process, has a core.
+/// A clock that runs only while a thread has a core.
 #[derive(Clone, Copy)]
-pub struct CpuTime(pub ClockId);
+pub enum CpuTime {
+    /// The time of the calling thread.
+    Thread,
+    /// The time of all threads of this process.
+    Process,
+}
 
 impl CpuTime {
     pub fn now(self) -> Duration {
-        let time = clock_gettime(self.0);
-        Duration::try_from(time).expect("the time since the start is not negative")
+        match self {
+            Self::Thread => ThreadTime::now().as_duration(),
+            Self::Process => ProcessTime::now().as_duration(),
+        }
     }
 }
 

@@ -15,7 +15,6 @@ use std::fmt;
 use std::time::Duration;
 
 use concord_goals::{self as goals, Bound, Goal, Run, Samples};
-use rustix::time::ClockId;
 
 use cpu::CpuTime;
 
@@ -100,7 +99,7 @@ pub fn arguments() -> Vec<String> {
 }
 
 fn thread_time() -> Duration {
-    CpuTime(ClockId::ThreadCPUTime).now()
+    CpuTime::Thread.now()
 }
 
 impl Goals {
