@@ -1,8 +1,7 @@
 name: Soak
 
+# The steps of `.ci/run release`. Start them before a release.
 on:
-  schedule:
-    - cron: "17 2 * * 6"
   workflow_dispatch:
 
 permissions:
@@ -18,25 +17,12 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        job:
-          - soak:command
-          - soak:checker
-          - soak:systems
-          - soak:others
-          - soak:starters
-          - survey
-          - bugs
-          - walks
-          - budget:broadcast
-          - budget:catalog
-          - budget:causal
-          - budget:counter
-          - budget:pullsync
-          - budget:stats
+        job: [survey, bugs, walks, budget, soak, costs]
     steps:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
+      - run: rustup component add clippy
       - uses: mamba-org/setup-micromamba@v3
-        if: matrix.job == 'soak:starters'
+        if: matrix.job == 'soak'
       - run: .ci/run ${{ matrix.job }}
