@@ -31,8 +31,14 @@ fn no_arguments_check_all_five() {
 
 #[test]
 fn subject_prints_what_the_readme_shows() {
-    let shown = format!("$ cargo plain causal\n{}```", run("causal", 0));
+    let output = run("causal", 0);
+    let shown = format!("$ cargo plain causal\n{output}```");
     assert!(include_str!("../README.md").contains(&shown), "{shown}");
+    let (report, _summary) = output.split_once("\n\n").expect("two paragraphs");
+    assert!(
+        include_str!("../../../README.md").contains(report),
+        "{report}"
+    );
 }
 
 #[test]
