@@ -7,6 +7,18 @@ use concord::models::cluster::{Cluster, Protocol, State};
 use concord::models::{causal, counter, pullsync, stats};
 use concord::systems;
 
+/// The crates in `src/systems`.
+const CORES: [&str; 8] = [
+    "base",
+    "broadcast",
+    "catalog",
+    "causal",
+    "counter",
+    "merkle",
+    "pullsync",
+    "stats",
+];
+
 fn root(folder: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(folder)
 }
@@ -278,8 +290,9 @@ fn checker_packages_depend_on_no_system() {
         "src/prove",
     ] {
         let manifest = fs::read_to_string(root(package).join("Cargo.toml")).expect("it exists");
-        for system in ["concord-systems", "concord-models", "concord-adapters"] {
-            assert!(!manifest.contains(system), "{package} depends on {system}");
+        for system in ["systems", "models", "adapters"].iter().chain(&CORES) {
+            let system = format!("concord-{system}");
+            assert!(!manifest.contains(&system), "{package} depends on {system}");
         }
     }
 }

@@ -49,6 +49,7 @@ pub struct DecodeError {
     pub offset: usize,
 }
 
+/// The rule of the wire format that the input breaks.
 pub enum ErrorKind {
     VarintTruncated,
     VarintTooLong,
@@ -72,11 +73,13 @@ impl ErrorKind {
 }
 
 impl<'a, const STRICT: bool> Reader<'a, STRICT> {
+    /// Returns a reader at the start of a message.
     pub fn new(raw: &'a Bytes) -> Self {
         let end = raw.len();
         Self { raw, at: 0, end }
     }
 
+    /// Returns whether all bytes have been read.
     pub fn is_empty(&self) -> bool {
         self.at == self.end
     }
@@ -181,6 +184,7 @@ impl<'a, const STRICT: bool> Reader<'a, STRICT> {
 }
 
 impl<'a, const STRICT: bool> Field<'a, STRICT> {
+    /// Returns the value of a varint field.
     pub fn uint64(&self) -> Result<u64, DecodeError> {
         match self.value {
             Value::Varint(value) => Ok(value),
@@ -193,6 +197,7 @@ impl<'a, const STRICT: bool> Field<'a, STRICT> {
         Ok(self.uint64()? as u32)
     }
 
+    /// Borrows the value of a length-delimited field.
     pub fn slice(&self) -> Result<&'a [u8], DecodeError> {
         Ok(&self.raw[self.range()?])
     }
