@@ -292,7 +292,11 @@ fn checker_packages_depend_on_no_system() {
         let manifest = fs::read_to_string(root(package).join("Cargo.toml")).expect("it exists");
         for system in ["systems", "models", "adapters"].iter().chain(&CORES) {
             let system = format!("concord-{system}");
-            assert!(!manifest.contains(&system), "{package} depends on {system}");
+            let mut words = manifest.split([' ', '.', '\n', '"']);
+            assert!(
+                !words.any(|word| word == system),
+                "{package} depends on {system}"
+            );
         }
     }
 }

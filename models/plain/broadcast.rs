@@ -143,6 +143,7 @@ impl Model for Broadcast {
         Some(match action {
             Action::Producer(index, choice) => {
                 let event = match (state.producers[index].as_ref()?.at(), entered, left) {
+                    _ if next.has_aborted => "aborts, because the queue is closed".into(),
                     (_, Some(message), _) => format!("appends {message}"),
                     (_, _, Some(message)) => format!("drops {message}"),
                     (ReceiveStep::Lock, ..) => "locks".into(),
@@ -155,6 +156,7 @@ impl Model for Broadcast {
                 format!("producer {index}: {event}")
             }
             Action::Consumer(_) => match (state.consumer.as_ref()?.at(), left) {
+                _ if next.has_aborted => "consumer: aborts, because the queue is closed".into(),
                 (_, Some(message)) => format!("consumer: takes {message}"),
                 (NextStep::Lock, _) => "consumer: locks".into(),
                 (NextStep::Close, _) => "consumer: closes the queue".into(),

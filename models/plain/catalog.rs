@@ -8,14 +8,15 @@
 //! A batch must get its timestamp in the same step that writes it. Upstream chooses the timestamp earlier. An unrelated
 //! write can then advance the store's time, so that the batch lands in the past of a reader, who sees no conflict.
 //!
-//! Here, each client makes one change, and retries after a conflict. One unrelated write can happen at any time.
+//! Here, each client reads the table, makes one change, and starts again after a conflict.
+//! One unrelated write can happen at any time.
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::RangeInclusive;
 
 use concord_catalog::durable::{self, Step};
-use concord_catalog::{CommitAt, Memory, Mutation, Store};
+use concord_catalog::{CommitAt, Error, Memory, Mutation, Store};
 use concord_catalog::{Level, Route, SavePlan, Settings, Snapshot, SplitPlan, Strategies};
 use stateright::{Checker, Expectation, Model, Property};
 
@@ -39,7 +40,7 @@ const CHANGES: [Change; 8] = [
 enum Change {
     /// Splits the route that contains `key` at that key.
     Split { key: &'static str },
-    /// Saves a table in which the route that contains `key` belongs to `group`.
+    /// Saves a table in which the route that contains `key` belongs to `group`, and the last route has a new id.
     Move { key: &'static str, group: u64 },
 }
 
@@ -64,6 +65,9 @@ pub struct State {
 #[derive(Clone, Debug, PartialEq, Hash)]
 enum Client {
     Ready,
+    HasRead(Snapshot),
+    /// The table changed between the client's read and its plan.
+    Stale,
     Saving(SavePlan),
     Splitting(SplitPlan),
     Rejected,
@@ -73,6 +77,7 @@ enum Client {
 /// One atomic step.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Action {
+    Read { client: usize },
     Prepare { client: usize },
     Commit { client: usize },
     WriteUnrelatedKey,
@@ -101,7 +106,10 @@ impl Model for Catalog {
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
         for (client, progress) in state.clients.iter().enumerate() {
             match progress {
-                Client::Ready | Client::Rejected => actions.push(Action::Prepare { client }),
+                Client::Ready | Client::Stale | Client::Rejected => {
+                    actions.push(Action::Read { client })
+                }
+                Client::HasRead(_) => actions.push(Action::Prepare { client }),
                 Client::Saving(_) | Client::Splitting(_) => actions.push(Action::Commit { client }),
                 Client::Done => {}
             }
@@ -114,8 +122,14 @@ impl Model for Catalog {
     fn next_state(&self, state: &State, action: Action) -> Option<State> {
         let mut state = state.clone();
         match action {
+            Action::Read { client } => {
+                state.clients[client] = Client::HasRead(self.read(&state.store));
+            }
             Action::Prepare { client } => {
-                state.clients[client] = self.prepare(&state.store, CHANGES[client])?;
+                let Client::HasRead(table) = state.clients[client].clone() else {
+                    return None;
+                };
+                state.clients[client] = self.prepare(&state.store, table, CHANGES[client])?;
             }
             Action::Commit { client } => {
                 let store = &mut state.store;
@@ -142,15 +156,16 @@ impl Model for Catalog {
     }
 
     fn format_step(&self, state: &State, action: Action) -> Option<String> {
-        let (Action::Prepare { client } | Action::Commit { client }) = action else {
+        let (Action::Read { client } | Action::Prepare { client } | Action::Commit { client }) =
+            action
+        else {
             return Some("store: writes an unrelated key".into());
         };
         let next = self.next_state(state, action.clone())?;
-        let version = self.read(&next.store).version;
         let event = match (action, &next.clients[client]) {
-            (Action::Prepare { .. }, _) => {
-                format!("reads version {version} to {}", CHANGES[client])
-            }
+            (_, Client::HasRead(table)) => format!("reads version {}", table.version),
+            (_, Client::Stale) => "finds that version outdated".into(),
+            (Action::Prepare { .. }, _) => format!("plans to {}", CHANGES[client]),
             (_, Client::Done) => "commits".into(),
             (_, Client::Rejected) => "is rejected".into(),
             _ => "chooses its timestamp".into(),
@@ -178,6 +193,9 @@ impl Model for Catalog {
                 let ends = routes.iter().map(|route| route.end.as_ref());
                 let starts = routes.iter().map(|route| Some(&route.start));
                 ends.eq(starts.skip(1).chain([None]))
+            }),
+            Property::<Self>::sometimes("stale_version_is_refused", |_, state| {
+                state.clients.contains(&Client::Stale)
             }),
             Property::<Self>::sometimes("changes_conflict", |_, state| {
                 state.clients.contains(&Client::Rejected)
@@ -215,23 +233,30 @@ impl Catalog {
         durable::snapshot(store, &self.settings()).expect("a readable table")
     }
 
-    /// Reads the table, and plans a change of that version. Returns `None` if the table does not allow the change.
-    fn prepare(&self, store: &Memory, change: Change) -> Option<Client> {
-        let mut table = self.read(store);
+    /// Plans a change of the `table` that a client has read. Returns `None` if the table does not allow the change.
+    fn prepare(&self, store: &Memory, mut table: Snapshot, change: Change) -> Option<Client> {
         let settings = &self.settings();
         let (Change::Split { key } | Change::Move { key, .. }) = change;
         let key = key.as_bytes();
         let route = table.routes.iter_mut().rfind(|route| route.start <= key)?;
-        match change {
+        let plan = match change {
             Change::Split { .. } => {
                 let plan = SplitPlan::prepare(store, settings, table.version, route.id, key);
-                plan.ok().map(Client::Splitting)
+                plan.map(Client::Splitting)
             }
             Change::Move { group, .. } => {
                 route.group = group;
+                // The save must then delete the record of the old id. No split reaches an id this high.
+                table.routes.last_mut()?.id = 100 * table.version;
                 let plan = SavePlan::prepare(store, settings, table.version, table.routes);
-                plan.ok().map(Client::Saving)
+                plan.map(Client::Saving)
             }
+        };
+        match plan {
+            Err(Error::VersionMismatch { .. } | Error::CatalogConflict { .. }) => {
+                Some(Client::Stale)
+            }
+            plan => plan.ok(),
         }
     }
 }
@@ -281,11 +306,9 @@ impl fmt::Display for State {
         let table = Catalog::new(self.clients.len(), false).read(&self.store);
         let routes = table.routes.iter();
         let stored = routes.map(|route| (String::from_utf8_lossy(&route.start), route.group));
-        let stored = BTreeMap::from_iter(stored);
-        writeln!(
-            f,
-            "the stored routes are {stored:?}, as first key and group"
-        )?;
+        write!(f, "the stored routes are ")?;
+        f.debug_map().entries(stored).finish()?;
+        writeln!(f, ", as first key and group")?;
         writeln!(f, "the acknowledged changes give {:?}", self.expected)
     }
 }
@@ -309,7 +332,7 @@ fn check() -> usize {
 
 #[test]
 fn catalog_keeps_every_acknowledged_change() {
-    assert_eq!(check(), 401);
+    assert_eq!(check(), 1067);
 }
 
 #[test]

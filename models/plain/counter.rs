@@ -79,7 +79,7 @@ impl Model for Counter {
         if state.operations.len() < MAX_OPERATIONS {
             // Only node 0 decrements, which keeps the search small.
             actions.extend([1, -1].map(|amount| Action::Add { node: 0, amount }));
-            actions.extend((1..self.nodes).map(|node| Action::Add { node, amount: 1 }));
+            actions.extend((1..self.nodes).map(|node| Action::Add { node, amount: 2 }));
         }
         for from in 0..self.nodes {
             let peers = (0..self.nodes).filter(|&to| to != from);
@@ -132,7 +132,7 @@ impl Model for Counter {
             // Node 1 has only one total and later nodes have none, so node 0 has increments of both its generations.
             Property::<Self>::sometimes("adds_old_and_new_generation", |_, state| {
                 let has_two_writers = state.nodes[2..].iter().all(|node| node.seen.is_empty());
-                has_two_writers && state.nodes[0].disk.len() == 3 && state.operations == [1, 1, 1]
+                has_two_writers && state.nodes[0].disk.len() == 3 && state.operations == [1, 2, 1]
             }),
         ]
     }
@@ -280,7 +280,7 @@ fn check() -> usize {
 
 #[test]
 fn counter_survives_the_loss_of_a_disk() {
-    assert_eq!(check(), 811);
+    assert_eq!(check(), 866);
 }
 
 #[test]

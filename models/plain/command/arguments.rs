@@ -1,6 +1,6 @@
 //! The command line.
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use crate::subjects::{SUBJECTS, Subject};
 
@@ -9,7 +9,7 @@ const USAGE: &str = "\
 Checks five plain models with stateright.
 
 Usage:
-  cargo plain                                   checks all five, and shows their seeded bugs
+  cargo plain [check]                           checks all five, and shows their seeded bugs
   cargo plain SUBJECT [check [SIZE]]            checks one, and shows its seeded bug
   cargo plain SUBJECT explore [SIZE] [ADDRESS]  serves stateright's Explorer, by default on 127.0.0.1:3000
 
@@ -20,7 +20,7 @@ Options:
 Exit codes:
   0  every property holds, and every seeded bug is caught
   1  a property is violated or not reached, or a seeded bug is missed
-  2  the usage is invalid, or the address is unavailable
+  2  the usage is invalid, or the address or the output is unavailable
   3  an `eventually` property is undecided
 
 Subjects and their sizes:
@@ -74,7 +74,7 @@ pub(crate) fn parse(arguments: &[String]) -> Result<Command, String> {
         })
     };
 
-    let Some((name, rest)) = words.split_first() else {
+    let Some((name, rest)) = words.split_first().filter(|_| words != ["check"]) else {
         let targets = SUBJECTS.iter().map(|subject| target(subject, None));
         return Ok(Command::Check(targets.collect::<Result<_, _>>()?));
     };
@@ -93,7 +93,9 @@ pub(crate) fn parse(arguments: &[String]) -> Result<Command, String> {
         [] | ["check"] => check(None),
         ["check", size] => check(Some(size)),
         ["explore"] => explore(None, DEFAULT_ADDRESS),
-        ["explore", address] if address.contains(':') => explore(None, address),
+        ["explore", address] if address.contains(':') || address.parse::<IpAddr>().is_ok() => {
+            explore(None, address)
+        }
         ["explore", size] => explore(Some(size), DEFAULT_ADDRESS),
         ["explore", size, address] => explore(Some(size), address),
         ["check", _, extra, ..] | ["explore", _, _, extra, ..] => {

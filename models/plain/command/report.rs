@@ -1,5 +1,6 @@
 //! Searches a model with stateright, and reports the result.
 
+use std::collections::BTreeSet;
 use std::fmt::{Debug, Display};
 use std::hash::Hash;
 use std::io::{self, Write};
@@ -44,11 +45,18 @@ pub(crate) enum Outcome {
 
 /// Reports the number of states, each property, and a counterexample of each one that is violated.
 pub(crate) fn properties<M: Plain>(model: &M, out: &mut dyn Write) -> io::Result<Outcome> {
+    let properties = model.properties();
+    // Stateright keeps its discoveries by name, so one property would get the verdict of another.
+    let mut names = BTreeSet::new();
+    if let Some(twin) = properties.iter().find(|it| !names.insert(it.name)) {
+        writeln!(out, "  two properties are named {}; rename one", twin.name)?;
+        return Ok(Outcome::Failed);
+    }
+
     // A broken core can have infinitely many states, so the search must stop at a violation.
     let builder = model.clone().checker();
     let checker = search(builder.finish_when(HasDiscoveries::AnyFailures));
     let mut discoveries = checker.discoveries();
-    let properties = model.properties();
     let is_violated = |property: &&Property<M>| {
         property.expectation.discovery_is_failure() && discoveries.contains_key(property.name)
     };
@@ -65,8 +73,11 @@ pub(crate) fn properties<M: Plain>(model: &M, out: &mut dyn Write) -> io::Result
     }
 
     let mut outcome = Outcome::Passed;
-    let names = properties.iter().map(|property| property.name.len());
-    let width = names.max().unwrap_or_default();
+    let width = names
+        .iter()
+        .map(|name| name.len())
+        .max()
+        .unwrap_or_default();
     for property in &properties {
         let name = property.name;
         let kind = format!("{:?}", property.expectation).to_lowercase();
@@ -77,7 +88,7 @@ pub(crate) fn properties<M: Plain>(model: &M, out: &mut dyn Write) -> io::Result
             (Expectation::Always, false) => (Outcome::Passed, "holds"),
             (Expectation::Sometimes, false) => (
                 Outcome::Failed,
-                "NOT REACHED, so this size misses a case that the model is meant to cover",
+                "NOT REACHED: either this size is too small for the case, or a bug prevents it",
             ),
             (Expectation::Eventually, false) => (
                 Outcome::Inconclusive,

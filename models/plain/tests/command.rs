@@ -27,6 +27,7 @@ fn run(arguments: &str, code: i32) -> String {
 #[test]
 fn no_arguments_check_all_five() {
     assert_eq!(run("", 0), include_str!("all.txt"));
+    assert_eq!(run("check", 0), include_str!("all.txt"));
 }
 
 #[test]
@@ -45,7 +46,7 @@ fn subject_prints_what_the_readme_shows() {
 fn size_changes_the_model() {
     let text = run("catalog check 2", 0);
     assert!(text.starts_with("catalog: 2 clients, "), "{text}");
-    assert!(text.contains("\n  49 states, "), "{text}");
+    assert!(text.contains("\n  92 states, "), "{text}");
     let text = run("broadcast check 4", 0);
     assert!(text.contains("\n  10985 states, "), "{text}");
 }
@@ -102,6 +103,7 @@ fn invalid_usage_names_the_mistake() {
         ("causal 4", "expected `check` or `explore`"),
         ("causal check 3 4", "unexpected argument `4`"),
         ("causal --fast", "unknown option `--fast`"),
+        ("causal explore 127.0.0.1", "expected a loopback address"),
         ("causal explore 3 3000", "expected a loopback address"),
         (
             "causal explore localhost:65536",
@@ -132,7 +134,7 @@ fn busy_port_is_refused() {
 #[test]
 fn explorer_serves_the_model_at_the_largest_size() {
     for (arguments, step) in [
-        ("counter explore 26", "z: adds 1"),
+        ("counter explore 26", "z: adds 2"),
         ("causal explore 26 --bug", "b: broadcasts b1"),
         ("pullsync explore 15", "server: gets chunk 15"),
         ("catalog explore 8", "client 7: reads version 1"),

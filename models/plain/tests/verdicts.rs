@@ -78,6 +78,13 @@ fn eventually_property_that_fails_in_a_last_state_is_violated() {
 }
 
 #[test]
+fn properties_with_one_name_are_refused() {
+    let (outcome, text) = check(Property::sometimes("true", |_, _| false));
+    assert_eq!(outcome, Outcome::Failed);
+    assert_eq!(text, "  two properties are named true; rename one\n");
+}
+
+#[test]
 fn missed_bug_fails() {
     let model = Digit(vec![Property::always("true", |_, _| true)]);
     for name in ["true", "renamed"] {
