@@ -51,6 +51,8 @@ impl<P: concord::models::cluster::Protocol> Parameter for concord::models::clust
 
 // `cargo clippy` checks these two, so the build of the tests need not.
 #[cfg(not(test))]
+// The baseline was recorded on Linux, and names items that other systems lack.
+#[cfg(target_os = "linux")]
 #[rustfmt::skip]
 #[path = "baseline/library.rs"]
 mod library;
