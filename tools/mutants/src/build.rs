@@ -139,7 +139,8 @@ pub(crate) fn compile(
     let mut unviable = BTreeSet::new();
     loop {
         let written = write_copy(folders, mutants, &unviable, edit)?;
-        let (mut succeeded, mut lines) = (true, Vec::new());
+        let mut succeeded = true;
+        let mut lines = Vec::new();
         for arguments in commands {
             let (has_built, output) = cargo(folders, arguments)?;
             lines.extend(output);
@@ -190,9 +191,10 @@ fn write_copy(
         let mut mutated = write(&source, &places);
         if libraries.contains(file) {
             mutated.prepend(LINTS);
-            mutated.text += match file.starts_with(&base) {
-                true => "pub mod mutant;\n",
-                false => "pub use concord_base::mutant;\n",
+            mutated.text += if file.starts_with(&base) {
+                "pub mod mutant;\n"
+            } else {
+                "pub use concord_base::mutant;\n"
             };
         }
         written.insert(file.clone(), mutated);
