@@ -24,6 +24,14 @@ function hrtime([seconds, nanos] = [0, 0]) {
   return [Number(elapsed / 1_000_000_000n), Number(elapsed % 1_000_000_000n)];
 }
 
+/**
+ * Returns a copy of the real process's measurements in which all numbers are zero.
+ * @param {object} measurements
+ */
+function zeroed(measurements) {
+  return Object.fromEntries(Object.entries(measurements).map(([name, value]) => [name, typeof value === "number" ? 0 : value]));
+}
+
 function installDate() {
   Date.now = dateNow;
   const VirtualDate = new Proxy(Date, {
@@ -51,12 +59,16 @@ function installDate() {
 }
 
 function installPerformance() {
+  const timing = zeroed(performance.nodeTiming.toJSON());
   replace(performance, {
     now: uptime,
     get timeOrigin() {
       return current().clock.timeOrigin;
     },
     eventLoopUtilization: () => ({ idle: 0, active: 0, utilization: 0 }),
+    get nodeTiming() {
+      return { ...timing, duration: uptime() };
+    },
   });
   replace(Event.prototype, {
     get timeStamp() {
@@ -77,9 +89,9 @@ function install() {
   replace(process, {
     hrtime: Object.assign(hrtime, { bigint: nanoseconds }),
     uptime: () => uptime() / 1000,
-    cpuUsage: () => ({ user: 0, system: 0 }),
     memoryUsage: Object.assign(() => ({ rss: 0, heapTotal: 0, heapUsed: 0, external: 0, arrayBuffers: 0 }), { rss: () => 0 }),
   });
+  for (const name of ["cpuUsage", "threadCpuUsage", "resourceUsage"]) wrap(process, name, (measure) => zeroed(measure()));
   whenLoaded("os", (os) => replace(os, { uptime: () => Number(nanoseconds()) / 1e9, loadavg: () => [0, 0, 0], freemem: os.totalmem }));
   // The garbage collector is a clock too, so nothing may observe it.
   wrap(FinalizationRegistry.prototype, "register", () => {});

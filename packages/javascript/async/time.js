@@ -14,7 +14,7 @@ const MAX_LEAD = 0.2;
 /** One timer in this many is late. */
 const LATE_ODDS = 3;
 /** The indices of the clock's random numbers. They are negative, because the program draws the others. */
-const DRAWS = { uptime: -2, processAge: -3, lateness: -4 };
+const DRAWS = { uptime: -2, lateness: -4 };
 
 class Clock {
   /** The time of the event loop. It follows concord's, and stands still during a step. */
@@ -40,15 +40,14 @@ class Clock {
   }
 
   /**
-   * Draws the origins of the monotonic clocks of a new process.
+   * Sets the origins of the monotonic clocks of a new process.
    * @param {number} seed
    * @param {boolean} hasBooted Whether the machine has started too.
    */
   startProcess(seed, hasBooted) {
     if (hasBooted) this.bootedAt = -MIN_UPTIME + this.#realism * (this.now - random(seed, DRAWS.uptime));
-    // Machines launch their processes at unrelated times: from 16 ms to 35 minutes ago, and so after the boot.
-    const age = Math.floor(2 ** (4 + (17 * random(seed, DRAWS.processAge)) / 2 ** 32));
-    this.startedAt = this.now - this.#realism * age;
+    // A restart may follow its crash at once, so any age would make the process older than the end of its predecessor.
+    this.startedAt = this.now + this.lead;
     this.timeOrigin = EPOCH + this.startedAt + this.#dateOffset;
   }
 

@@ -26,6 +26,8 @@ _READ_SECONDS = 1e-6
 _origin = _BOOT
 # The wall clock at the protocol's time 0.
 _wall_origin = _EPOCH
+# The monotonic clock at the start of this process.
+_process_origin = _BOOT
 # The time that each read takes at present.
 _tick = 0.0
 _is_started = False
@@ -49,6 +51,12 @@ def start(boot_seed: int | None, node: int) -> None:
     # All nodes share the readings of the import, which another origin would put days into the past.
     if boot_seed is not None and not is_used_by_import:
         _origin += _random(boot_seed, node) % _MAX_UPTIME_SECONDS
+
+
+def start_process() -> None:
+    """Sets the clocks of CPU time to zero."""
+    global _process_origin
+    _process_origin = now
 
 
 def synchronize(moment: Body) -> None:
@@ -90,12 +98,16 @@ def monotonic() -> float:
     return now
 
 
-def _elapsed() -> float:
-    return monotonic() - _origin if _is_started else 0.0
+def _since(origin: float) -> float:
+    return monotonic() - origin if _is_started else 0.0
+
+
+def _process_time() -> float:
+    return _since(_process_origin)
 
 
 def _wall() -> float:
-    return _wall_origin + _elapsed()
+    return _wall_origin + _since(_origin)
 
 
 def file_time_ns() -> int:
@@ -104,6 +116,8 @@ def file_time_ns() -> int:
 
 
 def _by_id(clock: int) -> float:
+    if clock in (time.CLOCK_PROCESS_CPUTIME_ID, time.CLOCK_THREAD_CPUTIME_ID):
+        return _process_time()
     return _wall() if clock == time.CLOCK_REALTIME else monotonic()
 
 
@@ -128,8 +142,8 @@ def install() -> None:
         "time": _wall,
         "monotonic": monotonic,
         "perf_counter": monotonic,
-        "process_time": _elapsed,
-        "thread_time": _elapsed,
+        "process_time": _process_time,
+        "thread_time": _process_time,
         "clock_gettime": _by_id,
     }
     for name, clock in clocks.items():
@@ -143,7 +157,7 @@ def install() -> None:
         asctime=lambda moment=None: asctime(moment or time.localtime()),
         strftime=lambda pattern, moment=None: strftime(pattern, moment or time.localtime()),
     )
-    replace(os, times=lambda: os.times_result((_elapsed(), 0.0, 0.0, 0.0, now)))
+    replace(os, times=lambda: os.times_result((_process_time(), 0.0, 0.0, 0.0, now)))
     # The local time zone is UTC.
     local_now: object = classmethod(_local_now)
     replace_in_builtin(datetime.date, today=local_now)

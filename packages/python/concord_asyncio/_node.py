@@ -196,6 +196,7 @@ class Node:
     def _dispatch(self, event: Body) -> None:
         match event["type"]:
             case "restart":
+                _clock.start_process()
                 loop.configure(self._settings, event.get("seed", 0))
                 _setup.prepare_directory(event, self._host.incarnation == 0, self._settings)
                 self._app = self._program.app()

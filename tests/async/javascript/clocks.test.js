@@ -42,9 +42,9 @@ test("time advances between reads, but not in a view, and gains no lead", async 
   assert.equal(answers[4].view, 0);
 });
 
-test("monotonic clocks differ between machines, outlast a crash but no power loss, and ignore the date", async () => {
+test("the clocks of the boot differ between machines, outlast a crash but no power loss, and ignore the date", async () => {
   const read = `return {
-    machine: process.hrtime()[0], process: Math.round(performance.now()), uptime: Math.round(process.uptime() * 1000),
+    machine: process.hrtime()[0], process: Math.round(performance.now()),
     date: Date.now(), sum: Math.floor(performance.timeOrigin + performance.now()) }`;
   const answers = await ask([
     ...[boot(), call(read), boot(1), call(read, 1), callAt(1000, read, -500)],
@@ -52,10 +52,28 @@ test("monotonic clocks differ between machines, outlast a crash but no power los
     ...[step({ type: "restart", time: 2000, seed: 2, power_loss: true }), callAt(2000, read)],
   ]);
   const [first, other, skewed, crashed, rebooted] = answers.filter(({ replies }) => replies?.length !== 0).map(replyOf);
-  for (const name of ["machine", "process", "uptime"]) assert.notEqual(first[name], other[name]);
+  assert.notEqual(first.machine, other.machine);
   assert.deepEqual([other.date, skewed.date, crashed.sum], [first.date, first.date - 500, first.date + 500]);
   assert.deepEqual([skewed.process, crashed.machine], [first.process + 1000, first.machine + 2]);
   assert.notEqual(rebooted.machine, crashed.machine);
+});
+
+test("the clocks of a process begin at zero at each start", async () => {
+  const read = `return [
+    process.uptime() * 1000, performance.now(), Date.now() - performance.timeOrigin, new Event("tick").timeStamp,
+    performance.mark("now").startTime, performance.nodeTiming.duration,
+  ].map(Math.round).concat(process.cpuUsage().user, process.resourceUsage().userCPUTime)`;
+  const answers = await ask([
+    ...[boot(), callAt(0, read), callAt(1000, read)],
+    ...[step({ type: "restart", time: 2000, seed: 2 }), callAt(2000, read), callAt(2500, read)],
+    ...[step({ type: "restart", time: 3000, seed: 3, power_loss: true }), callAt(3000, read)],
+  ]);
+  const readings = answers.filter(({ replies }) => replies?.length > 0).map(replyOf);
+  assert.deepEqual(readings, [0, 1000, 0, 500, 0].map((age) => [...Array(6).fill(age), 0, 0]));
+});
+
+test("comparing the ages of two processes is violated, because they start at different times", () => {
+  assertViolation(simulate("stamps.js", { calls: 0, converges: false }, 100, "--depth=40"), /comes from the future/);
 });
 
 test("a lease that ends by a timer is violated without a margin, and holds with one", () => {

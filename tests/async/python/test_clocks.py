@@ -64,6 +64,24 @@ def test_monotonic_origin_changes_only_with_the_boot(program: Program) -> None:
     assert abs(node.evaluate("monotonic()") - origin) > 3600
 
 
+@pytest.mark.parametrize(
+    "seconds",
+    [
+        "time.process_time()",
+        "time.thread_time_ns() / 1e9",
+        "time.clock_gettime(time.CLOCK_PROCESS_CPUTIME_ID)",
+        "time.clock_gettime(time.CLOCK_THREAD_CPUTIME_ID)",
+        "__import__('os').times().user",
+    ],
+)
+def test_cpu_time_begins_at_zero_at_each_start(program: Program, seconds: str) -> None:
+    node = TimedNode(program)
+    assert 0 <= node.evaluate(seconds) < 0.001
+    node.step("restart", time=60_000)
+    assert 0 <= node.evaluate(seconds, time=60_000) < 0.001
+    assert node.evaluate(seconds, time=62_000) == pytest.approx(2, abs=0.001)
+
+
 def test_reading_of_the_import_stays_recent(tools: Tools, node: Node) -> None:
     source = "from time import monotonic as now; began = now()\n"
     source += "asyncio.get_event_loop().call_soon(lambda: log.append(now() - began < 1))"
