@@ -490,7 +490,7 @@ func (n *Node[D, V]) apply(input nodeInput) error {
 	return n.runHandler(handler, func() error { return handler(Message{Src: src, Dest: n.id, Body: input.Body}) })
 }
 
-// runHandler runs a handler by `run`. It ends the check if that leaves work which would use the node outside any step.
+// runHandler runs a handler by `run`. It ends the check if that leaves work which would change the node outside any step.
 func (n *Node[D, V]) runHandler(handler any, run func() error) error {
 	address := reflect.ValueOf(handler).Pointer()
 	file, _ := runtime.FuncForPC(address).FileLine(address)
@@ -500,13 +500,13 @@ func (n *Node[D, V]) runHandler(handler any, run func() error) error {
 	}
 	site, err := n.sites[folder].watch(run)
 	if site != "" {
-		problem := "a handler left a goroutine or real timer that uses the node after its step"
+		problem := "a handler left a goroutine or real timer that changes the node after its step"
 		panic(unsupportedStep(fmt.Sprintf("%s, at %s; use SetTimer", problem, filepath.Base(site))))
 	}
 	return err
 }
 
-// The places, as "file:line", that start work which uses a node, and which nothing awaits or stops.
+// The places, as "file:line", that start work which changes a node, and which nothing awaits or stops.
 type backgroundSites struct{ goroutines, timers []string }
 
 // watch runs a handler, and returns a site that it has executed, or "".
@@ -582,7 +582,7 @@ func findBackgroundSites(folder string) (sites backgroundSites) {
 	}
 	for _, parsed := range packages {
 		goast.Inspect(parsed, func(node goast.Node) bool {
-			if start, ok := node.(*goast.GoStmt); ok && functions.usesNode(start.Call) {
+			if start, ok := node.(*goast.GoStmt); ok && functions.changesNode(start.Call) {
 				sites.goroutines = append(sites.goroutines, place(start.Go))
 			}
 			return true
@@ -595,7 +595,7 @@ func findBackgroundSites(folder string) (sites backgroundSites) {
 				if name := lastIdentifier(call.Fun); name == "Stop" {
 					pending = nil
 					return false
-				} else if name == "AfterFunc" && functions.usesNode(call) {
+				} else if name == "AfterFunc" && functions.changesNode(call) {
 					pending = append(pending, place(call.Lparen))
 				}
 			}
@@ -630,14 +630,24 @@ func (functions sourceFunctions) add(node goast.Node) bool {
 	return true
 }
 
-// usesNode returns whether a call refers to a node's state, messages or timers. It excludes work that reports its end
-// to the handler, and a watchdog that prints the state and ends the process.
-func (functions sourceFunctions) usesNode(call *goast.CallExpr) bool {
+// changesNode returns whether a call writes to a node's state, sends, or sets a timer. It excludes work that reports
+// its end to the handler, and a watchdog that ends the process. It misses a write through another variable.
+func (functions sourceFunctions) changesNode(call *goast.CallExpr) bool {
 	names := map[string]bool{}
-	sends := false
+	sends, writes := false, false
 	var visit func(goast.Node) bool
 	visit = func(node goast.Node) bool {
 		switch node := node.(type) {
+		case *goast.AssignStmt:
+			for _, target := range node.Lhs {
+				writes = writes || isInState(target)
+			}
+		case *goast.IncDecStmt:
+			writes = writes || isInState(node.X)
+		case *goast.CallExpr:
+			if builtin, ok := node.Fun.(*goast.Ident); ok && (builtin.Name == "delete" || builtin.Name == "clear") {
+				writes = writes || len(node.Args) > 0 && isInState(node.Args[0])
+			}
 		case *goast.SendStmt:
 			sends = true
 		case *goast.UnaryExpr:
@@ -657,7 +667,18 @@ func (functions sourceFunctions) usesNode(call *goast.CallExpr) bool {
 	acts := names["Send"] || names["Reply"] || names["SetTimer"] || names["CancelTimer"]
 	exits := names["Exit"] || names["Fatal"] || names["Fatalf"] || names["Fatalln"] || names["panic"]
 	isAwaited := sends || names["close"] || names["Done"]
-	return !isAwaited && (acts || !exits && (names["Durable"] || names["Volatile"]))
+	return !isAwaited && (acts || writes && !exits)
+}
+
+// isInState returns whether an expression is the field `Durable` or `Volatile`, or a part of one.
+func isInState(expression goast.Expr) bool {
+	switch expression := expression.(type) {
+	case *goast.SelectorExpr:
+		return expression.Sel.Name == "Durable" || expression.Sel.Name == "Volatile" || isInState(expression.X)
+	case *goast.IndexExpr:
+		return isInState(expression.X)
+	}
+	return false
 }
 
 // lastIdentifier returns "b" for the expressions `b` and `a.b`, and otherwise "".

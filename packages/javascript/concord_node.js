@@ -377,13 +377,13 @@ class Node {
   }
 }
 
-/** Ends the check if a handler leaves a real timer, a promise or a callback that uses the node outside any step. */
+/** Ends the check if a handler leaves a real timer, a promise or a callback that changes the node outside any step. */
 class BackgroundWork {
   /** @type {any[] | undefined} The real timers of the running step. */
   #timers;
-  /** @type {Map<string, { usesNode: boolean | undefined, timer: any }>} The last timer with each source text. */
-  #known = new Map();
-  /** Whether a step has started work that is not known to be harmless. */
+  /** @type {Set<string>} The source texts of the timers that have been examined. */
+  #examined = new Set();
+  /** Whether a step has left any work. */
   #hasStarted = false;
   /** @type {string | undefined} The node's data at the last answer, once such work has started. */
   #answered;
@@ -408,7 +408,7 @@ class BackgroundWork {
       else if (this.#timers && resource.callback?.name !== "afterWriteTick") this.#hasStarted = true;
     };
     createHook({ init }).enable();
-    const unsupported = "a handler left a promise, callback or real timer that uses the node after its step; use `node.setTimer`";
+    const unsupported = "a handler left a promise, callback or real timer that changes the node after its step; use `node.setTimer`";
     /** @param {Body} answer */
     const finish = (answer) => {
       this.checkUnchanged();
@@ -433,12 +433,10 @@ class BackgroundWork {
     }
     for (const timer of timers.filter(isPending)) {
       const source = String(timer._onTimeout);
-      const last = this.#known.get(source);
-      const usesNode = last ? last.usesNode : refersToNode([timer._onTimeout, ...(timer._timerArgs ?? [])], this.#data());
-      // A watchdog does not keep the process alive, or replaces its predecessor.
-      this.#isRefused ||= usesNode ?? (timer.hasRef() && last !== undefined && isPending(last.timer));
-      this.#hasStarted ||= usesNode === undefined;
-      this.#known.set(source, { usesNode, timer });
+      if (this.#examined.has(source)) continue;
+      this.#examined.add(source);
+      this.#hasStarted = true;
+      this.#isRefused ||= changesNode([timer._onTimeout, ...(timer._timerArgs ?? [])], this.#data());
     }
   }
 
@@ -462,47 +460,77 @@ function isPending(timer) {
   return !timer._destroyed;
 }
 
+const STRING_OR_COMMENT = /"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|`(?:\\[^]|[^`\\])*`|\/\/.*|\/\*[^]*?\*\//g;
+/** A name that is neither a property nor the key of an object literal. */
+const VARIABLE = /(?<![^.]\.)\b[\w$]+\b(?!:)/g;
+const SUBSCRIPT = /\[(?:[^[\]]|\[[^[\]]*\])*\]/g;
+/** The targets of prefix operators, of assignments, and of the methods that change an array. */
+const WRITES = [
+  /(?<=\bdelete |\+\+|--|\bObject\.assign\()[\w$.]+/g,
+  /[\w$.]+(?=\s*(?:[-+*/%|&?]*=[^=>]|\+\+|--))/g,
+  /[\w$.]+\.(?:push|pop|shift|unshift|splice|sort|reverse|fill)(?=\()/g,
+];
+
 /**
- * Returns whether a callback refers to the node's state, messages or timers, or undefined if its source does not tell.
+ * Returns whether the source of a callback, or of a function that it names, writes to the node's state, sends, or sets
+ * a timer. It misses a write through a local variable or a parameter.
  * @param {unknown[]} roots The callback and its arguments.
  * @param {unknown[]} data
  */
-function refersToNode(roots, data) {
+function changesNode(roots, data) {
   const stored = new Map();
   findShared(data, [], stored);
   /** @type {Set<any>} */
   const reached = new Set(roots);
   /** @type {Set<string>} */
   const names = new Set();
-  let isOpaque = false;
+  /** @type {Set<string>} The variables and properties that hold a part of the state. */
+  const aliases = new Set();
+  /** @type {(name: string, value: unknown) => unknown} */
+  const follow = (name, value) => (stored.has(value) ? aliases.add(name) : reached.add(value));
+  /** @type {string[][]} */
+  const written = [];
   for (const value of reached) {
-    if (stored.has(value) || value === Node.prototype.send || value === Node.prototype.reply) return true;
+    if (value === Node.prototype.send || value === Node.prototype.reply) return true;
     if (typeof value === "function") {
-      const source = Function.prototype.toString.call(value);
-      // A watchdog may print the state before it ends the process.
-      if (/\bprocess\.(exit|kill|abort)\b/.test(source)) continue;
-      const used = new Set(source.match(/[\w$]+/g));
-      const captured = capturedValues(value, used);
+      const code = Function.prototype.toString.call(value).replace(STRING_OR_COMMENT, '""');
+      // A watchdog ends the process, so no step sees its changes.
+      if (/\bprocess\.(exit|kill|abort)\b/.test(code)) continue;
+      const variables = new Set(code.match(VARIABLE));
+      const captured = capturedValues(value, variables);
       if (!captured) continue;
-      if (/\.(durable|volatile|setTimer|cancelTimer)\b/.test(source)) return true;
-      if (/\.(send|reply)\b/.test(source) && (used.has("this") || captured.some((item) => item instanceof Node))) return true;
-      isOpaque ||= used.has("this") || source.includes("[native code]");
-      for (const name of used) names.add(name);
-      for (const item of captured) reached.add(item);
+      const hasNode = variables.has("this") || captured.some(([, item]) => item instanceof Node);
+      if (/\.(setTimer|cancelTimer)\(/.test(code) || (hasNode && /\.(send|reply)\(/.test(code))) return true;
+      written.push(...writtenPaths(code));
+      for (const name of code.match(/[\w$]+/g) ?? []) names.add(name);
+      for (const [name, item] of captured) follow(name, item);
     } else if (typeof value === "object" && value !== null && !(value instanceof Node)) {
       for (const owner of [value, Object.getPrototypeOf(value) ?? value]) {
-        for (const name of names) reached.add(Object.getOwnPropertyDescriptor(owner, name)?.value);
+        for (const name of names) follow(name, Object.getOwnPropertyDescriptor(owner, name)?.value);
       }
     }
   }
-  return isOpaque ? undefined : false;
+  /** @type {(keys: string[]) => boolean} */
+  const isState = (keys) => keys.slice(1).some((key, index) => key === "durable" || key === "volatile" || aliases.has(keys[index]));
+  return written.some(isState);
+}
+
+/**
+ * Returns the paths to which code writes, such as `["a", "b", "$"]` for `a.b[c] = 1`, unless it declares their variable.
+ * @param {string} code
+ */
+function writtenPaths(code) {
+  const locals = new Set(code.match(/(?<=\b(?:const|let|var) )[\w$]+/g));
+  const dotted = code.replace(SUBSCRIPT, ".$");
+  const paths = WRITES.flatMap((pattern) => dotted.match(pattern) ?? []).map((target) => target.split("."));
+  return paths.filter(([variable]) => !locals.has(variable));
 }
 
 /**
  * Returns the target of a bound function, or the variables with these names in a closure. Only a debugger can read them.
  * @param {Function} callback
  * @param {Set<string>} names
- * @returns {unknown[] | undefined} Undefined for the function of a library.
+ * @returns {[name: string, value: unknown][] | undefined} Undefined for the function of a library.
  */
 function capturedValues(callback, names) {
   if (!process.features.inspector) return [];
@@ -532,7 +560,7 @@ function capturedValues(callback, names) {
   ask("callFunctionOn", { objectId: list.objectId, functionDeclaration: "Array.prototype.push", arguments: items });
   session.disconnect();
   const location = slots.find(({ name }) => name === "[[FunctionLocation]]");
-  return libraries.has(location?.value.value.scriptId) ? undefined : values.slice(1);
+  return libraries.has(location?.value.value.scriptId) ? undefined : found.map(({ name }, index) => [name, values[index + 1]]);
 }
 
 /**

@@ -115,16 +115,23 @@ REFUSED: dict[str, list[tuple[str, list[str], str]]] = {
     ],
 }
 
-# The background work of a handler that cannot affect the node after its step, and that which can.
+# The background work of a handler that leaves the node unchanged, and that which changes it.
 HARMLESS_WORK = {
-    "python": ["watchdog", "idle_exit", "cancelled", "joined", "pool", "awaited", "alarm"],
-    "javascript": ["watchdog", "idle_exit", "cancelled", "log", "log_soon"],
-    "go": ["watchdog", "idle_exit", "cancelled", "joined"],
+    "all": ["watchdog", "idle_exit", "cancelled", "print", "print_summary"],
+    "python": ["joined", "pool", "awaited", "alarm", "print_alias", "print_argument"],
+    "javascript": ["log", "log_soon", "print_alias", "print_argument", "print_names", "sleep"],
+    "go": ["joined"],
 }
 REFUSED_WORK = {
-    "python": ["expiry", "alias", "late_send", "thread", "future", "task", "call_later", "signal"],
-    "javascript": ["expiry", "alias", "late_send", "election", "then", "immediate", "sleep"],
-    "go": ["expiry", "election", "goroutine"],
+    "python": [
+        *["expiry", "alias", "captured", "delete", "append", "late_send"],
+        *["thread", "future", "task", "call_later", "signal"],
+    ],
+    "javascript": [
+        *["expiry", "alias", "delete", "increment", "push", "late_send"],
+        *["election", "then", "immediate"],
+    ],
+    "go": ["expiry", "increment", "election", "goroutine"],
 }
 
 
@@ -157,7 +164,7 @@ def exchanges(language: str) -> Iterator[Exchange]:
         yield Exchange(put("assertion", place), "assertion", "too large")
         if language != "go":
             yield Exchange(put("false", place), "holds", "false")
-    for name in HARMLESS_WORK[language] * 2:
+    for name in (HARMLESS_WORK["all"] + HARMLESS_WORK[language]) * 2:
         yield Exchange(put(name, "background"), "state", "durable")
     yield from null_exchanges(language)
     if language == "javascript":

@@ -8,9 +8,10 @@ Snapshots and messages keep the order of each dict, so dicts that differ in orde
 
 from __future__ import annotations
 
-import gc
+import ast
 import inspect
 import json
+import linecache
 import math
 import os
 import signal
@@ -19,6 +20,7 @@ import threading
 import time
 import traceback
 from collections.abc import AsyncGenerator, Awaitable, Callable, Generator, Iterable, Iterator
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import cache, partial, reduce, wraps
 from operator import getitem
@@ -44,8 +46,10 @@ HistoryInvariant = Callable[[list[Body], list[Any]], "bool | str"]
 _Path = list[Any]
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 _CONTAINERS = (dict, list)
-# The members of a node that only a step may use, and the functions that end a process.
-_STEP_MEMBERS = {"durable", "volatile", "send", "reply", "set_timer", "cancel_timer"}
+# The methods that change a node, those that change JSON data, and the functions that end a process.
+_ACTIONS = {"send", "reply", "set_timer", "cancel_timer"}
+_MUTATORS = {"append", "clear", "extend", "insert", "pop", "popitem", "remove", "reverse"}
+_MUTATORS |= {"setdefault", "sort", "update", "__delitem__", "__setitem__"}
 _EXITS = {"_exit", "exit", "kill"}
 _encode = json.JSONEncoder(allow_nan=False).encode
 _decode = json.JSONDecoder().raw_decode
@@ -305,11 +309,11 @@ class Node:
             _require_finished(self._handlers[body["type"]](Message(src, self.node_id, body)))
 
     def _refuse_background(self) -> None:
-        """Ends the check if the step has left work that would use the node outside any step."""
+        """Ends the check if the step has left work that would change the node outside any step."""
         data = (self.durable, self.volatile, self._timers, self._sends, self._replies)
         for work, is_pending in self._background:
-            if is_pending() and _uses_node(work, self) and not _ends_quietly(is_pending, data):
-                problem = "a handler left a thread, task or real timer that uses the node"
+            if is_pending() and _changes_node(work, self) and not _ends_quietly(is_pending, data):
+                problem = "a handler left a thread, task or real timer that changes the node"
                 raise _Needed({"unsupported": f"{problem} after its step; use `node.set_timer`"})
 
     def _listed_timers(self) -> Any:
@@ -447,61 +451,111 @@ def _ends_quietly(is_pending: Callable[[], bool], data: object) -> bool:
     return False
 
 
-def _uses_node(work: object, node: Node) -> bool:
-    """Returns whether background work refers to the node's state, messages or timers."""
-    state = _references([node.durable, node.volatile], set())
-    names: set[str] = set()
-    reached = _references(work, names)
-    if id(node) in reached and names & _STEP_MEMBERS:
+def _changes_node(work: object, node: Node) -> bool:
+    """Returns whether the code of background work writes to the state, sends, or sets a timer.
+
+    It misses a write through a local variable or a parameter that holds a part of the state.
+    """
+    reach = _Reach(work)
+    if id(node) in reach.objects and (reach.writes_state or reach.names & _ACTIONS):
         return True
-    return any(isinstance(state.get(key), _CONTAINERS) for key in reached)
+    state = _Reach([node.durable, node.volatile]).objects
+    return any(isinstance(state.get(id(value)), _CONTAINERS) for value in reach.written)
 
 
-def _references(root: object, names: set[str]) -> dict[int, object]:
-    """Returns the objects that `root` refers to by their ids, and adds the names in their code."""
-    reached: dict[int, object] = {}
-    queue = [root]
-    for value in queue:
-        if id(value) not in reached:
-            reached[id(value)] = value
-            queue.extend(_referents(value, names))
-    return reached
+class _Reach:
+    """The objects that a value refers to, and what the code among them does."""
+
+    def __init__(self, root: object) -> None:
+        self.objects: dict[int, object] = {}
+        self.names: set[str] = set()
+        # Whether the code writes to an attribute `durable` or `volatile`, or to a part of one.
+        self.writes_state = False
+        # The objects through which the code writes.
+        self.written: list[object] = []
+        queue = [root]
+        for value in queue:
+            if id(value) not in self.objects:
+                self.objects[id(value)] = value
+                queue.extend(self._referents(value))
+
+    def _referents(self, value: Any) -> Iterable[object]:
+        """Returns the parts of a value that the code so far can use."""
+        if isinstance(value, dict | list | tuple):
+            return list(value.values() if isinstance(value, dict) else value)
+        if isinstance(value, partial):
+            return [value.func, value.args, value.keywords]
+        if isinstance(value, threading.Thread):
+            return [value.run, vars(value)]
+        if isinstance(value, FunctionType):
+            captured = {"<defaults>": value.__defaults__}
+            for name, cell in zip(value.__code__.co_freevars, value.__closure__ or (), strict=True):
+                # The variable may have no value yet.
+                with suppress(ValueError):
+                    captured[name] = cell.cell_contents
+            return self._read_code(value.__code__, value.__globals__, captured)
+        if inspect.iscoroutine(value) and (frame := value.cr_frame):
+            return self._read_code(frame.f_code, frame.f_globals, dict(frame.f_locals))
+        if isinstance(value, MethodType) or inspect.isbuiltin(value):
+            name = getattr(value, "__name__", "")
+            self.names.add(name)
+            if name in _MUTATORS:
+                self.written.append(value.__self__)
+            return [getattr(value, "__func__", None), value.__self__]
+        if type(value) is Node or inspect.ismodule(value) and _is_standard(value.__name__):
+            return []
+        return [inspect.getattr_static(value, name, None) for name in sorted(self.names)]
+
+    def _read_code(self, code: CodeType, scope: Body, captured: Body) -> Iterable[object]:
+        """Records the names and the writes of code, and returns the values of its variables."""
+        codes = [code]
+        for outer in codes:
+            codes.extend(item for item in outer.co_consts if isinstance(item, CodeType))
+        used = {name for inner in codes for name in inner.co_names}
+        if _is_standard(scope.get("__name__", "")):
+            return captured.values()
+        # A watchdog ends the process, so no step sees its changes.
+        if used & _EXITS:
+            return []
+        self.names.update(used)
+        variables = {name: scope.get(name) for name in sorted(used - {*code.co_varnames})}
+        variables |= captured
+        for variable, *attributes in _written_paths(code):
+            self.writes_state |= "durable" in attributes or "volatile" in attributes
+            value = variables.get(variable)
+            for attribute in attributes:
+                self.written.append(value)
+                value = inspect.getattr_static(value, attribute, None)
+        return variables.values()
 
 
-def _referents(value: Any, names: set[str]) -> Iterable[object]:
-    """Returns the parts of a value that code with these names can use. Code adds its own names."""
-    if isinstance(value, dict | list | tuple):
-        return list(value.values() if isinstance(value, dict) else value)
-    if isinstance(value, partial):
-        return [value.func, value.args, value.keywords]
-    if isinstance(value, threading.Thread):
-        return [value.run, vars(value)]
-    if isinstance(value, FunctionType):
-        # The traversal of the garbage collector omits an empty cell, whose content raises an error.
-        captured = [*gc.get_referents(*value.__closure__ or ()), value.__defaults__]
-        return _code_referents(value.__code__, value.__globals__, captured, names)
-    if inspect.iscoroutine(value) and (frame := value.cr_frame):
-        return _code_referents(frame.f_code, frame.f_globals, [*frame.f_locals.values()], names)
-    if isinstance(value, MethodType) or inspect.isbuiltin(value):
-        names.add(getattr(value, "__name__", ""))
-        return [getattr(value, "__func__", None), value.__self__]
-    if type(value) is Node or inspect.ismodule(value) and _is_standard(value.__name__):
+@cache
+def _written_paths(code: CodeType) -> list[list[str]]:
+    """Returns the targets in the source of a function, such as ["a", "b", ""] for `a.b[c] = 1`."""
+    try:
+        module = ast.parse("".join(linecache.getlines(code.co_filename)))
+    except SyntaxError:
         return []
-    return [inspect.getattr_static(value, name, None) for name in sorted(names)]
+    functions = [
+        item
+        for item in ast.walk(module)
+        if isinstance(item, ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda)
+        and [*getattr(item, "decorator_list", []), item][0].lineno == code.co_firstlineno
+    ]
+    # Of several functions on one line, the outer ones start the work, and the last is the work.
+    items = ast.walk(functions[-1]) if functions else ()
+    return [
+        _path(item)
+        for item in items
+        if isinstance(item, ast.Attribute | ast.Subscript)
+        and (not isinstance(item.ctx, ast.Load) or getattr(item, "attr", "") in _MUTATORS)
+    ]
 
 
-def _code_referents(code: CodeType, scope: Body, captured: list[Any], names: set[str]) -> list[Any]:
-    codes = [code]
-    for outer in codes:
-        codes.extend(item for item in outer.co_consts if isinstance(item, CodeType))
-    used = {name for inner in codes for name in inner.co_names}
-    if _is_standard(scope.get("__name__", "")):
-        return captured
-    # A watchdog may print the state before it ends the process.
-    if used & _EXITS:
-        return []
-    names.update(used)
-    return [*captured, *(scope.get(name) for name in sorted(used))]
+def _path(target: ast.expr) -> list[str]:
+    if isinstance(target, ast.Attribute | ast.Subscript):
+        return [*_path(target.value), getattr(target, "attr", "")]
+    return [getattr(target, "id", "")]
 
 
 def _is_standard(module: str) -> bool:

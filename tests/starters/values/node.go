@@ -71,6 +71,18 @@ func main() {
 			go func() { defer group.Done(); expire() }()
 			group.Wait()
 		},
+		"print": func() { time.AfterFunc(time.Hour, func() { log.Print(n.Durable) }) },
+		"print_summary": func() {
+			go func() {
+				sizes := map[string]int{}
+				for range time.Tick(time.Hour) {
+					text, _ := json.Marshal(&n.Durable)
+					sizes[n.Volatile.View] += len(text)
+					log.Print(sizes)
+				}
+			}()
+		},
+		"increment": func() { time.AfterFunc(time.Hour, func() { n.Volatile.Typed++ }) },
 		"expiry":    func() { time.AfterFunc(time.Hour, func() { expire() }) },
 		"election":  func() { timer.Stop(); timer = time.AfterFunc(time.Hour, expire) },
 		"goroutine": func() { go func() { time.Sleep(time.Hour); expire() }() },

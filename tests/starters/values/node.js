@@ -3,6 +3,7 @@
 "use strict";
 
 const assert = require("node:assert");
+const { setTimeout: sleep } = require("node:timers/promises");
 const { Node } = require("./concord_node.js");
 
 const node = new Node();
@@ -60,6 +61,19 @@ function rearm(callback) {
   timer = setTimeout(callback, HOUR);
 }
 
+/** @type {Record<string, number>} */
+const prints = {};
+
+function summarize() {
+  /** @type {Record<string, any>} */
+  const summary = { lines: [] };
+  summary.durable = Object.keys(node.durable).sort();
+  for (const [name, value] of Object.entries(node.durable)) summary.lines.push(`${name}: ${value}`);
+  // This only reads: node.durable = {} would be a change.
+  if (node.volatile.rounds >= 0 || node.durable.expired === true) prints[node.volatile.rounds] += 1;
+  console.error(summary);
+}
+
 /** @type {Record<string, (durable: Record<string, unknown>) => unknown>} */
 const BACKGROUND = {
   watchdog: () => setTimeout(() => assert.fail(`no reply from ${node.nodeId}`), HOUR).unref(),
@@ -67,13 +81,21 @@ const BACKGROUND = {
   cancelled: () => clearTimeout(setTimeout(expire, HOUR)),
   log: () => setTimeout(() => console.error("later"), HOUR),
   log_soon: () => Promise.resolve("soon").then(console.error),
+  print: () => setTimeout(() => console.log("node.durable =", node.durable), HOUR),
+  print_alias: (durable) => setInterval(() => console.log(`durable.expired = ${JSON.stringify(durable)}`), HOUR),
+  print_argument: (durable) => setTimeout(console.error, HOUR, durable),
+  print_names: () => setTimeout(() => console.error("expire", { expire: node.durable.expire, last: node.volatile.reply }), HOUR),
+  print_summary: () => setTimeout(summarize, HOUR),
+  sleep: () => sleep(HOUR).then(summarize),
   expiry: () => setTimeout(expire.bind(null), HOUR).unref(),
   alias: (durable) => setInterval(() => (durable.expired = true), HOUR),
+  delete: () => setTimeout(() => delete node.durable[node.nodeIds[0]], HOUR),
+  increment: () => setTimeout(() => node.volatile.rounds++, HOUR),
+  push: () => setTimeout(() => node.durable.log.push(1), HOUR),
   late_send: () => setTimeout(() => node.send("n0", {}), HOUR),
   election: () => rearm(() => expire()),
   then: () => Promise.resolve().then(expire),
   immediate: () => setImmediate(expire),
-  sleep: () => require("node:timers/promises").setTimeout(HOUR).then(expire),
 };
 
 /** @param {string} place */

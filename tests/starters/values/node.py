@@ -1,6 +1,7 @@
 """A node that puts a named value in a named place. `value_cases.py` has the expected answers."""
 
 import asyncio
+import json
 import math
 import os
 import signal
@@ -78,6 +79,7 @@ VALUES: dict[str, Callable[[], Any]] = {
 }
 
 HOUR = 3600
+prints: Counter[int] = Counter()
 pool = ThreadPoolExecutor()
 loop = asyncio.new_event_loop()
 
@@ -94,6 +96,26 @@ async def expire_soon() -> None:
 def give_up() -> None:
     print("no reply from", node.durable)
     os._exit(1)
+
+
+def summarize() -> None:
+    summary: Body = {"keys": sorted(node.durable), "lines": []}
+    for name, value in node.durable.items():
+        summary["lines"].append(f"node.durable[{name}] = {value}")
+    prints[node.volatile.get("rounds", 0)] += 1
+    print(json.dumps(summary))
+
+
+def forget() -> None:
+    del node.durable[node.node_ids[0]]
+
+
+def drop_later(state: Body) -> None:
+    later(HOUR, lambda: state.pop("lease"))
+
+
+def print_later(state: Body) -> None:
+    later(HOUR, lambda: print(state.copy().pop("lease")))
 
 
 def later(delay: float, function: Callable[..., object], *args: object) -> Timer:
@@ -115,6 +137,13 @@ BACKGROUND: dict[str, Callable[[], object]] = {
     "pool": lambda: pool.submit(expire).result(),
     "awaited": lambda: asyncio.run(expire_soon()),
     "alarm": lambda: alarm(give_up),
+    "print": lambda: later(HOUR, lambda: print(node.durable)),
+    "print_alias": lambda: print_later(node.durable),
+    "print_argument": lambda: later(HOUR, print, node.durable),
+    "print_summary": lambda: loop.call_later(HOUR, summarize),
+    "delete": lambda: later(HOUR, forget),
+    "append": lambda: later(HOUR, lambda: node.durable["log"].append(1)),
+    "captured": lambda: drop_later(node.durable),
     "expiry": lambda: later(HOUR, lambda: expire()),
     "alias": lambda: later(HOUR, node.durable.clear),
     "late_send": lambda: later(HOUR, node.send, "n0", {}),
