@@ -73,14 +73,35 @@ pub(crate) fn record_view(activity: &mut Activity, earlier: Option<&Json>, view:
     }
 }
 
-/// Records the reply to a call. `is_pure` means that the call is known to have had no other effect.
-pub(crate) fn record_reply(activity: &mut Activity, call: &Json, reply: &Json, is_pure: bool) {
+/// The known effect of a step that replies to a call.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum SideEffect {
+    /// The call has had no effect besides its reply.
+    Pure,
+    ChangesView,
+    Unknown,
+}
+
+impl SideEffect {
+    /// Returns the effect that a node's views before and after a step show.
+    pub(crate) fn of_views(before: Option<&Json>, after: Option<&Json>) -> Self {
+        match before.zip(after) {
+            Some((before, after)) if before != after => SideEffect::ChangesView,
+            _ => SideEffect::Unknown,
+        }
+    }
+}
+
+/// Records the reply to a call.
+pub(crate) fn record_reply(activity: &mut Activity, call: &Json, reply: &Json, effect: SideEffect) {
     if activity.has(&Fact::Updated) {
         return;
     }
     let name = name(call);
-    match (Intent::of(&name), is_failure(reply)) {
+    match (Intent::of(&name), is_failure(&name, reply)) {
         (Intent::Read, _) => {}
+        // The form of a reply is only a guess, but a new view is a fact.
+        (_, true) if effect == SideEffect::ChangesView => activity.add(Fact::Updated),
         (Intent::Unknown, true) if is_absence(reply) => activity.add(Fact::Answered(name)),
         (_, true) => activity.add(Fact::Refused(name)),
         // This reply is a refusal or an old value, so the effect decides.
@@ -88,7 +109,7 @@ pub(crate) fn record_reply(activity: &mut Activity, call: &Json, reply: &Json, i
         (Intent::Update, false) => activity.add(Fact::Updated),
         (Intent::Unknown, false) => {
             activity.add(Fact::Answered(name));
-            if !is_pure {
+            if effect != SideEffect::Pure {
                 activity.add(Fact::MaybeUpdated);
             }
         }
@@ -117,20 +138,29 @@ impl Table {
             let is_call = matches!(step.input.event, Event::Call { .. });
             let is_pure =
                 is_call && before == after && answer.output_count() <= 1 && answer.sends.is_empty();
+            let effect = if is_pure {
+                SideEffect::Pure
+            } else {
+                SideEffect::of_views(before.view.as_ref(), after.view.as_ref())
+            };
             if let (None, Event::Call { body, .. }) = (&answer.replies, &step.input.event) {
-                record_reply(activity, body, &Json::new(()), is_pure);
+                record_reply(activity, body, &Json::new(()), effect);
             }
             for (id, reply) in answer.replies.iter().flatten() {
                 let Some(call) = find_call(step, *id) else {
                     // The node has saved the call before a crash, or another node has passed it on.
-                    if !is_failure(reply) {
+                    if !is_failure("", reply) {
                         activity.add(Fact::Updated);
                     }
                     continue;
                 };
-                record_reply(activity, call, reply, is_pure);
+                record_reply(activity, call, reply, effect);
                 // The view may omit the data that the call has changed.
-                if is_call && before != after && after.is_identified() && !is_failure(reply) {
+                if is_call
+                    && before != after
+                    && after.is_identified()
+                    && !is_failure(&name(call), reply)
+                {
                     activity.add(Fact::Changed);
                 }
             }

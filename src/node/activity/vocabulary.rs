@@ -66,8 +66,9 @@ pub(super) fn name(value: &Value) -> String {
     if name.len() == 1 { String::new() } else { name }
 }
 
-/// Returns whether a reply says that its call has failed, or may have.
-pub(super) fn is_failure(reply: &Value) -> bool {
+/// Returns whether a reply says that its call has failed, or may have. A word that it repeats from the name of the call,
+/// as in `set_timeout_ok`, says nothing.
+pub(super) fn is_failure(call_name: &str, reply: &Value) -> bool {
     if let Some(error) = reply.get("error").or(reply.get("err")) {
         // Go writes the zero value if there is no error, and a status of gRPC has the code 0.
         let code = error.get("code").unwrap_or(error);
@@ -81,13 +82,15 @@ pub(super) fn is_failure(reply: &Value) -> bool {
             || name(code) == "ok");
     }
     let name = name(reply);
+    let is_repeated = |word| word != name && call_name.split('_').any(|other| other == word);
+    let mut own_words = name.split('_').filter(|word| !is_repeated(*word));
     reply["ok"] == false
         || reply["success"] == false
         || is_among(
             &name,
             "no_leader no_quorum not_leader not_primary not_ready",
         )
-        || name.split('_').any(|word| is_among(word, FAILURES))
+        || own_words.any(|word| is_among(word, FAILURES))
 }
 
 /// Returns whether a failure says that a key is missing, which is a result if the call is a read.

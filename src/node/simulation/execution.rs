@@ -24,7 +24,7 @@ use super::fast_forward::Waits;
 use super::network::{Network, Outputs, Packet};
 use super::schedule::DEFAULT_PERIODS;
 use super::{Budgets, Instance, Moment, Plan, Wanted, Workload, transcript};
-use crate::activity;
+use crate::activity::{self, SideEffect};
 use crate::cluster::{Call, with_fresh};
 use crate::connections::{Move, UNDECLARED};
 use crate::consistency::Level;
@@ -322,7 +322,10 @@ impl Cluster {
         if has_crashed && event.crash_point == 0 {
             abort_check("the node's answer has `crashed`, but its input has no `crash`");
         }
+        let old_view = host.view.take().flatten();
         host.view = (wanted.view && !has_crashed).then(|| answer.status.view.clone());
+        let new_view = host.view.as_ref().and_then(Option::as_ref);
+        let effect = SideEffect::of_views(old_view.as_ref(), new_view);
         if let Some(view) = &host.view {
             activity::record_view(
                 &mut self.log.activity,
@@ -369,8 +372,12 @@ impl Cluster {
             },
         );
         match (&answer.replies, input) {
-            (None, step::Event::Call { id, .. }) if !has_crashed => self.reply(*id, &Json::new(())),
-            _ => replies.iter().for_each(|(id, body)| self.reply(*id, body)),
+            (None, step::Event::Call { id, .. }) if !has_crashed => {
+                self.reply(*id, &Json::new(()), effect)
+            }
+            _ => replies
+                .iter()
+                .for_each(|(id, body)| self.reply(*id, body, effect)),
         }
         if has_crashed {
             self.budgets.spend(EventKind::Crash);
@@ -406,10 +413,10 @@ impl Cluster {
         self.check_premises(|premise| !premise.is_lasting());
     }
 
-    fn reply(&mut self, id: u32, body: &Json) {
+    fn reply(&mut self, id: u32, body: &Json, effect: SideEffect) {
         for client in self.hosts.iter_mut().flat_map(|host| &mut host.clients) {
             if let Some((_, call)) = client.open_call.take_if(|(open, _)| *open == id) {
-                activity::record_reply(&mut self.log.activity, &call, body, false);
+                activity::record_reply(&mut self.log.activity, &call, body, effect);
             }
         }
         if self.plan.records_operations {

@@ -139,10 +139,13 @@ fn updates_that_all_fail_give_a_warning() {
     for calls in [
         json!([["write", error, 0], ["read", 0, 0]]),
         json!([["deposit", { "Err": "Closed" }, 0], ["balance", 0, 0]]),
-        json!([["deposit", { "ok": false }, 1]]),
+        json!([["deposit", { "ok": false }, 0]]),
         json!([["GetAndSet", { "error": "not found" }, 0]]),
         json!([["cas", false, 0]]),
         json!([["write", { "NotLeader": 1 }, 0]]),
+        json!([["write", "write_failed", 0]]),
+        json!([["record_failure", "record_failure_rejected", 0]]),
+        json!([["log_error", error, 0]]),
     ] {
         assert_calls(&calls, NO_UPDATE);
     }
@@ -164,6 +167,41 @@ fn reads_and_occasional_failures_give_no_warning() {
     ] {
         assert_calls(&calls, None);
     }
+}
+
+#[test]
+fn reply_that_repeats_the_name_of_its_call_gives_no_warning() {
+    for calls in [
+        json!([["record_failure", { "type": "record_failure_ok" }, 0]]),
+        json!([["set_timeout", { "type": "set_timeout_ok" }, 0]]),
+        json!([["LogError", "ErrorLogged", 0]]),
+    ] {
+        assert_calls(&calls, None);
+    }
+}
+
+#[test]
+fn reply_that_comes_with_a_new_view_gives_no_warning() {
+    for calls in [
+        json!([["report", "failure_recorded", 1]]),
+        json!([["set_timeout", { "timeout": 30 }, 1]]),
+        json!([["set_status", { "status": "failed" }, 1]]),
+        json!([["log", { "error": "disk full" }, 1]]),
+        json!([["attempt", { "ok": false }, 1]]),
+    ] {
+        assert_calls(&calls, None);
+    }
+}
+
+#[test]
+fn view_that_changes_apart_from_failed_updates_keeps_the_warning() {
+    let elects: Script = |term, input, context| match input {
+        Input::Start => context.set_timer("election", None),
+        Input::Timer => *term = 1,
+        Input::Call(id, _) => context.reply(id, json!("NotLeader")),
+        Input::Accept(..) => {}
+    };
+    assert_in_every_method(&scenario("nodes = 1\ncalls = 1"), elects, NO_UPDATE);
 }
 
 #[test]
