@@ -14,6 +14,7 @@ use serde::de::DeserializeOwned;
 use crate::connections::{Command, Connection, ConnectionEvent};
 use crate::executor::Runtime;
 use crate::json::Json;
+use crate::json::infinity::Marked;
 use crate::json::round_trip::{self, Original, SavedValues, Usage, Usages};
 use crate::simulation::Moment;
 use crate::step::{
@@ -451,6 +452,19 @@ impl<N: Node> Context<N> {
     ) -> Json {
         let json = self.serialize(value, subject);
         if let Err(error) = round_trip::check(value, &json, subject, usage) {
+            self.abort(error);
+        }
+        json
+    }
+
+    /// Converts a view to JSON, and ends the check if that would change it.
+    pub(crate) fn encode_view(&mut self, view: &N::View) -> Json {
+        let usage = self.usages().views;
+        if usage != Usage::Compared {
+            return self.encode(view, "view", usage);
+        }
+        let json = self.serialize(&Marked(view), "view");
+        if let Err(error) = round_trip::check(view, &json, "view", usage) {
             self.abort(error);
         }
         json

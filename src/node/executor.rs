@@ -181,7 +181,7 @@ fn distinct_inputs(history: &[&Step]) -> Json {
 /// Records a node's view and its offered calls in the context's answer.
 pub(crate) fn observe<N: Node>(node: &N, wanted: Wanted, context: &mut Context<N>) {
     if wanted.view && TypeId::of::<N::View>() != TypeId::of::<()>() {
-        let view = context.encode(&node.view(), "view", context.usages().views);
+        let view = context.encode_view(&node.view());
         context.answer.status.view = Some(view.into_view());
     }
     if wanted.ops {

@@ -213,12 +213,17 @@ impl<N: Node> Nodes<N> {
         if let Err(why) = self.scenario.validate_for_rust() {
             panic!("invalid scenario: {why}");
         }
-        if let Err(why) = self.scenario.validate_values::<N>() {
-            panic!("invalid scenario: {why}");
-        }
         let predicates = self.runtime.predicates.iter();
         let predicates = Vec::from_iter(predicates.map(|(predicate, _)| *predicate));
         self.runtime.usages = usages(&self.scenario, &predicates);
+        let views = self.runtime.usages.views;
+        // A view that predicates decode has no marks.
+        if views == Usage::Decoded {
+            self.scenario.expect = self.scenario.expect.as_ref().map(Json::unmarked);
+        }
+        if let Err(why) = self.scenario.validate_values::<N>(views) {
+            panic!("invalid scenario: {why}");
+        }
         let new_driver = self.new_driver;
         let live = Arc::new(self.runtime);
         let runtime: Arc<dyn Runtime> = live.clone();

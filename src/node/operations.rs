@@ -198,6 +198,8 @@ impl Operations {
     /// Returns the history of an execution that has ended with `view` at every node, with a final read of each key.
     pub(crate) fn final_history(&self, view: &Json) -> Result<Vec<Operation>, String> {
         let mut history = self.history()?;
+        // A final read must have the form of a reply.
+        let view = &view.unmarked();
         // A replica that answers without its peers cannot prevent that a data loss undoes an acknowledged update.
         for (operation, ((_, call), _)) in history.iter_mut().zip(self.calls()) {
             let is_erased = call.session.is_some_and(|session| session.data_losses > 0);

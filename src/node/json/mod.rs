@@ -1,5 +1,6 @@
 //! JSON values that are cheap to copy, compare and hash.
 
+pub(crate) mod infinity;
 pub(crate) mod round_trip;
 
 use std::any::Any;

@@ -9,6 +9,7 @@ use serde_json::Value;
 use super::timers::OTHERS;
 use super::{Order, Scenario};
 use crate::json::Json;
+use crate::json::infinity::Marked;
 use crate::json::round_trip::Original;
 
 impl Scenario {
@@ -158,7 +159,7 @@ impl Scenario {
     /// If the view has no JSON form.
     pub fn expect(mut self, view: impl Serialize) -> Self {
         self.original_expect = Some(Original::of(&view));
-        self.expect = Some(Json::new(to_json(view)));
+        self.expect = Some(Json::new(to_json(Marked(&view))));
         self
     }
 

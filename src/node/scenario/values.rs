@@ -4,11 +4,12 @@ use serde_json::Value;
 
 use super::Scenario;
 use crate::json::Json;
+use crate::json::round_trip::Usage;
 use crate::{Error, Node};
 
 impl Scenario {
-    /// Checks the values that the scenario's methods were given.
-    pub(crate) fn validate_values<N: Node>(&self) -> Result<(), Error> {
+    /// Checks the values that the scenario's methods were given. `views` is the usage of the nodes' views.
+    pub(crate) fn validate_values<N: Node>(&self, views: Usage) -> Result<(), Error> {
         let calls = self.listed_calls().unwrap_or_default().concat();
         for (original, json) in self.original_calls.iter().zip(&calls) {
             original.check_as::<N::Call>(json, "call")?;
@@ -18,7 +19,7 @@ impl Scenario {
             let subject = "expected view";
             original
                 .check_as::<N::View>(json, subject)
-                .or_else(|_| original.check_nulls(json, subject))?;
+                .or_else(|_| original.check_nulls(json, subject, views))?;
         }
         Ok(())
     }

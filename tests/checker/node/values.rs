@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use concord_checker::Checked;
 use concord_node::{Context, Key, Model, Node, Nodes, Scenario, Walks};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};
 
@@ -239,6 +240,111 @@ fn compared_view_is_refused_only_if_another_view_has_its_json() {
             "becomes",
         );
     }
+}
+
+/// Has the configured view of its node, and returns it to every call.
+#[derive(Clone)]
+struct Viewer<T>(T);
+
+impl<T: Clone + Serialize + DeserializeOwned + Send + Sync + 'static> Node for Viewer<T> {
+    type Call = Value;
+    type Reply = T;
+    type Message = ();
+    type Timer = ();
+    type View = T;
+
+    fn start(context: &mut Context<Self>) -> Self {
+        let node = context.node();
+        Viewer(context.config::<[T; 2]>()[node].clone())
+    }
+
+    fn call(&mut self, id: u32, _: Value, context: &mut Context<Self>) {
+        context.reply(id, self.0.clone());
+    }
+
+    fn receive(&mut self, _: usize, (): (), _: &mut Context<Self>) {}
+
+    fn view(&self) -> T {
+        self.0.clone()
+    }
+
+    fn key(&self) -> Option<Key> {
+        Some(Key::new(()))
+    }
+}
+
+fn no_calls() -> Scenario {
+    Scenario::without_faults().calls(0)
+}
+
+/// Asserts that each of these views converges with itself and is expected as itself, and as no other.
+fn assert_distinct_views<T>(views: &[T])
+where
+    T: Clone + Serialize + DeserializeOwned + Send + Sync + 'static,
+{
+    let nodes = |scenario, views: [&T; 2]| {
+        Nodes::<Viewer<T>>::replayed(scenario).config(views.map(T::clone))
+    };
+    for (index, view) in views.iter().enumerate() {
+        for (other_index, other) in views.iter().enumerate() {
+            for checked in [
+                nodes(no_calls(), [view, other]).run(),
+                nodes(no_calls(), [view, other]).simulate(Walks::new(1, 2, 5)),
+                nodes(no_calls().expect(other), [view, view]).run(),
+            ] {
+                assert_eq!(checked.error(), None);
+                assert_eq!(checked.has_violation(), index != other_index, "{checked}");
+            }
+        }
+    }
+}
+
+#[test]
+fn infinite_views_are_compared_exactly() {
+    #[derive(Clone, Serialize, Deserialize)]
+    enum Prices {
+        Range { low: f32, high: Option<f64> },
+        Table(BTreeMap<u8, (f64, Vec<f64>)>),
+    }
+    let range = |low, high| Prices::Range { low, high };
+    let table = |first, second| Prices::Table([(1, (first, vec![second]))].into());
+    assert_distinct_views(&[f64::INFINITY, f64::NEG_INFINITY, f64::MAX]);
+    assert_distinct_views(&[
+        range(f32::INFINITY, None),
+        range(f32::NEG_INFINITY, None),
+        range(f32::INFINITY, Some(f64::INFINITY)),
+        table(f64::INFINITY, f64::INFINITY),
+        table(f64::NEG_INFINITY, f64::INFINITY),
+        table(f64::INFINITY, f64::NEG_INFINITY),
+    ]);
+}
+
+#[test]
+fn infinite_view_is_refused_if_another_part_becomes_null() {
+    let view = (f64::INFINITY, Some(None::<u8>));
+    let nodes = Nodes::<Viewer<(f64, Option<Option<u8>>)>>::replayed(no_calls());
+    let checked = nodes.config([view; 2]).run();
+    assert_refuses(&checked, "view", "Some(None) becomes null");
+}
+
+#[test]
+fn consistency_level_reads_infinity_as_an_unset_register() {
+    for level in ["linearizable", "eventual"] {
+        let text = format!("{level} = 'register'\ncalls = [[{{ type = 'read' }}], []]");
+        let scenario = || Scenario::read(text.as_bytes()).unwrap();
+        let plain = Nodes::<Viewer<f64>>::replayed(scenario());
+        plain.config([f64::INFINITY; 2]).run().assert_holds();
+        let optional = Nodes::<Viewer<Option<f64>>>::replayed(scenario());
+        let checked = optional.config([Some(f64::INFINITY); 2]).run();
+        assert_refuses(&checked, "reply", "Some(infinity) becomes null");
+    }
+}
+
+#[test]
+#[should_panic(expected = "the expected view null of type `f64`: infinity becomes null")]
+fn expected_infinity_is_refused_if_a_predicate_decodes_the_views() {
+    let nodes = Nodes::<Viewer<Option<f64>>>::replayed(no_calls().expect(f64::INFINITY));
+    _ = nodes.history_invariant("reads", |_, _| true).check();
 }
 
 #[test]

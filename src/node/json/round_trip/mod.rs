@@ -41,7 +41,8 @@ pub(crate) enum Usage {
     Unread,
     /// A consistency level gives the JSON its meaning, whatever the type is.
     Interpreted,
-    /// A property compares the JSON, so no other value may have that JSON.
+    /// A property compares the JSON, so no other value may have that JSON. Its infinite numbers are
+    /// [marked](super::infinity::Marked).
     Compared,
     /// A handler or a predicate gets the decoded value.
     Decoded,
@@ -124,17 +125,28 @@ impl Original {
         subject: &str,
     ) -> Result<(), Error> {
         let copy = decode::<T>(json).and_then(|copy| (self.describe)(&copy));
-        self.check_copy(copy.as_deref(), json, subject)
+        self.check_copy(copy.as_deref(), json, subject, Usage::Decoded)
     }
 
     /// Checks a value that is never decoded.
-    pub(crate) fn check_nulls(&self, json: &Json, subject: &str) -> Result<(), Error> {
-        self.check_copy(None, json, subject)
+    pub(crate) fn check_nulls(
+        &self,
+        json: &Json,
+        subject: &str,
+        usage: Usage,
+    ) -> Result<(), Error> {
+        self.check_copy(None, json, subject, usage)
     }
 
     /// Compares the value with a copy of its own type. Without one, only the parts that become null are known to change.
-    fn check_copy(&self, copy: Option<&Self>, json: &Json, subject: &str) -> Result<(), Error> {
-        let change = copy.map_or_else(|| self.shape.lost_to_null(), |copy| self.change(copy));
+    fn check_copy(
+        &self,
+        copy: Option<&Self>,
+        json: &Json,
+        subject: &str,
+        usage: Usage,
+    ) -> Result<(), Error> {
+        let change = copy.map_or_else(|| self.shape.lost_to_null(usage), |copy| self.change(copy));
         let Some(change) = change else {
             return Ok(());
         };
@@ -174,11 +186,13 @@ pub(crate) fn check<T: Serialize + DeserializeOwned>(
         }
         let is_relevant = |copy: &T| match usage {
             Usage::Unread | Usage::Interpreted => false,
+            // An untagged enum would read the mark back as a string.
+            Usage::Compared if json.has_infinity() => false,
             Usage::Compared => serde_json::to_value(copy).is_ok_and(|again| again == **json),
             Usage::Decoded => true,
         };
         let copy = copy.filter(is_relevant).as_ref().map(Original::of);
-        Original::of(value).check_copy(copy.as_deref(), json, subject)
+        Original::of(value).check_copy(copy.as_deref(), json, subject, usage)
     })
 }
 

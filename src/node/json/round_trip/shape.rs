@@ -6,6 +6,8 @@ use std::hash::{BuildHasher, Hash, Hasher};
 use foldhash::fast::{FixedState, FoldHasher};
 use serde::{Serialize, Serializer, ser};
 
+use super::Usage;
+
 const NONE: &str = "None";
 const SOME: &str = "Some";
 const UNIT: &str = "()";
@@ -44,12 +46,18 @@ pub(super) struct Change {
 
 impl Shape {
     /// Returns the first part that JSON turns into null, although it is neither `None` nor a unit.
-    pub(super) fn lost_to_null(&self) -> Option<Change> {
-        if matches!(self.name, SOME | NAN | INFINITY | NEGATIVE_INFINITY) && self.is_null() {
+    pub(super) fn lost_to_null(&self, usage: Usage) -> Option<Change> {
+        let is_lost = match self.name {
+            SOME | NAN => self.is_null(usage),
+            // No call can write an infinite number, so to a consistency level it stands for a missing value.
+            INFINITY | NEGATIVE_INFINITY => usage == Usage::Decoded,
+            _ => false,
+        };
+        if is_lost {
             return Some(Change::new(self, &"null"));
         }
         let mut parts = self.parts.iter();
-        parts.find_map(|part| Some(part.lost_to_null()?.within(part.place)))
+        parts.find_map(|part| Some(part.lost_to_null(usage)?.within(part.place)))
     }
 
     /// Returns the first part that has another type or other fields in a decoded copy.
@@ -57,7 +65,7 @@ impl Shape {
     /// A field with `skip_deserializing` returns as its default in any format. So another tagged variant, another length
     /// or a `None` that JSON has not caused is no change.
     pub(super) fn change(&self, copy: &Shape) -> Option<Change> {
-        if (self.name, copy.name) == (SOME, NONE) && !self.is_null() {
+        if (self.name, copy.name) == (SOME, NONE) && !self.is_null(Usage::Decoded) {
             return None;
         }
         if self.name != copy.name {
@@ -92,10 +100,11 @@ impl Shape {
         Shape { parts, ..*self }
     }
 
-    fn is_null(&self) -> bool {
+    fn is_null(&self, usage: Usage) -> bool {
         match &self.parts[..] {
-            [part] => self.variant.is_none() && part.place == Place::Inner && part.is_null(),
-            _ => matches!(self.name, NONE | UNIT | NAN | INFINITY | NEGATIVE_INFINITY),
+            [part] => self.variant.is_none() && part.place == Place::Inner && part.is_null(usage),
+            _ if matches!(self.name, INFINITY | NEGATIVE_INFINITY) => usage != Usage::Compared,
+            _ => matches!(self.name, NONE | UNIT | NAN),
         }
     }
 }
