@@ -647,6 +647,13 @@ impl Protocol for Adapter {
             .in_flight(&|body| self.table.describe(body))
     }
 
+    fn connection_message(&self, tick: &Tick) -> Option<String> {
+        let Tick::Connection(taken) = tick else {
+            return None;
+        };
+        taken.in_flight_text(&|body| self.table.describe(body))
+    }
+
     fn connection_step(&self, tick: &Tick) -> Option<(String, Mark)> {
         let Tick::Connection(taken) = tick else {
             return None;

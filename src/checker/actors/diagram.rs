@@ -21,27 +21,32 @@ pub(super) fn diagram<A: SearchableActor, C, H: SearchableHistory>(
 ) -> Diagram {
     let is_ordered = matches!(model.init_network, Network::Ordered(_));
     let duplicates = matches!(model.init_network, Network::UnorderedDuplicating(..));
-    // The messages in flight, oldest first, each with the number of steps that preceded its departure.
+    // The messages that are yet to arrive, oldest first, each with the number of steps that preceded its departure.
     let mut in_flight = Vec::from_iter(envelopes(&states[0].network).into_iter().map(|it| (it, 0)));
-    let mut marks = Vec::new();
+    let mut marks = Vec::<Vec<Mark>>::new();
     for (step, (action, before)) in actions.iter().zip(states).enumerate() {
         let (id, actor) = (subject(action), usize::from(subject(action)));
         let mut own = vec![match (action, envelope_of::<A>(action)) {
             (_, Some(envelope)) => {
                 let is_lost = matches!(action, ActorModelAction::Drop(_));
-                let mut later = actions[step + 1..].iter().filter_map(envelope_of::<A>);
-                let kind = match is_lost {
-                    true => MarkKind::Lost,
-                    false if duplicates && later.any(|it| it == envelope) => MarkKind::Repeated,
-                    false => MarkKind::Message,
+                let kind = if is_lost {
+                    MarkKind::Lost
+                } else {
+                    MarkKind::Message
                 };
                 let mut mark = Mark::new(kind, lane(id)).from(lane(envelope.src));
+                let is_equal = |earlier| envelope_of::<A>(earlier).as_ref() == Some(&envelope);
                 if let Some(oldest) = in_flight.iter().position(|(it, _)| *it == envelope) {
-                    mark = mark.sent(in_flight[oldest].1);
-                    match duplicates {
-                        true => in_flight.retain(|(it, _)| !is_lost || *it != envelope),
-                        false => _ = in_flight.remove(oldest),
-                    }
+                    mark = mark.sent(in_flight.remove(oldest).1);
+                } else if let Some(previous) = actions[..step].iter().rposition(is_equal) {
+                    // Every copy that was sent has arrived, so the network has duplicated the last one.
+                    let original = &mut marks[previous][0];
+                    original.kind = MarkKind::Repeated;
+                    mark.sent = original.sent;
+                }
+                // A duplicating network is a set, which loses all copies at once.
+                if duplicates && is_lost {
+                    in_flight.retain(|(it, _)| *it != envelope);
                 }
                 mark.saying(readable::compact(&readable::of(&envelope.msg)))
             }

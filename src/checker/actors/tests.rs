@@ -491,6 +491,31 @@ fn diagram_shows_when_equal_messages_were_sent() {
 }
 
 #[test]
+fn diagram_of_a_duplicating_network_repeats_a_message_only_after_all_copies() {
+    static CALLS: AtomicUsize = AtomicUsize::new(0);
+    let model = pingers(1, &CALLS).init_network(Network::new_unordered_duplicating([]));
+    let mut states = model.init_states();
+    let mut actions = Vec::new();
+    for delivers in [false, false, true, true, true] {
+        let mut enabled = Vec::new();
+        model.actions(&states[actions.len()], &mut enabled);
+        enabled.retain(|it| matches!(it, ActorModelAction::Deliver { .. }) == delivers);
+        let state = &states[actions.len()];
+        let next = model.next_state(state, enabled[0].clone());
+        states.push(next.unwrap_or_else(|| state.clone()));
+        actions.push(enabled.remove(0));
+    }
+    let (_, marks) = super::diagram::diagram(&model, &states, &actions);
+    let arrows = marks[2..].iter().map(|own| (own[0].kind, own[0].sent));
+    let expected = [
+        (MarkKind::Message, Some(1)),
+        (MarkKind::Repeated, Some(2)),
+        (MarkKind::Message, Some(2)),
+    ];
+    assert_eq!(Vec::from_iter(arrows), expected);
+}
+
+#[test]
 fn only_the_unmemoized_check_gives_a_hint() {
     static CALLS: AtomicUsize = AtomicUsize::new(0);
     let texts =

@@ -35,6 +35,7 @@ use stateright::{Model, Path, Property};
 mod actions;
 mod bounds;
 mod change;
+mod departures;
 mod environment;
 mod interruption;
 mod link_fault;

@@ -340,6 +340,12 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         Vec::new()
     }
 
+    /// Returns the text in `connection_messages` of the message that a tick delivers or drops.
+    #[doc(hidden)]
+    fn connection_message(&self, _tick: &Self::Tick) -> Option<String> {
+        None
+    }
+
     /// Returns the text and the mark of a tick that is a step of a connection.
     #[doc(hidden)]
     fn connection_step(&self, _tick: &Self::Tick) -> Option<(String, Mark)> {

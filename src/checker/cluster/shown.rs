@@ -10,12 +10,14 @@ use concord_search::readable;
 use serde_json::Value;
 
 use super::Cluster;
-use super::actions::{Action, ActionOf, letter, link_text};
-use super::link_fault::link_fault;
+use super::actions::{Action, ActionOf, letter, link_text, step_within};
+use super::departures::Departures;
+use super::link_fault::{LinkFault, link_fault};
 use super::network::Packet;
 use super::outage::Outage;
 use super::protocol::{Cause, Protocol};
 use super::state::{Host, State};
+use super::transition::packet;
 
 /// The purpose of a rendered state: display or log validation. Users' mapping files refer to the form for logs, so it
 /// must not change.
@@ -140,9 +142,16 @@ impl<P: Protocol> Cluster<P> {
 
     pub(super) fn all_marks(&self, states: &[State<P>], actions: &[Action<P>]) -> Vec<Vec<Mark>> {
         let mut all = Vec::new();
+        let mut packets = Departures::new();
+        let mut segments = Departures::new();
         for (step, (action, pair)) in actions.iter().zip(states.windows(2)).enumerate() {
+            packets.update(step, pair[0].network.packets().iter().cloned());
+            segments.update(step, self.protocol.connection_messages(&pair[0].ghost));
             let mut marks = Vec::new();
-            self.mark(&states[..=step], action, &mut marks);
+            self.mark(&pair[0], action, &mut marks);
+            if let Some(arrow) = marks.iter_mut().find(|mark| mark.from.is_some()) {
+                arrow.sent = self.departure(action, &mut packets, &mut segments);
+            }
             let hosts = (0..).zip(pair[0].hosts.iter().zip(&pair[1].hosts));
             for (node, (before, after)) in hosts {
                 let writes = before != after
@@ -157,32 +166,53 @@ impl<P: Protocol> Cluster<P> {
         all
     }
 
-    /// Appends the marks of an action that is taken in the last of `states`.
-    fn mark(&self, states: &[State<P>], action: &Action<P>, marks: &mut Vec<Mark>) {
+    /// Returns the step that sent the message of an action, and forgets the copy that the action takes from the network.
+    fn departure(
+        &self,
+        action: &Action<P>,
+        packets: &mut Departures<Packet<P::Message>>,
+        segments: &mut Departures<String>,
+    ) -> Option<usize> {
+        let copy = match link_fault(action) {
+            Some(LinkFault::Remove { copy, .. }) => copy.into(),
+            _ => 0,
+        };
+        match step_within(action) {
+            ActionOf::Deliver { to, from, message }
+            | ActionOf::Lose { to, from, message }
+            | ActionOf::Damage {
+                to, from, message, ..
+            } => packets.take(&packet(*to, *from, message), copy),
+            ActionOf::Duplicate { to, from, message } => {
+                packets.oldest(&packet(*to, *from, message))
+            }
+            ActionOf::Tick { tick, .. } => {
+                segments.take(&self.protocol.connection_message(tick)?, 0)
+            }
+            _ => None,
+        }
+    }
+
+    /// Appends the marks of an action that is taken in `state`.
+    fn mark(&self, state: &State<P>, action: &Action<P>, marks: &mut Vec<Mark>) {
         let lane = |node: &u8| letter(*node).to_string();
-        let travels = |kind, to: &u8, from: &u8, message: &P::Message, arrives: &P::Message| {
+        let travels = |kind, to: &u8, from: &u8, message: &P::Message| {
             Mark::new(kind, lane(to))
                 .from(lane(from))
-                .saying(self.protocol.displayed_message(arrives))
-                .sent(sent_at(states, *to, *from, message))
+                .saying(self.protocol.displayed_message(message))
         };
         let at = |kind, node: &u8| Mark::new(kind, lane(node));
         let mark = match action {
             ActionOf::Deliver { to, from, message } => {
-                travels(MarkKind::Message, to, from, message, message)
+                travels(MarkKind::Message, to, from, message)
             }
             ActionOf::Duplicate { to, from, message } => {
-                travels(MarkKind::Repeated, to, from, message, message)
+                travels(MarkKind::Repeated, to, from, message)
             }
-            ActionOf::Lose { to, from, message } => {
-                travels(MarkKind::Lost, to, from, message, message)
-            }
+            ActionOf::Lose { to, from, message } => travels(MarkKind::Lost, to, from, message),
             ActionOf::Damage {
-                to,
-                from,
-                message,
-                damaged,
-            } => travels(MarkKind::Damaged, to, from, message, damaged),
+                to, from, damaged, ..
+            } => travels(MarkKind::Damaged, to, from, damaged),
             ActionOf::Answer { node, from, query } => at(MarkKind::Answer, node)
                 .from(lane(from))
                 .saying(self.protocol.query_text(query)),
@@ -202,9 +232,7 @@ impl<P: Protocol> Cluster<P> {
             | ActionOf::Publish { node, .. }
             | ActionOf::Heal { node } => at(MarkKind::Local, node),
             ActionOf::Close { node } => at(MarkKind::Stop, node),
-            ActionOf::LoseData { node }
-                if states[states.len() - 1].hosts[usize::from(*node)].runs() =>
-            {
+            ActionOf::LoseData { node } if state.hosts[usize::from(*node)].runs() => {
                 at(MarkKind::Crash, node)
             }
             ActionOf::FailQuery { node, .. }
@@ -213,7 +241,7 @@ impl<P: Protocol> Cluster<P> {
             | ActionOf::LoseData { node } => at(MarkKind::Fault, node),
             ActionOf::Crash { node, .. } => at(MarkKind::Crash, node),
             ActionOf::CrashDuring { action: inner, .. } if link_fault(action).is_some() => {
-                return self.mark(states, inner, marks);
+                return self.mark(state, inner, marks);
             }
             ActionOf::CrashDuring { action: step, .. } => {
                 let kind = match self.outage(action) {
@@ -222,7 +250,7 @@ impl<P: Protocol> Cluster<P> {
                     Some(Outage::Die { .. } | Outage::CutLink { .. }) => MarkKind::Fault,
                 };
                 if matches!(self.outage(action), None | Some(Outage::BackUpDuring(_))) {
-                    self.mark(states, step, marks);
+                    self.mark(state, step, marks);
                 }
                 match self.actor(step) {
                     Some(node) => at(kind, &(node as u8)),
@@ -250,15 +278,6 @@ fn isolated<P: Protocol>(state: &State<P>) -> Vec<String> {
 fn letters(nodes: u8) -> Vec<String> {
     let nodes = (0..8).filter(|node| nodes >> node & 1 == 1);
     nodes.map(|node| letter(node).into()).collect()
-}
-
-/// Returns the index of the state since which a message has been in flight, up to the last of `states`. Equal messages
-/// on a link share the oldest index.
-fn sent_at<P: Protocol>(states: &[State<P>], to: u8, from: u8, message: &P::Message) -> usize {
-    let is_equal = |it: &Packet<_>| (it.to, it.from, &it.message) == (to, from, message);
-    let lacks = |state: &State<P>| !state.network.packets().iter().any(is_equal);
-    let sent = states.iter().rposition(lacks).map_or(0, |at| at + 1);
-    if sent < states.len() { sent } else { 0 }
 }
 
 /// The alternate form (`{:#?}`) lists the nodes by name, the messages in flight and the history variables.

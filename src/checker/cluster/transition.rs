@@ -959,7 +959,7 @@ impl<P: Protocol> Cluster<P> {
     }
 }
 
-fn packet<M: Clone>(to: u8, from: u8, message: &M) -> Packet<M> {
+pub(super) fn packet<M: Clone>(to: u8, from: u8, message: &M) -> Packet<M> {
     let message = message.clone();
     Packet { to, from, message }
 }

@@ -176,13 +176,18 @@ impl Move {
         (self.kind == MoveKind::Deliver || self.kind.drops()).then(|| self.event.text(describe))
     }
 
+    /// Returns the text of that segment with its link and its connection.
+    pub(crate) fn in_flight_text(&self, describe: Describe<'_>) -> Option<String> {
+        let segment = self.segment_text(describe)?;
+        Some(in_flight_text(&segment, self.name, self.from, self.to))
+    }
+
     /// Returns the text of the step in counterexamples.
     pub(crate) fn text(&self, describe: Describe<'_>) -> String {
         let kind = self.kind.name();
-        let Some(segment) = self.segment_text(describe) else {
+        let Some(segment) = self.in_flight_text(describe) else {
             return format!("{kind} connection {} at {}", self.name, letter(self.to));
         };
-        let segment = in_flight_text(&segment, self.name, self.from, self.to);
         if self.kind.drops() {
             format!("{kind} {segment}, and all that follows")
         } else {

@@ -4,10 +4,10 @@ use std::collections::{BTreeSet, HashSet};
 
 use concord_checker::Check;
 use concord_checker::check::model;
-use concord_checker::checker::{Limits, RerunVerdict, Verdict};
+use concord_checker::checker::{Checkable, Limits, MarkKind, RerunVerdict, Verdict};
 use concord_checker::cluster::{
-    ActionOf, ClientProgram, Cluster, ClusterBounds, Faults, Order, Outbox, Replica, Replicas,
-    State, Timers, replicas,
+    Action, ActionOf, ClientProgram, Cluster, ClusterBounds, Faults, Order, Outbox, Replica,
+    Replicas, State, Timers, replicas,
 };
 use concord_checker::registry::{Budget, Subject as _};
 use serde::{Deserialize, Serialize};
@@ -144,6 +144,50 @@ fn outcomes(cluster: Nodes) -> Vec<String> {
 fn broadcast(count: usize, order: Order, data: &[u8], faults: Faults) -> Vec<String> {
     let cluster = simplified(count, order, Call::Broadcast(data.to_vec()), faults);
     outcomes(cluster.with_timer_messages(1))
+}
+
+/// Asserts on every continuation of a path that each firing of the timer begins one arrow, apart from duplicates.
+fn assert_arrows(
+    cluster: &Nodes,
+    states: &[State<Replicas<Node>>],
+    actions: &[Action<Replicas<Node>>],
+) {
+    let steps = cluster.next_steps(states.last().unwrap());
+    if steps.is_empty() {
+        let ticks = (1..)
+            .zip(actions)
+            .filter(|(_, action)| matches!(action, ActionOf::Tick { .. }));
+        let mut unused = BTreeSet::from_iter(ticks.map(|(step, _)| step));
+        let marks = cluster.marks(states, actions).concat();
+        for arrow in marks.iter().filter(|mark| mark.from.is_some()) {
+            assert_eq!(arrow.sent, unused.first().copied(), "{actions:?}");
+            if arrow.kind != MarkKind::Repeated {
+                unused.pop_first();
+            }
+        }
+        assert!(unused.is_empty(), "{actions:?}");
+    }
+    for (action, state) in steps {
+        assert_arrows(
+            cluster,
+            &[states, &[state]].concat(),
+            &[actions, &[action]].concat(),
+        );
+    }
+}
+
+#[test]
+fn arrows_of_equal_messages_begin_at_the_steps_that_sent_them() {
+    for order in [Order::Fifo, Order::Unordered] {
+        let call = Call::Queue(vec![Message::Data(1); 3]);
+        let faults = Faults {
+            losses: 1,
+            duplicates: 1,
+            ..Faults::default()
+        };
+        let cluster = simplified(2, order, call, faults).with_timer_messages(3);
+        assert_arrows(&cluster, &cluster.init_states(), &[]);
+    }
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Connections of nodes in Rust. `tests/network` compares their rules with a naive explorer.
 
-use concord_checker::checker::Walks;
-use concord_checker::{Checked, Verdict};
+use concord_checker::checker::{Saved, Walks};
+use concord_checker::{Checked, Verdict, model};
 use concord_node::{Connection, ConnectionEvent, Context, Method, Model, Node, Nodes, Scenario};
 
 /// Node 1 sends the numbers 1 to 3 to node 0, on a connection or as messages.
@@ -75,6 +75,27 @@ fn ordered_stream_holds_on_a_connection_and_is_violated_on_fifo_messages() {
         let messages = sequence(Transport::Messages, scenario).run();
         assert_eq!(messages.verdict("no_gap"), Verdict::Violated, "{messages}");
     }
+}
+
+#[test]
+fn arrows_of_segments_begin_at_the_step_that_wrote_them() {
+    let nodes = sequence(Transport::Connection, Scenario::without_faults());
+    let nodes = nodes.invariant("short", |views| {
+        views.iter().flatten().all(|it| it.len() < 2)
+    });
+    let folder = tempfile::tempdir().unwrap();
+    let arguments = format!("check --out {}", folder.path().display());
+    crate::command(vec![model("sequence", nodes.check())], &arguments, 1);
+    let files = std::fs::read_dir(&folder)
+        .unwrap()
+        .map(|file| file.unwrap().path());
+    let mut files = files.filter(|path| path.to_string_lossy().contains("short"));
+    let saved = Saved::read(&std::fs::read(files.next().unwrap()).unwrap()).unwrap();
+    let steps = saved.explanation.unwrap().steps;
+    let marks = steps.iter().flat_map(|step| &step.marks);
+    let arrows = marks.filter(|mark| mark.from.is_some());
+    // The call opens the connection and writes both numbers.
+    assert_eq!(Vec::from_iter(arrows.map(|arrow| arrow.sent)), [Some(1); 3]);
 }
 
 #[test]
