@@ -1,10 +1,17 @@
 //! The missing fields of a history that only some verdicts need.
 
-use super::values::is_query;
+use std::collections::BTreeSet;
+
+use concord_search::readable::counted;
+
+use super::values::{is_query, is_unit_step};
 use super::{History, LogError, Model, Operation, Report, Violation};
 
 /// The end of the warning about [`History::unrecorded_updates`].
 pub(super) const UNRECORDED: &str = "with an unknown outcome is not recorded";
+
+/// The reason why a violation is reported as an error.
+const DEPENDS: &str = "the history would be refused, but that depends on this field";
 
 /// The part of a check that needs a field.
 #[derive(Clone, Copy, Debug)]
@@ -77,7 +84,7 @@ impl History {
                 Need::Violation(index) | Need::LateArgument(index) => (
                     (report.violation.as_ref())
                         .is_some_and(|violation| depends_on(violation, &self.operations[index])),
-                    "the history would be refused, but that depends on this field",
+                    DEPENDS,
                 ),
             };
             if is_needed {
@@ -85,10 +92,53 @@ impl History {
                 return Err(self.advice.add_to(LogError::new(&gap.error.place, why)));
             }
         }
+        if report.model == Model::Counter.name() {
+            self.review_unknown_amounts(&mut report)?;
+        }
         report.omit(self.unrecorded_updates().len(), "update", |updates| {
             format!("the value of {updates} {UNRECORDED}")
         });
         Ok(report)
+    }
+
+    /// Fails if the violation of a counter depends on an unknown amount, and otherwise adds a note about them.
+    fn review_unknown_amounts(&self, report: &mut Report) -> Result<(), LogError> {
+        let unknown = self.unknown_amounts();
+        if let Some(violation) = &report.violation
+            && let Some(update) = unknown.iter().find(|update| depends_on(violation, update))
+        {
+            return Err(update.error(format_args!(
+                "the amount is null, but other updates have one ({DEPENDS})"
+            )));
+        }
+        if let Some(first) = unknown.first() {
+            report.notes.push(format!(
+                "the amount of {} is null, and counts as 1, first at {}",
+                counted(unknown.len(), "update"),
+                first.place()
+            ));
+        }
+        Ok(())
+    }
+
+    /// Returns the updates of a counter whose amount is null in this reading, although others have one.
+    fn unknown_amounts(&self) -> Vec<&Operation> {
+        let nulls = self
+            .null_amounts
+            .iter()
+            .map(|&index| &self.operations[index]);
+        let mut nulls = Vec::from_iter(nulls.filter(|update| update.argument.is_null()));
+        if nulls.is_empty() {
+            return nulls;
+        }
+        let updates = self.operations.iter().filter(|it| !is_query(it));
+        let with_amount = updates.filter(|update| update.argument.is_number());
+        let functions = BTreeSet::from_iter(with_amount.map(|update| &update.function));
+        // Jepsen writes null for an increment that takes no amount, even beside adds that do.
+        nulls.retain(|update| {
+            functions.contains(&update.function) || !functions.is_empty() && !is_unit_step(update)
+        });
+        nulls
     }
 
     /// Returns the indices of the updates with an unknown outcome that never got their argument.

@@ -45,12 +45,16 @@ impl History {
                 return Err(operation.error(why));
             }
         }
-        if models.contains(&Set) && models.contains(&Counter) && models.len() == 2 {
-            models.retain(|&model| {
-                self.operations
-                    .iter()
-                    .all(|operation| fits(operation, model))
-            });
+        let misfit = |model| self.operations.iter().find(|it| !fits(it, model));
+        if models == [Set, Counter] {
+            if let Some((in_set, in_counter)) = misfit(Set).zip(misfit(Counter)) {
+                return Err(in_counter.error(format_args!(
+                    "the values fit neither a counter, because of this operation, nor a set, because of the one \
+                     at {}; choose one with --model",
+                    in_set.place()
+                )));
+            }
+            models.retain(|&model| misfit(model).is_none());
         }
         let why = match models[..] {
             [model] => return Ok(model),
@@ -58,7 +62,6 @@ impl History {
                 Some(model) => return Ok(model),
                 None => "the history fits the models register and kv, which treat empty values differently".to_owned(),
             },
-            [] => "the values fit neither a set nor a counter".to_owned(),
             _ => {
                 let names = Vec::from_iter(models.iter().map(|model| model.name()));
                 format!("the history fits the models {}", names.join(", "))

@@ -99,6 +99,8 @@ pub struct History {
     warnings: Vec<String>,
     /// The index and the invocation's argument of each update whose argument is the `value` of its completion.
     guessed_arguments: Vec<(usize, Value)>,
+    /// The indices of the adds and subtractions whose invocation spells out null as its argument.
+    null_amounts: Vec<usize>,
     advice: read::Advice,
 }
 

@@ -216,6 +216,7 @@ impl History {
             notes: self.notes.clone(),
             warnings: self.warnings.clone(),
             guessed_arguments: Vec::new(),
+            null_amounts: self.null_amounts.clone(),
             advice: self.advice.clone(),
             ..*self
         }

@@ -120,6 +120,12 @@ pub(super) fn delta(operation: &Operation) -> Result<i128, String> {
     Ok(if is_negative { -amount } else { amount })
 }
 
+/// Returns whether an update of a counter is an increment or a decrement, whose name implies the amount 1.
+pub(super) fn is_unit_step(operation: &Operation) -> bool {
+    let name = normalized(&operation.function);
+    name.starts_with("inc") || name.starts_with("dec")
+}
+
 /// An operation on a counter. Amounts and results have at most 64 bits, so no sum overflows.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum CounterCall {

@@ -277,6 +277,122 @@ fn violation_does_not_rest_on_a_missing_field() {
     }
 }
 
+/// Returns whole operations in sequence, from pairs of a function and its fields.
+fn in_sequence(operations: &[(&str, &str)]) -> String {
+    let records = (0..)
+        .step_by(2)
+        .zip(operations)
+        .map(|(time, (function, fields))| {
+            format!(
+                ":process 0 :f :{function} {fields} :call {time} :return {}",
+                time + 1
+            )
+        });
+    Vec::from_iter(records).join(";")
+}
+
+#[test]
+fn amount_that_is_null_or_no_number_among_others_is_named() {
+    for (function, other, amount, name) in [
+        ("add", "add", "nil", "amount is null"),
+        ("incr", "incr", "nil", "amount is null"),
+        ("subtract", "add", "nil", "amount is null"),
+        ("add", "add", "##NaN", "expected an integer"),
+        ("add", "add", "\"2\"", "expected an integer"),
+    ] {
+        let records = in_sequence(&[
+            (other, ":value 40"),
+            (function, &format!(":value {amount}")),
+            ("read", ":value 25"),
+        ]);
+        for level in ["linearizable", "eventual", "sessions"] {
+            assert_error(Model::Counter, level, &records, 2, name);
+        }
+    }
+}
+
+#[test]
+fn null_amount_of_an_event_is_unknown_in_both_readings() {
+    let call = |function, invoked, completed| {
+        let event = |kind, value| format!(":process 0 :type :{kind} :f :{function} :value {value}");
+        format!("{}; {}", event("invoke", invoked), event("ok", completed))
+    };
+    for [first, second, read] in [
+        [("40", "40"), ("nil", "nil"), ("nil", "25")],
+        // The amounts are chosen late.
+        [("nil", "40"), ("nil", "nil"), ("nil", "25")],
+        // An add returns the new count.
+        [("40", "40"), ("nil", "25"), ("nil", "25")],
+        [
+            ("[:k 40]", "[:k 40]"),
+            ("[:k nil]", "[:k nil]"),
+            ("[:k nil]", "[:k 25]"),
+        ],
+    ] {
+        let calls = [("add", first), ("add", second), ("read", read)];
+        let calls =
+            calls.map(|(function, (invoked, completed))| call(function, invoked, completed));
+        assert_error(
+            Model::Counter,
+            "linearizable",
+            &calls.join(";"),
+            3,
+            "amount is null",
+        );
+    }
+}
+
+#[test]
+fn default_amount_is_one() {
+    for [first, second] in [
+        [("add", ""), ("add", "")],
+        [("add", ":value nil"), ("add", ":value nil")],
+        [("add", ":value 1"), ("incr", ":value nil")],
+        [("incr", ":value 1"), ("incr", "")],
+    ] {
+        for (count, expected) in [(":value 2", Conforms), (":value 3", Refused)] {
+            let records = in_sequence(&[first, second, ("read", count)]);
+            let report = check(&parse(&records).unwrap(), Model::Counter);
+            assert_eq!(report.verdict, expected, "{records}");
+            assert!(report.notes.is_empty(), "{report}");
+        }
+    }
+}
+
+#[test]
+fn null_amount_that_no_violation_depends_on_is_a_note() {
+    for (count, expected) in [(":value 40", Conforms), (":value 41", Refused)] {
+        let records = in_sequence(&[("add", ":value 40"), ("read", count), ("add", ":value nil")]);
+        let report = check(&parse(&records).unwrap(), Model::Counter);
+        assert_eq!(report.verdict, expected);
+        assert_eq!(
+            report.notes,
+            ["the amount of 1 update is null, and counts as 1, first at h, line 3"]
+        );
+    }
+}
+
+#[test]
+fn null_element_of_a_set_does_not_hide_a_violation() {
+    let records = in_sequence(&[
+        ("add", ":value 1"),
+        ("add", ":value nil"),
+        ("read", ":value []"),
+    ]);
+    assert_eq!(verdict(Model::Set, "linearizable", &records), Ok(Refused));
+}
+
+#[test]
+fn inference_names_an_amount_that_is_no_number() {
+    let records = in_sequence(&[
+        ("add", ":value 1"),
+        ("add", ":value ##NaN"),
+        ("read", ":value 2"),
+    ]);
+    let error = parse(&records).unwrap().infer_model().unwrap_err();
+    assert_eq!(error.place, "h, line 2", "{error}");
+}
+
 #[test]
 fn process_and_final_mark_are_needed_only_by_some_levels() {
     let add = ":process 0 :f :add :value 1 :call 0 :return 1";

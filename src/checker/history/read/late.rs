@@ -6,7 +6,7 @@ use std::mem::discriminant;
 use serde_json::Value;
 
 use crate::gaps::Need;
-use crate::values::{Function, elements, is_query};
+use crate::values::{Function, elements, is_query, is_unit_step};
 use crate::{History, Operation, Outcome};
 
 /// A value of a completion that has values in place of the nulls in the invocation's argument.
@@ -107,7 +107,7 @@ pub(super) fn may_have_late_argument(operation: &Operation) -> bool {
     match Function::of(operation) {
         Some(Function::Write | Function::Append | Function::Cas) => true,
         Some(Function::Delete) => operation.function.eq_ignore_ascii_case("remove"),
-        Some(Function::Add) => !operation.function.to_ascii_lowercase().starts_with("inc"),
+        Some(Function::Add) => !is_unit_step(operation),
         _ => false,
     }
 }

@@ -183,6 +183,8 @@ pub(super) struct Omissions {
     arguments: Usage,
     /// The arguments of the functions that add and subtract, which a counter does not require.
     amounts: Usage,
+    /// The operations among those whose invocation has null, alone or after a key.
+    null_amounts: Vec<usize>,
     results: Usage,
     cas_results: Usage,
     final_marks: Usage,
@@ -239,7 +241,11 @@ impl Omissions {
             Some(Function::Add | Function::Subtract) => {
                 let is_amount =
                     |name: &str, value: &Value| value.is_number() || !ARGUMENT.is_synonym(name);
-                self.amounts.add(index, argument, spare, is_amount)
+                self.amounts.add(index, argument, spare, is_amount);
+                let invoked = payload.argument.as_ref();
+                if invoked.is_some_and(|value| value.get(1).unwrap_or(value).is_null()) {
+                    self.null_amounts.push(index);
+                }
             }
             Some(Function::Read | Function::Delete) | None => {}
             Some(_) => self.arguments.add(index, argument, spare, any),
@@ -391,6 +397,7 @@ impl Omissions {
 
     fn review_amounts(&self, history: &mut History) -> Result<(), LogError> {
         self.amounts.check_spelling(&ARGUMENT, history)?;
+        history.null_amounts.clone_from(&self.null_amounts);
         if let Some(index) = self.without_element {
             history.add_gap(
                 Need::Elements,
