@@ -5,7 +5,7 @@
 //! Memory use is independent of the file's length, except for the system's own state and the names that the vocabulary
 //! stores.
 //!
-//! Input may be UTF-16 or gzip, have any line endings, and be truncated by a killed writer.
+//! Input may be UTF-16 or gzip, have any line endings and blank lines, and be truncated by a killed writer.
 
 mod args;
 mod line;
@@ -38,8 +38,6 @@ pub use lines::LONGEST_LINE;
 pub use live::Live;
 pub use text::{read_text, read_torn_text};
 
-use line::{Objects, Parsed};
-
 /// A parser for one system's traces. It validates the configuration and the steps, and converts them to typed values.
 pub trait Vocabulary: Sized {
     /// The system's name in the trace header.
@@ -70,6 +68,10 @@ pub trait Interpreter {
     /// # Errors
     /// If the step is invalid in a way that only execution shows, such as an impossible choice, or if a store fails.
     fn perform(&mut self, step: <Self::Vocabulary as Vocabulary>::Step) -> Result<Answer, Flaw>;
+
+    /// Receives the line number of the step that is performed next.
+    #[doc(hidden)]
+    fn set_line(&mut self, _line: u64) {}
 }
 
 /// The result of one step.
@@ -248,13 +250,13 @@ pub fn replay<T: Interpreter>(
                     Err((line, flaw)) => return Ok(Replayed::unusable(line, flaw)),
                 }
             }
-            build(&pass.vocabulary)
+            build(&pass.vocabulary).map_err(|flaw| (pass.header_line, flaw))
         }
     };
     drop(first);
     let mut interpreter = match interpreter {
         Ok(interpreter) => interpreter,
-        Err(flaw) => return Ok(Replayed::unusable(1, flaw)),
+        Err((line, flaw)) => return Ok(Replayed::unusable(line, flaw)),
     };
     source.seek(SeekFrom::Start(start))?;
     let mut second = match Pass::<T::Vocabulary>::begin(&mut source)? {
@@ -271,6 +273,7 @@ pub fn replay<T: Interpreter>(
                 return Ok(Replayed { steps, outcome });
             }
         };
+        interpreter.set_line(step.line);
         let answer = match interpreter.perform(step.step) {
             Ok(answer) => answer,
             Err(flaw) => return Ok(Replayed::unusable(step.line, flaw)),
@@ -297,9 +300,9 @@ pub fn replay<T: Interpreter>(
 /// Only if reading `source` fails.
 pub fn configured(source: &mut (impl BufRead + Seek), member: &str) -> io::Result<Option<Value>> {
     let start = source.stream_position()?;
-    let header = Objects::open(&mut *source)?.next()?;
+    let header = JsonLines::open(&mut *source)?.next().transpose()?;
     source.seek(SeekFrom::Start(start))?;
-    let object = header.and_then(|header| header.object.ok());
+    let object = header.and_then(|(_, object)| object.ok());
     Ok(object.and_then(|mut object| object.get_mut("config")?.as_object_mut()?.remove(member)))
 }
 
@@ -308,7 +311,8 @@ type LineError = (u64, Flaw);
 
 /// One pass over a trace from its first line.
 struct Pass<'a, V> {
-    lines: Objects<'a>,
+    lines: JsonLines<'a>,
+    header_line: u64,
     vocabulary: V,
 }
 
@@ -321,24 +325,28 @@ struct Step<S> {
 
 impl<'a, V: Vocabulary> Pass<'a, V> {
     fn begin(source: impl BufRead + 'a) -> io::Result<Result<Self, LineError>> {
-        let mut lines = Objects::open(source)?;
-        let Some(header) = lines.next()? else {
+        let mut lines = JsonLines::beginning_with("a header", source)?;
+        let Some((header_line, header)) = lines.next().transpose()? else {
             let flaw = Flaw::of("trace", "the file is empty, expected a header");
             return Ok(Err((1, flaw)));
         };
-        let vocabulary = header.object.and_then(|object| {
+        let vocabulary = header.and_then(|object| {
             line::header::<V>(&object)?;
             let config = args::object(&object, "config", "config")?;
             V::configure(&Args::new("config", config))
         });
         Ok(match vocabulary {
-            Ok(vocabulary) => Ok(Self { lines, vocabulary }),
-            Err(flaw) => Err((1, flaw)),
+            Ok(vocabulary) => Ok(Self {
+                lines,
+                header_line,
+                vocabulary,
+            }),
+            Err(flaw) => Err((header_line, flaw)),
         })
     }
 
     fn next(&mut self) -> io::Result<Option<Result<Step<V::Step>, LineError>>> {
-        let Some(Parsed { line, object }) = self.lines.next()? else {
+        let Some((line, object)) = self.lines.next().transpose()? else {
             return Ok(None);
         };
         let step = object.and_then(|mut object| {

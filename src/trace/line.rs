@@ -22,70 +22,12 @@ const LONG_LINE: usize = 16 << 10;
 /// The number of copies of a parsed line that a replay and the report of a divergence may hold at once.
 const COPIES: usize = 3;
 
-/// The error for a blank line, unless only blank lines follow it.
-const BLANK: &str = "blank line, expected a JSON object";
-
-/// Reads the JSON objects of a log, one per line.
-pub(crate) struct Objects<'a> {
-    lines: Lines<'a>,
-    line: u64,
-}
-
-pub(crate) struct Parsed {
-    pub(crate) line: u64,
-    pub(crate) object: Result<Map<String, Value>, Flaw>,
-}
-
-impl<'a> Objects<'a> {
-    pub(crate) fn open(source: impl BufRead + 'a) -> io::Result<Self> {
-        let lines = Lines::open(source)?;
-        Ok(Self { lines, line: 0 })
-    }
-
-    /// Returns the next line, or `None` at the end. Reading stops after an unusable line.
-    pub(crate) fn next(&mut self) -> io::Result<Option<Parsed>> {
-        if let Some(refusal) = self.lines.refusal() {
-            let object = Err(Flaw::of_line(refusal));
-            return Ok(Some(Parsed { line: 1, object }));
-        }
-        let mut blank = None;
-        loop {
-            let end = self.lines.read()?;
-            let text = self.lines.line();
-            let is_blank = text.trim_ascii().is_empty();
-            if is_blank && end == End::File {
-                // Trailing blank lines are ignored, unless the file has nothing else.
-                blank = blank.filter(|line| *line == 1);
-            } else {
-                self.line += 1;
-            }
-            if is_blank && end == End::Line {
-                blank = blank.or(Some(self.line));
-                continue;
-            }
-            let parsed = |line, object| Some(Parsed { line, object });
-            return Ok(match (blank, end) {
-                (_, End::Zeros) => parsed(self.line, Err(Flaw::torn())),
-                (Some(blank), _) => parsed(blank, Err(Flaw::of_line(BLANK))),
-                (None, End::File) if is_blank => None,
-                (None, End::None) => parsed(self.line, Err(too_long())),
-                (None, _) => parsed(
-                    self.line,
-                    parse(
-                        text,
-                        (self.line == 1).then_some("a header"),
-                        end == End::File,
-                    ),
-                ),
-            });
-        }
-    }
-}
-
 /// An iterator over the JSON objects of a log, with their line numbers. It skips blank lines, and ends after a parse
 /// error.
 pub struct JsonLines<'a> {
     lines: Option<TextLines<'a>>,
+    /// The description of the first object, for errors.
+    first: &'static str,
 }
 
 impl<'a> JsonLines<'a> {
@@ -94,9 +36,17 @@ impl<'a> JsonLines<'a> {
     /// # Errors
     /// If reading `source` fails.
     pub fn open(source: impl BufRead + 'a) -> io::Result<Self> {
+        Self::beginning_with("a JSON object", source)
+    }
+
+    pub(crate) fn beginning_with(
+        first: &'static str,
+        source: impl BufRead + 'a,
+    ) -> io::Result<Self> {
         let lines = Lines::open(source)?;
         Ok(Self {
             lines: Some(TextLines { lines, number: 0 }),
+            first,
         })
     }
 }
@@ -106,7 +56,7 @@ impl Iterator for JsonLines<'_> {
 
     fn next(&mut self) -> Option<Self::Item> {
         let mut lines = self.lines.take()?;
-        let first = (lines.number == 0).then_some("a JSON object");
+        let first = (lines.number == 0).then_some(self.first);
         let object = loop {
             break match lines.read() {
                 Err(error) => return Some(Err(error)),

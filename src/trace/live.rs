@@ -15,7 +15,7 @@ use super::text::Text;
 /// and checked as soon as it arrives.
 pub struct Live<'a> {
     text: Text<'a>,
-    /// The first line, including its line ending.
+    /// The text up to the end of the first line that is not blank.
     header: Vec<u8>,
     /// The read position within the header.
     at: usize,
@@ -26,13 +26,14 @@ pub struct Live<'a> {
 }
 
 impl<'a> Live<'a> {
-    /// Waits for the first line of `source`.
+    /// Waits for the first line of `source` that is not blank.
     ///
     /// # Errors
     /// If reading `source` fails.
     pub fn new(source: impl BufRead + 'a) -> io::Result<Self> {
         let mut text = Text::open(source)?;
         let mut header = Vec::new();
+        let mut is_blank = true;
         let mut is_whole = false;
         while !is_whole && header.len() <= LONGEST_LINE {
             // The buffer may be about to double.
@@ -43,7 +44,8 @@ impl<'a> Live<'a> {
             };
             let end = memchr2(b'\n', b'\r', bytes);
             let read = end.map_or(bytes.len(), |end| end + 1);
-            is_whole = end.is_some() || bytes.is_empty();
+            is_blank &= bytes[..read].trim_ascii().is_empty();
+            is_whole = end.is_some() && !is_blank || bytes.is_empty();
             header.extend_from_slice(&bytes[..read]);
             text.reader.consume(read);
         }

@@ -142,7 +142,6 @@ fn unreadable_log_is_rejected_with_the_cause() {
             ("twice", gzip(&gzip(sample.as_bytes())), 1),
             ("empty", Vec::new(), 1),
             ("empty", "\u{feff}".into(), 1),
-            ("blank", sample.replacen('\n', "\n\n", 1).into(), 2),
             ("zeros", holed.into(), 2),
         ];
         for (cause, log, line) in refused {
@@ -229,6 +228,8 @@ fn growing_log_is_checked_incrementally() {
         };
         let all = steps(&sample);
         assert_eq!(follow(&sample), ("conforms", all, 0, String::new()));
+        let spaced = format!(" \r\n{}", sample.replace('\n', "\n\t\n"));
+        assert_eq!(follow(&spaced), ("conforms", all, 0, String::new()));
         assert_eq!(follow(&sample[..sample.len() - 5]).0, "incomplete");
         // A divergence is reported before the lines after it are written.
         let (before, last) = sample.trim_end().rsplit_once('\n').unwrap();

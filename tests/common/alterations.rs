@@ -77,7 +77,7 @@ macro_rules! sample_tests {
     };
 }
 
-/// Asserts that `trace` conforms regardless of line endings, member order and trailing blank lines,
+/// Asserts that `trace` conforms regardless of line endings, member order and blank lines,
 /// and that its system-specific `equivalents` conform too.
 pub fn assert_form_does_not_matter(
     trace: &str,
@@ -92,6 +92,7 @@ pub fn assert_form_does_not_matter(
         windows,
         backwards(trace),
         format!("{trace}\n \r\n\n"),
+        format!(" \n{}", trace.replace('\n', "\n \t\r\n\n")),
     ];
     for form in forms.iter().chain(equivalents) {
         assert_eq!(verdict(form), format!("conforms {steps}"), "{form}");
@@ -212,11 +213,8 @@ pub fn assert_each_malformed_line_is_unusable(
 
 /// Asserts that each line of a trace is unusable if it is cut short.
 pub fn assert_each_cut_line_is_unusable(trace: &str, verdict: impl Fn(&str) -> String) {
-    let last = trace.lines().count();
     for (line, text) in (1..).zip(trace.lines()) {
-        // An empty last line is a trailing blank line, which is ignored.
-        let least = usize::from(line == last);
-        for kept in (least..text.len()).step_by(7) {
+        for kept in (1..text.len()).step_by(7) {
             let cut = with(trace, line, &text[..kept]);
             assert_eq!(verdict(&cut), format!("unusable {line} "), "{cut}");
         }

@@ -117,6 +117,24 @@ fn a_message_must_be_received_as_it_was_submitted() {
 }
 
 #[test]
+fn blank_lines_count_in_the_places_of_a_finding() {
+    let [mut a, mut b, _] = group();
+    a.create("real");
+    b.receive(Member::new("a").create("forged"));
+    let logs = [a.log(), b.log()];
+    let lines = |line_end| {
+        let histories = logs.iter().filter_map(|log| {
+            let log = Cursor::new(log.replace('\n', line_end));
+            together::replay("log", log).expect("it is in memory").1
+        });
+        let finding = together::judge(&Vec::from_iter(histories)).expect_err("it is forged");
+        Vec::from_iter(finding.places.iter().map(|place| place.line))
+    };
+    let spaced = lines("\n").into_iter().map(|line| 2 * line - 1);
+    assert_eq!(lines("\n \n"), Vec::from_iter(spaced));
+}
+
+#[test]
 fn sets_are_compared_without_the_sender_log() {
     let [mut a, mut b, mut c] = group();
     b.deliver(a.create("real"));

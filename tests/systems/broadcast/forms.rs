@@ -11,18 +11,14 @@ fn each_truncated_line_is_unusable() {
     let starts: Vec<usize> = [0].into_iter().chain(ends.map(|at| at + 1)).collect();
     for (line, bounds) in (1..).zip(starts.windows(2)) {
         let text = &SAMPLE[bounds[0]..bounds[1] - 1];
-        for kept in 0..text.len() {
+        for kept in 1..text.len() {
             let cut = [
                 &SAMPLE[..bounds[0]],
                 &text[..kept],
                 &SAMPLE[bounds[1] - 1..],
             ]
             .concat();
-            // A blank line is ignored only at the end of the file.
-            let expected = match kept == 0 && cut.trim_end().len() + 1 == bounds[0] {
-                true => format!("conforms {}", line - 2),
-                false => format!("unusable {line} "),
-            };
+            let expected = format!("unusable {line} ");
             assert_eq!(verdict(&cut), expected, "{}", &text[..kept]);
         }
     }
@@ -62,7 +58,7 @@ fn invalid_header_field_is_reported() {
     let header = r#"{"trace":"concord/1","system":"broadcast","config":{"capacity":2}}"#;
     assert_eq!(verdict(header), "conforms 0");
     assert_eq!(verdict(""), "unusable 1 trace");
-    assert_eq!(verdict("\n"), "unusable 1 ");
+    assert_eq!(verdict("\n"), "unusable 1 trace");
     let capacity = [
         "0",
         "-1",

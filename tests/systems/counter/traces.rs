@@ -264,7 +264,6 @@ fn unusable_lines_are_named_with_their_field() {
         |args: &str| format!(r#"{{"op":"increment","args":{{"node":"a",{args}}},"returns":null}}"#);
     let b1 = increment(r#""key":"k","block":"B1""#);
     let cases: &[(&str, &str)] = &[
-        ("", "unusable 3 "),
         ("[1]", "unusable 3 "),
         ("{", "unusable 3 "),
         (
@@ -363,10 +362,23 @@ fn unusable_lines_are_named_with_their_field() {
 }
 
 #[test]
+fn blank_lines_count_in_line_numbers() {
+    let read = r#"{"op":"read","args":{"node":"a","key":"k"},"returns":7}"#;
+    let wrong_header = HEADER.replace("concord/1", "concord/2");
+    for (file, expected) in [
+        (format!("\t\n{HEADER}\n \r\n\n{read}\n"), "diverges 5 read"),
+        (format!("{HEADER}\r\n \t\r\n[1]\r\n"), "unusable 3 "),
+        (format!(" \n\n{wrong_header}\n"), "unusable 3 trace"),
+    ] {
+        assert_eq!(verdict(&file), expected, "{file}");
+    }
+}
+
+#[test]
 fn headers_are_checked() {
     let header = |from: &str, to: &str| verdict(&HEADER.replace(from, to));
     assert_eq!(verdict(""), "unusable 1 trace");
-    assert_eq!(verdict("\n"), "unusable 1 ");
+    assert_eq!(verdict("\n"), "unusable 1 trace");
     assert_eq!(header("concord/1", "concord/2"), "unusable 1 trace");
     assert_eq!(header("counter", "stats"), "unusable 1 system");
     assert_eq!(header("config", "conf"), "unusable 1 config");

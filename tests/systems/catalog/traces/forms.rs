@@ -1,7 +1,5 @@
 //! Tests that malformed trace files are rejected with their line and field (spec 15.1).
 
-use serde_json::json;
-
 use super::scenario::{Config, ONE, TWO};
 use super::{SAMPLE, verdict};
 
@@ -366,7 +364,7 @@ fn invalid_header_field_is_reported() {
     let header =
         |config: &str| format!(r#"{{"trace":"concord/1","system":"catalog","config":{config}}}"#);
     assert_eq!(verdict(""), "unusable 1 trace");
-    assert_eq!(verdict("\n"), "unusable 1 ");
+    assert_eq!(verdict("\n"), "unusable 1 trace");
     let step = SAMPLE.lines().nth(1).expect("a step");
     assert_eq!(verdict(step), "unusable 1 trace");
     for (right, wrong, field) in [
@@ -493,7 +491,4 @@ fn first_format_error_takes_precedence_over_a_divergence() {
         get_at key=\"6D\" ts=0 -> 1
         get_at key=1 ts=0 -> 1";
     assert_eq!(verdict(&ONE.trace(steps)), "unusable 4 args.key");
-    let step = json!({"op": "last_commit_ts", "args": {}, "returns": 0});
-    let blank = format!("{}\n{step}\n\n{step}", ONE.trace(""));
-    assert_eq!(verdict(&blank), "unusable 3 ");
 }

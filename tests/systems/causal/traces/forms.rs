@@ -31,7 +31,7 @@ fn invalid_header_field_is_reported() {
     let right = json!({"profile": "text", "nodes": ["b", "a"]});
     assert_eq!(verdict(&header(&right)), "conforms 0");
     assert_eq!(verdict(""), "unusable 1 trace");
-    assert_eq!(verdict("\n"), "unusable 1 ");
+    assert_eq!(verdict("\n"), "unusable 1 trace");
     for (right, wrong, field) in [
         ("concord/1", "concord/2", "trace"),
         ("\"causal\"", "\"stats\"", "system"),

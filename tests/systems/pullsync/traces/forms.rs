@@ -384,7 +384,7 @@ fn invalid_header_field_is_reported() {
     let header =
         |config: &str| format!(r#"{{"trace":"concord/1","system":"pullsync","config":{config}}}"#);
     assert_eq!(verdict(""), "unusable 1 trace");
-    assert_eq!(verdict("\n"), "unusable 1 ");
+    assert_eq!(verdict("\n"), "unusable 1 trace");
     for (right, wrong, field) in [
         ("concord/1", "concord/2", "trace"),
         ("\"pullsync\"", "\"pullsink\"", "system"),

@@ -52,8 +52,11 @@ struct Recording<'a> {
 impl Interpreter for Recording<'_> {
     type Vocabulary = Words;
 
+    fn set_line(&mut self, line: Line) {
+        self.line = line;
+    }
+
     fn perform(&mut self, step: Step) -> Result<Answer, Flaw> {
-        self.line += 1;
         let Step(Op::Node {
             node: Some(node),
             call,
