@@ -48,7 +48,7 @@ pub use concord_counterexample::walk::{Enabled, Walk};
 pub use concord_distributed::Process;
 pub use concord_search::assurance::{Assurance, Comparison};
 #[doc(hidden)]
-pub use concord_search::diagnostics::{AuditReport, Diagnosis, Diagnostics};
+pub use concord_search::diagnostics::{AUDIT_TIME, AuditReport, Diagnosis, Diagnostics};
 pub use concord_search::digest::digest;
 pub use concord_search::disk::Disk;
 #[doc(hidden)]

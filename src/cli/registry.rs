@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use anyhow::{Result, anyhow, bail, ensure};
 use concord_checker::check::Named;
@@ -127,6 +126,11 @@ impl Registry {
         !self.flags.is_empty()
     }
 
+    /// Returns whether the models are those of a program or of `--node`, and not the built-in ones.
+    pub(crate) fn has_own_models(&self) -> bool {
+        self.systems.iter().any(is_own)
+    }
+
     /// Returns the command that replays a saved counterexample, without the file.
     pub(crate) fn rerun_command(&self) -> String {
         format!("{} rerun{}", self.program, self.flags)
@@ -136,8 +140,8 @@ impl Registry {
         |system| {
             if self.is_proving {
                 // A program's own proofs all belong to its one system.
-                let is_own = system.name == crate::command::SYSTEMS[0].name;
-                let belongs = |name: &str| is_own || name.split('/').next() == Some(system.name);
+                let belongs =
+                    |name: &str| is_own(system) || name.split('/').next() == Some(system.name);
                 return self
                     .proofs()
                     .filter(|proof| belongs(proof.name()))
@@ -330,22 +334,17 @@ pub(crate) fn check_names<'a>(subjects: impl Iterator<Item = &'a dyn Subject>) -
     Ok(())
 }
 
-/// Lets the checks of CRDTs and nodes without explicit bounds search further and simulate. The runs share the timeout.
-/// `has_default_timeout` means that their limits have a timeout that the user has not set.
-pub(crate) fn open(
-    selected: &mut [Selected],
-    timeout: Option<Duration>,
-    has_default_timeout: bool,
-    seed: u64,
-) {
+/// Returns whether a system is the one that holds the user's models.
+fn is_own(system: &System) -> bool {
+    system.name == crate::command::SYSTEMS[0].name
+}
+
+/// Lets the checks of CRDTs and nodes without explicit bounds search further and simulate. The runs share the budget.
+pub(crate) fn open(selected: &mut [Selected], mut open: OpenCheck) {
     let runs: usize = selected.iter().map(|it| it.variants.len()).sum();
-    let budget = timeout.map(|timeout| timeout / runs.max(1) as u32);
+    open.budget = open.budget.map(|budget| budget / runs.max(1) as u32);
     for Selected { subject, .. } in selected {
-        subject.open(OpenCheck {
-            budget,
-            has_default_timeout,
-            seed,
-        });
+        subject.open(open);
     }
 }
 

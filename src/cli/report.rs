@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context, Result};
 use clap::Args;
-use concord_checker::checker::{Assurance, Judgement, Limits, Outcome, Stop};
+use concord_checker::checker::{Assurance, Judgement, Limits, OpenCheck, Outcome, Stop};
 use concord_checker::registry::Budget;
 
 use crate::check::{Backend, Next, OnOutcome, Runner, verdict};
@@ -33,7 +33,7 @@ impl Page {
             return Ok(None);
         };
         let mut selected = registry.select(&self.names, Which::All)?;
-        open(&mut selected, None, false, 0);
+        open(&mut selected, OpenCheck::default());
         files::create(file)?;
         let mut shown: Vec<ModelView<'_>> = Vec::new();
         let mut worst = exit::HOLDS;

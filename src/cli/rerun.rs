@@ -15,7 +15,9 @@ use concord_checker::readable::visible;
 use concord_checker::registry::Subject;
 use serde_json::{Map, Value};
 
+use crate::check::Bar;
 use crate::check::saved::REPLACED;
+use crate::console::printable;
 use crate::options::{Format, StateFilter, StatesShown, cores, parse_seconds};
 use crate::registry::Registry;
 use crate::text::{BOLD, GREEN, Layout, RED, YELLOW, counted, explained};
@@ -93,7 +95,7 @@ impl Rerun {
                 reproduction,
             });
         }
-        let mut rechecks = self.recheck(&replays)?;
+        let mut rechecks = self.recheck(&replays, console)?;
         for (
             index,
             Replay {
@@ -170,7 +172,11 @@ impl Rerun {
     }
 
     /// Seeks the bugs that seem to be fixed, once for each model. Returns the results by the index of their replays.
-    fn recheck(&self, replays: &[Replay]) -> Result<BTreeMap<usize, Recheck>> {
+    fn recheck(
+        &self,
+        replays: &[Replay],
+        console: &Console<'_>,
+    ) -> Result<BTreeMap<usize, Recheck>> {
         let mut results = BTreeMap::new();
         if self.expect == Expected::Violated {
             return Ok(results);
@@ -194,7 +200,10 @@ impl Rerun {
             }
         }
         let started = Instant::now();
+        let bar = Bar::start(console);
+        bar.0.set_message("confirming a fix");
         for (subject, members) in models.into_values() {
+            bar.0.set_prefix(printable(subject.name()));
             let limits = Limits {
                 threads: cores(),
                 timeout: self.timeout.map(|it| it.saturating_sub(started.elapsed())),

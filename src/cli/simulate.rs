@@ -11,6 +11,7 @@ use concord_checker::checker::{
     AuditReport, Coverage, Kind, Limits, Notice, Observer, Outcome, Progress, Report, Run,
     Sampling, Saved, Simulated, Stop, Verdict, Walks,
 };
+use concord_checker::readable;
 use concord_checker::registry::CheckOptions;
 use serde_json::Value;
 
@@ -66,7 +67,7 @@ pub struct RandomWalks {
     #[arg(long)]
     deadlock: bool,
 
-    /// Fail on warnings, such as a property that no walk has decided.
+    /// Fail on warnings, such as a property that no walk has decided, and if the timeout cuts the walks short.
     #[arg(long)]
     strict: bool,
 
@@ -316,6 +317,13 @@ impl RandomWalks {
             finished.sampled.as_ref(),
             console.width,
         ))?;
+        if finished.outcome.stop == Some(Stop::Time) && finished.findings.is_empty() {
+            console.print(summary::caution(&format!(
+                "  cut short: the timeout ended the random walks after {} of {}",
+                grouped(finished.coverage.walks),
+                grouped(self.walks)
+            )))?;
+        }
         for (index, finding) in finished.findings.iter().enumerate() {
             let file = self.out.as_ref().zip(finished.files.get(index));
             let output = violation(
@@ -364,7 +372,14 @@ impl RandomWalks {
             property.kind == Kind::Sometimes && property.verdict == Verdict::Unknown
         });
         let silent = run.actions.iter().filter(|(_, times)| **times == 0);
+        // Walks on live replicas exceed the bounds, and report their own extent.
+        let bounds = if sampled.is_some_and(|it| it.max_nodes > 0) {
+            String::new()
+        } else {
+            readable::bounds(&run.bounds)
+        };
         for (what, names) in [
+            ("bounds", bounds),
             (
                 "never taken",
                 text::some(silent.map(|(kind, _)| kind.as_str()), MAX_NAMES),

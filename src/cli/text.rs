@@ -5,11 +5,10 @@ use std::path::Path;
 
 use anstyle::AnsiColor;
 use concord_checker::checker::{
-    self, Assurance, Bounds, Counterexample, Explanation, Judgement, Line, Run, States, Strategy,
+    self, Assurance, Bounds, Counterexample, Explanation, Judgement, Line, Run, Sampling, States,
 };
-use concord_checker::readable::visible;
+use concord_checker::readable::{self, visible};
 use concord_checker::registry::{Origin, Status, Variant};
-use serde_json::Value;
 
 use crate::console::Style;
 use crate::options::StateFilter;
@@ -61,7 +60,7 @@ pub fn counted(number: usize, noun: &str) -> String {
     format!("{} {noun}{plural}", grouped(number as u64))
 }
 
-/// Returns the lines that qualify the verdict on a correct model: its restrictions and its warnings.
+/// Returns the lines that qualify the verdict on a correct model: its bounds, restrictions, cuts and warnings.
 pub(crate) fn caveats(run: &Run, assurance: Option<&Assurance>) -> Vec<String> {
     let Some(assurance) = assurance.filter(|_| run.is_correct()) else {
         return Vec::new();
@@ -71,14 +70,20 @@ pub(crate) fn caveats(run: &Run, assurance: Option<&Assurance>) -> Vec<String> {
     let proof = proof.unwrap_or_default();
     let proof = proof.lines().map(|line| line.trim().to_owned());
     let restrictions = assurance.restrictions_line();
-    let sample = assurance
-        .sampled
-        .iter()
-        .filter(|_| run.is_by(Strategy::Simulation));
-    let sample = sample.map(|sampled| format!("sampled: {sampled}"));
-    proof
+    let bounds = Some(assurance.bounds_text(&run.bounds)).filter(|it| !it.is_empty());
+    let sample = assurance.sampled.iter().map(|it| format!("sampled: {it}"));
+    let bounds = bounds.into_iter().map(|bounds| format!("bounds: {bounds}"));
+    bounds
+        .chain(proof)
         .chain(sample)
         .chain(restrictions)
+        .chain(
+            assurance
+                .sampled
+                .iter()
+                .filter_map(Sampling::restrictions_line),
+        )
+        .chain(assurance.cuts_line())
         .chain(warnings)
         .collect()
 }
@@ -92,25 +97,8 @@ pub fn seconds(seconds: f64) -> String {
 /// Returns bounds as `crashes=1 replicas=3`, in lines of at most `width` columns that begin with `indent`. Omits those
 /// that have their default value.
 pub(crate) fn bounds(bounds: &Bounds, indent: &str, width: usize) -> String {
-    let parts = bounds.iter().filter(|(name, to)| !is_default(name, to));
-    let parts = Vec::from_iter(parts.map(|(name, value)| bound(name, value)));
-    wrap(
-        &format!("{indent}{}", parts.join(" ")),
-        indent.len(),
-        Some(width),
-    )
-}
-
-fn is_default(bound: &str, value: &Value) -> bool {
-    match (bound, value) {
-        ("exchange", Value::Bool(is_set)) => *is_set,
-        // Both values are common, and the `start` steps of a counterexample show which applies.
-        ("started", Value::Bool(_)) => true,
-        ("links", Value::String(links)) => links == "concurrent",
-        ("publications", Value::String(publications)) => publications == "awaited",
-        ("timers", Value::String(timers)) => timers == "anytime",
-        _ => *value == 0 || *value == false,
-    }
+    let line = format!("{indent}{}", readable::bounds(bounds));
+    wrap(&line, indent.len(), Some(width))
 }
 
 /// Returns [`bounds`] as indented, dimmed lines, or an empty string if there are none.
@@ -119,14 +107,6 @@ pub(crate) fn bounds_below(bounds: &Bounds, width: usize) -> String {
     match lines.trim().is_empty() {
         true => String::new(),
         false => format!("{DIM}{lines}{DIM:#}\n"),
-    }
-}
-
-/// Formats one bound: `order=fifo`.
-pub(crate) fn bound(name: &str, to: &Value) -> String {
-    match to.as_str() {
-        Some(to) => format!("{name}={to}"),
-        None => format!("{name}={to}"),
     }
 }
 

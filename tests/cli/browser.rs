@@ -23,10 +23,9 @@ fn report_page_steps_through_a_violation_offline() {
     page.go(&format!("file://{}", file.display()), true);
     assert_eq!(page.text(".view.shown h2"), "Overview");
     assert!(page.text(".view.shown .headline").contains("checks passed"));
-    assert!(
-        page.text(".view.shown .verdicts")
-            .contains("tank/guarded✓ holds162 of 2")
-    );
+    let verdicts = page.text(".view.shown .verdicts");
+    let row = "tank/guarded✓ holdsbounds: capacity=3 tanks=2162 of 2";
+    assert!(verdicts.contains(row), "{verdicts}");
     assert!(
         page.text(".view.shown h3")
             .ends_with("tank/guarded@no_guard violates never_overflows")

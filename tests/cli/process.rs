@@ -316,3 +316,21 @@ fn failures_are_reported_to_github_actions() {
         assert_eq!(added.contains("INCONCLUSIVE"), is_written, "{added}");
     }
 }
+
+#[cfg(unix)]
+#[test]
+#[ignore = "long"]
+fn long_check_prints_its_progress_to_a_log() {
+    // The walks of this sample take far longer than the timeout, and need little memory.
+    let arguments = "check counter/walks@correct --budget full --threads 1 --timeout 600";
+    let mut command = command(&Vec::from_iter(arguments.split(' ')));
+    command.stdout(Stdio::null()).stderr(Stdio::piped());
+    let mut child = command.spawn().unwrap();
+    let mut line = String::new();
+    let read = BufReader::new(child.stderr.take().unwrap()).read_line(&mut line);
+    child.kill().unwrap();
+    child.wait().unwrap();
+    read.unwrap();
+    assert!(line.starts_with("still running after "), "{line}");
+    assert!(line.contains("[1/1] counter/walks: "), "{line}");
+}

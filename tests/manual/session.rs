@@ -129,7 +129,11 @@ impl Session {
             Some(code),
             "{place} printed\n{printed}"
         );
-        printed
+        // A terminal shows no such lines, and only a slow machine prints them here.
+        let lines = printed.split_inclusive('\n');
+        lines
+            .filter(|line| !line.starts_with("still running after "))
+            .collect()
     }
 
     /// Closes the input of all nodes and waits for their graceful shutdown.

@@ -68,10 +68,13 @@ fn exit_codes_follow_the_verdicts() {
         ),
         "INCONCLUSIVE",
     );
-    assert_contains(
-        &command(correct(), "prove --no-faults --timeout 0.001", 3),
-        "a timeout or an interrupt",
-    );
+    for flag in ["", "--strict"] {
+        let arguments = format!("prove --no-faults --timeout 0.001 {flag}");
+        assert_contains(
+            &command(correct(), &arguments, 3),
+            "a timeout or an interrupt",
+        );
+    }
 }
 
 #[test]

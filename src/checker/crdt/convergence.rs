@@ -352,10 +352,11 @@ impl<R: Replicated + 'static> Convergence<R> {
         self
     }
 
-    /// Makes a run with [warnings](Report::warnings) inconclusive, so that it does not [hold](Report::holds).
+    /// Makes a run with [warnings](Report::warnings) or [cuts](Report::cuts) inconclusive, so that it does not
+    /// [hold](Report::holds).
     ///
-    /// Without a [timeout](Convergence::timeout), the run then has a budget of states and steps instead of time, so
-    /// that its verdict does not depend on the machine.
+    /// The run then has a budget of states and steps instead of time, so that its verdict does not depend on the
+    /// machine. It goes further only in the time that a [timeout](Convergence::timeout) leaves.
     #[must_use]
     pub fn strict(mut self) -> Self {
         self.settings.is_strict = true;
@@ -465,18 +466,22 @@ impl<R: Replicated + 'static> Convergence<R> {
         self.options.restrictions()
     }
 
-    /// Returns the source of the walks for the command line. They exceed the bounds unless `operations` is set.
+    /// Returns the source of the walks for the command line. They keep to the bounds if `operations` is set, unless
+    /// `walks` is set too.
     #[must_use]
     pub fn simulator(&self) -> Arc<dyn Simulator> {
-        let default = self
-            .settings
-            .operations
-            .map_or(Reach::Unlimited, |_| Reach::Bounds);
-        let reach = self
-            .settings
-            .walk_operations
-            .map_or(default, Reach::Operations);
-        Arc::new(self.model().simulator(reach))
+        let model = self.model();
+        let settings = &self.settings;
+        let requested_walks = settings.operations.and(settings.walks).unwrap_or(0);
+        let reach = if settings.operations.is_some() && requested_walks == 0 {
+            let operations = settings.walk_operations;
+            operations.map_or(Reach::Bounds, Reach::Operations)
+        } else {
+            settings.reach(&model)
+        };
+        let mut simulator = model.simulator(reach);
+        simulator.requested_walks = requested_walks;
+        Arc::new(simulator)
     }
 }
 

@@ -83,6 +83,7 @@ impl ConvergenceModel {
             bounds: self.bounds,
             options: self.options.clone(),
             reach,
+            requested_walks: 0,
         }
     }
 

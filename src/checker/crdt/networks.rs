@@ -97,9 +97,7 @@ impl Display for NetworkTable {
         writeln!(f, "{} ({replicas})", first.name)?;
         for (network, report) in &self.rows {
             writeln!(f, "  {network:<35} {}", report.summary())?;
-            for warning in report.warnings() {
-                writeln!(f, "    warning: {warning}")?;
-            }
+            report.write_caveats(f, "    ")?;
         }
         let weakest = self.weakest();
         for (_, report) in self
@@ -108,6 +106,9 @@ impl Display for NetworkTable {
             .filter(|(network, _)| weakest.contains(network))
         {
             writeln!(f, "restrictions: {}", report.restrictions().join("; "))?;
+            if let Some(sampling) = &report.sampling {
+                writeln!(f, "sampled: {sampling}")?;
+            }
         }
         let weakest = Vec::from_iter(weakest.iter().map(Network::to_string));
         match first.verdict() {

@@ -22,6 +22,7 @@ pub struct Report {
     pub(super) violations: Vec<Violation>,
     pub(super) restrictions: Vec<String>,
     pub(super) warnings: Vec<String>,
+    pub(super) cuts: Vec<String>,
     pub(super) outcome: Outcome,
 }
 
@@ -30,7 +31,7 @@ pub(super) enum Outcome {
     Holds,
     Violated(Violation),
     /// The check is inconclusive for this reason: a limit ended the search, no two replicas were compared, or a strict
-    /// check has warnings.
+    /// check has warnings or cuts.
     Inconclusive(String),
     /// The type or the bounds cannot be checked.
     Error(String),
@@ -70,6 +71,7 @@ impl Report {
             violations: Vec::new(),
             restrictions: Vec::new(),
             warnings: Vec::new(),
+            cuts: Vec::new(),
             outcome: Outcome::Holds,
         }
     }
@@ -91,7 +93,7 @@ impl Report {
     }
 
     /// Returns `Holds` or `Violated`. Returns `Unknown` after a limit or an [error](Report::error), if no two
-    /// replicas were compared, or if a [strict](super::Convergence::strict) check has warnings.
+    /// replicas were compared, or if a [strict](super::Convergence::strict) check has warnings or [cuts](Report::cuts).
     #[must_use]
     pub fn verdict(&self) -> Verdict {
         match self.outcome {
@@ -157,6 +159,21 @@ impl Report {
         self.unless_violated(&self.warnings)
     }
 
+    /// Returns the parts of the default extent that a limit has cut short, such as the walks. A violation has none.
+    #[must_use]
+    pub fn cuts(&self) -> &[String] {
+        self.unless_violated(&self.cuts)
+    }
+
+    /// Writes the cuts and the warnings.
+    pub(super) fn write_caveats(&self, f: &mut fmt::Formatter<'_>, indent: &str) -> fmt::Result {
+        if !self.cuts().is_empty() {
+            write_wrapped(f, &format!("{indent}cut short: {}", self.cuts().join("; ")))?;
+        }
+        let mut warnings = self.warnings().iter();
+        warnings.try_for_each(|warning| writeln!(f, "{indent}warning: {warning}"))
+    }
+
     fn unless_violated<'a>(&self, caveats: &'a [String]) -> &'a [String] {
         if self.violation().is_some() {
             &[]
@@ -197,15 +214,7 @@ impl Display for Report {
             )?;
         }
         if let Some(sampling) = &self.sampling {
-            let walks = counted(sampling.walks as usize, "random walk");
-            let operations = counted(sampling.max_operations, "operation");
-            write!(
-                f,
-                "  sampled: {walks} of up to {operations}, seed {}",
-                sampling.seed
-            )?;
-            (sampling.findings.iter()).try_for_each(|group| write!(f, "; {group}"))?;
-            writeln!(f)?;
+            write_wrapped(f, &format!("  sampled: {sampling}"))?;
         }
         if !self.restrictions().is_empty() {
             write_wrapped(
@@ -220,9 +229,7 @@ impl Display for Report {
         if let Some(line) = sampling.and_then(Sampling::restrictions_line) {
             write_wrapped(f, &format!("  {line}"))?;
         }
-        for warning in self.warnings() {
-            writeln!(f, "  warning: {warning}")?;
-        }
+        self.write_caveats(f, "  ")?;
         (self.violations().iter()).try_for_each(|violation| writeln!(f, "{violation}"))
     }
 }

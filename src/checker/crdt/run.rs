@@ -15,7 +15,7 @@ use super::properties::COMPARED;
 use super::report::{Exhaustive, Outcome, Report};
 use super::violation::Violation;
 use crate::engine::findings::{Findings, Job};
-use crate::engine::plan::stages::{self, DEFAULT_TIME, OpenBound};
+use crate::engine::plan::stages::{self, Budget, DEFAULT_TIME, OpenBound};
 use crate::engine::plan::{Change, DEFAULT_MEMORY, DEFAULT_WALKS, Plan};
 use crate::engine::run::Search;
 use crate::engine::simulation::Walks;
@@ -52,6 +52,13 @@ impl Settings {
             .unwrap_or(self.operations.map_or(DEFAULT_WALKS, |_| 0))
     }
 
+    /// Returns how far the walks that follow a search may go.
+    pub(super) fn reach(&self, model: &ConvergenceModel) -> Reach {
+        let max = self.operations.map(|_| model.bounds.max_operations());
+        let operations = self.walk_operations.or(max);
+        operations.map_or(Reach::Unlimited, Reach::Operations)
+    }
+
     fn run(&self, model: &ConvergenceModel, runs: u32, report: &mut Report) -> Outcome {
         if let Err(why) = model.validate() {
             return Outcome::Error(why);
@@ -60,28 +67,30 @@ impl Settings {
         limits.timeout = limits.timeout.map(|timeout| timeout / runs);
         let mut budget = None;
         if self.operations.is_none() {
-            budget = limits.timeout.or(Some(DEFAULT_TIME / runs));
+            budget = Some(Budget {
+                time: limits.timeout.unwrap_or(DEFAULT_TIME / runs),
+                timeout: limits.timeout,
+                is_strict: self.is_strict,
+                is_bounded: false,
+            });
             limits
                 .memory
                 .get_or_insert_with(|| Limits::default_memory(DEFAULT_MEMORY));
         }
-        let max = model.bounds.max_operations();
         let bound = OpenBound {
             name: OPERATIONS,
             required: self.operations.unwrap_or(MIN_OPERATIONS) as u64,
-            max: max as u64,
+            max: model.bounds.max_operations() as u64,
         };
         let mut search = Search::new(job(model), &limits, &());
         search.stops_at_once = true;
-        let counts_work = self.is_strict && budget.is_some() && limits.timeout.is_none();
         let work = model.simulator(Reach::Unlimited).work();
         let plan = Plan {
-            work: counts_work.then(|| work.share(1.0 / f64::from(runs))),
+            work: budget.map(|_| work.share(1.0 / f64::from(runs))),
             walks: Walks::mixed(self.seed, self.walk_count()).keep_going(self.keeps_going),
             ..Plan::new(search)
         };
-        let walk_operations = self.walk_operations.or(self.operations.map(|_| max));
-        let reach = walk_operations.map_or(Reach::Unlimited, Reach::Operations);
+        let reach = self.reach(model);
 
         // Each search counts its own reactions.
         let mut searched: Vec<ConvergenceModel> = Vec::new();
@@ -122,6 +131,7 @@ impl Settings {
         if let Some(assurance) = findings.assurance {
             report.restrictions = assurance.restrictions;
             report.warnings = assurance.warnings;
+            report.cuts = assurance.cuts;
         }
         let count = self.walk_count();
         let walks = findings.sampled.map_or(0, |it| it.walks);
@@ -149,6 +159,8 @@ impl Settings {
             Outcome::Inconclusive(nothing_compared(&model.bounds))
         } else if self.is_strict && !report.warnings.is_empty() {
             Outcome::Inconclusive("a strict check has warnings".to_owned())
+        } else if self.is_strict && !report.cuts.is_empty() {
+            Outcome::Inconclusive("a limit has cut a strict check short".to_owned())
         } else {
             Outcome::Holds
         }

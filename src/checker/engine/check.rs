@@ -2,6 +2,7 @@
 
 use std::fmt::{Debug, Display};
 use std::hash::Hash;
+use std::mem::needs_drop;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -93,6 +94,10 @@ pub struct Check<M: Model> {
     limits: Limits,
     max_depth: Option<usize>,
     seed: u64,
+    /// Whether the model or one of the closures has a destructor, for which the caller may wait.
+    needs_drop: bool,
+    /// Whether the result may own the model and the closures even then.
+    keeps_model: bool,
     observer: Box<dyn Observer + Send + Sync>,
 }
 
@@ -141,8 +146,16 @@ impl<M: Model + 'static> Check<M> {
             limits: Limits::default(),
             max_depth: None,
             seed: 0,
+            needs_drop: needs_drop::<M>(),
+            keeps_model: false,
             observer: Box::new(()),
         }
+    }
+
+    /// Returns a closure that the definition is about to store, after noting whether it has a destructor.
+    fn own<F>(&mut self, closure: F) -> F {
+        self.needs_drop |= needs_drop::<F>();
+        closure
     }
 
     /// Sets the model's name in reports and counterexamples. The default is the name of its type. A resumed checkpoint
@@ -203,6 +216,7 @@ impl<M: Model + 'static> Check<M> {
         property: PropertyInfo,
         p: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static,
     ) -> Self {
+        let p = self.own(p);
         self.definition.properties.push(property);
         self.definition
             .predicates
@@ -271,6 +285,7 @@ impl<M: Model + 'static> Check<M> {
         from: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static,
         to: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static,
     ) -> Self {
+        let from = self.own(from);
         self.definition
             .predicates
             .push(Condition::Added(Arc::new(from)));
@@ -330,6 +345,7 @@ impl<M: Model + 'static> Check<M> {
     ) -> Self {
         let mut property = PropertyInfo::new(name, Kind::Always);
         property.is_transition = true;
+        let step = self.own(step);
         self.definition.transitions.push((name, Arc::new(step)));
         self.property(property, start)
     }
@@ -349,6 +365,7 @@ impl<M: Model + 'static> Check<M> {
         mut self,
         p: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static,
     ) -> Self {
+        let p = self.own(p);
         self.definition.termination.push(Arc::new(p));
         self
     }
@@ -361,6 +378,7 @@ impl<M: Model + 'static> Check<M> {
         warning: impl Into<String>,
         p: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static,
     ) -> Self {
+        let p = self.own(p);
         self.definition.premises.push(Premise {
             property: None,
             warning: warning.into(),
@@ -443,6 +461,7 @@ impl<M: Model + 'static> Check<M> {
         explain: impl Fn(&M, &[M::State], &[M::Action]) -> String + Send + Sync + 'static,
     ) -> Self {
         if let Some(name) = self.last_property() {
+            let explain = self.own(explain);
             self.definition.explainers.push((name, Arc::new(explain)));
         }
         self
@@ -523,6 +542,8 @@ impl<M: Model + 'static> Check<M> {
         get: impl Fn(&M) -> u64 + Send + Sync + 'static,
         set: impl Fn(&mut M, u64) -> Result<(), String> + Send + Sync + 'static,
     ) -> Self {
+        let get = self.own(get);
+        let set = self.own(set);
         self.definition.parameters.push(Parameter {
             name,
             get: Box::new(move |model| get(model)),
@@ -554,14 +575,25 @@ impl<M: Model + 'static> Check<M> {
 
     /// Finds the depth and the shortest examples during the check, which takes more time and memory.
     ///
-    /// By default, a safety check of an unmemoized model may discard its graph after 100,000 states. If it then finds a
-    /// violation or exceeds [`Check::max_states`], it starts again. If it passes, its text omits the depth, and the
-    /// result keeps the model so that [`Checked::depth`] and [`Checked::path`] can search again. This option avoids
-    /// each of these second searches, and changes no verdict, count or path.
+    /// A safety check of an unmemoized model may otherwise discard its graph after 100,000 states, if its result can
+    /// [keep the model](Check::keep_model). If it then finds a violation or exceeds [`Check::max_states`], it starts
+    /// again. If it passes, its text omits the depth, and [`Checked::depth`] and [`Checked::path`] search again. This
+    /// option avoids each of these second searches, and changes no verdict, count or path.
     #[must_use]
     pub fn breadth_first(mut self) -> Self {
         self.options.is_breadth_first = true;
         self.options.is_depth_first = false;
+        self
+    }
+
+    /// Lets the result own the model and the closures of this check, so that a large search can
+    /// [discard its graph](Check::breadth_first), which saves time and memory.
+    ///
+    /// This is the default if none of them has a destructor. Otherwise [`run`](Check::run) drops them before it
+    /// returns, because the caller may be waiting for an `Arc` or a channel that they hold.
+    #[must_use]
+    pub fn keep_model(mut self) -> Self {
+        self.keeps_model = true;
         self
     }
 
@@ -577,7 +609,11 @@ impl<M: Model + 'static> Check<M> {
         self
     }
 
-    /// Fails the check if it has [warnings](crate::checker::Assurance::warnings).
+    /// Fails the check if it has [warnings](crate::checker::Assurance::warnings), and makes it inconclusive if a limit
+    /// [cuts it short](crate::checker::Assurance::cuts).
+    ///
+    /// A CRDT without `operations`, or nodes without `calls`, then get a fixed number of states and steps, which does
+    /// not depend on the machine. They go further only in the time that a [timeout](Check::timeout) leaves.
     #[must_use]
     pub fn strict(mut self) -> Self {
         self.options.denies_warnings = true;
@@ -613,6 +649,7 @@ impl<M: Model + 'static> Check<M> {
         mut self,
         selects: impl Fn(&M::Action) -> bool + Send + Sync + 'static,
     ) -> Self {
+        let selects = self.own(selects);
         self.definition.weak.push(Box::new(selects));
         self
     }
@@ -623,6 +660,7 @@ impl<M: Model + 'static> Check<M> {
         mut self,
         selects: impl Fn(&M::Action) -> bool + Send + Sync + 'static,
     ) -> Self {
+        let selects = self.own(selects);
         self.definition.strong.push(Box::new(selects));
         self
     }
@@ -663,6 +701,7 @@ impl<M: Model + 'static> Check<M> {
     where
         K: Clone + Eq + Hash + Debug + Send + Sync + 'static,
     {
+        let key = self.own(key);
         let groups = &mut self.definition.groups;
         groups.push((
             strength,
@@ -686,6 +725,7 @@ impl<M: Model + 'static> Check<M> {
     where
         K: Clone + Eq + Hash + Debug + Send + Sync + 'static,
     {
+        let groups = self.own(groups);
         self.definition.groups.push((
             Strength::Strong,
             Box::new(move |model, state, action, keys, add| {
@@ -713,6 +753,7 @@ impl<M: Model + 'static> Check<M> {
         mut self,
         label: impl Fn(&M, &M::State) -> String + Send + Sync + 'static,
     ) -> Self {
+        let label = self.own(label);
         self.definition.label = Some(Arc::new(label));
         self
     }
@@ -842,7 +883,7 @@ impl<M: Searchable> Check<M> {
     ///
     /// A CRDT without `operations`, or nodes without `calls`, are then searched with larger bounds and
     /// [simulated](Check::simulate) until the [timeout](Check::timeout) or 10 seconds of CPU time have passed. A maximum number of
-    /// states or a maximum depth turns that off.
+    /// states or a maximum depth turns that off, unless the check is [strict](Check::strict).
     #[must_use = "a violation is reported only through this result"]
     pub fn run(self) -> Checked<M> {
         let checked = self.run_on(&Backend::Memory);
@@ -918,7 +959,8 @@ impl<M: Searchable> Check<M> {
         let mut search = Search::new(job, &self.limits, &*self.observer);
         search.max_depth = self.max_depth;
         search.wants_examples = true;
-        search.may_defer_depth = !self.options.is_breadth_first;
+        search.may_defer_depth =
+            !self.options.is_breadth_first && (self.keeps_model || !self.needs_drop);
         search.prints_hint = true;
         let is_bounded = self.limits.max_states.or(self.max_depth).is_some();
         let plan = Plan {
@@ -926,9 +968,10 @@ impl<M: Searchable> Check<M> {
             may_prove: matches!(backend, Backend::Memory) && !is_bounded,
             ..Plan::new(search)
         };
-        let open = plan.may_prove.then_some(OpenCheck {
+        let open = Some(OpenCheck {
             budget: self.limits.timeout,
             has_default_timeout: false,
+            max_states: self.limits.max_states,
             seed: self.seed,
         });
         let describe = &mut |bounds: &[_]| describe(&mut model, self.options, bounds);
@@ -950,6 +993,7 @@ impl<M: Searchable> Check<M> {
         + Sync
         + 'static,
     ) -> Self {
+        let construct = self.own(construct);
         self.definition.line_actions = Some(Arc::new(construct));
         self
     }
@@ -962,6 +1006,7 @@ impl<M: Searchable> Check<M> {
         mut self,
         holds: impl Fn(&M, &LogLine<'_>, &M::State, &M::State) -> bool + Send + Sync + 'static,
     ) -> Self {
+        let holds = self.own(holds);
         self.definition.line_constraints.push(Arc::new(holds));
         self
     }

@@ -13,7 +13,7 @@ use concord_search::limits::{Limits, Notice, Stop};
 use concord_search::model::{
     COMPUTABLE, Description, DynModel, Options, Property, Searchable, Verdict,
 };
-use concord_search::readable::{MAX_COLUMNS, wrap_list};
+use concord_search::readable::{self, MAX_COLUMNS, wrap_list};
 use concord_search::sampling::Sampling;
 use stateright::Model;
 
@@ -341,6 +341,19 @@ impl Summary {
         findings
     }
 
+    fn write_bounds(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let bounds = match &self.assurance {
+            Some(assurance) => assurance.bounds_text(&self.run.bounds),
+            // Walks on live replicas exceed the bounds, and report their own extent.
+            None if self.sampled.as_ref().is_some_and(|it| it.max_nodes > 0) => return Ok(()),
+            None => readable::bounds(&self.run.bounds),
+        };
+        if bounds.is_empty() {
+            return Ok(());
+        }
+        write_wrapped(f, &format!("bounds: {bounds}"))
+    }
+
     fn has(&self, verdict: Verdict) -> bool {
         self.properties.iter().any(|p| p.verdict == verdict)
     }
@@ -377,6 +390,9 @@ impl Display for Summary {
             write!(f, ", depth {depth}")?;
         }
         writeln!(f)?;
+        if self.has(Verdict::Holds) || !self.has(Verdict::Violated) {
+            self.write_bounds(f)?;
+        }
         let write_notices = |f: &mut fmt::Formatter<'_>, is_selected: fn(&Notice) -> bool| {
             let mut selected = self.notices.iter().filter(|notice| is_selected(notice));
             selected.try_for_each(|notice| writeln!(f, "{notice}"))
@@ -443,6 +459,9 @@ impl Display for Summary {
         if let Some(line) = assurance.restrictions_line().filter(|_| has_proof) {
             write_wrapped(f, &line)?;
         }
+        if let Some(line) = assurance.cuts_line() {
+            write_wrapped(f, &line)?;
+        }
         write_notices(f, |notice| matches!(notice, Notice::Audit(_)))?;
         let mut warnings = assurance.warnings.iter();
         warnings.try_for_each(|warning| writeln!(f, "warning: {warning}"))
@@ -481,7 +500,7 @@ impl PropertyResult {
             return Ok(());
         };
         for line in explanation.cause.lines() {
-            writeln!(f, "    {}", concord_search::readable::visible(line))?;
+            writeln!(f, "    {}", readable::visible(line))?;
         }
         if !statement.is_empty() {
             let id = id.map(|id| format!("{id}: ")).unwrap_or_default();

@@ -65,6 +65,8 @@ pub(crate) struct Findings {
     /// The bounds in which the model of the paths differs from the user's.
     pub(crate) changes: Vec<Change>,
     pub(crate) stop: Option<Stop>,
+    /// The limit that has ended a second search before its own maximum, and the bound of that search.
+    pub(super) partial_search: Option<(Option<Stop>, Change)>,
     pub(super) notices: Vec<Notice>,
     /// The settings and caveats that qualify the verdicts. `None` for a simulation or an invalid model.
     pub(crate) assurance: Option<Assurance>,
@@ -183,6 +185,7 @@ impl Findings {
             depth: Depth::Shown,
             changes: Vec::new(),
             stop: None,
+            partial_search: None,
             notices: Vec::new(),
             assurance: None,
             properties,
@@ -234,6 +237,11 @@ impl Findings {
 
     pub(super) fn proof(&self) -> Option<&Proof> {
         self.assurance.as_ref()?.proof.as_ref()
+    }
+
+    /// Returns the number of walks that have ended.
+    pub(super) fn walks(&self) -> u64 {
+        self.coverage.map_or(0, |it| it.walks)
     }
 
     /// Returns the number of states from which the growth of a check is estimated.

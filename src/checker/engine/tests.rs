@@ -15,7 +15,7 @@ use crate::crdt::{Convergence, Replicated};
 use crate::engine::backend::Backend;
 use crate::engine::diagnostics::LongSearchWatch;
 use crate::engine::findings::{Findings, Job};
-use crate::engine::plan::stages::{self, OpenBound, Stage};
+use crate::engine::plan::stages::{self, Budget, OpenBound, Stage};
 use crate::engine::plan::{Change, Models, Plan};
 use crate::engine::run::Search;
 
@@ -88,17 +88,22 @@ impl Ran {
         self.findings.exhausted.as_ref()?.bounds["operations"].as_u64()
     }
 
+    fn cuts(&self) -> &[String] {
+        &self.findings.assurance.as_ref().unwrap().cuts
+    }
+
     fn walks(&self) -> u64 {
         self.findings.sampled.as_ref().map_or(0, |it| it.walks)
     }
 }
 
 fn run(capacity: usize, stages: impl FnOnce(&Description<'_>) -> Vec<Stage>) -> Ran {
-    run_within(None, capacity, stages)
+    run_within(None, &Limits::default(), capacity, stages)
 }
 
 fn run_within(
     work: Option<Work>,
+    limits: &Limits,
     capacity: usize,
     stages: impl FnOnce(&Description<'_>) -> Vec<Stage>,
 ) -> Ran {
@@ -114,10 +119,9 @@ fn run_within(
         model
     };
     let stages = stages(&describe(&[]));
-    let limits = Limits::default();
     let plan = Plan {
         work,
-        ..Plan::new(Search::new(JOB, &limits, &()))
+        ..Plan::new(Search::new(JOB, limits, &()))
     };
     let (_, findings) = plan
         .run(&stages, Models::new(describe), &*stopwatch)
@@ -126,10 +130,24 @@ fn run_within(
     Ran { findings, millis }
 }
 
+fn budget(millis: u64) -> Budget {
+    Budget {
+        time: Duration::from_millis(millis),
+        timeout: None,
+        is_strict: false,
+        is_bounded: false,
+    }
+}
+
+fn strict(millis: u64) -> Budget {
+    Budget {
+        is_strict: true,
+        ..budget(millis)
+    }
+}
+
 fn check(capacity: usize, millis: u64) -> Ran {
-    run(capacity, |model| {
-        stages::check(model, Some(Duration::from_millis(millis)), None)
-    })
+    run(capacity, |model| stages::check(model, Some(budget(millis))))
 }
 
 fn convergence(capacity: usize, millis: u64) -> Ran {
@@ -138,7 +156,7 @@ fn convergence(capacity: usize, millis: u64) -> Ran {
             required: 2,
             ..OpenBound::of(model).unwrap()
         };
-        stages::convergence(bound, Some(Duration::from_millis(millis)))
+        stages::convergence(bound, Some(budget(millis)))
     })
 }
 
@@ -168,7 +186,7 @@ fn check_finishes_its_required_search_after_the_walks() {
 
 #[test]
 fn check_says_when_the_time_has_cut_it_short() {
-    let required = run(usize::MAX, |model| stages::check(model, None, None));
+    let required = run(usize::MAX, |model| stages::check(model, None));
     let findings = check(usize::MAX, 3 * required.millis as u64).findings;
     let searched = findings.assurance.unwrap().restrictions.join("; ");
     assert!(
@@ -187,8 +205,8 @@ fn extent_of_a_check_that_counts_work_does_not_depend_on_the_time() {
             walk_steps: 2_000,
             ..Work::IN_PROCESS
         };
-        let ran = run_within(Some(work), usize::MAX, |model| {
-            stages::check(model, Some(Duration::from_millis(millis)), None)
+        let ran = run_within(Some(work), &Limits::default(), usize::MAX, |model| {
+            stages::check(model, Some(strict(millis)))
         });
         assert!(ran.findings.run.complete && ran.walks() > 0);
         (ran.operations(), ran.walks())
@@ -200,13 +218,60 @@ fn extent_of_a_check_that_counts_work_does_not_depend_on_the_time() {
     assert_eq!(extent(10, 0), (Some(3), walks));
 }
 
+/// A default extent that covers four operations.
+const SMALL_WORK: Work = Work {
+    states: 4_000,
+    walk_steps: 20_000,
+    ..Work::IN_PROCESS
+};
+
+fn check_with_timeout(millis: u128, is_strict: bool) -> Ran {
+    let time = Duration::from_millis(millis as u64);
+    let budget = Budget {
+        time,
+        timeout: Some(time),
+        is_strict,
+        is_bounded: false,
+    };
+    let limits = Limits {
+        timeout: Some(time),
+        ..Limits::default()
+    };
+    run_within(Some(SMALL_WORK), &limits, usize::MAX, |model| {
+        stages::check(model, Some(budget))
+    })
+}
+
+#[test]
+fn timeout_cuts_a_check_only_before_its_default_extent() {
+    let default = run_within(Some(SMALL_WORK), &Limits::default(), usize::MAX, |model| {
+        stages::check(model, Some(strict(0)))
+    });
+    assert!(default.cuts().is_empty());
+
+    let sufficient = check_with_timeout(default.millis * 11 / 10, true);
+    assert!(sufficient.cuts().is_empty(), "{:?}", sufficient.cuts());
+    assert_eq!(sufficient.operations(), default.operations());
+    assert_eq!(sufficient.walks(), default.walks());
+
+    for is_strict in [false, true] {
+        let short = check_with_timeout(default.millis / 2, is_strict);
+        let last = short.cuts().last().unwrap();
+        assert!(last.starts_with("the timeout ended the random walks"));
+
+        let long = check_with_timeout(default.millis * 10, is_strict);
+        assert!(long.cuts().is_empty(), "{:?}", long.cuts());
+        assert!(long.operations() > default.operations() && long.walks() > default.walks());
+    }
+}
+
 #[test]
 fn walks_find_a_violation_while_the_required_search_is_postponed() {
     let unhurried = check(12, 100_000);
     assert!(unhurried.findings.has_violation() && unhurried.findings.run.complete);
     let hurried = run(12, |model| {
-        let mut stages = stages::check(model, Some(Duration::from_millis(100_000)), None);
-        stages[0] = stages::check(model, Some(Duration::ZERO), None).remove(0);
+        let mut stages = stages::check(model, Some(budget(100_000)));
+        stages[0] = stages::check(model, Some(budget(0))).remove(0);
         stages
     });
     assert!(hurried.findings.has_violation() && !hurried.findings.run.complete);

@@ -275,17 +275,17 @@ impl Named {
         }
         search.stops_early = matches!(self.source(variant, budget), Source::OnDemand(_));
         let is_in_memory = matches!(backend, Backend::Memory);
+        // An open check can have a state limit that applies only to one of its rounds.
+        let max_states = self.open.map_or(limits.max_states, |open| open.max_states);
         let plan = Plan {
             backend,
-            // An open check has a state limit only for one of its rounds.
-            may_prove: is_in_memory && (self.open.is_some() || limits.max_states.is_none()),
+            may_prove: is_in_memory && max_states.is_none(),
+            max_states,
             has_rounds: true,
             fixed: self.fixed_bounds(),
             ..Plan::new(search)
         };
-        let open = self
-            .open
-            .filter(|_| is_in_memory && self.settings.bounds.is_empty());
+        let open = self.open.filter(|_| self.settings.bounds.is_empty());
         let describe = &mut |bounds: &[_]| self.describe_with(variant, budget, bounds);
         let (model, findings) = plan.check(describe, open)?;
         Ok(findings.outcome(&model, self.job(variant), observer))

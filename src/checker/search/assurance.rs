@@ -4,10 +4,21 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::Serialize;
+use serde_json::{Map, Value};
 
 use super::fingerprint::Hashing;
 use super::proof::{Induction, Proof};
+use super::readable;
 use super::sampling::Sampling;
+
+/// The bounds on the faults of a cluster.
+const FAULTS: [&str; 5] = [
+    "crashes",
+    "data_losses",
+    "duplicates",
+    "losses",
+    "partitions",
+];
 
 /// How a search decided whether two states are equal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -38,6 +49,10 @@ pub struct Assurance {
     pub warnings: Vec<String>,
     /// The restrictions that make the model smaller than the real system, such as a bound on timers.
     pub restrictions: Vec<String>,
+    /// The parts of the check that a limit has cut short, although its required search has finished. A strict check
+    /// that has any is inconclusive.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub cuts: Vec<String>,
     /// The number of states of a further search under a larger bound, if it neither completed nor found a violation.
     pub partial_states: Option<usize>,
     /// For each property, the methods that have checked it: `bfs`, `pairs` or `simulation`.
@@ -69,6 +84,7 @@ impl Assurance {
             cut_transitions: None,
             warnings: Vec::new(),
             restrictions: Vec::new(),
+            cuts: Vec::new(),
             partial_states: None,
             checked_by: BTreeMap::new(),
             sampled: None,
@@ -106,6 +122,36 @@ impl Assurance {
         self.sampled
             .as_ref()
             .is_some_and(|it| !it.findings.is_empty())
+    }
+
+    /// Returns the line that says what a limit has cut short, or `None` if it has cut nothing.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn cuts_line(&self) -> Option<String> {
+        (!self.cuts.is_empty()).then(|| format!("cut short: {}", self.cuts.join("; ")))
+    }
+
+    /// Returns those of a run's bounds that limit its verdict, as `crashes=1 replicas=3`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn bounds_text(&self, bounds: &Map<String, Value>) -> String {
+        let mut bounds = bounds.clone();
+        if let Some(proof) = &self.proof {
+            // A pair invariant also covers any number of messages of a timer.
+            bounds.retain(|name, _| {
+                !proof.unbounded.contains(&name.as_str()) && name != "timer_messages"
+            });
+        }
+        if self.induction.is_some() {
+            bounds.clear();
+        }
+        let mut text = readable::bounds(&bounds);
+        // The text omits zeros, from which a reader cannot tell that the model has these faults at all.
+        let is_zero = |name: &&str| bounds.get(*name).is_some_and(|count| *count == 0);
+        if FAULTS.iter().all(is_zero) {
+            text += "; no crashes, losses, duplicates or partitions";
+        }
+        text
     }
 
     /// Returns the line that lists the restrictions, or `None` if there are none.

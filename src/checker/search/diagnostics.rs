@@ -63,7 +63,12 @@ pub struct Diagnosis {
     pub unfinished: Option<Bounds>,
     /// The timeout of the run.
     pub timeout: Option<Duration>,
+    /// Whether a strict pass rests on the audit, so that a short timeout must not cut it.
+    pub is_required: bool,
 }
+
+/// The time of an audit, unless the user has set a timeout.
+pub const AUDIT_TIME: Duration = Duration::from_secs(30);
 
 impl Diagnosis {
     /// Collects the diagnostics of these models.
@@ -88,7 +93,11 @@ impl Diagnosis {
     ///
     /// If an audit fails. The run then has no verdict.
     pub fn audit(&self, limits: &Limits) -> Result<Vec<Notice>, SearchError> {
-        let audits = self.sources.iter().map(|source| source.audit(limits));
+        let mut limits = limits.clone();
+        limits
+            .timeout
+            .take_if(|timeout| self.is_required && *timeout < AUDIT_TIME);
+        let audits = self.sources.iter().map(|source| source.audit(&limits));
         let notices = audits.map(|audit| audit.map(Notice::Audit).map_err(SearchError::invalid));
         notices.collect()
     }

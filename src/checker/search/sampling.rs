@@ -23,6 +23,9 @@ pub struct Sampling {
     pub max_operations: usize,
     /// The maximum number of nodes in one walk.
     pub max_nodes: usize,
+    /// The kinds of fault that have occurred, such as `crashes`, if the walks ran on nodes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub faults: Option<Vec<&'static str>>,
     /// The number of fair steps, beyond the pending deliveries, within which a walk must settle.
     pub settle_steps: usize,
     /// The number of walks in which a bound left a property undecided.
@@ -105,6 +108,11 @@ impl Display for Sampling {
             write!(f, "{walks} of up to {operations} and {nodes}")?;
         }
         write!(f, ", seed {}", self.seed)?;
+        match self.faults.as_deref() {
+            Some([]) => write!(f, "; no crashes or network faults")?,
+            Some(faults) => write!(f, "; with {}", faults.join(", "))?,
+            None => {}
+        }
         if self.undecided > 0 {
             write!(f, "; a bound left {} undecided", self.undecided)?;
         }

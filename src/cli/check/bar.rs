@@ -1,12 +1,18 @@
-//! The progress line of a search.
+//! The progress line of a search, and the lines that replace it in a log.
 
-use std::time::Duration;
+use std::io::{self, Write as _};
+use std::thread;
+use std::time::{Duration, Instant};
 
 use concord_checker::checker::{Estimate, Progress};
-use indicatif::{HumanDuration, ProgressBar, ProgressStyle};
+use indicatif::{HumanDuration, ProgressBar, ProgressStyle, WeakProgressBar};
 
 use crate::Console;
 use crate::text::grouped;
+
+/// The time after which a log gets the first line of progress, and the interval of further lines.
+const FIRST_LINE: Duration = Duration::from_secs(15);
+const LINE_INTERVAL: Duration = Duration::from_secs(30);
 
 /// A progress line for the run that reported most recently.
 pub struct Bar(pub ProgressBar);
@@ -18,7 +24,7 @@ impl Drop for Bar {
 }
 
 impl Bar {
-    /// Shows a spinner until the bar is dropped.
+    /// Shows a spinner until the bar is dropped. If standard error is no terminal, prints a line from time to time.
     pub fn start(console: &Console<'_>) -> Self {
         let bar = match console.owns_process {
             true => ProgressBar::no_length(),
@@ -28,6 +34,11 @@ impl Bar {
         bar.set_style(style.expect("the template is well-formed"));
         // The time to the first report may be long where layers are few and large.
         bar.enable_steady_tick(Duration::from_millis(200));
+        if console.owns_process && bar.is_hidden() {
+            let bar = bar.downgrade();
+            // The work goes on without these lines if the system has no thread for them.
+            let _ = thread::Builder::new().spawn(move || log(&bar));
+        }
         Bar(bar)
     }
 
@@ -43,6 +54,23 @@ impl Bar {
             grouped(progress.queue as u64),
             guess.unwrap_or_default(),
         ));
+    }
+}
+
+/// Prints the text of a bar at intervals, until the bar is dropped.
+fn log(bar: &WeakProgressBar) {
+    let started = Instant::now();
+    thread::sleep(FIRST_LINE);
+    while let Some(bar) = bar.upgrade() {
+        let parts = [bar.prefix(), bar.message().replace("\n ", ";")];
+        drop(bar);
+        let mut line = format!("still running after {} s", started.elapsed().as_secs());
+        for part in parts.iter().filter(|part| !part.is_empty()) {
+            line += &format!(": {part}");
+        }
+        // A closed log is no reason to end the work.
+        let _ = writeln!(io::stderr(), "{line}");
+        thread::sleep(LINE_INTERVAL);
     }
 }
 

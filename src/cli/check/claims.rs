@@ -8,8 +8,18 @@ use concord_checker::readable::{MAX_COLUMNS, wrap_list};
 use super::{Check, Finished, Verbosity};
 use crate::text::{self, DIM, MAX_NAMES, counted};
 
-/// The maximum number of runs whose claims are printed without `--verbose`.
+/// The maximum number of runs of built-in models whose claims are printed without `--verbose`.
 const MAX_CLAIMS: usize = 3;
+/// The bounds on nodes, calls and faults that many built-in models share.
+const COMMON_BOUNDS: [&str; 7] = [
+    "replicas",
+    "calls",
+    "crashes",
+    "data_losses",
+    "losses",
+    "duplicates",
+    "partitions",
+];
 
 /// A run that claims more than its counterexamples show.
 struct Claim<'a> {
@@ -58,28 +68,10 @@ impl<'a> Claim<'a> {
         }
     }
 
-    fn restriction_count(&self) -> usize {
-        let walks = self.assurance.sampled.as_ref();
-        self.restrictions().len() + walks.map_or(0, |it| it.restrictions.len())
-    }
-
     /// Returns the run's name and bounds, followed by indented lines.
     fn lines(&self) -> Vec<String> {
-        let mut bounds = self.run.bounds.clone();
-        if let Some(proof) = &self.assurance.proof {
-            // A pair invariant also covers any number of messages of a timer.
-            bounds.retain(|name, _| {
-                !proof.unbounded.contains(&name.as_str()) && name != "timer_messages"
-            });
-        }
-        if self.assurance.induction.is_some() {
-            bounds.clear();
-        }
-        let heading = format!(
-            "{}: {}",
-            self.run.name(),
-            text::bounds(&bounds, "", usize::MAX)
-        );
+        let bounds = self.assurance.bounds_text(&self.run.bounds);
+        let heading = format!("{}: {bounds}", self.run.name());
         let mut lines = vec![heading.trim_end().to_owned()];
         let states = counted(self.run.states, "state");
         if self.is_search() {
@@ -109,8 +101,7 @@ impl<'a> Claim<'a> {
     }
 }
 
-/// Renders the claims of a few runs in full, and otherwise counts their restrictions. The comparison of states and the
-/// audits follow.
+/// Renders the claims of the runs, the comparison of states and the audits.
 pub(super) fn text(
     check: &Check,
     verbosity: Verbosity,
@@ -123,12 +114,11 @@ pub(super) fn text(
         .iter()
         .filter_map(|it| Claim::of(it, is_verbose, is_detailed))
         .collect();
-    let mut lines = Vec::new();
-    if is_verbose || claims.len() <= MAX_CLAIMS {
-        lines.extend(claims.iter().flat_map(Claim::lines));
+    let mut lines = if is_verbose {
+        claims.iter().flat_map(Claim::lines).collect()
     } else {
-        lines.push(counted_restrictions(&claims));
-    }
+        abridged(check, &claims)
+    };
     lines.extend(narrowing(check, done));
     if verbosity != Verbosity::Verdict {
         lines.extend(comparison(&claims, is_verbose || check.exact));
@@ -142,34 +132,46 @@ pub(super) fn text(
     lines.map(|line| format!("{DIM}{line}{DIM:#}\n")).collect()
 }
 
-/// Returns a line with the restrictions of each of a few runs, or one line that counts them.
-pub(super) fn restrictions(done: &[Finished]) -> Vec<String> {
+/// Returns the lines that say what the runs have covered.
+pub(super) fn scope(check: &Check, done: &[Finished]) -> Vec<String> {
     let claims = done.iter().filter_map(|it| Claim::of(it, false, false));
-    let claims: Vec<_> = claims.filter(|it| !it.restrictions().is_empty()).collect();
-    if claims.len() > MAX_CLAIMS {
-        return vec![counted_restrictions(&claims)];
-    }
-    let line = |it: &Claim<'_>| {
-        format!(
-            "restrictions of {}: {}",
-            it.run.name(),
-            it.restrictions().join("; ")
-        )
-    };
-    claims.iter().map(line).collect()
+    let lines = abridged(check, &Vec::from_iter(claims));
+    lines.iter().map(|line| line.trim().to_owned()).collect()
 }
 
-fn counted_restrictions(claims: &[Claim<'_>]) -> String {
-    let counts = claims.iter().map(Claim::restriction_count);
-    let models = counts.clone().filter(|count| *count > 0).count();
-    if models == 0 {
-        return "each verdict is limited to the bounds of its model, which -v lists".to_owned();
+/// Returns the claims of a few runs or of the user's own models. Many built-in models get only the ranges of their
+/// bounds.
+fn abridged(check: &Check, claims: &[Claim<'_>]) -> Vec<String> {
+    if claims.len() <= MAX_CLAIMS {
+        return claims.iter().flat_map(Claim::lines).collect();
     }
-    format!(
-        "restrictions: {} in {}; -v lists them, and the bounds that limit each verdict",
-        counts.sum::<usize>(),
-        counted(models, "model")
-    )
+    let correct = claims.iter().filter(|it| it.run.is_correct());
+    if check.has_own_models {
+        return correct.flat_map(Claim::lines).collect();
+    }
+    let searched = Vec::from_iter(correct.filter(|it| it.is_exhaustive() && it.is_search()));
+    let mut names = Vec::from(COMMON_BOUNDS);
+    for change in &check.bound {
+        if !names.contains(&&*change.name) {
+            names.push(&change.name);
+        }
+    }
+    let ranges = names.into_iter().filter_map(|name| {
+        let values = searched
+            .iter()
+            .filter_map(|it| it.run.bounds.get(name)?.as_u64());
+        let min = values.clone().min()?;
+        let max = values.max()?;
+        Some(if min == max {
+            format!("{name}={min}")
+        } else {
+            format!("{name}={min}..{max}")
+        })
+    });
+    let ranges = Vec::from_iter(ranges).join(" ");
+    let mut lines = Vec::from_iter((!ranges.is_empty()).then(|| format!("searched: {ranges}")));
+    lines.push("each model has its own bounds and restrictions, which -v lists".to_owned());
+    lines
 }
 
 /// Names the properties that remain if the command line has left some out.

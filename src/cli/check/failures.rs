@@ -281,6 +281,7 @@ fn simplest_first(done: &Finished) -> Vec<&Counterexample> {
 pub(super) fn is_late(outcome: &Outcome) -> bool {
     outcome.stop == Some(Stop::Time)
         && outcome.run.depth == 0
+        && !outcome.run.complete
         && !outcome.run.is_by(Strategy::Pairs)
         && !outcome.run.is_by(Strategy::Induction)
 }
@@ -289,6 +290,12 @@ pub(super) fn is_late(outcome: &Outcome) -> bool {
 pub(super) fn stop_reason(check: &Check, done: &Finished) -> String {
     if let Some(induction) = done.induction() {
         return induction.to_string();
+    }
+    if !done.cuts().is_empty() {
+        let cuts = done.cuts().join("; ");
+        return format!(
+            "{cuts}\na strict check must cover its default extent: raise or remove the limit"
+        );
     }
     let run: &Run = &done.outcome.run;
     let limit = match done.outcome.stop {

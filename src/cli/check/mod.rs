@@ -27,8 +27,8 @@ use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use clap::{Args, ValueEnum};
 use concord_checker::check::Named;
 use concord_checker::checker::{
-    Assurance, AuditReport, Disk, Explanation, Induction, Judgement, Limits, Notice, Outcome,
-    Report, Run, SearchError, Stop,
+    Assurance, AuditReport, Disk, Explanation, Induction, Judgement, Limits, Notice, OpenCheck,
+    Outcome, Report, Run, SearchError, Stop,
 };
 use concord_checker::registry::{Budget, CheckOptions, Reduction};
 use serde::{Deserialize, Serialize};
@@ -169,7 +169,7 @@ pub struct Check {
     #[serde(default)]
     deadlock: bool,
 
-    /// Fail on warnings, such as a `leads_to` that is never triggered.
+    /// Fail on warnings, such as a `leads_to` that is never triggered, and if a limit cuts the check short.
     #[arg(long)]
     #[serde(default)]
     strict: bool,
@@ -249,6 +249,11 @@ pub struct Check {
     #[serde(skip)]
     with_variants: Vec<String>,
 
+    /// Whether the models are the user's, and not the built-in ones.
+    #[arg(skip)]
+    #[serde(skip)]
+    has_own_models: bool,
+
     /// The flags of `prove` that reproduce a run, if that subcommand has made these arguments.
     #[arg(skip)]
     #[serde(skip)]
@@ -291,6 +296,11 @@ impl Finished {
         })
     }
 
+    /// Returns the parts of the run that a limit has cut short.
+    fn cuts(&self) -> &[String] {
+        self.assurance.as_ref().map_or(&[], |it| &it.cuts)
+    }
+
     fn induction(&self) -> Option<&Induction> {
         self.assurance.as_ref()?.induction.as_ref()
     }
@@ -318,6 +328,7 @@ impl Check {
         );
         self.program.clone_from(&registry.program);
         self.flags.clone_from(&registry.flags);
+        self.has_own_models = registry.has_own_models();
         let had_node = std::mem::replace(&mut self.has_node, registry.has_node());
         ensure!(
             !self.is_resumed || had_node == self.has_node,
@@ -341,9 +352,13 @@ impl Check {
         if let Some(partition) = self.partition {
             partition.take(&mut selected);
         }
-        if self.max_states.is_none() {
-            open(&mut selected, self.timeout, false, self.seed);
-        }
+        let settings = OpenCheck {
+            budget: self.timeout,
+            has_default_timeout: false,
+            max_states: self.limits(console).max_states,
+            seed: self.seed,
+        };
+        open(&mut selected, settings);
         let warning = selected
             .is_empty()
             .then_some("no run is selected: this partition is empty");
@@ -427,6 +442,9 @@ impl Check {
                 }
                 console.print(claims::text(&self, verbosity, &done, console.width))?;
                 let all = selected.iter().map(|selected| selected.variants.len());
+                for line in summary::cuts(&done) {
+                    console.print(summary::caution(&line))?;
+                }
                 console.print(summary::text(&report, all.sum()))?;
             }
         }

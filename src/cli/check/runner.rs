@@ -241,13 +241,11 @@ impl<'a> Runner<'a> {
         };
         let subject = &selected.subject;
         let name = run_name(subject.name(), variant.unwrap_or(CORRECT));
-        bar.0.set_prefix(printable(format_args!(
-            "[{}/{}] {name}",
-            at + 1,
-            self.runs.len()
-        )));
+        let label = printable(format_args!("[{}/{}] {name}", at + 1, self.runs.len()));
+        bar.0.set_prefix(label.clone());
         let watcher = Watcher {
             name,
+            label,
             bar,
             events,
             out: self.out,
@@ -293,6 +291,8 @@ fn needs_more_states((outcome, assurance): &Assured, states: usize) -> bool {
 /// The observer of one run, which forwards its progress and violations to the console.
 struct Watcher<'a> {
     name: String,
+    /// The position and the name of the run on the progress line.
+    label: String,
     bar: &'a Bar,
     events: &'a mpsc::Sender<Event>,
     out: Option<Out<'a>>,
@@ -314,6 +314,7 @@ impl Watcher<'_> {
     }
 
     fn show(&self, progress: &Progress, estimate: Option<&Estimate>) {
+        self.bar.0.set_prefix(self.label.clone());
         self.bar.show(progress, estimate);
         if progress.elapsed >= LONG_RUN {
             self.paths.take().iter().for_each(|path| self.note(path));
@@ -334,8 +335,8 @@ impl Observer for Watcher<'_> {
         match notice {
             Notice::Invalid(why) => *self.mistake.borrow_mut() = Some(why.clone()),
             Notice::Audit(_) | Notice::Growth(_) => self.notices.borrow_mut().push(notice.clone()),
-            // A terminal has the progress line.
-            Notice::Running(_) if !self.bar.0.is_hidden() => {}
+            // The bar reports the progress.
+            Notice::Running(_) => {}
             notice => self.note(&saved::note(notice, self.out)),
         }
     }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use concord_checker::checker::{Judgement, Report, Run};
 use concord_checker::readable::{MAX_COLUMNS, wrap_list};
 
+use super::Finished;
 use super::table::verdict;
 use crate::console::Style;
 use crate::text::{self, BOLD, DIM, GREEN, RED, YELLOW, counted};
@@ -111,6 +112,22 @@ pub(super) fn verdict_of(report: &Report, all: usize) -> (&'static str, Style, S
 pub(crate) fn text(report: &Report, all: usize) -> String {
     let (word, style, details) = verdict_of(report, all);
     format!("{style}{word}{style:#}  {details}\n")
+}
+
+/// Returns a line for each run that has passed although a limit has cut it short.
+pub(super) fn cuts(done: &[Finished]) -> impl Iterator<Item = String> {
+    let passed = done
+        .iter()
+        .filter(|it| it.outcome.run.judgement() == Judgement::Pass && !it.cuts().is_empty());
+    passed.map(|it| {
+        let name = it.outcome.run.name();
+        format!("cut short: {name}: {}", it.cuts().join("; "))
+    })
+}
+
+/// Returns a line that qualifies the verdict below it.
+pub(crate) fn caution(text: &str) -> String {
+    format!("{YELLOW}{}{YELLOW:#}\n", wrap_list(text, MAX_COLUMNS))
 }
 
 /// Returns the line about an audit.

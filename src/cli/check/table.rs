@@ -3,6 +3,7 @@
 use concord_checker::checker::{
     Bounds, CORRECT, Judgement, PropertyVerdict, Run, Strategy, Verdict,
 };
+use concord_checker::readable;
 
 use crate::console::Style;
 use crate::registry::Selected;
@@ -82,7 +83,7 @@ impl Table {
         ));
         let own = run.bounds.iter();
         let own = own.filter(|(name, to)| bounds.get(*name) != Some(to));
-        let own: Vec<_> = own.map(|(name, to)| text::bound(name, to)).collect();
+        let own: Vec<_> = own.map(|(name, to)| readable::bound(name, to)).collect();
         if !own.is_empty() {
             let own = format!("      within {}", own.join(" "));
             let own = text::wrap(&own, 13, Some(self.width));

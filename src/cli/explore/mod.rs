@@ -11,8 +11,8 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use clap::Args;
 use concord_checker::checker::{
-    Assurance, CORRECT, Diagnosis, Judgement, Kind, Limits, Notice, Observer, Progress, Run,
-    Verdict,
+    Assurance, CORRECT, Diagnosis, Judgement, Kind, Limits, Notice, Observer, OpenCheck, Progress,
+    Run, Verdict,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -130,7 +130,12 @@ impl Explore {
             model.variants = [None].into_iter().chain(faults).collect();
         }
         // The timeout applies to each variant, so the runs share none.
-        open(&mut models, None, self.timeout.is_none(), self.seed);
+        let settings = OpenCheck {
+            has_default_timeout: self.timeout.is_none(),
+            seed: self.seed,
+            ..OpenCheck::default()
+        };
+        open(&mut models, settings);
         let context = || format!("cannot listen at {}", self.addr);
         let server = Server::bind(&self.addr, MAX_CONNECTIONS).with_context(context)?;
         let address = server.address();

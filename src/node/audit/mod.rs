@@ -11,7 +11,7 @@ use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use concord_checker::checker::{Limits, Workers, stopwatch};
+use concord_checker::checker::{AUDIT_TIME, Limits, Workers, stopwatch};
 use concord_checker::readable::{counted, sorted_by_key};
 use foldhash::HashMap;
 use foldhash::fast::RandomState;
@@ -31,8 +31,6 @@ use crate::table::{NodeState, Step, Table, evaluate};
 
 /// The maximum number of steps, and of evaluations of invariants, that are repeated.
 pub(crate) const MAX_STEPS: usize = 50_000;
-/// The maximum time of an audit, unless the search has a timeout.
-const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
 /// A node with fewer steps is audited in several rounds, because one may miss a random order of a small hash table.
 const MIN_STEPS: usize = 256;
 const MAX_ROUNDS: usize = 16;
@@ -241,7 +239,7 @@ fn repeat_all(
     }
     steps.extend(others);
     steps.truncate(node.max_audited.max(traced));
-    let timeout = limits.timeout.unwrap_or(DEFAULT_TIMEOUT);
+    let timeout = limits.timeout.unwrap_or(AUDIT_TIME);
     let is_interrupted = || (limits.interrupt.iter()).any(|flag| flag.load(Ordering::Relaxed));
     let is_within = |limit| !is_interrupted() && !stopwatch.has_reached(limit);
     // Invariants leave at least half of the time to the steps.

@@ -4,6 +4,7 @@
 
 mod bounds;
 mod console;
+mod cuts;
 #[cfg(unix)]
 mod links;
 mod reports;

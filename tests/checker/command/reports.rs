@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use concord_checker::checker::Walks;
 use concord_checker::model;
 
 use super::*;
@@ -22,8 +23,22 @@ fn restrictions_and_warnings_appear_in_every_report() {
     for arguments in ["check --junit", "report --html"] {
         command(&models, &format!("{arguments} {}", file.display()), 0);
         let report = fs::read_to_string(&file).unwrap();
+        assert_contains(&report, "bounds: capacity=2 items=2");
         assert_contains(&report, "restrictions: one producer");
         assert_contains(&report, "warning: no overflow");
+    }
+}
+
+#[test]
+fn search_and_simulation_name_their_bounds() {
+    let check = || queue(2, 3).always("true", |_, _| true);
+    let walks = Walks::new(1, 5, 5);
+    for report in [
+        check().run().to_string(),
+        check().simulate(walks).to_string(),
+        command(&[model("q", check())], "simulate q --walks 5", 3),
+    ] {
+        assert_contains(&report, "bounds: capacity=3 items=2");
     }
 }
 
@@ -44,12 +59,7 @@ fn different_restrictions_are_listed_by_model() {
     assert_contains(&plain(command(&models, "check -q", 0)), &both);
 
     let models = ["p", "q", "r", "s"].map(|name| restricted(name, "no loss"));
-    let counted = command(&models, "check", 0);
-    assert_contains(&counted, "restrictions: 4 in 4 models; -v lists them");
-    assert_contains(
-        &plain(command(&models, "check -v", 0)),
-        &block("s", "no loss"),
-    );
+    assert_contains(&plain(command(&models, "check", 0)), &block("s", "no loss"));
 }
 
 #[test]

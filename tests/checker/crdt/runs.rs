@@ -23,7 +23,8 @@ fn unbounded_check_reports_search_and_walks_separately() {
     report.assert_holds();
     assert_eq!(report.exhaustive().unwrap().operations, 3);
     let operations = report.sampled().unwrap().operations;
-    let sampled = format!("sampled: 100 random walks of up to {operations} operations, seed 7");
+    let extent = format!("up to {operations} operations and 3 nodes");
+    let sampled = format!("sampled: 100 random walks of {extent}, seed 7");
     assert!(
         operations > 21 && report.to_string().contains(&sampled),
         "{report}"

@@ -83,6 +83,7 @@ fn check(seed: u64, is_shuffled: bool) -> Check<Maze> {
         ..Maze::default()
     };
     Check::new(maze)
+        .keep_model()
         .always("safe", |maze, room| room.number != 100 + maze.seed % 100)
         .sometimes("far", |_, room| room.number % 400 == 399)
 }
@@ -166,7 +167,12 @@ fn depth_takes_a_second_search_only_after_a_pass_without_a_graph() {
             ..Maze::default()
         };
         let expansions = || maze.expanded.lock().unwrap().len();
-        let checked = configure(Check::new(maze.clone()).always("safe", |_, _| true)).run();
+        let checked = configure(
+            Check::new(maze.clone())
+                .keep_model()
+                .always("safe", |_, _| true),
+        )
+        .run();
         let before = expansions();
         assert!(checked.to_string().contains("safe: holds") && checked.path("safe").is_none());
         assert_eq!(expansions(), before);

@@ -51,7 +51,11 @@ fn compared(
             step,
             steps: Arc::default(),
         };
-        configure(Check::new(tree).always("safe", |_, word| word != "bbbbbb"))
+        configure(
+            Check::new(tree)
+                .keep_model()
+                .always("safe", |_, word| word != "bbbbbb"),
+        )
     };
     let expected = check().breadth_first().run();
     for threads in [1, 2] {
@@ -98,6 +102,7 @@ fn panic_that_does_not_recur_fails_a_complete_search() {
         steps: Arc::default(),
     };
     let checked = Check::new(tree)
+        .keep_model()
         .always("safe", |_, _| true)
         .fail_fast()
         .run();
@@ -120,7 +125,10 @@ fn single_repeat_detects_a_nondeterministic_step() {
         },
         steps: Arc::default(),
     };
-    let checked = Check::new(tree).always("safe", |_, _| true).run();
+    let checked = Check::new(tree)
+        .keep_model()
+        .always("safe", |_, _| true)
+        .run();
     assert!(
         !checked.holds() && checked.to_string().contains("nondeterministic"),
         "{checked}"
@@ -135,10 +143,74 @@ fn depth_reports_a_failed_second_search() {
         step: |word, letter| append(word, letter, 9),
         steps: Arc::default(),
     };
-    let checked = Check::new(tree.clone()).always("safe", |_, _| true).run();
+    let checked = Check::new(tree.clone())
+        .keep_model()
+        .always("safe", |_, _| true)
+        .run();
     checked.assert_holds();
     tree.steps.store(MAX_STEPS, Ordering::Relaxed);
     let _ = checked.depth();
+}
+
+#[test]
+fn result_owns_nothing_with_a_destructor_unless_it_may_keep_the_model() {
+    start_lookahead_early();
+    let owners = |configure: fn(Check<Tree>) -> Check<Tree>| {
+        let steps = Arc::default();
+        let tree = Tree {
+            step: |word, letter| append(word, letter, 6),
+            steps: Arc::clone(&steps),
+        };
+        let checked = configure(Check::new(tree).always("safe", |_, _| true)).run();
+        checked.assert_holds();
+        Arc::strong_count(&steps)
+    };
+    assert_eq!(owners(|check| check), 1);
+    assert_eq!(owners(Check::keep_model), 2);
+}
+
+/// Words of up to six letters, in a model without a destructor.
+struct ShortWords;
+
+impl Model for ShortWords {
+    type State = String;
+    type Action = char;
+
+    fn init_states(&self) -> Vec<String> {
+        vec![String::new()]
+    }
+
+    fn actions(&self, _: &String, letters: &mut Vec<char>) {
+        letters.extend('a'..='c');
+    }
+
+    fn next_state(&self, word: &String, letter: char) -> Option<String> {
+        append(word, letter, 6)
+    }
+}
+
+#[test]
+fn result_drops_each_kind_of_closure_that_has_a_destructor() {
+    start_lookahead_early();
+    let check = || Check::new(ShortWords).always("safe", |_, _| true);
+    let has_graph = |checked: &Checked<ShortWords>| checked.to_string().contains(", depth 6");
+    assert!(!has_graph(&check().run()));
+
+    let additions: [fn(Check<ShortWords>, Arc<bool>) -> Check<ShortWords>; 7] = [
+        |check, shared| check.always("other", move |_, _| *shared),
+        |check, shared| check.always_step("step", move |_, _, _, _| *shared),
+        |check, shared| check.terminates_when(move |_, _| *shared),
+        |check, shared| check.warn_unless("vacuous", move |_, _| *shared),
+        |check, shared| check.explains(move |_, _| shared.to_string()),
+        |check, shared| check.label(move |_, _| shared.to_string()),
+        |check, shared| check.weakly_fair(move |_| *shared),
+    ];
+    for (index, add) in additions.into_iter().enumerate() {
+        let shared = Arc::new(true);
+        let checked = add(check(), Arc::clone(&shared)).run();
+        assert_eq!(Arc::strong_count(&shared), 1, "closure {index}");
+        assert!(checked.holds() && has_graph(&checked), "{checked}");
+    }
 }
 
 /// Words of up to eight letters. The model counts its steps from the longest words, and the tests of their successors.

@@ -325,7 +325,7 @@ fn violation_that_needs_a_merged_message_starts_a_search_without_merges() {
     let check = || meter_check(Units::Counted, one_call().fifo(true));
     for checked in [check().run(), check().fail_fast().run()] {
         checked.assert_holds();
-        assert!(!checked.to_string().contains("merged"), "{checked}");
+        assert!(!checked.to_string().contains(" merged"), "{checked}");
     }
 }
 

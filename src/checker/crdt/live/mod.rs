@@ -90,6 +90,7 @@ pub(super) struct LiveSimulator {
     pub(super) bounds: Bounds,
     pub(super) options: WalkOptions,
     pub(super) reach: Reach,
+    pub(super) requested_walks: u64,
 }
 
 impl LiveSimulator {
@@ -152,6 +153,10 @@ impl Simulator for LiveSimulator {
             states: STRICT_STATES / cost,
             ..Work::IN_PROCESS
         }
+    }
+
+    fn requested_walks(&self) -> u64 {
+        self.requested_walks
     }
 
     fn probe(&self, scope: &Scope) -> Option<Probe> {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use concord_search::assurance::{Assurance, Comparison};
 use concord_search::error::SearchError;
 use concord_search::invalid::catch_mistake;
-use concord_search::limits::{Clock, Limits, Notice};
+use concord_search::limits::{Clock, Limits, Notice, Stop};
 use concord_search::model::{Description, Verdict};
 use concord_search::proof::{Attempt, Method, Proof};
 use concord_search::simulator::Work;
@@ -27,7 +27,7 @@ use crate::engine::vacuity;
 const FIRST_SLICE: Duration = Duration::from_millis(300);
 /// The maximum number of states of the short search.
 const SHORT_SEARCH: usize = 2_000;
-/// The maximum number of walks for finding witnesses, in a check that counts work.
+/// The maximum number of walks for finding witnesses, that does not depend on the time.
 const WITNESS_WALKS: u64 = 200;
 
 /// The settings for deciding the properties under one value of the open bound.
@@ -144,9 +144,14 @@ impl Decision<'_> {
         if second.run.complete || is_final(&second) {
             return Ok(second);
         }
-        // The second search is optional, so stopping it early only adds a restriction to the first result.
+        // The second search need not finish, so the first result stands with a restriction.
         first.run.seconds = second.run.seconds;
         first.run.peak_bytes = second.run.peak_bytes;
+        let due = self.work.map_or(usize::MAX, |work| work.states);
+        let has_all_states = second.stop == Some(Stop::States)
+            && self.search.limits.state_limit() >= due.min(deepening.max_states);
+        first.partial_search =
+            (!has_all_states).then_some((second.stop, (deepening.bound, deepening.to)));
         if let Some(assurance) = &mut first.assurance {
             let states = second.run.states;
             assurance.partial_states = Some(states);
@@ -218,10 +223,23 @@ impl Decision<'_> {
             stopwatch: self.stopwatch,
             time: self.stopwatch.elapsed() + share(pacer.clock.elapsed(), SHARE).max(FIRST_SLICE),
         };
-        let clock = Clock::until(self.search.limits, self.work.is_none().then_some(deadline));
-        let max_walks = self.work.map_or(u64::MAX, |_| WITNESS_WALKS);
-        let seed = self.plan.walks.seed;
-        match catch_mistake(|| witnesses::find(model, findings, seed, max_walks, &clock)) {
+        let mut find = |max_walks, deadline| {
+            let clock = Clock::until(self.search.limits, deadline);
+            witnesses::find(model, findings, self.plan.walks.seed, max_walks, &clock)
+        };
+        let missing = catch_mistake(|| {
+            if self.work.is_some() {
+                return find(WITNESS_WALKS, None);
+            }
+            let missing = find(u64::MAX, Some(deadline))?;
+            // A slow machine must not cost a strict check its proof.
+            if model.options.denies_warnings {
+                find(WITNESS_WALKS, None)
+            } else {
+                Some(missing)
+            }
+        });
+        match missing {
             Ok(missing) => {
                 findings.run.complete = missing.is_none();
                 // The state limit of the short search does not restrict the proof.

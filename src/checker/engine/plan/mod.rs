@@ -1,5 +1,6 @@
 //! Runs a check as a list of [`stages`] under one stopwatch, and joins their results into one [`Findings`].
 
+mod cuts;
 mod decision;
 pub(super) mod pacing;
 mod probing;
@@ -12,12 +13,13 @@ use concord_search::error::SearchError;
 use concord_search::invalid::catch_mistake;
 use concord_search::limits::{Limits, Stop};
 use concord_search::model::Description;
+use concord_search::proof::Method;
 use concord_search::simulator::Work;
 use concord_search::time::{self, Deadline, Stopwatch, Workers};
 
 use self::decision::Decision;
 use self::probing::Probed;
-use self::stages::{OpenBound, Stage, Task};
+use self::stages::{Budget, OpenBound, Pace, Stage, Task};
 use super::backend::Backend;
 use super::diagnostics::apply_diagnosis;
 use super::findings::{Extent, Findings};
@@ -44,6 +46,8 @@ pub struct OpenCheck {
     pub budget: Option<Duration>,
     /// Whether the timeout of the limits is a default, so that the stages count CPU time in spite of it.
     pub has_default_timeout: bool,
+    /// The user's limit on states. The limits of the check may have the lower one of a round.
+    pub max_states: Option<usize>,
     pub seed: u64,
 }
 
@@ -63,8 +67,16 @@ pub(crate) struct Plan<'a> {
     pub(crate) selected: &'a [String],
     /// The names of the bounds that the command line has set.
     pub(crate) fixed: Vec<String>,
-    /// The budget that replaces the times of the stages, so that the verdict does not depend on the machine.
+    /// The default extent, if the user has not bounded the workload.
     pub(crate) work: Option<Work>,
+    /// The user's limit on states. The limits of the search may have the lower one of a round.
+    pub(crate) max_states: Option<usize>,
+    /// Whether the user has set the timeout of the limits.
+    pub(crate) has_timeout: bool,
+    /// Whether other runs get a part of the time until the timeout.
+    pub(crate) shares_timeout: bool,
+    /// Whether the user has asked for the number of walks, so that a pass needs them all.
+    pub(crate) needs_all_walks: bool,
 }
 
 impl<'a> Plan<'a> {
@@ -79,6 +91,10 @@ impl<'a> Plan<'a> {
             selected: &[],
             fixed: Vec::new(),
             work: None,
+            max_states: search.limits.max_states,
+            has_timeout: search.limits.timeout.is_some(),
+            shares_timeout: false,
+            needs_all_walks: false,
         }
     }
 
@@ -89,18 +105,48 @@ impl<'a> Plan<'a> {
         open: Option<OpenCheck>,
     ) -> Result<(Description<'m>, Findings), SearchError> {
         let timeout = self.search.limits.timeout;
-        let is_default = open.is_some_and(|open| open.has_default_timeout);
-        let stopwatch = time::stopwatch(timeout.filter(|_| !is_default));
+        self.has_timeout &= open.is_none_or(|open| !open.has_default_timeout);
+        let stopwatch = time::stopwatch(timeout.filter(|_| self.has_timeout));
         let mut models = Models::new(describe);
         self.walks.seed = open.map_or(0, |open| open.seed);
-        let budget = open.map(|open| open.budget.unwrap_or(stages::DEFAULT_TIME));
         let model = models.with(&[]);
-        let stages = stages::check(model, budget, timeout);
-        let has_budget = stages.iter().any(|stage| stage.end.is_some());
-        if model.options.denies_warnings && has_budget && timeout.is_none() {
-            self.work = model.schema().simulator.as_ref().map(|it| it.work());
+        let budget = open.map(|open| Budget {
+            time: open.budget.unwrap_or(stages::DEFAULT_TIME),
+            timeout,
+            is_strict: model.options.denies_warnings,
+            is_bounded: self.max_states.or(self.search.max_depth).is_some(),
+        });
+        self.shares_timeout = budget.is_some_and(|it| Some(it.time) < timeout);
+        let simulator = model.schema().simulator.as_ref();
+        let open = budget.zip(OpenBound::of(model));
+        let requested_walks = simulator.map_or(0, |it| it.requested_walks());
+        let omission = self.omission(model);
+        let omission = omission.filter(|_| open.is_some() || requested_walks > 0);
+        self.needs_all_walks = requested_walks > 0 && omission.is_none();
+        if self.needs_all_walks {
+            self.walks.count = requested_walks;
         }
-        self.run(&stages, models, &*stopwatch)
+        let stages = stages::check(open.filter(|_| omission.is_none()), self.needs_all_walks);
+        let mut tasks = stages.iter().map(|stage| stage.task);
+        if tasks.any(|task| matches!(task, Task::Enlarge { .. })) {
+            self.work = simulator.map(|it| it.work());
+        }
+        let (model, mut findings) = self.run(&stages, models, &*stopwatch)?;
+        if let Some((assurance, cause)) = findings.assurance.as_mut().zip(omission) {
+            let restriction = format!("no larger searches or random walks {cause}");
+            assurance.restrictions.push(restriction);
+        }
+        Ok((model, findings))
+    }
+
+    /// Returns the choice of the user that rules out larger searches and walks, if there is one.
+    fn omission(&self, model: &Description<'_>) -> Option<&'static str> {
+        if !matches!(self.backend, Backend::Memory) {
+            return Some("on disk or with several workers");
+        }
+        // The prover gets all the time, so there is no budget to share.
+        let only_proves = model.options.method == Method::Pairs && model.schema().prover.is_some();
+        only_proves.then_some("with the method `pairs`")
     }
 
     /// Runs stages in memory.
@@ -131,20 +177,23 @@ impl<'a> Plan<'a> {
             worker: Some(Workers::one()),
             searched: None,
             walked: None,
+            pace: Pace::Time,
+            largest: 0,
             estimate: Duration::ZERO,
             is_cut_off: false,
             remaining_work: 1.0,
             estimated_work: 0.0,
             probed: Probed::default(),
+            cuts: Vec::new(),
         };
-        let resumes = stages.iter().any(|it| matches!(it.task, Task::Resume));
         for stage in stages {
-            execution.run(stage, resumes)?;
+            execution.run(stage)?;
         }
         let mut findings = execution.take_findings();
         let model = execution.models.take(&findings.changes);
         findings.warn_if_empty(&model, self.walks);
         findings.credit_methods();
+        findings.add_cuts(&model, execution.cuts);
         Ok((model, findings))
     }
 }
@@ -214,6 +263,10 @@ struct Execution<'a, 'f, 'm> {
     searched: Option<Findings>,
     /// The merged findings of all walks so far.
     walked: Option<Findings>,
+    /// The pace of the current stage.
+    pace: Pace,
+    /// The largest value of the open bound that an optional search has covered.
+    largest: u64,
     /// The expected duration of the search with the next value of the open bound.
     estimate: Duration,
     /// Whether the end of its stage has cut off a required search.
@@ -223,25 +276,29 @@ struct Execution<'a, 'f, 'm> {
     /// The share of that work that the next value of the open bound is expected to take.
     estimated_work: f64,
     probed: Probed,
+    /// The parts of the default extent that a limit has cut short.
+    cuts: Vec<String>,
 }
 
 impl<'a> Execution<'a, '_, '_> {
-    /// Runs a stage, unless the findings so far make it unnecessary. `resumes` says whether a later stage repeats a
-    /// required search that is cut off.
-    fn run(&mut self, stage: &Stage, resumes: bool) -> Result<(), SearchError> {
-        let limits = self.plan.search.limits;
+    /// Runs a stage, unless the findings so far make it unnecessary.
+    fn run(&mut self, stage: &Stage) -> Result<(), SearchError> {
+        self.pace = stage.pace;
         let all = || self.searched.iter().chain(&self.walked);
-        let has_ended = all().any(|findings| self.has_ended(findings, limits));
+        let has_ended = all().any(|findings| self.has_ended(findings));
         let has_violation = all().any(Findings::has_violation);
         let may_search = !has_ended && !has_violation;
         let may_widen = may_search && self.searched.as_ref().is_none_or(|it| it.run.complete);
         let may_walk = !has_ended && (!has_violation || self.plan.walks.keeps_going);
         let deadline = self.deadline(stage.end);
+        if stage.pace == Pace::Spare
+            && (!self.cuts.is_empty() || deadline.is_some_and(Deadline::has_passed))
+        {
+            return Ok(());
+        }
         match stage.task {
-            Task::Decide(change) if may_widen => {
-                self.require(change, deadline, self.plan.work.filter(|_| resumes))?;
-            }
-            Task::Resume if may_search && self.is_cut_off => self.require(None, deadline, None)?,
+            Task::Decide(change) if may_widen => self.require(change, deadline)?,
+            Task::Resume if may_search && self.is_cut_off => self.require(None, deadline)?,
             Task::Probe => self.probe_by_search(may_search, deadline)?,
             Task::Enlarge { bound, is_thorough } if may_widen => {
                 self.enlarge(bound, is_thorough, deadline)?;
@@ -249,6 +306,10 @@ impl<'a> Execution<'a, '_, '_> {
             Task::WalkStates if may_walk => self.walk(deadline, |it, model| it.walk_states(model)),
             // A search without walks has nothing to report about them.
             Task::WalkLive { .. } if self.plan.walks.count == 0 && self.searched.is_some() => {}
+            Task::WalkLive { .. } if has_ended => {
+                self.cut(Some(Stop::States), "the check before its walks");
+            }
+            Task::WalkLive { .. } if stage.pace == Pace::Spare && self.has_all_walks() => {}
             Task::WalkLive { min_time } if may_walk => {
                 // A required search can run past the end of this stage, and the walks must still get their minimum
                 // time.
@@ -266,6 +327,10 @@ impl<'a> Execution<'a, '_, '_> {
                 self.walk(own, |it, model| it.walk_live(model));
                 self.probe_by_walks(deadline);
             }
+            Task::Omit => {
+                let stop = self.plan.max_states.map(|_| Stop::States);
+                self.cut(stop, "the check before its larger searches and walks");
+            }
             Task::Audit => self.audit()?,
             _ => {}
         }
@@ -275,7 +340,6 @@ impl<'a> Execution<'a, '_, '_> {
     /// Returns the earlier of a stage's end and the user's timeout.
     fn deadline(&self, end: Option<Duration>) -> Option<Deadline<'a>> {
         let time = end
-            .filter(|_| self.plan.work.is_none())
             .into_iter()
             .chain(self.plan.search.limits.timeout)
             .min()?;
@@ -283,12 +347,23 @@ impl<'a> Execution<'a, '_, '_> {
         Some(Deadline { stopwatch, time })
     }
 
+    /// Returns the default extent, if it ends the current stage.
+    fn work(&self) -> Option<Work> {
+        self.plan.work.filter(|_| self.pace == Pace::Work)
+    }
+
+    fn has_all_walks(&self) -> bool {
+        let walked = self.walked.as_ref();
+        walked.is_some_and(|it| it.walks() == self.plan.walks.count)
+    }
+
     /// Returns whether only the audit may follow: after an error, an interrupt, or the state limit of a round.
-    fn has_ended(&self, findings: &Findings, limits: &Limits) -> bool {
+    fn has_ended(&self, findings: &Findings) -> bool {
+        let limits = self.plan.search.limits;
         // A partial search under a larger bound leaves no `stop`, so its number of states shows whether it hit the
         // limit.
         let partial = findings.assurance.as_ref().and_then(|it| it.partial_states);
-        let is_limited = findings.stop == Some(Stop::States)
+        let is_limited = findings.stop == Some(Stop::States) && !self.is_cut_off
             || partial
                 .zip(limits.max_states)
                 .is_some_and(|(states, max)| states >= max);
@@ -300,11 +375,14 @@ impl<'a> Execution<'a, '_, '_> {
         &mut self,
         change: Option<Change>,
         deadline: Option<Deadline<'a>>,
-        work: Option<Work>,
     ) -> Result<(), SearchError> {
-        let findings = self.decide(change, self.plan.search.limits, deadline, work)?;
-        self.is_cut_off = deadline.is_some_and(Deadline::has_passed)
-            || work.is_some() && findings.stop == Some(Stop::States);
+        let limits = self.plan.search.limits;
+        let work = self.work();
+        let findings = self.decide(change, limits, deadline, work)?;
+        let has_used_work = findings.stop == Some(Stop::States)
+            && work.is_some_and(|work| work.states < limits.state_limit());
+        self.is_cut_off = has_used_work || deadline.is_some_and(Deadline::has_passed);
+        self.cut_partial_search(&findings);
         self.accept(findings);
         Ok(())
     }
@@ -314,7 +392,7 @@ impl<'a> Execution<'a, '_, '_> {
         let limits = self.plan.search.limits;
         Limits {
             // Reaching the limit of a round makes the caller repeat the check, which an optional search must not cause.
-            max_states: limits.max_states.filter(|_| !self.plan.has_rounds),
+            max_states: self.plan.max_states,
             // The user has not asked for these searches, so they have a memory limit in any case.
             memory: limits
                 .memory
@@ -331,23 +409,39 @@ impl<'a> Execution<'a, '_, '_> {
         deadline: Option<Deadline<'a>>,
     ) -> Result<(), SearchError> {
         let limits = self.optional_limits();
-        for value in bound.required + 1..=bound.max {
-            if deadline.is_some_and(|deadline| deadline.remaining() <= self.estimate) {
-                self.report_shortage(Some(Stop::Time), (bound.name, value));
+        for value in bound.required.max(self.largest) + 1..=bound.max {
+            let change = (bound.name, value);
+            // The work that the default extent has left for this search, if it includes it.
+            let has_work = self.remaining_work > self.estimated_work;
+            let due = self.plan.work.filter(|_| has_work);
+            let due = due.map(|work| work.share(self.remaining_work));
+            let work = self.work().and(due);
+            if self.pace == Pace::Work && work.is_none() {
                 break;
             }
-            if self.remaining_work <= self.estimated_work {
+            // A search that a pass needs is worth trying even if it is not expected to finish.
+            let min_time = work.map_or(self.estimate, |_| Duration::ZERO);
+            if deadline.is_some_and(|deadline| deadline.remaining() <= min_time) {
+                self.report_shortage(Some(Stop::Time), change);
+                self.cut_larger_search(Some(Stop::Time), change, 0, due);
                 break;
             }
-            let work = self.plan.work.map(|work| work.share(self.remaining_work));
-            let larger = self.decide(Some((bound.name, value)), &limits, deadline, work)?;
-            let is_final = larger.has_violation() || self.has_ended(&larger, &limits);
+            let larger = self.decide(Some(change), &limits, deadline, work)?;
+            let is_final = larger.has_violation() || larger.is_aborted();
+            // An unfinished search is discarded, so that the check still holds under the smaller bound.
+            if !is_final && !larger.run.complete {
+                self.report_shortage(larger.stop, change);
+                self.cut_larger_search(larger.stop, change, larger.run.states, due);
+                break;
+            }
             let is_saturated = self.searched.as_ref().map(Findings::size) == Some(larger.size());
-            // An unfinished search is discarded, so that the check still passes under the smaller bound.
-            if !is_final && (!larger.run.complete || is_saturated && !is_thorough) {
-                self.report_shortage(larger.stop, (bound.name, value));
+            if !is_final && is_saturated && !is_thorough {
                 break;
             }
+            if due.is_some() {
+                self.cut_partial_search(&larger);
+            }
+            self.largest = value;
             self.accept(larger);
             if is_final {
                 break;
@@ -431,12 +525,22 @@ impl<'a> Execution<'a, '_, '_> {
             deadline,
             is_alone: self.searched.is_none(),
             change: None,
+            max_steps: self.work().map(|work| work.walk_steps),
         };
         let model = self.models.with(&[]);
         let mut findings = catch_mistake(|| walker(&simulation, model))
             .unwrap_or_else(|error| Findings::invalid(model, self.plan.search.job, &error));
-        if let Some(earlier) = self.walked.take().filter(|_| findings.error().is_none()) {
-            findings.merge(earlier);
+        self.cut_walks(&findings);
+        match self.walked.take().filter(|_| findings.error().is_none()) {
+            // These walks have begun with the earlier ones, and may not have got as far.
+            Some(earlier) if self.pace == Pace::Spare => {
+                let is_final = findings.has_violation() || findings.is_aborted();
+                if !is_final && findings.walks() <= earlier.walks() {
+                    findings = earlier;
+                }
+            }
+            Some(earlier) => findings.merge(earlier),
+            None => {}
         }
         self.walked = Some(findings);
     }
@@ -453,6 +557,8 @@ impl<'a> Execution<'a, '_, '_> {
             diagnosis.unfinished = Some(findings.run.bounds.clone());
         }
         let model = self.models.with(&findings.changes);
+        let may_pass = findings.run.complete && !findings.has_violation() && self.cuts.is_empty();
+        diagnosis.is_required = model.options.denies_warnings && may_pass;
         self.searched = Some(apply_diagnosis(diagnosis, model, self.plan, findings)?);
         Ok(())
     }

@@ -26,8 +26,8 @@ const OWN_SHARE: f64 = 0.8;
 /// The results of a probe so far.
 #[derive(Default)]
 pub(super) struct Probed {
-    /// The restriction that remains after the largest search that has finished.
-    restriction: Option<String>,
+    /// The workload of the largest search that has finished, or 0.
+    workload: u64,
     has_walked: bool,
     warning: Option<String>,
     is_interrupted: bool,
@@ -66,7 +66,7 @@ impl<'a> Execution<'a, '_, '_> {
         if self.agree(!may_pass)? || !self.agree(probe.is_relevant)? {
             return Ok(());
         }
-        for workload in 1..=max {
+        for workload in self.probed.workload + 1..=max {
             let is_required = workload <= MIN_WORKLOAD;
             let search = Search {
                 limits: &limits,
@@ -82,18 +82,16 @@ impl<'a> Execution<'a, '_, '_> {
             if is_required && findings.stop == Some(Stop::Time) {
                 let warning = format!("the timeout ended the search with 1 {}", probe.step);
                 self.probed.warning.get_or_insert(warning);
+            } else if findings.stop.is_some_and(|stop| stop != Stop::States)
+                && (self.work().is_some() || findings.run.states < MAX_STATES)
+            {
+                let part = format!("the search with 1 {}", probe.step);
+                self.cut(findings.stop, &part);
             }
             if self.agree(self.probed.warning.is_some() || !findings.run.complete)? {
                 break;
             }
-            self.probed.restriction = Some(if workload == max {
-                format!("at most 1 {}", probe.step)
-            } else {
-                format!(
-                    "at most 1 {}, and only up to {}={workload}",
-                    probe.step, probe.workload
-                )
-            });
+            self.probed.workload = workload;
         }
         Ok(())
     }
@@ -159,6 +157,7 @@ impl<'a> Execution<'a, '_, '_> {
             deadline,
             is_alone: false,
             change: Some((probe.bound, 1)),
+            max_steps: self.work().map(|work| work.walk_steps),
         };
         let model = self.models.with(&[]);
         let findings = catch_mistake(|| simulation.walk_live(model))
@@ -168,7 +167,13 @@ impl<'a> Execution<'a, '_, '_> {
             .first()
             .map(|saved| &saved.counterexample);
         self.probed.add(&probe, &findings, found);
-        self.probed.has_walked = findings.sampled.is_some_and(|it| it.walks > 0);
+        self.probed.has_walked |= findings.walks() > 0;
+        let min_steps = self.plan.work.filter(|_| self.work().is_none());
+        let min_steps = min_steps.map_or(u64::MAX, |work| work.walk_steps / WALK_RATIO);
+        if findings.stop == Some(Stop::Time) && findings.run.transitions < min_steps {
+            let part = format!("the random walks with {}s", probe.step);
+            self.cut(findings.stop, &part);
+        }
     }
 
     /// Moves the results of the probe into the findings of the check.
@@ -186,7 +191,11 @@ impl<'a> Execution<'a, '_, '_> {
             }
             return;
         }
-        if let Some((assurance, remaining)) = findings.assurance.as_mut().zip(probed.restriction) {
+        if let Some(assurance) = findings.assurance.as_mut().filter(|_| probed.workload > 0) {
+            let mut remaining = format!("at most 1 {}", probe.step);
+            if findings.run.bounds[probe.workload] != probed.workload {
+                remaining += &format!(", and only up to {}={}", probe.workload, probed.workload);
+            }
             assurance.restrictions.retain(|it| it != probe.restriction);
             assurance.restrictions.push(remaining);
         }

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use concord_search::model::Description;
-use concord_search::proof::Method;
 use concord_search::time::share;
 
 use super::Change;
@@ -21,9 +20,20 @@ const MIN_WALK_SHARE: f64 = 0.1;
 /// One step of a [`Plan`](super::Plan).
 pub(crate) struct Stage {
     pub(super) task: Task,
-    /// The time at which the stage ends. The user's timeout ends it in any case. A plan that counts work ends the
-    /// stage by that instead.
+    /// The time at which the stage ends. The user's timeout ends it in any case.
     pub(super) end: Option<Duration>,
+    pub(super) pace: Pace,
+}
+
+/// The measure of how much a stage does.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Pace {
+    /// It does as much as fits before its end.
+    Time,
+    /// It does its part of the default extent, which is the same on every machine.
+    Work,
+    /// It goes beyond the default extent if time is left, so its end cuts nothing that a pass needs.
+    Spare,
 }
 
 #[derive(Clone, Copy)]
@@ -39,6 +49,8 @@ pub(super) enum Task {
     WalkStates,
     /// Takes random walks on live replicas, for at least this time.
     WalkLive { min_time: Duration },
+    /// Reports that a limit on states or depth has turned off the larger searches and the walks.
+    Omit,
     /// Repeats a required search that the end of its stage has cut off.
     Resume,
     /// Tests that the code behind the searched models is deterministic.
@@ -70,8 +82,38 @@ impl OpenBound {
 
 impl Task {
     fn until(self, end: impl Into<Option<Duration>>) -> Stage {
-        let end = end.into();
-        Stage { task: self, end }
+        Stage {
+            task: self,
+            end: end.into(),
+            pace: Pace::Time,
+        }
+    }
+}
+
+impl Stage {
+    fn at(self, pace: Pace) -> Self {
+        Stage { pace, ..self }
+    }
+}
+
+/// The time and the limits of a check whose workload the user has not bounded.
+#[derive(Clone, Copy)]
+pub(crate) struct Budget {
+    /// The time that the stages share.
+    pub(crate) time: Duration,
+    pub(crate) timeout: Option<Duration>,
+    /// Whether the check must cover the default extent.
+    pub(crate) is_strict: bool,
+    /// Whether the user has limited the states or the depth.
+    pub(crate) is_bounded: bool,
+}
+
+impl Budget {
+    /// Returns the time after which the searches must leave the rest of the timeout to the walks.
+    fn last_search(self) -> Option<Duration> {
+        let reserve = |timeout: Duration| share(self.time.min(timeout), MIN_WALK_SHARE);
+        self.timeout
+            .map(|timeout| timeout.saturating_sub(reserve(timeout)))
     }
 }
 
@@ -80,40 +122,45 @@ pub(crate) fn decision() -> Vec<Stage> {
     vec![Task::Decide(None).until(None)]
 }
 
-/// Returns the stages of a `Check`, which starts and passes at the default bound. With a `budget`, a model with an open bound
-/// also gets larger searches and walks.
-pub(crate) fn check(
-    model: &Description<'_>,
-    budget: Option<Duration>,
-    timeout: Option<Duration>,
-) -> Vec<Stage> {
-    let only_proves = model.options.method == Method::Pairs && model.schema().prover.is_some();
-    // The method `pairs` gives the prover all the time, so there is no budget to share.
-    let open = budget.filter(|_| !only_proves);
-    let Some((budget, bound)) = open.and_then(|budget| Some((budget, OpenBound::of(model)?)))
-    else {
-        return vec![
-            Task::Decide(None).until(None),
-            Task::Probe.until(None),
-            Task::Audit.until(None),
-        ];
+/// Returns the stages of a `Check`, which starts and passes at the default bound. A model with an `open` bound also gets
+/// larger searches and walks, and any other gets walks if it `has_walks`.
+pub(crate) fn check(open: Option<(Budget, OpenBound)>, has_walks: bool) -> Vec<Stage> {
+    let mut stages = match open {
+        Some((budget, bound)) if budget.is_strict || !budget.is_bounded => {
+            open_check(bound, budget)
+        }
+        _ => {
+            let tasks = [Task::Decide(None), Task::Probe].into_iter();
+            let tasks = tasks.chain(open.map(|_| Task::Omit));
+            tasks.map(|task| task.until(None)).collect()
+        }
     };
+    if has_walks {
+        stages.extend(live_walks());
+    }
+    stages.push(Task::Audit.until(None));
+    stages
+}
+
+fn open_check(bound: OpenBound, budget: Budget) -> Vec<Stage> {
     // Without a timeout, the required search yields to the walks, and `Resume` repeats it afterwards. With one, there
     // is no time to repeat it, so it may take all but the minimum share of the walks.
-    let required_end = timeout.map_or(share(budget, SEARCH_SHARE), |timeout| {
-        timeout.saturating_sub(share(budget.min(timeout), MIN_WALK_SHARE))
-    });
-    let mut stages = vec![Task::Decide(None).until(required_end)];
+    let required = Task::Decide(None);
+    let mut stages = vec![match budget.last_search() {
+        Some(end) => required.until(end),
+        None if budget.is_strict => required.until(None).at(Pace::Work),
+        None => required.until(share(budget.time, SEARCH_SHARE)),
+    }];
     stages.extend(beyond(bound, false, budget));
-    stages.extend(timeout.is_none().then(|| Task::Resume.until(None)));
-    stages.push(Task::Audit.until(None));
+    stages.extend(budget.timeout.is_none().then(|| Task::Resume.until(None)));
     stages
 }
 
 /// Returns the stages of a `Convergence`, which starts at one operation so that a counterexample has as few as possible.
 /// Without a `budget`, the required value of the bound is also the last.
-pub(crate) fn convergence(bound: OpenBound, budget: Option<Duration>) -> Vec<Stage> {
-    let decide = |value| Task::Decide(Some((bound.name, value))).until(budget);
+pub(crate) fn convergence(bound: OpenBound, budget: Option<Budget>) -> Vec<Stage> {
+    let end = budget.filter(|it| !it.is_strict).map(|it| it.time);
+    let decide = |value| Task::Decide(Some((bound.name, value))).until(end);
     let mut stages: Vec<_> = (bound.required.min(1)..=bound.required)
         .map(decide)
         .collect();
@@ -147,15 +194,31 @@ pub(crate) fn needs_state_walks(model: &Description<'_>) -> bool {
     properties.any(|it| !it.kind.is_liveness() && !simulator.checks(it.doc.name))
 }
 
-/// Returns the stages that follow the required search. They can find a violation or extend a pass to a larger bound,
-/// but a pass does not need them to finish.
-fn beyond(bound: OpenBound, is_thorough: bool, budget: Duration) -> [Stage; 3] {
-    let min_time = share(budget, MIN_WALK_SHARE);
-    [
-        Task::Enlarge { bound, is_thorough }.until(share(budget, SEARCH_SHARE)),
-        Task::Probe.until(share(budget, PROBE_END)),
-        Task::WalkLive { min_time }.until(budget),
-    ]
+/// Returns the stages that follow the required search. They can find a violation or extend a pass to a larger bound.
+/// Only a strict check needs them for a pass, and it does that work before it spends the rest of a timeout.
+fn beyond(bound: OpenBound, is_thorough: bool, budget: Budget) -> Vec<Stage> {
+    let enlarge = Task::Enlarge { bound, is_thorough };
+    let walk = Task::WalkLive {
+        min_time: share(budget.time, MIN_WALK_SHARE),
+    };
+    let timed = [
+        enlarge.until(share(budget.time, SEARCH_SHARE)),
+        Task::Probe.until(share(budget.time, PROBE_END)),
+        walk.until(budget.time),
+    ];
+    if !budget.is_strict {
+        return timed.into();
+    }
+    let counted = [
+        enlarge.until(budget.last_search()),
+        Task::Probe.until(budget.last_search()),
+        walk.until(None),
+    ];
+    let mut stages = Vec::from(counted.map(|stage| stage.at(Pace::Work)));
+    if budget.timeout.is_some() {
+        stages.extend(timed.map(|stage| stage.at(Pace::Spare)));
+    }
+    stages
 }
 
 fn live_walks() -> [Stage; 1] {

@@ -48,6 +48,15 @@ const AUDIT_SHARE: f64 = 0.25;
 /// The number of whole replays that may follow the last attempt to shrink, to confirm the script and to record it.
 const FINAL_REPLAYS: u32 = 2;
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
+/// The faults of nodes, with their names in a report.
+const FAULTS: [(EventKind, &str); 6] = [
+    (EventKind::Crash, "crashes"),
+    (EventKind::LoseData, "data losses"),
+    (EventKind::Lose, "losses"),
+    (EventKind::Duplicate, "duplicates"),
+    (EventKind::Partition, "partitions"),
+    (EventKind::Break, "broken connections"),
+];
 
 /// A simulation of live replicas.
 pub(super) struct Campaign<'a> {
@@ -172,6 +181,12 @@ impl Campaign<'_> {
         }
 
         let mut sample = tally.sample;
+        // The restrictions of a data type say which faults it has, because its duplicates are no events of their own.
+        if !system.profile.kinds.contains(&EventKind::Apply) {
+            let faults = FAULTS.iter();
+            let taken = faults.filter(|(kind, _)| sample.actions.get(&kind.name()) > Some(&0));
+            sample.sampling.faults = Some(taken.map(|(_, name)| *name).collect());
+        }
         sample
             .sampling
             .restrictions
@@ -386,10 +401,10 @@ impl Campaign<'_> {
             search,
             walks,
             selected,
-            work,
             ..
         } = self.simulation.plan;
-        if work.is_some_and(|work| tally.sample.sampling.steps >= work.walk_steps) {
+        let max_steps = self.simulation.max_steps;
+        if max_steps.is_some_and(|max| tally.sample.sampling.steps >= max) {
             return true;
         }
         let found = &tally.sample.sampling.findings;

@@ -171,6 +171,8 @@ pub(super) struct Simulation<'a> {
     pub(super) is_alone: bool,
     /// The bound in which the walks on live replicas differ from the model.
     pub(super) change: Option<Change>,
+    /// The number of steps after which no further walk on live replicas counts.
+    pub(super) max_steps: Option<u64>,
 }
 
 impl Simulation<'_> {

@@ -3,6 +3,7 @@
 //! [`of`] omits fields that are `None` or empty, and log mappings depend on that form. Counterexamples keep them: see
 //! [`lossless`].
 
+mod bounds;
 mod changes;
 mod debug;
 #[doc(hidden)]
@@ -18,6 +19,8 @@ use std::fmt::Debug;
 
 use serde_json::{Map, Value};
 
+#[doc(hidden)]
+pub use bounds::{bound, bounds};
 #[doc(hidden)]
 pub use changes::edits;
 #[doc(hidden)]

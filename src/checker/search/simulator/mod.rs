@@ -114,6 +114,11 @@ pub trait Simulator: Send + Sync {
     /// Returns the default extent of a strict check whose workload has no bound.
     fn work(&self) -> Work;
 
+    /// Returns the number of walks that the user wants after the search of a bounded workload.
+    fn requested_walks(&self) -> u64 {
+        0
+    }
+
     /// Returns the steps that a check explores beyond a scope, if there are any.
     fn probe(&self, _scope: &Scope) -> Option<Probe> {
         None

@@ -63,10 +63,10 @@ pub(super) fn recheck(
         });
         saved.count = saved.count.max(count);
         // An execution with all saved inputs stands for the walks that were needed to find them. A quick test need not
-        // repeat those of a whole night.
+        // repeat those of a whole night, but a timeout that leaves no time for one new walk confirms nothing.
         let mut walks =
             if case.suspect.has_replayed || has_all_inputs && rechecker.limits.timeout.is_some() {
-                0
+                1
             } else if has_all_inputs {
                 count.min(DEFAULT_WALKS)
             } else {

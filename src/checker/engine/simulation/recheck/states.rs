@@ -181,12 +181,15 @@ fn walk(rechecker: &Rechecker<'_>, model: &Description<'_>, open: &mut [Open<'_,
             ..Plan::new(Search::new(job, &limits, &()))
         };
         let findings = plan.simulate(&model.guarded());
-        total += findings.coverage.map_or(0, |it| it.walks);
+        total += findings.walks();
         for it in open.iter_mut() {
             it.observe(&findings);
             it.case.update(match it.requirement {
                 Requirement::Walks(required) if total < required => {
                     Recheck::too_few_walks(total, required)
+                }
+                _ if total == 0 && !is_first && rechecker.limits.timeout.is_some() => {
+                    Recheck::too_few_walks(0, 1)
                 }
                 _ => Recheck::after_walks(total),
             });
