@@ -24,7 +24,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        shard: [1, 2, 3, 4]
+        # Add shards, as in [1, 2, 3, 4], once the check is slow. Each needs at least one model or variant.
+        shard: [1]
     steps:
       - uses: actions/checkout@v7
       - id: rust
@@ -44,10 +45,12 @@ jobs:
         with:
           path: ${{ env.CACHED }}
           key: ${{ steps.cache.outputs.cache-primary-key }}
-      # Fails on a violation (exit code 1), and on a search that the timeout cut short (3).
-      - run: >-
-          cargo run --locked --release --bin "$PROGRAM" -- check
-          --partition ${{ matrix.shard }}/${{ strategy.job-total }} --timeout 1500
+      # Fails on a violation or a warning (exit code 1), and if a limit cuts the check short (3). A strict check does the
+      # same work on every runner. With --timeout, it could go on until that has passed.
+      - timeout-minutes: 25
+        run: >-
+          cargo run --locked --release --bin "$PROGRAM" -- check --strict
+          --partition ${{ matrix.shard }}/${{ strategy.job-total }}
           --junit junit.xml --out counterexamples
       - uses: actions/upload-artifact@v7
         if: ${{ !cancelled() }}
