@@ -196,7 +196,8 @@ fn result_drops_each_kind_of_closure_that_has_a_destructor() {
     let has_graph = |checked: &Checked<ShortWords>| checked.to_string().contains(", depth 6");
     assert!(!has_graph(&check().run()));
 
-    let additions: [fn(Check<ShortWords>, Arc<bool>) -> Check<ShortWords>; 7] = [
+    type Addition = fn(Check<ShortWords>, Arc<bool>) -> Check<ShortWords>;
+    let additions: [Addition; 7] = [
         |check, shared| check.always("other", move |_, _| *shared),
         |check, shared| check.always_step("step", move |_, _, _, _| *shared),
         |check, shared| check.terminates_when(move |_, _| *shared),
