@@ -146,8 +146,12 @@ fn strict(millis: u64) -> Budget {
     }
 }
 
+fn open_stages(model: &Description<'_>, budget: Budget) -> Vec<Stage> {
+    stages::check(Some((budget, OpenBound::of(model).unwrap())), false)
+}
+
 fn check(capacity: usize, millis: u64) -> Ran {
-    run(capacity, |model| stages::check(model, Some(budget(millis))))
+    run(capacity, |model| open_stages(model, budget(millis)))
 }
 
 fn convergence(capacity: usize, millis: u64) -> Ran {
@@ -186,7 +190,7 @@ fn check_finishes_its_required_search_after_the_walks() {
 
 #[test]
 fn check_says_when_the_time_has_cut_it_short() {
-    let required = run(usize::MAX, |model| stages::check(model, None));
+    let required = run(usize::MAX, |_| stages::check(None, false));
     let findings = check(usize::MAX, 3 * required.millis as u64).findings;
     let searched = findings.assurance.unwrap().restrictions.join("; ");
     assert!(
@@ -206,7 +210,7 @@ fn extent_of_a_check_that_counts_work_does_not_depend_on_the_time() {
             ..Work::IN_PROCESS
         };
         let ran = run_within(Some(work), &Limits::default(), usize::MAX, |model| {
-            stages::check(model, Some(strict(millis)))
+            open_stages(model, strict(millis))
         });
         assert!(ran.findings.run.complete && ran.walks() > 0);
         (ran.operations(), ran.walks())
@@ -238,14 +242,14 @@ fn check_with_timeout(millis: u128, is_strict: bool) -> Ran {
         ..Limits::default()
     };
     run_within(Some(SMALL_WORK), &limits, usize::MAX, |model| {
-        stages::check(model, Some(budget))
+        open_stages(model, budget)
     })
 }
 
 #[test]
 fn timeout_cuts_a_check_only_before_its_default_extent() {
     let default = run_within(Some(SMALL_WORK), &Limits::default(), usize::MAX, |model| {
-        stages::check(model, Some(strict(0)))
+        open_stages(model, strict(0))
     });
     assert!(default.cuts().is_empty());
 
@@ -270,8 +274,8 @@ fn walks_find_a_violation_while_the_required_search_is_postponed() {
     let unhurried = check(12, 100_000);
     assert!(unhurried.findings.has_violation() && unhurried.findings.run.complete);
     let hurried = run(12, |model| {
-        let mut stages = stages::check(model, Some(budget(100_000)));
-        stages[0] = stages::check(model, Some(budget(0))).remove(0);
+        let mut stages = open_stages(model, budget(100_000));
+        stages[0] = open_stages(model, budget(0)).remove(0);
         stages
     });
     assert!(hurried.findings.has_violation() && !hurried.findings.run.complete);
