@@ -7,17 +7,14 @@
 //! key, a merge would keep either the old total or the new one, and lose the other. So the key includes a *generation*,
 //! an id that the node draws anew. The old totals return from the peers, and are added to the new ones.
 //!
-//! Here, the nodes count and transfer their totals in any order, and node 0 can lose its disk. A transfer is one step.
+//! Here, the nodes count and exchange their totals in any order, and node 0 can lose its disk. A merge is one step.
+//! `cargo concord check` compares real nodes, with their logs and connections, against the same `PnCounters`.
 
 use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::RangeInclusive;
-use std::sync::Arc;
 
-use concord_base::map::SortedMap;
-use concord_counter::transfer::{Config, Replica, Update, Version};
-use concord_counter::{DataKey, Direction, Generation, Text};
-use concord_merkle::{Block, Disk, Write};
+use concord_counter::{Generation, PnCounters};
 use stateright::{Checker, Expectation, Model, Property};
 
 /// The numbers of nodes that the model supports.
@@ -46,12 +43,11 @@ pub struct State {
     has_lost_disk: bool,
 }
 
-#[derive(Clone, PartialEq, Hash)]
+#[derive(Clone, Debug, PartialEq, Hash)]
 struct Node {
     /// The code under check.
-    replica: Replica<u64>,
-    disk: SortedMap<Arc<str>, Version>,
-    /// The oracle: the operations that have reached this disk, as indices of `State::operations`.
+    counters: PnCounters,
+    /// The oracle: the operations that have reached this node, as indices of `State::operations`.
     seen: BTreeSet<usize>,
 }
 
@@ -94,14 +90,20 @@ impl Model for Counter {
         let mut state = state.clone();
         match action {
             Action::Add { node, amount } => {
-                state.nodes[node].add(amount);
-                state.nodes[node].seen.insert(state.operations.len());
+                let Node { counters, seen } = &mut state.nodes[node];
+                let result = if amount < 0 {
+                    counters.decrement(KEY, amount.unsigned_abs())
+                } else {
+                    counters.increment(KEY, amount.unsigned_abs())
+                };
+                result.expect("small amounts do not overflow");
+                seen.insert(state.operations.len());
                 state.operations.push(amount);
             }
             Action::Transfer { from, to } => {
                 let pair = state.nodes.get_disjoint_mut([from, to]);
                 let [sender, receiver] = pair.expect("the nodes differ");
-                sender.transfer_to(receiver);
+                receiver.counters.merge(&sender.counters.snapshot());
                 receiver.seen.extend(&sender.seen);
             }
             Action::LoseDisk { node } => {
@@ -132,7 +134,8 @@ impl Model for Counter {
             // Node 1 has only one total and later nodes have none, so node 0 has increments of both its generations.
             Property::<Self>::sometimes("adds_old_and_new_generation", |_, state| {
                 let has_two_writers = state.nodes[2..].iter().all(|node| node.seen.is_empty());
-                has_two_writers && state.nodes[0].disk.len() == 3 && state.operations == [1, 2, 1]
+                let totals = state.nodes[0].counters.snapshot().len();
+                has_two_writers && totals == 3 && state.operations == [1, 2, 1]
             }),
         ]
     }
@@ -150,86 +153,25 @@ impl Counter {
 
 impl State {
     /// Returns the sum of the operations that have reached `node`.
-    fn expected(&self, node: &Node) -> i64 {
-        node.seen.iter().map(|&index| self.operations[index]).sum()
+    fn expected(&self, node: &Node) -> i128 {
+        let amounts = node.seen.iter().map(|&index| self.operations[index]);
+        amounts.map(i128::from).sum()
     }
 }
 
 impl Node {
     /// Starts a node on an empty disk. A real node draws its generation at random.
     fn new(name: &str, generation: u8) -> Self {
-        let config = Config::new(name, Generation([generation; 16]));
-        let disk = SortedMap::new();
-        let Ok(mut replica) = Replica::open(config, Disk::default(), &disk);
-        // A real node also turns its log of blocks off, unless a peer replicates by blocks.
-        replica.pruned();
         Self {
-            replica,
-            disk,
+            counters: PnCounters::new(name, Generation([generation; 16])),
             seen: BTreeSet::new(),
         }
     }
 
     /// Returns the exact difference, which a real node would clamp at 0.
-    fn value(&self) -> i64 {
-        let key = DataKey::new(KEY);
-        let Ok(increments) = Replica::<u64>::sum(&self.disk, Direction::Incr, &key);
-        let Ok(decrements) = Replica::<u64>::sum(&self.disk, Direction::Decr, &key);
-        increments.cast_signed() - decrements.cast_signed()
+    fn value(&self) -> i128 {
+        self.counters.difference(KEY)
     }
-
-    fn add(&mut self, amount: i64) {
-        let direction = if amount < 0 {
-            Direction::Decr
-        } else {
-            Direction::Incr
-        };
-        let increase = ((direction, DataKey::new(KEY)), amount.unsigned_abs());
-        let Ok(update) = self.replica.commit(vec![increase], &self.disk, no_blocks);
-        self.persist(update);
-    }
-
-    /// Connects to `peer`, compares digests, sends the totals that differ, and disconnects.
-    fn transfer_to(&mut self, peer: &mut Node) {
-        // Only one connection exists at a time, so any numbers can identify it and its two ends.
-        let connection = 0;
-        let sender = 1;
-        let receiver = 2;
-        let name = Arc::clone(&self.replica.config().node);
-        self.replica.start_sending(receiver);
-        while let Ok(Some(message)) = self.replica.next_message(receiver, &self.disk) {
-            let origin = (&*name, connection, sender);
-            let Ok((update, reply)) = peer.replica.receive(origin, message, &peer.disk, no_blocks);
-            peer.persist(update);
-            self.replica.replied(receiver, &reply);
-        }
-        self.replica.stop_sending(receiver);
-        peer.replica.stop_receiving(&name, connection);
-    }
-
-    fn persist(&mut self, update: Update<u64>) {
-        for write in update.writes {
-            if let Write::Entry(key, entry) = write {
-                self.disk.insert(key, Version::of(&entry));
-            }
-        }
-    }
-}
-
-/// The Explorer shows the value instead of the whole replica.
-impl fmt::Debug for Node {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Node")
-            .field("value", &self.value())
-            .field("disk", &self.disk)
-            .field("seen", &self.seen)
-            .finish()
-    }
-}
-
-/// Stands in for the hash function of blocks, which a replica calls only while its log of blocks is on.
-fn no_blocks(_: &Block<Text<u64>>) -> u64 {
-    unreachable!("the log of blocks is off")
 }
 
 impl fmt::Display for Counter {

@@ -14,6 +14,9 @@ use std::fmt::Debug;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 
 use proptest::test_runner::{Config, FileFailurePersistence, RngSeed};
+use quickcheck::{Arbitrary, Gen, QuickCheck};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 pub use fuzzer::{full, seed, sized, soak};
 
@@ -25,6 +28,38 @@ pub fn cases(count: u32) -> Config {
         failure_persistence: Some(Box::new(FileFailurePersistence::WithSource("regressions"))),
         rng_seed: RngSeed::Fixed(seed()),
         ..Config::default()
+    }
+}
+
+/// Tests a law with quickcheck, on values from [`seed`].
+pub fn check_law<T: Arbitrary + Debug>(law: fn(T) -> bool) {
+    println!("CONCORD_SEED={}", seed());
+    let values = Gen::from_size_and_seed(30, seed());
+    let tests = cases(300).cases.into();
+    let mut checker = QuickCheck::new().rng(values).tests(tests).max_tests(tests);
+    checker.quickcheck(law);
+}
+
+/// Returns `value` after a round trip through JSON, which must change neither `==`, nor `Hash`, nor `Debug`.
+#[track_caller]
+pub fn assert_round_trip<T: Serialize + DeserializeOwned + Eq + Hash + Debug>(value: &T) -> T {
+    let stored = serde_json::to_string(value).expect("it serializes");
+    let decoded: T = serde_json::from_str(&stored).expect("its own form is valid");
+    let hasher = BuildHasherDefault::<DefaultHasher>::new();
+    let forms = |it: &T| (hasher.hash_one(it), format!("{it:?}"));
+    assert_eq!(&decoded, value);
+    assert_eq!(forms(&decoded), forms(value));
+    decoded
+}
+
+/// Asserts that each edit makes the JSON of `value` invalid. An edit is a text, its replacement, and a part of the error.
+#[track_caller]
+pub fn assert_refused<T: Serialize + DeserializeOwned + Debug>(value: &T, edits: &[[&str; 3]]) {
+    let stored = serde_json::to_string(value).expect("it serializes");
+    for [old, new, reason] in edits {
+        let edited = stored.replacen(old, new, 1);
+        let error = serde_json::from_str::<T>(&edited).expect_err(&edited);
+        assert!(error.to_string().contains(reason), "{edited}: {error}");
     }
 }
 

@@ -1,4 +1,19 @@
-//! A replicated PN-counter. Each process writes its own sub-counters, under a unique id called its *generation*.
+//! A replicated PN-counter that survives the loss of a disk.
+//!
+//! ```
+//! use concord_counter::{Generation, PnCounters};
+//!
+//! let mut a = PnCounters::new("a", Generation([1; 16]));
+//! let mut b = PnCounters::new("b", Generation([2; 16]));
+//! a.increment("likes", 3)?;
+//! b.decrement("likes", 1)?;
+//! b.merge(&a.take_changes());
+//! assert_eq!(b.value("likes"), 2);
+//! # Ok::<(), concord_counter::OverflowError>(())
+//! ```
+//!
+//! Each process writes its own sub-counters, under a unique id called its *generation*. [`PnCounters`] is this algorithm
+//! as a plain value, and specifies what a node reads.
 //!
 //! **Nodes run [`transfer::Replica`]**, behind the thread-safe counts of [`shell`]. [`State`] is the reference core: it
 //! stores the same entries with one Merkle-CRDT block per change, as upstream does.
@@ -11,6 +26,7 @@
 
 mod compat;
 mod dense;
+mod pn_counters;
 mod reference;
 pub mod shell;
 mod space;
@@ -24,6 +40,7 @@ pub mod wal;
 use concord_base::sync;
 
 pub use dense::Totals;
+pub use pn_counters::{CounterDelta, EntryError, OverflowError, PnCounters};
 pub use reference::message::{CallId, Failure, Input, Output, QueryEnd};
 pub use reference::state::State;
 pub use reference::strategy::{

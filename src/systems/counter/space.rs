@@ -23,6 +23,7 @@ pub const MAX_AMOUNT: u64 = 1 << 40;
 
 /// Converts an exact sum or difference to 64 bits, saturating (CTR-30).
 #[doc(hidden)]
+#[inline]
 pub fn saturate(exact: u128) -> u64 {
     u64::try_from(exact).unwrap_or(u64::MAX)
 }
@@ -308,10 +309,13 @@ pub(super) fn parse_prefix(prefix: &str) -> Option<(Direction, &str)> {
         return Some((direction, path));
     }
     let path = path.strip_suffix(SLASH)?;
-    let is_normal = path
-        .split(SLASH)
-        .all(|part| !matches!(part, "" | "." | ".."));
-    is_normal.then_some((direction, path))
+    (!path.is_empty() && is_normal(path)).then_some((direction, path))
+}
+
+/// Returns whether `path` is a data key in normal form without its leading slash.
+pub(crate) fn is_normal(path: &str) -> bool {
+    let mut segments = path.split(SLASH);
+    path.is_empty() || segments.all(|segment| !matches!(segment, "" | "." | ".."))
 }
 
 fn push_digits(generation: &Generation, out: &mut String) {

@@ -8,6 +8,7 @@ mod log;
 mod mesh;
 mod node_traces;
 mod pieces;
+mod pn_counters;
 mod protocol;
 mod ranges;
 mod small;
