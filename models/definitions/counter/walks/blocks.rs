@@ -12,7 +12,7 @@ use concord_systems::merkle::{Disk, Fetched, Input, Output, Store, Write};
 use super::Cluster;
 use super::action::{Action, BlockStep};
 use super::deployment::{BLOCK_PEER, Deployment, Feature, NAMES, Topology};
-use super::node::Node;
+use super::node::{Node, delta};
 use super::properties::{Outcome, ensure};
 use super::reference::{DIRECTIONS, StoreKey, Versions};
 use crate::counter::node::block_peer::{BlockPeer, End, Exchange};
@@ -193,6 +193,7 @@ impl Node {
             }
             writes.push(write);
         }
+        self.oracle.merge(&delta(&merged.iter_from("").collect()));
         let Ok(update) = self.replica.merge_blocks(writes, &*self.storage, address);
         self.apply_merge(&update, &merged.beyond(&self.committed))?;
         // An older block must not end the withholding of a newer version.

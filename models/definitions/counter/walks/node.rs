@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use concord_systems::counter::transfer::{
-    Cache, Incarnation, Message, Published, Record, Replica, Reply, Retention, Sweep, Update,
-    Version,
+    Cache, Entries, Incarnation, Message, Published, Record, Replica, Reply, Retention, Sweep,
+    Update, Version,
 };
-use concord_systems::counter::{DataKey, Direction, Generation};
+use concord_systems::counter::{CounterDelta, DataKey, Direction, Generation, PnCounters};
 use concord_systems::merkle::Write;
 
 use super::deployment::{Deployment, ENTRY_BYTES, Feature, NAMES, path};
@@ -44,6 +44,8 @@ pub(super) struct Node {
     counts: usize,
     /// The end of the current sweep for the peers, and the commits before its beginning.
     sweep: Option<(Sweep, Versions)>,
+    /// The reference for reads: the specification, after the same counts and merges.
+    pub(super) oracle: Shared<PnCounters>,
     /// The reference for the table.
     pub(super) published: Versions,
     /// The reference for the table together with the unpublished commits.
@@ -74,6 +76,8 @@ impl Node {
         let Ok(()) = cache.end_preload(&storage);
         let Ok(mut replica) = Replica::open(config, blocks, &storage);
         replica.set_summary(summary(entries.iter_from("")));
+        let mut oracle = PnCounters::new(NAMES[index], generation);
+        oracle.merge(&delta(&entries.iter_from("").collect()));
         Self {
             index,
             deployment,
@@ -91,6 +95,7 @@ impl Node {
             has_failed_fetch: false,
             counts: 0,
             sweep: None,
+            oracle: Shared::new(oracle),
             published: entries.clone(),
             committed: entries,
             staged: Versions::default(),
@@ -124,7 +129,12 @@ impl Node {
         let amount = self.deployment.amount(key, self.counts);
         self.counts += 1;
         let path = path(key);
-        if self.expected_sums(&path)[direction as usize] + u128::from(amount) > u64::MAX.into() {
+        let counted = match direction {
+            Direction::Incr => self.oracle.increment(&path, amount),
+            Direction::Decr => self.oracle.decrement(&path, amount),
+        };
+        // A node refuses the same overflow before it stages the amount (CTR-30).
+        if counted.is_err() {
             return Ok(());
         }
         if self.cache.get(&path).is_none() {
@@ -368,6 +378,7 @@ impl Node {
                 self.publish()?;
             }
             newer = Versions::of(entries).beyond(&self.committed);
+            self.oracle.merge(&delta(entries));
         }
         let session = self.note_message(connection, message);
         let origin = (NAMES[session.peer], connection, session.origin);
@@ -400,4 +411,8 @@ impl Node {
         );
         Ok(())
     }
+}
+
+pub(super) fn delta(entries: &Entries) -> CounterDelta {
+    CounterDelta::try_from(entries).expect("nodes write only sub-counters")
 }

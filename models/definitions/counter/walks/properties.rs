@@ -60,7 +60,7 @@ pub(super) const COUNTED_EXACTLY_ONCE: Requirement = Requirement {
 pub(super) const READS_ARE_EXACT: Requirement = Requirement {
     name: "reads_are_exact",
     ids: "CTR-S7 CTR-S8 CTR-S9 CTR-S10 CTR-S11",
-    statement: "Reads and listings return exactly the staged, committed and merged counts of their own keys.",
+    statement: "Reads and listings return what a `PnCounters` returns after the same counts and merges.",
 };
 pub(super) const PUBLISHES_IN_TIME: Requirement = Requirement {
     name: "publishes_in_time",

@@ -12,9 +12,7 @@ use crate::counter::node::host::{address, summary};
 
 impl Node {
     pub(super) fn expected_sums(&self, path: &str) -> [u128; 2] {
-        let committed = self.committed.sums(path);
-        let staged = self.staged.sums(path);
-        [committed[0] + staged[0], committed[1] + staged[1]]
+        DIRECTIONS.map(|direction| self.oracle.sum(path, direction))
     }
 
     pub(super) fn check_sums(&self, path: &str, sums: [u128; 2]) -> Outcome {
