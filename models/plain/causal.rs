@@ -5,7 +5,7 @@
 //! message back until it has delivered all of these. So no node sees an answer before its question, although concurrent
 //! messages may be delivered in different orders.
 //!
-//! The core also tags each entry of a clock with the *incarnation* (process run) that wrote it, so that a restored disk
+//! The buffer also tags each entry of a clock with the *incarnation* (process run) that wrote it, so that a restored disk
 //! cannot reuse a number. No node restarts here, so the clocks are ordinary ones.
 //!
 //! Here, the nodes share a network that reorders, duplicates and loses messages: a message can arrive at any time,
@@ -14,10 +14,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::RangeInclusive;
-use std::sync::Arc;
 
-use concord_causal::replica::{Commit, Replica, Store, Update};
-use concord_causal::{Clock, FramedRequest, Group, Profile, Settings, Strategies};
+use concord_causal::{CausalBuffer, Stamped};
 use stateright::{Checker, Expectation, Model, Property};
 
 /// The numbers of nodes that the model supports.
@@ -33,7 +31,7 @@ const NAMES: &str = "abcdefghijklmnopqrstuvwxyz";
 #[derive(Clone)]
 pub struct Causal {
     nodes: usize,
-    /// The seeded bug: the application takes a new message on arrival, without waiting for the replica to deliver it.
+    /// The seeded bug: the application takes a new message on arrival, without waiting for the buffer to deliver it.
     delivers_on_arrival: bool,
 }
 
@@ -45,10 +43,10 @@ pub struct State {
     network: BTreeMap<Id, Message>,
 }
 
-#[derive(Clone, PartialEq, Hash)]
+#[derive(Clone, Debug, PartialEq, Hash)]
 struct Node {
-    /// The code under check.
-    replica: Replica,
+    /// The code under check. The payload of each message is its id.
+    buffer: CausalBuffer<Id>,
     broadcasts: u64,
     /// The messages that have arrived, and the node's own.
     received: BTreeSet<Id>,
@@ -59,9 +57,9 @@ struct Node {
 /// The sender of a message, and its sequence number from 1.
 type Id = (usize, u64);
 
-#[derive(Clone, PartialEq, Hash)]
+#[derive(Clone, Debug, PartialEq, Hash)]
 struct Message {
-    bytes: Vec<u8>,
+    stamped: Stamped<Id>,
     /// The oracle: the messages that the sender had delivered. The properties use this list, and no clock.
     causes: Vec<Id>,
 }
@@ -104,26 +102,20 @@ impl Model for Causal {
                 sender.broadcasts += 1;
                 let id = (node, sender.broadcasts);
                 let causes = sender.delivered.clone();
-
-                let request = FramedRequest::Send(Box::default());
-                let (_, commit) = sender.replica.submit(&request).expect("a valid request");
+                let stamped = sender.buffer.send(id);
                 sender.received.insert(id);
-                sender.deliver(&commit);
-
-                let bytes = commit.update.to_bytes().to_vec();
-                state.network.insert(id, Message { bytes, causes });
+                sender.delivered.push(id);
+                state.network.insert(id, Message { stamped, causes });
             }
             Action::Receive { node, id } => {
                 let receiver = &mut state.nodes[node];
-                receiver.received.insert(id);
-
-                let bytes = state.network[&id].bytes.clone().into();
-                let update = Update::from_bytes(&bytes).expect("a valid encoding");
-                match receiver.replica.apply(update).expect("a valid update") {
-                    Some(_) if self.delivers_on_arrival => receiver.delivered.push(id),
-                    Some(commit) => receiver.deliver(&commit),
-                    // The message is a duplicate.
-                    None => {}
+                let is_new = receiver.received.insert(id);
+                let result = receiver.buffer.receive(state.network[&id].stamped.clone());
+                let delivered = result.expect("the buffer has no limit");
+                if self.delivers_on_arrival {
+                    receiver.delivered.extend(is_new.then_some(id));
+                } else {
+                    receiver.delivered.extend(delivered);
                 }
             }
         }
@@ -154,7 +146,7 @@ impl Model for Causal {
                     })
                 })
             }),
-            // A replica that delivered nothing would satisfy `causal_order`, but not this property.
+            // A buffer that delivered nothing would satisfy `causal_order`, but not this property.
             Property::<Self>::always("waits_only_for_causes", |_, state| {
                 state.nodes.iter().all(|node| {
                     let mut waiting = node.waiting();
@@ -190,27 +182,13 @@ impl State {
 
 impl Node {
     fn new(index: usize, nodes: usize) -> Self {
-        let settings = Settings {
-            profile: Profile::Framed,
-            group: Group::new((0..nodes).map(|node| name(node).into())).expect("distinct names"),
-            me: concord_causal::Node(u16::try_from(index).expect("few nodes")),
-            initial: Clock::zero(nodes),
-            strategies: Strategies::CORRECT,
-        };
-        let store = Store::new(&settings);
+        let me = concord_causal::Node(u16::try_from(index).expect("few nodes"));
         let incarnation = 1;
         Self {
-            replica: Replica::new(Arc::new(settings), store, incarnation),
+            buffer: CausalBuffer::new(me, nodes, incarnation),
             broadcasts: 0,
             received: BTreeSet::new(),
             delivered: Vec::new(),
-        }
-    }
-
-    /// Hands the messages that a step of the replica has delivered to the application.
-    fn deliver(&mut self, commit: &Commit) {
-        for delivery in &commit.delivered {
-            self.delivered.push((delivery.sender.index(), delivery.seq));
         }
     }
 
@@ -219,26 +197,6 @@ impl Node {
         self.received
             .iter()
             .filter(|id| !self.delivered.contains(id))
-    }
-}
-
-/// The Explorer shows the clock instead of the whole replica.
-impl fmt::Debug for Node {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Node")
-            .field("clock", self.replica.store().clock())
-            .field("received", &self.received)
-            .field("delivered", &self.delivered)
-            .finish()
-    }
-}
-
-/// The Explorer leaves out the encoded bytes.
-impl fmt::Debug for Message {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Message")
-            .field("causes", &self.causes)
-            .finish()
     }
 }
 
@@ -306,7 +264,7 @@ fn check() -> usize {
 }
 
 #[test]
-fn replicas_deliver_in_causal_order() {
+fn buffers_deliver_in_causal_order() {
     assert_eq!(check(), 289);
 }
 

@@ -6,17 +6,35 @@ pub(super) fn proof() -> Proof {
     Proof::new::<waiting::Updates>("causal/queue")
         .with_summary("Each waiting message is delivered and logged once, as soon as its causes and its predecessors are.")
         .restriction("3 messages with fixed numbers arrive, with any causes, at a replica with any history")
-        .restriction("retyped: a set stands for `History` (see `causal/order`), and vectors for the sorted collections; `Message::satisfied_past` and `Snapshot::deliver` only use that set; `Message::still_waits` lists the causes in two groups; the log is not trimmed")
+        .restriction("retyped: a set stands for `History` (see `causal/order`), and vectors for the sorted collections; `Message::satisfied_past` only uses that set; `apply` only records its calls; `Message::still_waits` lists the causes in two groups; the log is not trimmed")
 }
 
-concord_systems::causal_queue!(
-    causal_cursor;
+/// Adds the texts of the queue and of its cursor to a module.
+macro_rules! queue_and_cursor {
+    ($module:item) => {
+        concord_systems::causal_waiting!(causal_cursor; $module);
+    };
+}
+
+concord_systems::causal::causal_queue!(
+    queue_and_cursor;
     #[variant(single_pass, "A message whose cause is delivered later in the same pass keeps waiting.",
-        { delivered.len() == before } => { delivered.len() >= before })]
+        { has_delivered = true; } => { has_delivered = false; })]
     mod waiting {
         use concord_prove::prelude::*;
 
         type Settings = ();
+        type Past = Set<MessageId>;
+
+        #[derive(Clone)]
+        struct History(Set<MessageId>);
+
+        trait Queued {
+            fn id(&self) -> MessageId;
+            fn start_waiting(&mut self);
+            fn still_waits(&mut self, history: &History) -> bool;
+            fn satisfied_past(&self, history: &History) -> Option<Past>;
+        }
 
         #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
         pub struct MessageId {
@@ -51,16 +69,20 @@ concord_systems::causal_queue!(
         }
 
         struct Snapshot {
-            history: Set<MessageId>,
-            /// The calls of `deliver`.
-            calls: Vec<MessageId>,
+            history: History,
+            /// The calls of `apply`.
+            sets: Vec<MessageId>,
         }
 
         struct Store {
             snapshot: Snapshot,
             log: Sorted<Records>,
             log_bytes: usize,
-            waiting: Sorted<Sorted<Message>>,
+            waiting: Waiting<Message>,
+        }
+
+        struct Waiting<M> {
+            queues: Sorted<Sorted<M>>,
         }
 
         #[derive(Default)]
@@ -150,32 +172,46 @@ concord_systems::causal_queue!(
                     cursor: Cursor(None),
                 }
             }
+        }
+
+        impl Queued for Message {
+            fn id(&self) -> MessageId {
+                self.id
+            }
+
+            fn start_waiting(&mut self) {
+                self.cursor.start();
+            }
 
             /// The cursor moves over two items: the causes of the first member, and all others.
-            fn still_waits(&mut self, history: &Set<MessageId>) -> bool {
+            fn still_waits(&mut self, history: &History) -> bool {
                 self.cursor.advance(&[true, false], |is_first| {
                     self.past
                         .all(|cause| (cause.member == 0) != *is_first || history.contains(cause))
                 })
             }
 
-            fn satisfied_past(&self, history: &Set<MessageId>) -> Option<Set<MessageId>> {
+            fn satisfied_past(&self, history: &History) -> Option<Past> {
                 self.past
                     .all(|cause| history.contains(cause))
                     .then(|| self.past.clone())
             }
         }
 
-        impl Snapshot {
-            fn deliver(&mut self, message: &Message, _past: &Set<MessageId>) {
-                ensure("exactly_once", !self.history.contains(message.id));
-                ensure(
-                    "causal_order",
-                    message.satisfied_past(&self.history).is_some(),
-                );
-                self.history.insert(message.id);
-                self.calls.push(message.id);
+        impl History {
+            fn contains(&self, id: MessageId) -> bool {
+                self.0.contains(id)
             }
+
+            fn append(&mut self, id: MessageId, _past: &Past) {
+                self.0.insert(id);
+            }
+        }
+
+        fn apply(calls: &mut Vec<MessageId>, message: &Message, _past: &Past, history: &History) {
+            ensure("exactly_once", !history.contains(message.id));
+            ensure("causal_order", message.satisfied_past(history).is_some());
+            calls.push(message.id);
         }
 
         impl Store {
@@ -184,8 +220,9 @@ concord_systems::causal_queue!(
             }
 
             fn check(&self, ids: &[MessageId], result: &UpdateResult) {
-                let Snapshot { history, calls } = &self.snapshot;
-                let queues = || self.waiting.0.iter().map(|(_, queue)| queue);
+                let history = &self.snapshot.history;
+                let calls = &self.snapshot.sets;
+                let queues = || self.waiting.queues.0.iter().map(|(_, queue)| queue);
                 let waits =
                     |id| queues().any(|queue| queue.0.iter().any(|(_, message)| message.id == id));
                 ensure(
@@ -245,14 +282,16 @@ concord_systems::causal_queue!(
 
             fn update(&mut self, update: &Update) {
                 let snapshot = Snapshot {
-                    history: update.history.clone(),
-                    calls: Vec::new(),
+                    history: History(update.history.clone()),
+                    sets: Vec::new(),
                 };
                 let mut store = Store {
                     snapshot,
                     log: Sorted::default(),
                     log_bytes: 0,
-                    waiting: Sorted::default(),
+                    waiting: Waiting {
+                        queues: Sorted::default(),
+                    },
                 };
                 let second = u8::from(update.steps.0);
                 let ids = [
@@ -278,7 +317,7 @@ concord_systems::causal_queue!(
                         !store.enqueue(Message::new(*id, past)),
                     );
                 }
-                store.snapshot.history.merge(&update.adopted);
+                store.snapshot.history.0.merge(&update.adopted);
                 let result = store.settle(&());
                 store.check(&ids, &result);
             }

@@ -42,6 +42,6 @@ macro_rules! export_texts {
 }
 
 export_texts!(catalog: catalog_find catalog_puts catalog_split);
-export_texts!(causal: causal_cursor causal_delivery causal_numbered causal_orset causal_queue);
+export_texts!(causal: causal_cursor causal_delivery causal_numbered causal_orset causal_queue causal_waiting);
 export_texts!(counter: counter_entries counter_keys counter_version counter_writer);
 export_texts!(pullsync: pullsync_add pullsync_limit pullsync_union);

@@ -1,5 +1,21 @@
 //! Reliable causal broadcast with vector clocks, and the OR-set that it replicates.
 //!
+//! ```
+//! use concord_causal::{CausalBuffer, Node};
+//!
+//! let [mut a, mut b, mut c] = [0, 1, 2].map(|me| CausalBuffer::new(Node(me), 3, 1));
+//! let question = a.send("lunch?");
+//! b.receive(question.clone())?;
+//! let answer = b.send("yes");
+//!
+//! // The answer overtakes the question, and waits for it.
+//! assert!(c.receive(answer)?.is_empty());
+//! assert_eq!(c.receive(question)?, ["lunch?", "yes"]);
+//! # Ok::<(), concord_causal::BufferError<&str>>(())
+//! ```
+//!
+//! [`CausalBuffer`] orders any payload, with the history and the queue that nodes run.
+//!
 //! The current core is [`replica::Replica`]: nodes run it, and it survives lost and restored disks and dead members
 //! (spec 6.9). [`State`] is the reference core, which replays upstream's traces. [`incarnation`] is compatibility code.
 //!
@@ -50,6 +66,8 @@ pub use reference::log::{Log, LogName};
 pub use reference::record::Record;
 pub use reference::state::{Disk, Halt, Recovered, State};
 pub use reference::{areas, base64, orset_file, text};
+pub use replica::MessageId;
+pub use replica::buffer::{BufferError, CausalBuffer, Stamped};
 pub use settings::Settings;
 pub use strategy::{Dependencies, Duplicates, Strategies};
 

@@ -8,14 +8,14 @@ use std::iter;
 
 use concord_base::map::SortedMap;
 use concord_base::provable;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::id_list;
 use crate::orset::AnyDot;
 use crate::{Clock, Node};
 
 /// The identity of a message.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct MessageId {
     /// The member that submitted the message.
@@ -73,7 +73,7 @@ impl AnyDot for MessageId {
 }
 
 /// The direct dependencies of a message.
-type Past = [MessageId];
+pub(super) type Past = [MessageId];
 
 provable!(
     mod causal_delivery {
@@ -85,12 +85,14 @@ provable!(
 
             /// Returns whether message `id`, which depends on the messages `past`, can be delivered now.
             pub(super) fn admits(&self, id: MessageId, past: &Past) -> bool {
-                let continues = match self.spans.get(&id.origin()) {
+                let is_next = match self.spans.get(&id.origin()) {
                     Some(span) => id.seq == span.last + 1,
                     // The first message of an incarnation follows its member's messages in `past`.
                     None => (past.iter()).all(|head| head.member != id.member || head.seq < id.seq),
                 };
-                continues && past.iter().all(|head| self.contains(*head))
+                // A history is causally closed, so having the direct causes implies having all causes.
+                let has_causes = || past.iter().all(|cause| self.contains(*cause));
+                is_next && has_causes()
             }
 
             /// Adds a message that [`Self::admits`] accepted.

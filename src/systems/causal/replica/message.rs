@@ -9,7 +9,8 @@ use serde::Serialize;
 
 use super::canonical;
 use super::cursor::Cursor;
-use super::history::{History, MessageId};
+use super::history::{History, MessageId, Past};
+use super::waiting::Queued;
 use super::wire::{self, UpdateError};
 use crate::{Clock, Operation, Settings, framed};
 
@@ -103,21 +104,6 @@ impl Message {
         })
     }
 
-    /// Returns whether the message has had to wait before, and one of its listed dependencies is still undelivered.
-    pub(super) fn still_waits(&mut self, history: &History) -> bool {
-        let past = self.past.as_deref().unwrap_or_default();
-        self.cursor.advance(past, |cause| history.contains(*cause))
-    }
-
-    /// Returns the message's dependencies if it can be delivered after `history`, and otherwise `None`.
-    pub(super) fn satisfied_past(&self, history: &History) -> Option<Cow<'_, [MessageId]>> {
-        let past = match &self.past {
-            Some(past) => Cow::Borrowed(&past[..]),
-            None => Cow::Owned(self.resolve_stamp(history)?),
-        };
-        history.admits(self.id, &past).then_some(past)
-    }
-
     /// Derives the message's dependencies from its vector clock. Returns `None` if one is not found in `history`.
     fn resolve_stamp(&self, history: &History) -> Option<Vec<MessageId>> {
         let entries = (0..).map(crate::Node).zip(self.plain.stamp.entries());
@@ -130,5 +116,28 @@ impl Message {
             }),
         });
         past.collect()
+    }
+}
+
+impl Queued for Message {
+    fn id(&self) -> MessageId {
+        self.id
+    }
+
+    fn start_waiting(&mut self) {
+        self.cursor.start();
+    }
+
+    fn still_waits(&mut self, history: &History) -> bool {
+        let past = self.past.as_deref().unwrap_or_default();
+        self.cursor.advance(past, |cause| history.contains(*cause))
+    }
+
+    fn satisfied_past(&self, history: &History) -> Option<Cow<'_, Past>> {
+        let past = match &self.past {
+            Some(past) => Cow::Borrowed(&past[..]),
+            None => Cow::Owned(self.resolve_stamp(history)?),
+        };
+        history.admits(self.id, &past).then_some(past)
     }
 }

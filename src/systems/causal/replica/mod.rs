@@ -10,6 +10,7 @@
 //! Models: `causal/backups`, `causal/damage`, `causal/lost_disks`, `causal/network`, `causal/relay`, `causal/restarts`,
 //! `causal/writers`, `causal/conflicts`, `causal/transfers`, `causal/walks`.
 
+pub(super) mod buffer;
 mod canonical;
 mod cursor;
 mod defect;
@@ -23,6 +24,7 @@ mod snapshot;
 mod store;
 #[doc(hidden)]
 pub mod transfer;
+mod waiting;
 pub(super) mod wire;
 
 use std::fmt;

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use concord_base::map::SortedMap;
 use serde::Serialize;
 
-use super::history::{History, MessageId, Span};
+use super::history::{History, MessageId, Past, Span};
 use super::message::Message;
 use super::wire::{self, UpdateError};
 use crate::orset::Edit;
@@ -16,45 +16,47 @@ const EMPTY: &Set<MessageId> = &Set::new();
 pub(crate) struct Snapshot {
     pub(crate) history: History,
     /// The OR-set of each user. Empty sets are not stored.
-    pub(super) sets: SortedMap<Name, Set<MessageId>>,
+    pub(super) sets: Sets,
+}
+
+type Sets = SortedMap<Name, Set<MessageId>>;
+
+/// Applies a message to the sets (spec 7.2). `history` has its dependencies `past`, but not yet the message.
+pub(super) fn apply(sets: &mut Sets, message: &Message, past: &Past, history: &History) {
+    let Some(Operation::Framed(operation)) = &message.plain.operation else {
+        return;
+    };
+    let edit = Edit::of(operation);
+    if let Some(set) = sets.get_mut(edit.user) {
+        for tag in edit.removed {
+            set.remove_where(&Pair::new(edit.mailbox, tag), |dot| {
+                let mut observed = history.numbered(past, dot.member, dot.seq);
+                observed.any(|id| id == *dot)
+            });
+        }
+        if set.is_empty() {
+            sets.remove(edit.user);
+        }
+    }
+    if let Some((tag, contents)) = edit.added {
+        let pair = Pair::new(edit.mailbox, tag);
+        add(sets, edit.user, pair, message.id, contents);
+    }
+}
+
+fn add(sets: &mut Sets, user: &Name, pair: Pair, id: MessageId, contents: Option<&Bytes>) {
+    if !sets.contains(user) {
+        sets.insert(user.clone(), Set::new());
+    }
+    if let Some(set) = sets.get_mut(user) {
+        // A slice would keep the whole record in memory.
+        set.add(pair, id, contents.map(|it| Bytes::copy_from_slice(it)));
+    }
 }
 
 impl Snapshot {
     pub(super) fn set(&self, user: Option<&Name>) -> &Set<MessageId> {
         user.and_then(|user| self.sets.get(user)).unwrap_or(EMPTY)
-    }
-
-    /// Applies a message whose dependencies `past` are delivered (spec 7.2).
-    pub(super) fn deliver(&mut self, message: &Message, past: &[MessageId]) {
-        if let Some(Operation::Framed(operation)) = &message.plain.operation {
-            let edit = Edit::of(operation);
-            if let Some(set) = self.sets.get_mut(edit.user) {
-                for tag in edit.removed {
-                    set.remove_where(&Pair::new(edit.mailbox, tag), |dot| {
-                        let mut observed = self.history.numbered(past, dot.member, dot.seq);
-                        observed.any(|id| id == *dot)
-                    });
-                }
-                if set.is_empty() {
-                    self.sets.remove(edit.user);
-                }
-            }
-            if let Some((tag, contents)) = edit.added {
-                let pair = Pair::new(edit.mailbox, tag);
-                self.add(edit.user, pair, message.id, contents);
-            }
-        }
-        self.history.append(message.id, past);
-    }
-
-    fn add(&mut self, user: &Name, pair: Pair, id: MessageId, contents: Option<&Bytes>) {
-        if !self.sets.contains(user) {
-            self.sets.insert(user.clone(), Set::new());
-        }
-        if let Some(set) = self.sets.get_mut(user) {
-            // A slice would keep the whole record in memory.
-            set.add(pair, id, contents.map(|it| Bytes::copy_from_slice(it)));
-        }
     }
 
     /// Merges two snapshots into the state after delivering the messages of both (spec 7.4). Returns `None` if `other`
@@ -129,7 +131,14 @@ impl Snapshot {
                 return Err(UpdateError::Inconsistent("elements"));
             }
             let [user, value, tag] = [&element.user, &element.value, &element.tag].map(Name::new);
-            snapshot.add(&user, Pair { value, tag }, id, element.contents.as_ref());
+            let pair = Pair { value, tag };
+            add(
+                &mut snapshot.sets,
+                &user,
+                pair,
+                id,
+                element.contents.as_ref(),
+            );
         }
         Ok(snapshot)
     }

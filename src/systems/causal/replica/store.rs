@@ -12,7 +12,8 @@ use serde::Serialize;
 use super::history::{History, MessageId, Origin};
 use super::id_list::IdList;
 use super::message::Message;
-use super::snapshot::Snapshot;
+use super::snapshot::{Snapshot, apply};
+use super::waiting::Waiting;
 use super::wire::{self, Kind, Update, UpdateError};
 use crate::{BACKLOG, Clock, Delivery, Name, Node, Set, Settings};
 
@@ -23,8 +24,7 @@ pub struct Store {
     /// The latest delivered messages of each incarnation, kept while some peer lacks them.
     log: SortedMap<Origin, VecDeque<Bytes>>,
     log_bytes: usize,
-    /// Received messages with an undelivered dependency, by sequence number.
-    waiting: SortedMap<Origin, BTreeMap<u64, Message>>,
+    waiting: Waiting<Message>,
     /// The messages that each peer last reported having, indexed by member.
     pub(crate) peers: Vec<Peer>,
     /// The maximum of `log_bytes`, which is [`BACKLOG`] outside models.
@@ -84,55 +84,28 @@ provable!(
         impl Store {
             /// Queues a message for delivery, and returns whether it is new.
             fn enqueue(&mut self, message: Message) -> bool {
-                let id = message.id;
-                if self.snapshot.history.contains(id) {
-                    return false;
-                }
-                let queue = self.waiting.or_default(id.origin());
-                let before = queue.len();
-                queue.entry(id.seq).or_insert(message);
-                queue.len() > before
+                self.waiting.insert(message, &self.snapshot.history)
             }
 
             /// Delivers every message whose dependencies are delivered, then trims the log.
             fn settle(&mut self, settings: &Settings) -> UpdateResult {
                 let mut delivered = Vec::new();
-                // A delivery can unblock a queue that this pass has already visited.
-                loop {
-                    let before = delivered.len();
-                    self.waiting.retain(|origin, queue| {
-                        while let Some(mut entry) = queue.first_entry() {
-                            let message = entry.get_mut();
-                            // A snapshot may have included the message while it waited.
-                            if self.snapshot.history.contains(message.id) {
-                                entry.remove();
-                                continue;
-                            }
-                            // Every pass visits every queue, so a full check of each would take quadratic time.
-                            if message.still_waits(&self.snapshot.history) {
-                                return true;
-                            }
-                            let Some(past) = message.satisfied_past(&self.snapshot.history) else {
-                                message.cursor.start();
-                                return true;
-                            };
-                            self.snapshot.deliver(message, &past);
-                            delivered.push(Delivery {
-                                sender: message.id.member,
-                                seq: message.id.seq,
-                                opaque: message.plain.operation.is_none(),
-                            });
-                            let record = entry.remove().record;
-                            self.log_bytes += record.len();
-                            self.log.or_default(*origin).push_back(record);
-                        }
-                        false
-                    });
-                    if delivered.len() == before {
-                        let late = self.trim(settings);
-                        return UpdateResult { delivered, late };
-                    }
-                }
+                self.waiting.settle(
+                    &mut self.snapshot.history,
+                    |message, past, history| apply(&mut self.snapshot.sets, message, past, history),
+                    |message| {
+                        delivered.push(Delivery {
+                            sender: message.id.member,
+                            seq: message.id.seq,
+                            opaque: message.plain.operation.is_none(),
+                        });
+                        self.log_bytes += message.record.len();
+                        let log = self.log.or_default(message.id.origin());
+                        log.push_back(message.record);
+                    },
+                );
+                let late = self.trim(settings);
+                UpdateResult { delivered, late }
             }
         }
     }
@@ -149,7 +122,7 @@ impl Store {
             },
             log: SortedMap::new(),
             log_bytes: 0,
-            waiting: SortedMap::new(),
+            waiting: Waiting::new(),
             peers: vec![Peer::default(); members],
             backlog: BACKLOG,
         }
@@ -462,14 +435,12 @@ impl Store {
 
     /// Returns the received messages that wait for a dependency.
     pub fn waiting(&self) -> impl Iterator<Item = MessageId> {
-        let messages = self.waiting.values().flat_map(BTreeMap::values);
-        messages.map(|message| message.id)
+        self.waiting.iter().map(|message| message.id)
     }
 
     /// Returns the encoded messages that wait for a dependency.
     pub(super) fn waiting_records(&self) -> impl Iterator<Item = &Bytes> {
-        let messages = self.waiting.values().flat_map(BTreeMap::values);
-        messages.map(|message| &message.record)
+        self.waiting.iter().map(|message| &message.record)
     }
 
     /// Returns the sequence numbers of this node's messages that are kept for some peer, in ascending order.
