@@ -11,12 +11,13 @@
 //! Here, each client reads the table, makes one change, and starts again after a conflict.
 //! One unrelated write can happen at any time.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::RangeInclusive;
 
 use concord_catalog::durable::{self, Step};
-use concord_catalog::{CommitAt, Error, Memory, Mutation, Store};
+use concord_catalog::{CommitAt, Error, Memory, Mutation, RouteTable, Store};
 use concord_catalog::{Level, Route, SavePlan, Settings, Snapshot, SplitPlan, Strategies};
 use stateright::{Checker, Expectation, Model, Property};
 
@@ -56,8 +57,8 @@ pub struct Catalog {
 pub struct State {
     store: Memory,
     clients: Vec<Client>,
-    /// The oracle: the first key and the group of each route, after the acknowledged changes in their order.
-    expected: BTreeMap<&'static str, u64>,
+    /// The oracle: a plain table that takes the acknowledged changes one after the other.
+    expected: RouteTable,
     has_unrelated_write: bool,
 }
 
@@ -77,9 +78,10 @@ enum Client {
 /// One atomic step.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Action {
-    Read { client: usize },
-    Prepare { client: usize },
-    Commit { client: usize },
+    /// A client reads, plans or commits, whichever comes next.
+    Advance {
+        client: usize,
+    },
     WriteUnrelatedKey,
 }
 
@@ -90,30 +92,20 @@ impl Model for Catalog {
     fn init_states(&self) -> Vec<State> {
         let mut store = Memory::default();
         let settings = self.settings();
-        let id = 1;
-        let group = 1;
-        let routes = vec![Route::new(id, "".into(), None, group)];
-        let plan = SavePlan::prepare(&store, &settings, 0, routes).expect("a valid table");
+        // Route 1 assigns all keys to group 1.
+        let routes = vec![Route::new(1, "".into(), None, 1)];
+        let plan = SavePlan::prepare(&store, &settings, 0, routes.clone()).expect("a valid table");
         plan.apply(&mut store, &settings).expect("no conflict");
         vec![State {
             store,
             clients: vec![Client::Ready; self.clients],
-            expected: BTreeMap::from([("", group)]),
+            expected: RouteTable::new(routes).expect("a valid table"),
             has_unrelated_write: false,
         }]
     }
 
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
-        for (client, progress) in state.clients.iter().enumerate() {
-            match progress {
-                Client::Ready | Client::Stale | Client::Rejected => {
-                    actions.push(Action::Read { client })
-                }
-                Client::HasRead(_) => actions.push(Action::Prepare { client }),
-                Client::Saving(_) | Client::Splitting(_) => actions.push(Action::Commit { client }),
-                Client::Done => {}
-            }
-        }
+        actions.extend((0..self.clients).map(|client| Action::Advance { client }));
         if !state.has_unrelated_write {
             actions.push(Action::WriteUnrelatedKey);
         }
@@ -122,27 +114,22 @@ impl Model for Catalog {
     fn next_state(&self, state: &State, action: Action) -> Option<State> {
         let mut state = state.clone();
         match action {
-            Action::Read { client } => {
-                state.clients[client] = Client::HasRead(self.read(&state.store));
-            }
-            Action::Prepare { client } => {
-                let Client::HasRead(table) = state.clients[client].clone() else {
-                    return None;
-                };
-                state.clients[client] = self.prepare(&state.store, table, CHANGES[client])?;
-            }
-            Action::Commit { client } => {
+            Action::Advance { client } => {
                 let store = &mut state.store;
                 let settings = &self.settings();
                 state.clients[client] = match state.clients[client].clone() {
+                    Client::Ready | Client::Stale | Client::Rejected => {
+                        Client::HasRead(self.read(store))
+                    }
+                    Client::HasRead(read) => self.prepare(store, read, CHANGES[client])?,
                     Client::Saving(plan) => after(plan.advance(store, settings), Client::Saving),
                     Client::Splitting(plan) => {
                         after(plan.advance(store, settings), Client::Splitting)
                     }
-                    _ => return None,
+                    Client::Done => return None,
                 };
                 if state.clients[client] == Client::Done {
-                    state.acknowledge(CHANGES[client]);
+                    state.expected = CHANGES[client].apply(state.expected);
                 }
             }
             Action::WriteUnrelatedKey => {
@@ -156,16 +143,14 @@ impl Model for Catalog {
     }
 
     fn format_step(&self, state: &State, action: Action) -> Option<String> {
-        let (Action::Read { client } | Action::Prepare { client } | Action::Commit { client }) =
-            action
-        else {
+        let Action::Advance { client } = action else {
             return Some("store: writes an unrelated key".into());
         };
-        let next = self.next_state(state, action.clone())?;
-        let event = match (action, &next.clients[client]) {
+        let next = self.next_state(state, action)?;
+        let event = match (&state.clients[client], &next.clients[client]) {
             (_, Client::HasRead(table)) => format!("reads version {}", table.version),
             (_, Client::Stale) => "finds that version outdated".into(),
-            (Action::Prepare { .. }, _) => format!("plans to {}", CHANGES[client]),
+            (Client::HasRead(_), _) => format!("plans to {}", CHANGES[client]),
             (_, Client::Done) => "commits".into(),
             (_, Client::Rejected) => "is rejected".into(),
             _ => "chooses its timestamp".into(),
@@ -175,24 +160,20 @@ impl Model for Catalog {
 
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
-            // The stored table is the result of all acknowledged changes, one after the other.
             Property::<Self>::always("no_lost_change", |model, state| {
-                let routes = model.read(&state.store).routes;
-                let stored = routes.iter().map(|route| (&route.start[..], route.group));
-                let expected = state.expected.iter();
-                stored.eq(expected.map(|(start, group)| (start.as_bytes(), *group)))
+                owners(&model.read(&state.store).routes) == owners(state.expected.routes())
             }),
             Property::<Self>::always("one_version_per_change", |model, state| {
                 let clients = state.clients.iter();
                 let changes = clients.filter(|client| **client == Client::Done).count();
                 model.read(&state.store).version == 1 + changes as u64
             }),
-            // Each route ends where the next one starts, and the last one has no end.
+            // A table refuses overlaps. A gap would begin at the end of a route.
             Property::<Self>::always("no_gap_or_overlap", |model, state| {
-                let routes = model.read(&state.store).routes;
-                let ends = routes.iter().map(|route| route.end.as_ref());
-                let starts = routes.iter().map(|route| Some(&route.start));
-                ends.eq(starts.skip(1).chain([None]))
+                RouteTable::new(model.read(&state.store).routes).is_ok_and(|table| {
+                    let mut ends = table.routes().iter().flat_map(|route| &route.end);
+                    ends.all(|key| table.lookup(key).is_some_and(|next| next.start == key))
+                })
             }),
             Property::<Self>::sometimes("stale_version_is_refused", |_, state| {
                 state.clients.contains(&Client::Stale)
@@ -233,23 +214,21 @@ impl Catalog {
         durable::snapshot(store, &self.settings()).expect("a readable table")
     }
 
-    /// Plans a change of the `table` that a client has read. Returns `None` if the table does not allow the change.
-    fn prepare(&self, store: &Memory, mut table: Snapshot, change: Change) -> Option<Client> {
+    /// Plans a change of the table that a client has read. Returns `None` if the table does not allow the change.
+    fn prepare(&self, store: &Memory, read: Snapshot, change: Change) -> Option<Client> {
         let settings = &self.settings();
-        let (Change::Split { key } | Change::Move { key, .. }) = change;
-        let key = key.as_bytes();
-        let route = table.routes.iter_mut().rfind(|route| route.start <= key)?;
+        let table = RouteTable::new(read.routes).ok()?;
         let plan = match change {
-            Change::Split { .. } => {
-                let plan = SplitPlan::prepare(store, settings, table.version, route.id, key);
-                plan.map(Client::Splitting)
+            Change::Split { key } => {
+                let id = table.lookup(key)?.id;
+                SplitPlan::prepare(store, settings, read.version, id, key.as_bytes())
+                    .map(Client::Splitting)
             }
-            Change::Move { group, .. } => {
-                route.group = group;
+            Change::Move { .. } => {
+                let mut routes = change.apply(table).into_routes();
                 // The save must then delete the record of the old id. No split reaches an id this high.
-                table.routes.last_mut()?.id = 100 * table.version;
-                let plan = SavePlan::prepare(store, settings, table.version, table.routes);
-                plan.map(Client::Saving)
+                routes.last_mut()?.id = 100 * read.version;
+                SavePlan::prepare(store, settings, read.version, routes).map(Client::Saving)
             }
         };
         match plan {
@@ -261,17 +240,27 @@ impl Catalog {
     }
 }
 
-impl State {
-    /// Applies a change to the oracle.
-    fn acknowledge(&mut self, change: Change) {
-        let (Change::Split { key } | Change::Move { key, .. }) = change;
-        let route = self.expected.range(..=key).next_back();
-        let (&start, &owner) = route.expect("every key has a route");
-        match change {
-            Change::Split { .. } => self.expected.insert(key, owner),
-            Change::Move { group, .. } => self.expected.insert(start, group),
-        };
+impl Change {
+    fn apply(self, mut table: RouteTable) -> RouteTable {
+        match self {
+            Self::Split { key } => _ = table.split(key).expect("a new boundary"),
+            Self::Move { key, group } => {
+                let id = table.lookup(key).expect("every key has a route").id;
+                let mut routes = table.into_routes();
+                for route in routes.iter_mut().filter(|route| route.id == id) {
+                    route.group = group;
+                }
+                table = RouteTable::new(routes).expect("a valid table");
+            }
+        }
+        table
     }
+}
+
+/// Returns the first key and the group of each route.
+fn owners(routes: &[Route]) -> BTreeMap<Cow<'_, str>, u64> {
+    let starts = routes.iter().map(|it| String::from_utf8_lossy(&it.start));
+    starts.zip(routes.iter().map(|it| it.group)).collect()
 }
 
 /// Returns a client's progress after a step of its commit. Only a defective commit needs a second step.
@@ -304,12 +293,12 @@ impl fmt::Display for Change {
 impl fmt::Display for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let table = Catalog::new(self.clients.len(), false).read(&self.store);
-        let routes = table.routes.iter();
-        let stored = routes.map(|route| (String::from_utf8_lossy(&route.start), route.group));
-        write!(f, "the stored routes are ")?;
-        f.debug_map().entries(stored).finish()?;
-        writeln!(f, ", as first key and group")?;
-        writeln!(f, "the acknowledged changes give {:?}", self.expected)
+        let [stored, expected] = [&table.routes, self.expected.routes()].map(owners);
+        writeln!(
+            f,
+            "the stored routes are {stored:?}, as first key and group"
+        )?;
+        writeln!(f, "the acknowledged changes give {expected:?}")
     }
 }
 

@@ -1,5 +1,21 @@
-//! A versioned catalog of routes, which assign key ranges to replication groups. The route table is stored in a
-//! multi-version store; each node routes by an in-memory copy (its *engine*), which a *watcher* keeps up to date.
+//! A versioned catalog of routes, which assign key ranges to replication groups.
+//!
+//! ```
+//! use concord_catalog::{Route, RouteTable};
+//!
+//! // Group 7 owns the keys below "m", and group 8 all others.
+//! let low = Route::new(1, "".into(), Some("m".into()), 7);
+//! let high = Route::new(2, "m".into(), None, 8);
+//! let mut table = RouteTable::new(vec![low, high])?;
+//! assert_eq!(table.lookup("kiwi").unwrap().group, 7);
+//!
+//! table.split("g")?;
+//! assert_eq!(table.lookup("kiwi").unwrap().start, "g");
+//! # Ok::<(), concord_catalog::TableError>(())
+//! ```
+//!
+//! [`RouteTable`] is one table as a plain value. The catalog keeps its table in a multi-version store. Each node routes
+//! by an in-memory copy (its *engine*), which a *watcher* keeps up to date.
 //!
 //! Guarantees (spec section 12): no save or split is lost, every snapshot comes from one commit, ids are never reused,
 //! and once saves stop, every synced engine reaches the durable version. This assumes that each store operation is
@@ -19,6 +35,7 @@ pub mod keys;
 pub mod limits;
 mod message;
 mod route;
+mod route_table;
 pub mod shell;
 mod state;
 mod step;
@@ -38,6 +55,7 @@ pub use engine::{Access, Engine, EngineRoute, Table};
 pub use error::Error;
 pub use message::{Input, Output, StoreCall};
 pub use route::{Route, catalog_order, floor, normalise, overlap, validate_each};
+pub use route_table::{RouteTable, TableError};
 pub use state::{Node, State};
 pub use step::StateLayout;
 pub use store::{CommitAt, KeyRange, Memory, Mutation, Op, Pair, Store};

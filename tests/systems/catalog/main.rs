@@ -7,6 +7,7 @@ mod durable;
 mod engine;
 mod fuzz;
 mod index;
+mod route_table;
 mod shell;
 mod store;
 mod summary;

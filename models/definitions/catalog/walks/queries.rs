@@ -2,9 +2,10 @@
 
 use bytes::Bytes;
 use concord_systems::catalog::delta::ChangeKind;
-use concord_systems::catalog::index::Index;
+use concord_systems::catalog::index::{Index, RangeIndex};
 use concord_systems::catalog::{
-    Change, Delta, Engine, Error, KeyRange, Pair, Snapshot, StateLayout as _, Store as _, durable,
+    Change, Delta, Engine, Error, KeyRange, Pair, Route, RouteTable, Snapshot, StateLayout as _,
+    Store as _, durable,
 };
 
 use super::cluster::Cluster;
@@ -219,7 +220,8 @@ impl Cluster {
         let (engine, plain) = self.engines(node);
         let keys = Vec::from_iter((0..6).map(|_| random.key(&self.table.routes)));
         // A shared engine looks keys up in this index.
-        let index = Index::new(engine.routes().iter().map(|route| &route.start[..]));
+        let routes = engine.routes();
+        let index = RangeIndex::new(routes.iter().map(|route| (&route.start, &route.end)));
         for key in &keys {
             let found = engine.lookup(key);
             compare!(
@@ -230,9 +232,9 @@ impl Cluster {
             );
             compare!(
                 ENGINE_MATCHES,
-                index.predecessor(key),
-                plain.routes.iter().rposition(|route| route.start <= key),
-                "the position of {key:?}"
+                index.owner(key, |at| &routes[at].end).map(|at| &routes[at]),
+                found,
+                "the indexed route of {key:?}"
             );
             if !self.config.has_hazards && plain.version > 0 {
                 let durable = owner_in(&self.committed[plain.version as usize], key);
@@ -255,6 +257,7 @@ impl Cluster {
                 display::range(key, end)
             );
         }
+        query_table(&self.table.routes, &keys)?;
         query_history(engine, plain, &keys, random)?;
         let is_full = plain.history.len() == HISTORY;
         self.witnessed.record("history_full", is_full);
@@ -337,6 +340,40 @@ fn compare_engines(node: u8, engine: &Engine, plain: &PlainEngine) -> Checked {
         display::engine_table(&plain.routes)
     );
     Ok(())
+}
+
+/// Looks keys up in a plain table of the stored routes, and again after a split and after a merge.
+fn query_table(stored: &[Route], keys: &[Bytes]) -> Checked {
+    let table = RouteTable::new(stored.to_vec());
+    // Only lenient admission stores overlaps.
+    compare!(
+        ENGINE_MATCHES,
+        table.is_ok(),
+        is_disjoint(stored),
+        "the validity of the table {}",
+        display::table(stored)
+    );
+    let Ok(mut table) = table else {
+        return Ok(());
+    };
+    let compare_owners = |table: &RouteTable| -> Checked {
+        for key in keys {
+            compare!(
+                ENGINE_MATCHES,
+                table.lookup(key).map(|route| (route.group, route.state)),
+                owner_in(stored, key),
+                "the owner of {key:?} in {}",
+                display::table(table.routes())
+            );
+        }
+        Ok(())
+    };
+    compare_owners(&table)?;
+    // Neither change gives a key another owner, whether it is accepted or not.
+    _ = table.split(&keys[0]);
+    compare_owners(&table)?;
+    _ = table.merge(&keys[1]);
+    compare_owners(&table)
 }
 
 fn query_history(

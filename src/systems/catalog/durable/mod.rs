@@ -20,6 +20,7 @@ pub use read::{
 };
 pub use save::{SavePlan, SaveStep, Saved};
 use serde::Serialize;
+pub(crate) use split::halves;
 pub use split::{Split, SplitPlan, SplitStep};
 pub use sync::{Follower, SyncStep, Syncing};
 

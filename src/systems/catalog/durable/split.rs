@@ -294,3 +294,10 @@ provable!(
         }
     }
 );
+
+/// Returns the children of splitting `parent` at `key`, in a table without a store.
+pub(crate) fn halves(parent: &Route, key: Bytes, largest_id: u64) -> Result<[Route; 2], Error> {
+    refuse_outside(parent, &key)?;
+    let id = allocate_id(0, largest_id, None)?;
+    Ok(children(parent, id, key, parent.state))
+}

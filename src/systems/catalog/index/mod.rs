@@ -7,12 +7,15 @@
 
 mod arena;
 mod heads;
+mod ranges;
 mod tree;
 
 use std::ops::Range;
 
 use arena::Arena;
 use heads::{Head, Heads};
+#[doc(hidden)]
+pub use ranges::RangeIndex;
 use tree::Tree;
 
 /// The maximum number of keys with equal heads that are searched by comparing whole keys. More get a nested level.

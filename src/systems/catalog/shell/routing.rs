@@ -5,7 +5,7 @@ use std::ptr;
 use bytes::Bytes;
 
 use super::loads::Loads;
-use crate::index::Index;
+use crate::index::RangeIndex;
 use crate::{Delta, Engine, EngineRoute, Error};
 
 /// A route table with its index and access counts. The loads in `engine` are 0; the real ones are in `loads`.
@@ -19,12 +19,10 @@ pub struct Routing {
 /// The lookup structures built from a list of routes.
 #[derive(Debug)]
 pub(super) struct Layout {
-    index: Index,
+    index: RangeIndex,
     /// The id and group of each route, which most lookups need. Whole routes are six times as large, and cache misses
     /// dominate lookups in large tables.
     targets: Vec<Target>,
-    /// A bit set of the routes that end before the next one begins. Only for these must a lookup check the end.
-    gaps: Vec<u64>,
 }
 
 /// The id and the group of a route.
@@ -37,31 +35,11 @@ pub(super) struct Target {
 impl Layout {
     /// Builds the lookup structures, in time linear in the total length of the keys.
     pub(super) fn new(routes: &[EngineRoute]) -> Self {
-        let mut gaps = vec![0; routes.len().div_ceil(64)];
-        for (at, route) in routes.iter().enumerate() {
-            let has_gap = match (&route.end, routes.get(at + 1)) {
-                (None, _) => false,
-                (Some(end), Some(next)) => *end < next.start,
-                (Some(_), None) => true,
-            };
-            gaps[at / 64] |= u64::from(has_gap) << (at % 64);
-        }
+        let ranges = routes.iter().map(|route| (&route.start, &route.end));
         Self {
-            index: Index::new(routes.iter().map(|route| &route.start[..])),
+            index: RangeIndex::new(ranges),
             targets: routes.iter().map(Target::of).collect(),
-            gaps,
         }
-    }
-
-    /// Returns the index of the route that owns `key`, like the core's `table::owner`.
-    #[inline]
-    fn owner(&self, routes: &[EngineRoute], key: &[u8]) -> Option<usize> {
-        let at = self.index.predecessor(key)?;
-        if self.gaps[at / 64] >> (at % 64) & 1 == 0 {
-            return Some(at);
-        }
-        let end = routes[at].end.as_ref();
-        end.is_none_or(|end| end > key).then_some(at)
     }
 }
 
@@ -97,7 +75,8 @@ impl Routing {
     /// Returns the index of the route that owns `key`.
     #[inline]
     pub(super) fn owner(&self, key: &[u8]) -> Option<usize> {
-        self.layout.owner(self.engine.routes(), key)
+        let end_of = |at: usize| &self.engine.routes()[at].end;
+        self.layout.index.owner(key, end_of)
     }
 
     /// Returns the id and the group of the route at index `at`.
