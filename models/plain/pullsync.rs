@@ -183,8 +183,7 @@ impl Pullsync {
 impl State {
     /// Returns the intervals on the puller's disk.
     fn sealed(&self) -> impl Iterator<Item = RangeInclusive<u64>> {
-        let ranges = self.disk.sets().flat_map(|(_, set)| set.ranges());
-        ranges.map(|(first, last)| first..=last)
+        self.disk.sets().flat_map(|(_, set)| set.iter())
     }
 
     /// Returns the numbers of the chunks on the puller's disk.

@@ -1,5 +1,17 @@
 //! Pull-based replication of content-addressed chunks between neighbouring nodes.
 //!
+//! A node records which numbers of a peer it has synced in an [`IntervalSet`], and asks only for the gaps:
+//!
+//! ```
+//! use concord_pullsync::IntervalSet;
+//!
+//! let mut synced: IntervalSet = [1..=3, 7..=8].into_iter().collect();
+//! assert_eq!(Vec::from_iter(synced.gaps(1..=10)), [4..=6, 9..=10]);
+//!
+//! synced.extend([4..=6]);
+//! assert_eq!(Vec::from_iter(&synced), [1..=8]);
+//! ```
+//!
 //! A store groups its chunks into *bins* by proximity, and numbers them in insertion order with *bin IDs*. A bin's
 //! highest ID is its *cursor*. In an *exchange*, identified by a *ruid* (request ID), a puller requests a range of IDs,
 //! gets an offer of hashes up to a *topmost* ID, and fetches the chunks that it lacks. It then *seals* the range by

@@ -58,7 +58,18 @@ pub(crate) const SYSTEMS: &[System] = &[
 const BESIDE: &[&str] = &[
     // Shells and their helpers `index` and `dense` are tested by loom, which does not run on mutants.
     // `strategy` and `faulty` select known defects, for which the models have variants.
-    "shell", "index", "dense", "trace", "strategy", "faulty", "tests",
+    "shell",
+    "index",
+    "dense",
+    "trace",
+    "strategy",
+    "faulty",
+    "tests",
+    // Nodes run none of the plain types and iterators, which have property tests.
+    "pn_counters",
+    "buffer",
+    "route_table",
+    "iterators",
 ];
 
 /// The file of a crate's deprecated aliases. A folder `compat` holds code that nodes run, and is part of the core.

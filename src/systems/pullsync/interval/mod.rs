@@ -7,6 +7,7 @@ mod bits;
 mod blocks;
 #[doc(hidden)]
 pub mod faulty;
+mod iterators;
 mod list;
 #[cfg(test)]
 mod tests;
@@ -21,13 +22,29 @@ use bits::Bits;
 use blocks::{Blocks, CAPACITY};
 use concord_base::provable;
 use list::{Range, add};
-use serde::{Serialize, Serializer};
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 pub use text::ParseError;
 use union::union;
 
-/// A set of numbers at or above a start limit, stored as canonical ranges: ascending, not inverted, and separated by
-/// gaps. Equality, hashing and serialization (as text) depend only on the contents. In complexities, n is the number of
-/// ranges.
+/// A set of numbers that only grows, and finds its first gap quickly.
+///
+/// ```
+/// use concord_pullsync::IntervalSet;
+///
+/// let mut synced = IntervalSet::new(1);
+/// synced.add(1, 3)?;
+/// synced.add(7, 8)?;
+/// assert_eq!(synced.gap_from(1), Some((4, Some(6))));
+///
+/// // Ranges that overlap or touch become one.
+/// synced.add(3, 6)?;
+/// assert_eq!(Vec::from_iter(&synced), [1..=8]);
+/// # Ok::<(), concord_pullsync::interval::InvalidRange>(())
+/// ```
+///
+/// The set ignores numbers below its *start limit*, which is 0 for a default or a collected set. Equality, hashing and
+/// serialization (as text) depend only on that limit and on the numbers. In complexities, n is the number of ranges.
 #[derive(Clone)]
 pub struct IntervalSet {
     start: u64,
@@ -112,6 +129,11 @@ impl IntervalSet {
         }
     }
 
+    /// Returns whether the set has no number. O(1).
+    pub fn is_empty(&self) -> bool {
+        self.ranges().next().is_none()
+    }
+
     /// Returns the end of the last range, or 0 if the set is empty. O(1).
     pub fn last(&self) -> u64 {
         let last = match &self.form {
@@ -127,7 +149,7 @@ impl IntervalSet {
         self.start
     }
 
-    /// Returns the ranges in ascending order.
+    /// Like [`Self::iter`], with each range as its first and its last number.
     pub fn ranges(&self) -> impl Iterator<Item = (u64, u64)> + '_ {
         let bits = match &self.form {
             Form::Dense(bits) => Some(bits.ranges()),
@@ -361,8 +383,7 @@ impl Hash for IntervalSet {
 impl fmt::Debug for IntervalSet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "from {} ", self.start)?;
-        let ranges = self.ranges().map(|(from, to)| from..=to);
-        f.debug_set().entries(ranges).finish()
+        f.debug_set().entries(self.iter()).finish()
     }
 }
 
@@ -370,5 +391,19 @@ impl fmt::Debug for IntervalSet {
 impl Serialize for IntervalSet {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_str(&self.encode())
+    }
+}
+
+/// Deserializes the set like [`IntervalSet::decode`].
+impl<'de> Deserialize<'de> for IntervalSet {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let text = String::deserialize(deserializer)?;
+        Self::decode(text.as_bytes()).map_err(D::Error::custom)
+    }
+}
+
+impl Default for IntervalSet {
+    fn default() -> Self {
+        Self::new(0)
     }
 }

@@ -2,6 +2,7 @@
 
 mod defects;
 mod examples;
+mod iterators;
 mod large;
 mod window;
 
