@@ -224,7 +224,9 @@ impl<M> Channel<M> {
         match self.strategies.losses {
             Losses::Silent => 0,
             Losses::Told => {
-                self.counts.dropped - std::mem::replace(&mut self.told, self.counts.dropped)
+                let missed = self.counts.dropped - self.told;
+                self.told = self.counts.dropped;
+                missed
             }
         }
     }

@@ -112,7 +112,16 @@ impl Receipt {
     }
 }
 
-/// A message taken from the queue, with the number of messages dropped before it.
+/// A message from an [`Inbox`](crate::Inbox), and the number of messages that were dropped before it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub struct Dequeued<M> {
+    /// The oldest message of the queue.
+    pub message: M,
+    /// The number of messages dropped since any consumer took the previous one.
+    pub missed: u64,
+}
+
+/// Like [`Dequeued`], for a channel that may have a seeded bug.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
 pub struct Taken<M> {
     /// The message. Absent only with `Drained::NoMessage`, on a closed queue without
@@ -120,6 +129,19 @@ pub struct Taken<M> {
     pub message: Option<M>,
     /// The number of messages dropped since the previous one was taken; 0 with `Losses::Silent`.
     pub missed: u64,
+}
+
+impl<M> Taken<M> {
+    /// Returns the message itself, and the number missed.
+    ///
+    /// # Errors
+    /// [`Stop::Ended`] if there is no message, which happens only with a seeded bug.
+    pub fn dequeued(self) -> Result<Dequeued<M>, Stop> {
+        Ok(Dequeued {
+            message: self.message.ok_or(Stop::Ended)?,
+            missed: self.missed,
+        })
+    }
 }
 
 /// Why a consumer's Next call returned without taking a message.

@@ -18,8 +18,8 @@ use smallvec::SmallVec;
 
 use crate::sync::{Arc, Condvar, Hint, Mutex, MutexGuard, is_awaited, let_in, lock};
 use crate::{
-    Channel, Choice, Choices, Counts, Next, NextStep, Progress, Publication, Receipt, Receive,
-    Stop, Strategies, TOPIC, Taken,
+    Channel, Choice, Choices, Counts, Dequeued, Next, NextStep, Progress, Publication, Receipt,
+    Receive, Stop, Strategies, TOPIC, Taken,
 };
 
 // Explicit paths let tests that include this file by `#[path]` find the submodules.
@@ -116,6 +116,25 @@ impl<P: PubSub<M>, M> Broadcaster<P, M> {
 }
 
 /// A bounded queue of incoming messages that drops the oldest when full. Clones share one queue.
+///
+/// ```
+/// use concord_broadcast::{Inbox, Stop};
+///
+/// let inbox = Inbox::with_capacity(100.try_into()?);
+/// // Any thread can queue a message that it has received from the network.
+/// let producer = inbox.clone();
+/// producer.receive("hello");
+/// producer.cancel();
+///
+/// // Pending messages come before the end.
+/// assert_eq!(inbox.blocking_take()?.message, "hello");
+/// assert_eq!(inbox.try_take(), Err(Stop::Ended));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+///
+/// Unlike in `tokio::sync::broadcast`, each message goes to one consumer, the capacity is exact, and the number of
+/// dropped messages comes with the next message instead of as an error. Dropping the producers' clones does not end
+/// the queue, so call [`Inbox::cancel`].
 pub struct Inbox<M> {
     shared: Arc<Shared<M>>,
 }
@@ -260,6 +279,30 @@ impl<M> Inbox<M> {
                 }
             }
         }
+    }
+
+    /// Takes the oldest message, and waits for one if there is none. Cancel-safe: dropping the future takes none.
+    ///
+    /// # Errors
+    /// [`Stop::Ended`] if the inbox is cancelled and has no message left.
+    pub async fn take(&self) -> Result<Dequeued<M>, Stop> {
+        self.next(None).await?.dequeued()
+    }
+
+    /// Like [`Inbox::take`], but blocks the thread.
+    ///
+    /// # Errors
+    /// As [`Inbox::take`].
+    pub fn blocking_take(&self) -> Result<Dequeued<M>, Stop> {
+        self.blocking_next(None)?.dequeued()
+    }
+
+    /// Like [`Inbox::take`], but returns `None` instead of waiting for a message.
+    ///
+    /// # Errors
+    /// As [`Inbox::take`].
+    pub fn try_take(&self) -> Result<Option<Dequeued<M>>, Stop> {
+        self.try_next().map(|taken| taken?.dequeued()).transpose()
     }
 
     /// Takes the oldest message (BRC-6), waiting until one arrives, `caller` is set or the inbox is cancelled. `caller`

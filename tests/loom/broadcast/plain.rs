@@ -1,7 +1,7 @@
 //! Two plain loom tests of the broadcaster: its mutex, and its drop-oldest channel.
 //!
 //! [`Inbox`] is the source of `src/systems/broadcast/shell.rs`, compiled with loom's primitives. `receive` queues a
-//! message from the network, and `blocking_next` takes one. Each test also runs with a defect, and must then fail.
+//! message from the network, and `blocking_take` takes one. Each test also runs with a defect, and must then fail.
 
 use std::num::NonZeroU64;
 
@@ -53,11 +53,11 @@ fn race_producer_and_consumer(strategies: Strategies) {
             let inbox = inbox.clone();
             move || inbox.receive(3)
         });
-        let taken = inbox.blocking_next(None).expect("the inbox is open");
+        let taken = inbox.blocking_take().expect("the inbox is open");
         producer.join().expect("the producer does not panic");
 
         // Either the consumer made room in time, or message 1 was dropped and the consumer learns of one loss.
-        let kept: Vec<u8> = taken.message.into_iter().chain(queued(&inbox)).collect();
+        let kept = [vec![taken.message], queued(&inbox)].concat();
         assert!(
             kept == [1, 2, 3] || kept == [2, 3],
             "dropped a message other than the oldest, and kept {kept:?}"

@@ -7,5 +7,6 @@ mod oracle;
 mod random_traces;
 mod reentry;
 mod refinement;
+mod take;
 mod threads;
 mod traces;
