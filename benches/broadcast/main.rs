@@ -57,11 +57,11 @@ impl Channel for Concord {
     }
 
     fn try_next(&self) -> Option<Message> {
-        self.0.try_next()?.ok()?.message
+        Some(self.0.try_take().ok()??.message)
     }
 
     fn next(&self) -> Option<Message> {
-        self.0.blocking_next(None).ok()?.message
+        Some(self.0.blocking_take().ok()?.message)
     }
 
     fn close(&self) {

@@ -1,5 +1,6 @@
-//! Compares a node's `Cache` and `Replica` with a hash map of `crdt-kit` counters. Unlike those of `crdts`, they need one
-//! search for an increment, and no big integer for a read. Each side's first counter is checked after each sample.
+//! Compares a node's `Cache` and `Replica`, and `PnCounters`, with a hash map of `crdt-kit` counters. Unlike those of
+//! `crdts`, they need one search for an increment, and no big integer for a read.
+//! Each side's first counter is checked after each sample.
 //!
 //! The baseline does less: its actors are integers, its memory is unbounded, and it tracks no changes for a log or for
 //! peers. Each counter has at most two actors, which is the baseline's best case, because its reads add up all actors.
@@ -9,8 +10,8 @@ use std::hint::black_box;
 use std::mem;
 use std::time::Duration;
 
-use concord_counter::Direction;
 use concord_counter::transfer::{Entries, Message, Record};
+use concord_counter::{CounterDelta, Direction, Generation, PnCounters};
 use concord_goals::Bound::AtLeast;
 use crdt_kit::{Crdt as _, PNCounter};
 use criterion::{BenchmarkGroup, BenchmarkId, Throughput};
@@ -83,6 +84,45 @@ impl Counters for Node {
             depth: None,
         });
     }
+}
+
+impl Counters for PnCounters {
+    const NAME: &str = "concord PnCounters";
+
+    type Message = CounterDelta;
+
+    fn with_keys(size: usize) -> Self {
+        counted(0, size)
+    }
+
+    fn increment(&mut self, key: &str) {
+        black_box(self.increment(key, 1).expect("it is small"));
+    }
+
+    fn commit(&mut self) {
+        black_box(self.take_changes());
+    }
+
+    fn value(&mut self, key: &str) -> u128 {
+        Self::value(self, key).into()
+    }
+
+    fn message(size: usize, total: u64) -> CounterDelta {
+        CounterDelta::try_from(&entries(size, total)).expect("they are sub-counters")
+    }
+
+    fn merge(&mut self, message: &mut CounterDelta) {
+        self.merge(message);
+    }
+}
+
+/// Returns a replica that has counted 1 for each key.
+fn counted(generation: u64, size: usize) -> PnCounters {
+    let mut counters = PnCounters::new("a", Generation(u128::from(generation).to_be_bytes()));
+    for number in 0..size {
+        counters.increment(&key(number), 1).expect("it is small");
+    }
+    counters
 }
 
 type CounterMap = HashMap<String, PNCounter>;
@@ -212,15 +252,54 @@ impl<C: Counters> Workload<C> {
 pub(crate) fn goals(goals: &mut Goals) {
     for size in SIZES {
         let mut ours = Workload::<Node>::new(size);
+        let mut plain = Workload::<PnCounters>::new(size);
         let mut theirs = Workload::<CounterMap>::new(size);
         for (operation, name, core) in OPERATIONS {
             let mut rounds = Rounds::default();
             rounds.add_timed(Node::NAME, |batches| ours.time(operation, batches));
+            rounds.add_timed(PnCounters::NAME, |batches| plain.time(operation, batches));
             rounds.add_timed(CounterMap::NAME, |batches| theirs.time(operation, batches));
+            let measured = rounds.measure();
             let what = format!("{name}, {size} keys, `{core}`");
             let names = [Node::NAME, CounterMap::NAME];
-            goals.record("C22", &what, AtLeast(1.0), names, &rounds.measure());
+            goals.record("C22", &what, AtLeast(1.0), names, &measured);
+
+            let [among_few, among_many] = match operation {
+                Operation::Increment => [1.0, 1.5],
+                Operation::Read | Operation::Merge => [1.1, 1.4],
+                // The baseline makes no delta.
+                Operation::IncrementAndCommit => continue,
+            };
+            let minimum = if size == BATCH { among_few } else { among_many };
+            let what = format!("{name}, {size} keys, `PnCounters`");
+            goals.record("C23", &what, AtLeast(minimum), PLAIN, &measured);
         }
+    }
+    dead_generations(goals);
+}
+
+const PLAIN: [&str; 2] = [PnCounters::NAME, CounterMap::NAME];
+
+/// Measures counters that many earlier generations have each incremented once.
+fn dead_generations(goals: &mut Goals) {
+    const GENERATIONS: u64 = 1_000;
+    let mut plain = Workload::<PnCounters>::new(BATCH);
+    let mut theirs = Workload::<CounterMap>::new(BATCH);
+    // The writers 0 and 1 are alive.
+    for writer in 2..2 + GENERATIONS {
+        plain.counters.merge(&counted(writer, BATCH).snapshot());
+        for known in theirs.counters.values_mut() {
+            known.merge(&counter(writer, 1));
+        }
+    }
+    plain.increments += GENERATIONS;
+    theirs.increments += GENERATIONS;
+    for (operation, name, _) in OPERATIONS {
+        let mut rounds = Rounds::default();
+        rounds.add_timed(PnCounters::NAME, |batches| plain.time(operation, batches));
+        rounds.add_timed(CounterMap::NAME, |batches| theirs.time(operation, batches));
+        let what = format!("{name}, {BATCH} keys, {GENERATIONS} dead generations, `PnCounters`");
+        goals.record("C23", &what, AtLeast(1.0), PLAIN, &rounds.measure());
     }
 }
 
@@ -242,6 +321,7 @@ pub(crate) fn compared(criterion: &mut Criterion) {
         group.throughput(Throughput::Elements(BATCH as u64));
         for size in SIZES {
             time::<Node>(&mut group, operation, size);
+            time::<PnCounters>(&mut group, operation, size);
             time::<CounterMap>(&mut group, operation, size);
         }
         group.finish();
