@@ -5,20 +5,18 @@
 //! the newer one, and a merge keeps it. The value of a key is all increments minus all decrements.
 
 mod delta;
+mod key_map;
+mod stored;
 
 use std::collections::BTreeMap;
-use std::fmt;
-use std::hash::{BuildHasher as _, Hash, Hasher};
+use std::hash::BuildHasher as _;
 
-use concord_merkle::key::norm;
 pub use delta::{CounterDelta, EntryError};
 use delta::{Entry, Writer};
 use foldhash::fast::FixedState;
-use hashbrown::{HashMap, HashTable};
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use smol_str::SmolStr;
+use hashbrown::HashMap;
+use key_map::{KeyId, KeyMap, Row};
 
-use crate::space::is_normal;
 use crate::transfer::Version;
 use crate::{Direction, Generation, saturate};
 
@@ -49,9 +47,7 @@ use crate::{Direction, Generation, saturate};
 /// [changes](Self::take_changes). To test for convergence, compare their snapshots.
 #[derive(Clone)]
 pub struct PnCounters {
-    counters: Vec<Counter>,
-    /// The index of each key in `counters`.
-    indices: HashTable<u32>,
+    counters: KeyMap<Counter>,
     /// The sub-counters of all other writers. No cost of a lookup grows with their number.
     others: HashMap<SubCounterId, SubCounter, FixedState>,
     /// The writers in the order of their ids, beginning with this replica's.
@@ -62,9 +58,8 @@ pub struct PnCounters {
 }
 
 /// Everything that a read or an increment needs. The arrays are indexed by [`Direction`].
-#[derive(Clone)]
+#[derive(Clone, Default)]
 struct Counter {
-    key: SmolStr,
     /// The sums over all writers, so that a read need not visit them.
     sums: [u128; 2],
     own: [SubCounter; 2],
@@ -80,7 +75,7 @@ struct SubCounter {
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 struct SubCounterId {
     writer: u32,
-    counter: u32,
+    key: KeyId,
     direction: Direction,
 }
 
@@ -105,8 +100,7 @@ impl PnCounters {
         // Clients that choose keys cannot predict a random generation, and no result depends on the hashes.
         let hasher = FixedState::with_seed(FixedState::default().hash_one(writer.generation));
         Self {
-            counters: Vec::new(),
-            indices: HashTable::new(),
+            counters: KeyMap::new(hasher.clone()),
             others: HashMap::with_hasher(hasher),
             writer_ids: BTreeMap::from([(writer.clone(), OWN)]),
             writers: vec![writer],
@@ -143,8 +137,8 @@ impl PnCounters {
             return Ok(self.value(key));
         }
         // A new counter cannot overflow, so an error leaves no empty counter behind.
-        let index = self.find_or_insert(key);
-        let counter = &mut self.counters[index as usize];
+        let row = self.counters.row(key);
+        let counter = &mut row.value;
         let sum = counter.sums[direction as usize] + u128::from(amount);
         if sum > u128::from(u64::MAX) {
             return Err(OverflowError);
@@ -153,7 +147,7 @@ impl PnCounters {
         let own = &mut counter.own[direction as usize];
         own.version.total += amount;
         own.version.priority = own.version.priority.saturating_add(amount);
-        own.mark(SubCounterId::new(OWN, index, direction), &mut self.changed);
+        own.mark(SubCounterId::new(OWN, row.id, direction), &mut self.changed);
         Ok(counter.value())
     }
 
@@ -162,7 +156,7 @@ impl PnCounters {
     /// A counter that reads 0 may be in debt, which later increments pay first. [`Self::difference`] shows that.
     #[inline]
     pub fn value(&self, key: &str) -> u64 {
-        self.get(key).map_or(0, Counter::value)
+        self.counters.get(key).map_or(0, Counter::value)
     }
 
     /// Returns all increments minus all decrements exactly. O(1).
@@ -173,14 +167,14 @@ impl PnCounters {
 
     /// Returns the sum of a counter's increments, or of its decrements. O(1).
     pub fn sum(&self, key: &str, direction: Direction) -> u128 {
-        let counter = self.get(key);
+        let counter = self.counters.get(key);
         counter.map_or(0, |counter| counter.sums[direction as usize])
     }
 
     /// Returns the keys in ascending order, without a leading slash, and their values. O(n log n).
     pub fn iter(&self) -> impl Iterator<Item = (&str, u64)> {
-        let counters = self.counters.iter();
-        let mut values = Vec::from_iter(counters.map(|counter| (&*counter.key, counter.value())));
+        let item = |row: &Row<Counter>| (self.counters.key(row.id).as_str(), row.value.value());
+        let mut values = Vec::from_iter(self.counters.rows().map(item));
         values.sort_unstable();
         values.into_iter()
     }
@@ -192,9 +186,9 @@ impl PnCounters {
         for (writer, entries) in delta.by_writer() {
             let writer = self.writer_id(writer);
             for entry in entries {
-                let index = self.find_or_insert(&entry.key);
-                let id = SubCounterId::new(writer, index, entry.direction);
-                let counter = &mut self.counters[index as usize];
+                let row = self.counters.row(&entry.key);
+                let id = SubCounterId::new(writer, row.id, entry.direction);
+                let counter = &mut row.value;
                 let known = match writer {
                     OWN => &mut counter.own[entry.direction as usize],
                     _ => self.others.entry(id).or_default(),
@@ -219,43 +213,39 @@ impl PnCounters {
     /// that is new or has missed a delta needs a [snapshot](Self::snapshot).
     #[must_use = "the next delta will not repeat these changes"]
     pub fn take_changes(&mut self) -> CounterDelta {
-        let delta = self.delta(self.changed.clone());
-        for id in self.changed.drain(..) {
+        let changes = self.changed.drain(..).map(|id| {
+            let key = self.counters.key(id.key).clone();
             let changed = match id.writer {
-                OWN => &mut self.counters[id.counter as usize].own[id.direction as usize],
+                OWN => &mut self.counters.row(&key).value.own[id.direction as usize],
                 _ => self.others.entry(id).or_default(),
             };
             changed.is_changed = false;
-        }
-        delta
+            let entry = Entry::new(key, id.direction, changed.version);
+            (&self.writers[id.writer as usize], entry)
+        });
+        CounterDelta::new(changes.collect())
     }
 
     /// Returns all sub-counters. O(n log n).
     pub fn snapshot(&self) -> CounterDelta {
-        self.delta(self.ids().collect())
+        self.select(|_| true)
     }
 
-    fn delta(&self, ids: Vec<SubCounterId>) -> CounterDelta {
-        let entries = ids.into_iter().map(|id| {
-            let key = self.counters[id.counter as usize].key.clone();
-            let entry = Entry::new(key, id.direction, self.sub_counter(id).version);
-            (&self.writers[id.writer as usize], entry)
+    fn select(&self, is_wanted: fn(&SubCounter) -> bool) -> CounterDelta {
+        let own = self.counters.rows().flat_map(|row| {
+            let ids =
+                [Direction::Incr, Direction::Decr].map(|it| SubCounterId::new(OWN, row.id, it));
+            ids.into_iter().zip(&row.value.own)
         });
+        let all = own.chain(self.others.iter().map(|(id, other)| (*id, other)));
+        let entries = all
+            .filter(|(_, it)| is_wanted(it))
+            .map(|(id, sub_counter)| {
+                let key = self.counters.key(id.key).clone();
+                let entry = Entry::new(key, id.direction, sub_counter.version);
+                (&self.writers[id.writer as usize], entry)
+            });
         CounterDelta::new(entries.collect())
-    }
-
-    fn ids(&self) -> impl Iterator<Item = SubCounterId> {
-        let own = (0..self.counters.len() as u32).flat_map(|index| {
-            [Direction::Incr, Direction::Decr].map(|it| SubCounterId::new(OWN, index, it))
-        });
-        own.chain(self.others.keys().copied())
-    }
-
-    fn sub_counter(&self, id: SubCounterId) -> &SubCounter {
-        match id.writer {
-            OWN => &self.counters[id.counter as usize].own[id.direction as usize],
-            _ => &self.others[&id],
-        }
     }
 
     fn writer_id(&mut self, writer: &Writer) -> u32 {
@@ -263,54 +253,6 @@ impl PnCounters {
             self.writers.push(writer.clone());
             u32::try_from(self.writers.len() - 1).expect("there are at most 2^32 writers")
         })
-    }
-
-    #[inline(always)]
-    fn get(&self, key: &str) -> Option<&Counter> {
-        // Stored keys are in normal form, so a key that is found needs no normalization.
-        let index = self.find(key).or_else(|| self.find(&normal(key)))?;
-        Some(&self.counters[index as usize])
-    }
-
-    #[inline(always)]
-    fn find(&self, key: &str) -> Option<u32> {
-        let key = key.strip_prefix('/').unwrap_or(key);
-        let has_key = |index: &u32| self.counters[*index as usize].key == key;
-        let hash = self.others.hasher().hash_one(key);
-        self.indices.find(hash, has_key).copied()
-    }
-
-    #[inline(always)]
-    fn find_or_insert(&mut self, key: &str) -> u32 {
-        self.find(key).unwrap_or_else(|| self.insert(normal(key)))
-    }
-
-    /// Returns the index of a key in normal form, and adds its counter if it is new.
-    #[cold]
-    fn insert(&mut self, key: SmolStr) -> u32 {
-        if let Some(index) = self.find(&key) {
-            return index;
-        }
-        let index = u32::try_from(self.counters.len()).expect("there are at most 2^32 keys");
-        self.counters.push(Counter {
-            key,
-            sums: [0; 2],
-            own: Default::default(),
-        });
-        let hasher = self.others.hasher();
-        let hash = |index: &u32| hasher.hash_one(&*self.counters[*index as usize].key);
-        self.indices.insert_unique(hash(&index), index, hash);
-        index
-    }
-}
-
-/// Returns the normal form of a key (CTR-1), without its leading slash.
-#[cold]
-fn normal(key: &str) -> SmolStr {
-    if is_normal(key) {
-        key.into()
-    } else {
-        norm(key)[1..].into()
     }
 }
 
@@ -334,73 +276,11 @@ impl SubCounter {
 }
 
 impl SubCounterId {
-    const fn new(writer: u32, counter: u32, direction: Direction) -> Self {
+    const fn new(writer: u32, key: KeyId, direction: Direction) -> Self {
         Self {
             writer,
-            counter,
+            key,
             direction,
         }
-    }
-}
-
-/// The stored form of a replica, which does not depend on the order in which keys and writers became known.
-#[derive(PartialEq, Hash, Serialize, Deserialize)]
-#[serde(rename = "PnCounters", deny_unknown_fields)]
-struct Contents {
-    writer: Writer,
-    unchanged: CounterDelta,
-    changed: CounterDelta,
-}
-
-impl PnCounters {
-    fn contents(&self) -> Contents {
-        let unchanged = self.ids().filter(|id| !self.sub_counter(*id).is_changed);
-        Contents {
-            writer: self.writers[OWN as usize].clone(),
-            unchanged: self.delta(unchanged.collect()),
-            changed: self.delta(self.changed.clone()),
-        }
-    }
-}
-
-impl PartialEq for PnCounters {
-    fn eq(&self, other: &Self) -> bool {
-        self.contents() == other.contents()
-    }
-}
-
-impl Eq for PnCounters {}
-
-impl Hash for PnCounters {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.contents().hash(state);
-    }
-}
-
-impl fmt::Debug for PnCounters {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let contents = self.contents();
-        f.debug_struct("PnCounters")
-            .field("writer", &contents.writer)
-            .field("unchanged", &contents.unchanged)
-            .field("changed", &contents.changed)
-            .finish()
-    }
-}
-
-impl Serialize for PnCounters {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.contents().serialize(serializer)
-    }
-}
-
-impl<'de> Deserialize<'de> for PnCounters {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let contents = Contents::deserialize(deserializer)?;
-        let mut counters = Self::of(contents.writer);
-        counters.merge(&contents.unchanged);
-        _ = counters.take_changes();
-        counters.merge(&contents.changed);
-        Ok(counters)
     }
 }
