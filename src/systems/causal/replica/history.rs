@@ -11,6 +11,7 @@ use concord_base::provable;
 use serde::{Deserialize, Serialize};
 
 use super::id_list;
+use super::spans::Spans;
 use crate::orset::AnyDot;
 use crate::{Clock, Node};
 
@@ -42,7 +43,7 @@ pub(crate) struct Span {
 /// A causally closed set of messages.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(crate) struct History {
-    spans: SortedMap<Origin, Span>,
+    spans: Spans,
     /// The last message of each incarnation, unless another incarnation continues from it. Sorted.
     heads: Vec<MessageId>,
     /// The number of messages of each member.
@@ -78,6 +79,7 @@ pub(super) type Past = [MessageId];
 provable!(
     mod causal_delivery {
         impl History {
+            #[inline]
             pub(super) fn contains(&self, id: MessageId) -> bool {
                 let span = self.spans.get(&id.origin());
                 span.is_some_and(|span| (span.first..=span.last).contains(&id.seq))
@@ -156,7 +158,7 @@ impl History {
     /// parent.
     pub(super) fn new(members: usize, spans: SortedMap<Origin, Span>) -> Option<Self> {
         let mut history = Self::empty(members);
-        history.spans = spans;
+        history.spans = spans.into();
         let is_valid = history.spans.iter().all(|((member, _), span)| {
             (1..=span.last).contains(&span.first)
                 && span.parents.iter().all(|parent| {
@@ -168,7 +170,7 @@ impl History {
 
     pub(super) fn empty(members: usize) -> Self {
         Self {
-            spans: SortedMap::new(),
+            spans: Spans::default(),
             heads: Vec::new(),
             counts: Clock::zero(members),
             has_merge: false,
@@ -192,7 +194,7 @@ impl History {
         self
     }
 
-    pub(crate) const fn spans(&self) -> &SortedMap<Origin, Span> {
+    pub(crate) fn spans(&self) -> &SortedMap<Origin, Span> {
         &self.spans
     }
 
@@ -233,7 +235,7 @@ impl History {
         let mut union = self.clone();
         for (origin, theirs) in other.spans.iter() {
             match union.spans.get_mut(origin) {
-                None => drop(union.spans.insert(*origin, theirs.clone())),
+                None => union.spans.insert(*origin, theirs.clone()),
                 Some(ours) if (ours.first, &ours.parents) == (theirs.first, &theirs.parents) => {
                     ours.last = ours.last.max(theirs.last);
                 }

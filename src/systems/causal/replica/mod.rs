@@ -21,6 +21,7 @@ mod id_list;
 pub mod journal;
 mod message;
 mod snapshot;
+mod spans;
 mod store;
 #[doc(hidden)]
 pub mod transfer;
