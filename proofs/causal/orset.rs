@@ -6,7 +6,7 @@ pub(super) fn proof() -> Proof {
     Proof::new::<edits::Replica>("causal/orset")
         .with_summary("Concurrent additions, removals and replacements commute.")
         .restriction("names and contents are integers; a vector clock stands for a message's causal past (see `causal/numbered`)")
-        .restriction("retyped: the calls in `Snapshot::deliver`, and `SortedMap`, which a property test compares with a plain map")
+        .restriction("retyped: the calls in `snapshot::apply`, and `SortedMap`, which a property test compares with a plain map")
         .restriction("snapshots are not proved")
 }
 

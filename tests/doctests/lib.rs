@@ -37,8 +37,12 @@ mod manual {
     struct Broadcast;
     #[doc = include_str!("../../docs/use/systems/catalog.md")]
     struct Catalog;
+    #[doc = include_str!("../../docs/use/systems/causal.md")]
+    struct Causal;
     #[doc = include_str!("../../docs/use/systems/counter.md")]
     struct Counter;
+    #[doc = include_str!("../../docs/use/systems/pullsync.md")]
+    struct Pullsync;
     #[doc = include_str!("../../README.md")]
     struct Readme;
 }
