@@ -11,9 +11,11 @@ pub(super) fn proof() -> Proof {
 
 concord_systems::causal_delivery!(
     #[variant(fifo, "A message waits only for the earlier messages of its member.",
-        { |cause| self.contains(*cause) } => { |cause| cause.member != id.member || self.contains(*cause) })]
+        { || past.iter().all(|cause| self.contains(*cause)) }
+            => { || past.iter().all(|cause| cause.member != id.member || self.contains(*cause)) })]
     #[variant(ignores_members_from_64, "A message does not wait for the members that a 64-bit mask cannot hold.",
-        { |cause| self.contains(*cause) } => { |cause| cause.member >= 64 || self.contains(*cause) })]
+        { || past.iter().all(|cause| self.contains(*cause)) }
+            => { || past.iter().all(|cause| cause.member >= 64 || self.contains(*cause)) })]
     #[variant(redelivers_last, "The last message of an incarnation can be delivered again.",
         { id.seq == span.last + 1 } => { id.seq == span.last + 1 || id.seq == span.last })]
     #[variant(first_needs_a_cause, "The first message of an incarnation is delivered only if it has a cause.",

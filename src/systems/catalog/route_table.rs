@@ -32,7 +32,7 @@ use crate::route::{Route, catalog_order, floor, overlap};
 /// ```
 ///
 /// A route owns the keys from its start up to, but without, its end. Keys between two routes have no owner. A new route
-/// gets an id above all others, so a table never reuses an id.
+/// gets an id above all others, so splits and merges never reuse an id.
 ///
 /// The table is built for lookups: each change indexes it anew, in O(n). For other changes than a split or a merge, edit
 /// [its routes](Self::into_routes), and make a new table.
@@ -131,7 +131,7 @@ impl RouteTable {
         Ok([&self.routes[at], &self.routes[at + 1]])
     }
 
-    /// Replaces the route that ends at `key` and the one that starts there by a new route, and returns it.
+    /// Replaces the route that ends at `key` and the one that starts there by a new route without a parent, and returns it.
     ///
     /// # Errors
     /// If no two routes meet at `key`, if they differ in their group or state, or if no id is left. Nothing changes.
@@ -217,6 +217,26 @@ impl Serialize for RouteTable {
 /// Validates a list of routes like [`RouteTable::new`].
 impl<'de> Deserialize<'de> for RouteTable {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Self::new(Vec::deserialize(deserializer)?).map_err(D::Error::custom)
+        let stored = Vec::<StoredRoute>::deserialize(deserializer)?;
+        let routes = stored.into_iter().map(|StoredRoute(route)| route);
+        Self::new(routes.collect()).map_err(D::Error::custom)
     }
+}
+
+#[derive(Deserialize)]
+#[serde(transparent)]
+struct StoredRoute(#[serde(with = "RouteFields")] Route);
+
+/// Requires exactly the fields of a route. [`Route`] itself takes a missing end for an unbounded one.
+#[derive(Deserialize)]
+#[serde(remote = "Route", rename = "Route", deny_unknown_fields)]
+struct RouteFields {
+    id: u64,
+    start: Bytes,
+    #[serde(deserialize_with = "Option::deserialize")]
+    end: Option<Bytes>,
+    group: u64,
+    state: u8,
+    parent: u64,
+    split_at: u64,
 }

@@ -24,7 +24,7 @@ impl Node {
 ///
 /// `PartialOrd` is happened-before: concurrent clocks, and clocks of different lengths, are incomparable. Up to four
 /// entries are stored inline.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize, serde::Deserialize)]
 #[serde(transparent)]
 pub struct Clock(SmallVec<[u64; 4]>);
 

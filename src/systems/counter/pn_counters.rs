@@ -92,6 +92,8 @@ pub struct OverflowError;
 
 impl PnCounters {
     /// Creates an empty replica. `node` must never have used `generation` before, so draw it at random.
+    ///
+    /// In a delta, the slashes and percent signs of `node` are escaped.
     pub fn new(node: &str, generation: Generation) -> Self {
         Self::of(Writer::new(node, generation))
     }

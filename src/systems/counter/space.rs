@@ -15,7 +15,8 @@ use concord_merkle::key::norm;
 use concord_merkle::value::{Bytes, decode, encode};
 use concord_merkle::{Block, Ids};
 use data_encoding::HEXLOWER;
-use serde::{Deserialize, Serialize, Serializer};
+use serde::de::{Error as _, Unexpected};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// The maximum amount of one increment or decrement on a node. It keeps a few mistaken requests from exhausting a sum
 /// (CTR-30).
@@ -163,6 +164,15 @@ impl Debug for Generation {
 impl Serialize for Generation {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_str(self)
+    }
+}
+
+impl<'de> Deserialize<'de> for Generation {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let text = String::deserialize(deserializer)?;
+        let invalid =
+            || D::Error::invalid_value(Unexpected::Str(&text), &"32 lower-case hex digits");
+        Self::parse(&text).ok_or_else(invalid)
     }
 }
 

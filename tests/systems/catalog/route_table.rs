@@ -232,6 +232,8 @@ fn invalid_stored_form_is_refused() {
         &sample(),
         &[
             ["\"end\":[109]", "\"end\":null", "overlaps"],
+            ["\"end\":null,", "", "missing field `end`"],
+            ["\"end\":null", "\"ends\":[122]", "unknown field `ends`"],
             ["\"id\":3", "\"id\":1", "the same id"],
             ["\"group\":7", "\"group\":0", "has group 0"],
         ],

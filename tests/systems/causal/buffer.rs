@@ -200,6 +200,12 @@ fn outdated_copy_refuses_its_own_future_until_it_restarts() {
 }
 
 #[test]
+#[should_panic(expected = "a restart needs a new incarnation")]
+fn restart_with_the_current_incarnation_is_refused() {
+    buffer::<()>(0).restart(0);
+}
+
+#[test]
 fn error_names_the_message_and_returns_it() {
     /// A payload that implements no trait.
     struct Opaque;
@@ -245,6 +251,7 @@ fn sample() -> Buffer {
 #[test]
 fn stored_form_is_stable() {
     insta::assert_json_snapshot!(assert_round_trip(&sample()));
+    assert_round_trip(sample().clock());
 }
 
 #[test]
@@ -253,6 +260,7 @@ fn invalid_stored_form_is_refused() {
     assert_refused(
         &sample(),
         &[
+            ["\"limit\":5,", "", "missing field `limit`"],
             ["\"me\":0", "\"me\":3", "must belong to a group"],
             [
                 "\"members\":3",

@@ -306,6 +306,7 @@ fn sample() -> PnCounters {
 #[test]
 fn stored_form_is_stable() {
     insta::assert_json_snapshot!(assert_round_trip(&sample()));
+    assert_round_trip(&Generation([0xab; 16]));
 }
 
 #[test]

@@ -24,7 +24,7 @@ pub struct MessageId {
     /// The sequence number. It exceeds that of every message of the member that the incarnation had when it first
     /// submitted.
     pub seq: u64,
-    /// The incarnation (process run) that submitted the message, or 0 if an earlier release did.
+    /// The incarnation (process run) that submitted the message. Among nodes, 0 stands for an earlier release.
     pub incarnation: u64,
 }
 
@@ -369,7 +369,7 @@ mod tests {
                 copies.push(copy);
             }
             for Copy(ours, all) in &copies {
-                prop_assert_eq!(&History::new(2, ours.spans.clone()).unwrap(), ours);
+                prop_assert_eq!(&History::new(2, ours.spans().clone()).unwrap(), ours);
                 let numbers: BTreeSet<_> = all.iter().map(AnyDot::rank).collect();
                 prop_assert_eq!(ours.is_linear(), numbers.len() == all.len());
                 for Copy(theirs, held) in &copies {

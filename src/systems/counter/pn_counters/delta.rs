@@ -64,7 +64,8 @@ pub(super) struct Entry {
 /// The error for an entry whose store key names no sub-counter.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error(
-    "{key:?} is not of the form /STATS/incr/KEY/NODE/GENERATION or /STATS/decr/KEY/NODE/GENERATION"
+    "{key:?} is not of the form /STATS/incr/KEY/NODE/GENERATION or /STATS/decr/KEY/NODE/GENERATION, \
+     with a generation of 32 hex digits"
 )]
 #[non_exhaustive]
 pub struct EntryError {

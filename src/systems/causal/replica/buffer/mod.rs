@@ -38,7 +38,8 @@ const MAX_MEMBERS: usize = u16::MAX as usize;
 /// ```
 ///
 /// The network may reorder and duplicate messages. A buffer keeps no delivered payload and sends nothing again, so the
-/// application must repeat lost messages, which [`Self::missing`] names.
+/// application must repeat lost messages, which [`Self::missing`] names. A message that is lost for good blocks all that
+/// depend on it. So if you store a buffer, store the messages that it has sent in the same transaction.
 ///
 /// **Only one copy may send under an incarnation.** A clone or a deserialized value has the incarnation of its
 /// original. To continue from a copy that may be outdated, call [`Self::restart`] first.
@@ -115,7 +116,15 @@ impl<T> CausalBuffer<T> {
     /// Continues under an incarnation that this member has never used, and keeps all delivered and waiting messages.
     ///
     /// An outdated copy would otherwise repeat the ids of messages, which the other members would drop as duplicates.
+    /// It also needs all messages since it was made, including those of its own member.
+    ///
+    /// # Panics
+    /// If `incarnation` is the current one.
     pub fn restart(&mut self, incarnation: u64) {
+        assert_ne!(
+            incarnation, self.incarnation,
+            "a restart needs a new incarnation"
+        );
         self.incarnation = incarnation;
     }
 
@@ -178,6 +187,8 @@ impl<T> CausalBuffer<T> {
     }
 
     /// Returns the vector clock: the number of delivered messages of each member, including this one's own.
+    ///
+    /// After a [restart](Self::restart) of an outdated copy, buffers with equal clocks can have different messages.
     pub fn clock(&self) -> &Clock {
         self.history.counts()
     }

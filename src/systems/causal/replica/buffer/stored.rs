@@ -18,6 +18,8 @@ struct StoredBuffer<M> {
     me: Node,
     members: usize,
     incarnation: u64,
+    // Serde would otherwise take a missing field for `None`.
+    #[serde(deserialize_with = "Option::deserialize")]
     limit: Option<usize>,
     delivered: Vec<StoredSpan>,
     waiting: Vec<M>,

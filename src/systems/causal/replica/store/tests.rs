@@ -9,6 +9,7 @@ use proptest::test_runner::RngSeed;
 
 use super::*;
 use crate::replica::canonical;
+use crate::replica::waiting::Queued as _;
 use crate::{Group, Profile, Strategies, framed};
 
 /// Returns the settings of member 0 of four.
