@@ -162,6 +162,9 @@ class Forms:
             for name in names:
                 yield f"{route}.{name}: field{self.representation(own)}"
                 yield from self.of_contents(field_type, f"{route}.{name}")
+            # A field keeps its form if its value moves into a private, transparent wrapper.
+            if "transparent" in owner and route.endswith("/"):
+                yield from self.of_contents(field_type, route)
             if self.direction == "serialize" and "skip_serializing_if" not in own:
                 yield f"{route}.{names[0]}: always written"
             is_option = field_type[0] == "Option" and not {"with", "deserialize_with"} & own.keys()

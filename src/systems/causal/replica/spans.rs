@@ -5,7 +5,7 @@ use std::hash::{Hash, Hasher};
 use std::ops::Deref;
 
 use concord_base::map::SortedMap;
-use serde::{Serialize, Serializer};
+use serde::Serialize;
 
 use super::history::{Origin, Span};
 
@@ -15,10 +15,12 @@ const MAX_SHORTCUTS: usize = 32;
 /// A map that finds each member's latest incarnation without a search. A delivery does that for every member.
 ///
 /// It is displayed, hashed and serialized as the plain map.
-#[derive(Clone, PartialEq, Eq, Default)]
+#[derive(Clone, PartialEq, Eq, Default, Serialize)]
+#[serde(transparent)]
 pub(super) struct Spans {
     map: SortedMap<Origin, Span>,
     /// For each member, the position in `map` of the incarnation that began last.
+    #[serde(skip)]
     latest: [u8; MAX_SHORTCUTS],
 }
 
@@ -80,11 +82,5 @@ impl Hash for Spans {
 impl fmt::Debug for Spans {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.map.fmt(f)
-    }
-}
-
-impl Serialize for Spans {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.map.serialize(serializer)
     }
 }
