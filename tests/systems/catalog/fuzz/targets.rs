@@ -175,7 +175,10 @@ fn delta_key(raw: &[u8]) -> Outcome {
 
 /// Checks that whether a trace is unusable depends only on its form, not on the implementation (spec 15.1).
 fn replayed(raw: &[u8]) -> Outcome {
-    let lines = raw.split(|byte| *byte == b'\n').count() as u64;
+    // A lone CR ends a line too. The CR of a CRLF only adds a blank line here.
+    let split = || raw.split(|byte| matches!(byte, b'\n' | b'\r'));
+    let lines = split().count() as u64;
+    let blank = split().filter(|line| line.trim_ascii().is_empty()).count() as u64;
     let replayed = trace::replay(Cursor::new(raw)).expect("bytes can be read");
     let cutting = Strategies {
         truncation: Truncation::EndOfInput,
@@ -194,7 +197,8 @@ fn replayed(raw: &[u8]) -> Outcome {
             Ok(())
         }
         Verdict::Diverges(divergence) => {
-            assert_eq!(divergence.line, replayed.steps + 2);
+            let without_blanks = replayed.steps + 2;
+            assert!((without_blanks..=without_blanks + blank).contains(&divergence.line));
             assert!(divergence.line <= lines);
             Err("diverges")
         }
