@@ -47,6 +47,8 @@ pub struct State {
 struct Node {
     /// The code under check.
     counters: PnCounters,
+    /// The exact value that it last read. Replicas compare by their totals, which would hide a wrong sum from the search.
+    value: i128,
     /// The oracle: the operations that have reached this node, as indices of `State::operations`.
     seen: BTreeSet<usize>,
 }
@@ -90,7 +92,7 @@ impl Model for Counter {
         let mut state = state.clone();
         match action {
             Action::Add { node, amount } => {
-                let Node { counters, seen } = &mut state.nodes[node];
+                let Node { counters, seen, .. } = &mut state.nodes[node];
                 let result = if amount < 0 {
                     counters.decrement(KEY, amount.unsigned_abs())
                 } else {
@@ -112,6 +114,9 @@ impl Model for Counter {
                 state.has_lost_disk = true;
             }
         }
+        for node in &mut state.nodes {
+            node.value = node.counters.difference(KEY);
+        }
         Some(state)
     }
 
@@ -129,7 +134,7 @@ impl Model for Counter {
             // Every operation that has reached a node counts exactly once.
             Property::<Self>::always("exact_value", |_, state| {
                 let mut nodes = state.nodes.iter();
-                nodes.all(|node| node.value() == state.expected(node))
+                nodes.all(|node| node.value == state.expected(node))
             }),
             // Node 1 has only one total and later nodes have none, so node 0 has increments of both its generations.
             Property::<Self>::sometimes("adds_old_and_new_generation", |_, state| {
@@ -164,13 +169,9 @@ impl Node {
     fn new(name: &str, generation: u8) -> Self {
         Self {
             counters: PnCounters::new(name, Generation([generation; 16])),
+            value: 0,
             seen: BTreeSet::new(),
         }
-    }
-
-    /// Returns the exact difference, which a real node would clamp at 0.
-    fn value(&self) -> i128 {
-        self.counters.difference(KEY)
     }
 }
 
@@ -185,9 +186,9 @@ impl fmt::Display for Counter {
 impl fmt::Display for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (index, node) in self.nodes.iter().enumerate() {
-            write!(f, "{} reads {}", name(index), node.value())?;
+            write!(f, "{} reads {}", name(index), node.value)?;
             let expected = self.expected(node);
-            if node.value() != expected {
+            if node.value != expected {
                 write!(
                     f,
                     ", although the operations that reached it add up to {expected}"
