@@ -76,6 +76,8 @@ pub(super) fn commit<B: Backend<Disk<Ids>, Write<Ids>>, N: Network>(
     // The caller holds the lock, so that another caller who is refused finds the cause.
     let fail = |engine: &Engine<B, N>, error| {
         let cause = engine
+            .storage
+            .store
             .failed_write
             .get()
             .filter(|_| matches!(error, CallError::Stopped));
@@ -90,11 +92,11 @@ pub(super) fn commit<B: Backend<Disk<Ids>, Write<Ids>>, N: Network>(
     }
     let committed = catch_unwind(AssertUnwindSafe(|| engine.commit(totals, syncs)));
     let committed = committed.unwrap_or_else(|panic| {
-        engine.signals.stop();
+        engine.staging.alerts.stop();
         fail(&engine, CallError::Stopped);
         resume_unwind(panic)
     });
-    committed.map_err(|error| fail(&engine, error))?;
+    committed.map_err(|error| fail(&engine, error.into()))?;
     if !syncs {
         return Ok(());
     }
@@ -106,14 +108,21 @@ pub(super) fn sync_log<B: Backend<Disk<Ids>, Write<Ids>>, N>(
     shared: &Mutex<Engine<B, N>>,
     engine: MutexGuard<'_, Engine<B, N>>,
 ) -> Result<(), CallError<B::Error>> {
-    let unsynced = engine.storage.store().and_then(Store::unsynced_log);
+    let unsynced = engine
+        .storage
+        .store
+        .database()
+        .and_then(Store::unsynced_log);
     drop(engine);
     let Some(Err(error)) = unsynced.map(|file| file.sync_log()) else {
         return Ok(());
     };
     let mut engine = locked(shared);
-    let failed = engine.storage.on_store(|store| Err(store.fail_log(error)));
-    engine.check_write(failed)
+    let failed = engine
+        .storage
+        .store
+        .on_store(|store| Err(store.fail_log(error)));
+    Ok(engine.check_write(failed)?)
 }
 
 /// Makes the given totals and all staged changes durable.

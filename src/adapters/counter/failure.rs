@@ -1,6 +1,8 @@
 //! The errors of a counter, which say whether the failed call was applied.
 
-use concord_systems::counter::Failure;
+#[doc(inline)]
+pub use concord_systems::counter::process::Applied;
+use concord_systems::counter::{Failure, process};
 use thiserror::Error;
 
 use crate::cluster::ClusterError;
@@ -62,33 +64,14 @@ pub enum CallError<E: std::error::Error = Error> {
     Repairing,
 }
 
-impl<E: std::error::Error> CallError<E> {
-    /// Restates the effect of the call that a failure of the database interrupted.
-    pub(super) fn applied(mut self, effect: Applied) -> Self {
-        if let Self::Database { applied, .. } = &mut self {
-            *applied = effect;
+#[doc(hidden)]
+impl<E: std::error::Error> From<process::Error<E>> for CallError<E> {
+    fn from(error: process::Error<E>) -> Self {
+        match error {
+            process::Error::Store(applied, source) => Self::Database { applied, source },
+            process::Error::Stopped => Self::Stopped,
+            process::Error::Outdated => Self::Outdated,
+            process::Error::Overflow => Self::Overflow,
         }
-        self
-    }
-}
-
-/// Whether a call was applied before the database failed.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Applied {
-    /// The call was not applied. It can be repeated after reopening the counter.
-    No,
-    /// None, some or all of the call's writes were applied. Reopen the counter and read to find out.
-    Unknown,
-    /// The call may have been applied in part. Repeating it is harmless.
-    Partly,
-}
-
-impl std::fmt::Display for Applied {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(match self {
-            Self::No => "not applied",
-            Self::Unknown => "possibly applied (reopen and read to find out)",
-            Self::Partly => "merged in part, harmless to repeat",
-        })
     }
 }

@@ -4,31 +4,29 @@
 //! [`Counter`] runs the reference core on one thread, and keeps a block for every increment.
 
 mod archive;
-mod budget;
 mod commit;
 mod compat;
 mod engine;
 mod failure;
 mod fold;
 mod generation;
-mod listing;
+mod memory;
 mod network;
 mod node;
 mod publication;
 mod repair;
 mod shared;
 mod signals;
-mod staging;
 mod storage;
 mod ticket;
 mod writer;
 
 pub use commit::CommitError;
 pub use compat::Counter;
+#[doc(hidden)]
+pub use concord_systems::counter::process::{Cursor, Page};
 pub use failure::{Applied, CallError, OpenError};
 pub(crate) use fold::replay;
-#[doc(hidden)]
-pub use listing::{Cursor, Page};
 pub use network::{Address, Ids, Network, Offline, Unreachable};
 pub use node::{
     Announcer, Config, Event, Limits, Node, NodeCounter, NodeError, Options, PostError, Posts,

@@ -9,8 +9,8 @@ use redb::{
 };
 
 use super::archive::Store;
-use super::budget::Budget;
 use super::fold;
+use super::memory::Memory;
 use super::network::Ids;
 use super::ticket::TICKET;
 use crate::database::salvage::{Gap, Salvage};
@@ -28,7 +28,7 @@ const LOST: TableDefinition<'_, Bounds, ()> = TableDefinition::new("lost");
 
 /// Opens or creates the file of a counter without peers, which refuses both damage and an unfinished repair.
 pub(super) fn open_intact(path: &Path) -> Result<Store, Error> {
-    let store = Store::open_working(path, Budget::DEFAULT.pages())?;
+    let store = Store::open_working(path, Memory::DEFAULT.pages())?;
     if read_lost(&store)?.is_some_and(|lost| !lost.is_empty()) {
         return Err(store.damaged(
             "entries are lost, and only a node can finish their repair: start one with its peers, or with \
@@ -41,16 +41,16 @@ pub(super) fn open_intact(path: &Path) -> Result<Store, Error> {
 /// Opens or creates the file of a node. Rebuilds a damaged file if `on_damage` allows it.
 pub(super) fn open(
     path: &Path,
-    budget: Budget,
+    memory: Memory,
     on_damage: OnDamage,
     report: &dyn Fn(Event<'_>),
 ) -> Result<Store, Error> {
-    let store = match Store::open_working(path, budget.pages()) {
+    let store = match Store::open_working(path, memory.pages()) {
         Err(cause) if on_damage != OnDamage::Refuse => {
             Store::rebuild(path, cause, report, &mut |old, new| {
                 fill(old, new, on_damage)
             })?;
-            Store::open_working(path, budget.pages())?
+            Store::open_working(path, memory.pages())?
         }
         opened => opened?,
     };
@@ -61,11 +61,7 @@ pub(super) fn open(
 }
 
 /// Durably records that the repair has ended.
-pub(super) fn end(store: &mut Store) -> Result<(), Error> {
-    // The entries that the peers have restored must be durable first.
-    if let Some(log) = store.unsynced_log() {
-        log.sync_log().map_err(|error| store.fail_log(error))?;
-    }
+pub(super) fn forget_lost(store: &mut Store) -> Result<(), Error> {
     store.write_by(|to| Ok(to.delete_table(LOST).map(drop)?))?;
     store.sync()
 }

@@ -9,6 +9,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
+use concord_systems::counter::process::{Options, Process, Staging, SyncPolicy};
 use concord_systems::counter::shell::{GroupCommit, Handle, Live, LocalHandle, Reader};
 use concord_systems::counter::transfer::{Config, Retention};
 use concord_systems::counter::{DataKey, Direction, Generation};
@@ -16,17 +17,17 @@ use concord_systems::merkle::driver::Backend;
 use concord_systems::merkle::{self, Disk, Exchanged, Write};
 
 use super::archive::Archive;
-use super::budget::Budget;
 use super::commit::{self, Commit, CommitError, Timer, WriteTotals};
 use super::compat::{Progress, Source, blocks_below, fetched};
-use super::engine::{Engine, TicketState};
+use super::engine::Engine;
 use super::failure::{CallError, OpenError};
 use super::generation::{self, fit};
+use super::memory::Memory;
 use super::network::{Address, Ids, Network};
 use super::node::Recorder;
+use super::publication::Publication;
 use super::repair::open_intact;
 use super::signals::Signals;
-use super::staging::Staging;
 use super::storage::Storage;
 use super::writer::SharedWriter;
 use crate::cluster::ClusterName;
@@ -95,7 +96,7 @@ impl<N: Network + Send + 'static> SharedCounter<Database<MerkleTables<Ids>>, N> 
         durability: Durability,
     ) -> Result<Self, OpenError> {
         let opened = generation::open(path.as_ref(), node, false, None, &open_intact)?;
-        Self::on_file(opened, node, network, durability, Budget::DEFAULT, 0)
+        Self::on_file(opened, node, network, durability, Memory::DEFAULT, 0)
     }
 
     /// Like [`SharedCounter::open`], but continues the store's generation if that is safe: see
@@ -110,7 +111,7 @@ impl<N: Network + Send + 'static> SharedCounter<Database<MerkleTables<Ids>>, N> 
         durability: Durability,
     ) -> Result<Self, OpenError> {
         let opened = generation::open(path.as_ref(), node, true, None, &open_intact)?;
-        Self::on_file(opened, node, network, durability, Budget::DEFAULT, 0)
+        Self::on_file(opened, node, network, durability, Memory::DEFAULT, 0)
     }
 
     /// Like [`SharedCounter::on`], but writes through the store's log as a node does, and has `cache` bytes of memory.
@@ -129,7 +130,7 @@ impl<N: Network + Send + 'static> SharedCounter<Database<MerkleTables<Ids>>, N> 
             config,
             network,
             Durability::OnDemand,
-            Budget(cache),
+            Memory(cache),
         )
     }
 
@@ -138,18 +139,18 @@ impl<N: Network + Send + 'static> SharedCounter<Database<MerkleTables<Ids>>, N> 
         node: &str,
         network: N,
         durability: Durability,
-        budget: Budget,
+        memory: Memory,
         peers: usize,
     ) -> Result<Self, OpenError> {
         let mut config = Config::new(node, opened.generation);
-        config.max_pending_bytes = config.max_pending_bytes.max(budget.queue(peers));
+        config.max_pending_bytes = config.max_pending_bytes.max(memory.queue(peers));
         config.is_resumed = opened.is_resumed;
         let archive = Some(Archive::OF_STORE);
-        let mut counter = Self::new(opened.store, archive, config, network, durability, budget)?;
+        let mut counter = Self::new(opened.store, archive, config, network, durability, memory)?;
         counter.recorded = opened.recorded;
         counter.cluster = opened.cluster;
         if opened.wants_ticket {
-            counter.locked().ticket = TicketState::Wanted;
+            counter.locked().want_ticket();
         }
         Ok(counter)
     }
@@ -178,7 +179,7 @@ where
             Config::new(node, generation),
             network,
             durability,
-            Budget::DEFAULT,
+            Memory::DEFAULT,
         )
     }
 
@@ -188,26 +189,31 @@ where
         config: Config,
         network: N,
         durability: Durability,
-        budget: Budget,
+        memory: Memory,
     ) -> Result<Self, OpenError<B::Error>> {
         let image = disk.load().map_err(OpenError::Database)?;
-        let opened =
-            Storage::open(disk, archive, image, config, budget).map_err(OpenError::Database)?;
+        let needs_blocks = network.needs_blocks();
+        let store = Storage::new(disk, archive, &image, &config, memory, network);
+        let signals = Arc::clone(&store.signals);
+        let failed_write = Arc::clone(&store.failed_write);
+        let options = Options {
+            config,
+            budget: memory.budget(),
+            syncs: match durability {
+                Durability::EachIncrement => SyncPolicy::EachCount,
+                Durability::Every(_) => SyncPolicy::Periodic,
+                Durability::OnDemand => SyncPolicy::OnDemand,
+            },
+            needs_blocks,
+        };
         let live = Live::new();
-        let engine = Engine::new(opened, network, live.clone(), budget, durability);
-        let mut engine = engine.map_err(OpenError::Database)?;
-        let staging = Arc::clone(&engine.staging);
-        let signals = Arc::clone(&engine.signals);
-        let failed_write = Arc::clone(&engine.failed_write);
-        if engine.network.needs_blocks()
-            || engine
-                .replica
-                .has_merged_blocks(&engine.storage)
-                .map_err(OpenError::Database)?
-        {
-            engine.keep_blocks_from_open()?;
-        }
-        let engine = Arc::new(Mutex::new(engine));
+        let process = Process::open(store, image, options, live.clone());
+        let process = process.map_err(OpenError::Database)?;
+        let staging = Arc::clone(&process.staging);
+        let engine = Arc::new(Mutex::new(Engine {
+            process,
+            publication: Publication::new(),
+        }));
         let writing = Arc::clone(&engine);
         let writing_signals = Arc::clone(&signals);
         let failure = Arc::new(OnceLock::<CommitError<B::Error>>::new());
@@ -258,7 +264,7 @@ where
     /// Returns whether a failure has stopped the counter. Reads still include every count, but nothing is persisted.
     /// Costs one atomic load.
     pub fn is_stopped(&self) -> bool {
-        self.signals.is_stopped()
+        self.staging.alerts.is_stopped()
     }
 
     /// Returns the error of the first failed commit, including a background commit under [`Durability::Every`]. If
@@ -274,7 +280,7 @@ where
         SharedWriter {
             writer: self.staging.live().writer(),
             commit: waits.then(|| Arc::clone(&self.commit)),
-            signals: Arc::clone(&self.signals),
+            alerts: Arc::clone(&self.staging.alerts),
             live: self.staging.live().clone(),
             engine: Arc::<Mutex<Engine<B, N>>>::downgrade(&self.engine),
         }
@@ -375,7 +381,9 @@ where
     /// # Errors
     /// If the database fails or has failed before.
     pub fn receive(&self, announced: &[Address]) -> Result<Exchanged<Ids>, CallError<B::Error>> {
-        self.receive_by(announced, |block| self.locked().network.fetch(block))
+        self.receive_by(announced, |block| {
+            self.locked().storage.store.network.fetch(block)
+        })
     }
 
     /// Like [`SharedCounter::receive`], but fetches blocks with `fetch`, which does not block commits.
@@ -401,7 +409,7 @@ where
     /// # Errors
     /// As [`SharedCounter::receive`].
     pub fn repair(&self) -> Result<Exchanged<Ids>, CallError<B::Error>> {
-        self.repair_by(|block| self.locked().network.fetch(block))
+        self.repair_by(|block| self.locked().storage.store.network.fetch(block))
     }
 
     /// Like [`SharedCounter::repair`], but fetches blocks with `fetch`, which does not block commits.
@@ -443,7 +451,7 @@ where
         let _exchange = locked(&self.exchange);
         self.locked().keep_blocks(retention)?;
         loop {
-            let between_transactions = self.staging.exclude_transactions();
+            let between_transactions = self.signals.exclude_transactions();
             let progress = Recorder::merge(trace, || self.locked().advance(input, from))?;
             drop(between_transactions);
             match progress {

@@ -1,6 +1,6 @@
 //! The state of a shared counter that threads read without its lock.
 
-use std::sync::atomic::{AtomicBool, AtomicU8, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Condvar, Mutex, MutexGuard};
 use std::thread;
 use std::time::Duration;
@@ -11,9 +11,6 @@ use crate::threads::locked;
 /// do: a pipeline takes the lock for each uncached key, and would wait for a slice each time.
 pub(super) const SLICE_PAUSE: Duration = Duration::from_millis(1);
 
-/// The total from which a counter checks for overflow. Below it, a sum would need 2^16 sub-counters to overflow.
-pub(super) const LARGE_TOTAL: u64 = 1 << 48;
-
 /// The signals that threads use without holding the shared counter's lock.
 #[derive(Default)]
 pub(super) struct Signals {
@@ -21,17 +18,11 @@ pub(super) struct Signals {
     pub(super) changed: Condvar,
     /// Whether the replica is repairing, so that a read must ask it first. Only set before the node starts.
     pub(super) is_repairing: AtomicBool,
-    /// The reasons to check a count before it is made, in one word so that counting costs one load. Bits are only set.
-    alerts: AtomicU8,
+    /// Held during a transaction, and by whatever must not happen during one. It is taken before all other locks.
+    pub(super) transaction: Mutex<()>,
     /// The number of threads that are blocked in [`Signals::lock`].
     waiters: AtomicUsize,
 }
-
-/// The alert that a failure may have left memory ahead of the disk.
-const STOPPED: u8 = 1;
-
-/// The alert that some sub-counter has reached [`LARGE_TOTAL`], so that a sum may be near its maximum.
-const LARGE: u8 = 2;
 
 impl Signals {
     /// Takes a lock that background work holds during a slice, and makes that work pause after the slice.
@@ -52,25 +43,8 @@ impl Signals {
         }
     }
 
-    /// Returns whether a count might be refused.
-    #[inline]
-    pub(super) fn has_alert(&self) -> bool {
-        self.alerts.load(Ordering::Relaxed) != 0
-    }
-
-    pub(super) fn is_stopped(&self) -> bool {
-        self.alerts.load(Ordering::Relaxed) & STOPPED != 0
-    }
-
-    /// Stops the counter: it refuses all further counts and writes.
-    pub(super) fn stop(&self) {
-        self.alerts.fetch_or(STOPPED, Ordering::Relaxed);
-    }
-
-    /// Turns the overflow checks on if `total` is large.
-    pub(super) fn note_total(&self, total: u64) {
-        if total >= LARGE_TOTAL {
-            self.alerts.fetch_or(LARGE, Ordering::Relaxed);
-        }
+    /// Waits for the transaction in progress, and keeps others from beginning.
+    pub(super) fn exclude_transactions(&self) -> MutexGuard<'_, ()> {
+        locked(&self.transaction)
     }
 }

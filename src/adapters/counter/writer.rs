@@ -3,16 +3,16 @@
 use std::fmt;
 use std::sync::{Arc, Mutex, Weak};
 
+use concord_systems::counter::process::{Alerts, Sum};
 use concord_systems::counter::shell::{Live, Writer};
 use concord_systems::counter::{DataKey, Direction};
 use concord_systems::merkle::driver::Backend;
 use concord_systems::merkle::{Disk, Write};
 
 use super::commit::{Commit, CommitError};
-use super::engine::{Engine, Sum};
+use super::engine::Engine;
 use super::failure::CallError;
 use super::network::{Ids, Network};
-use super::signals::Signals;
 use crate::threads::locked;
 
 /// A handle with which one thread increments and decrements counters by key.
@@ -20,7 +20,7 @@ pub struct SharedWriter<B: Backend<Disk<Ids>, Write<Ids>>> {
     pub(super) writer: Writer,
     /// The commit to wait for; set only with [`Durability::EachIncrement`](super::Durability::EachIncrement).
     pub(super) commit: Option<Arc<Commit<B::Error>>>,
-    pub(super) signals: Arc<Signals>,
+    pub(super) alerts: Arc<Alerts>,
     pub(super) live: Live,
     /// Weak, so that only a writer that waits for commits keeps the file open.
     pub(super) engine: Weak<dyn CheckedCount<B::Error>>,
@@ -30,7 +30,7 @@ pub struct SharedWriter<B: Backend<Disk<Ids>, Write<Ids>>> {
 pub(super) trait CheckedCount<E: std::error::Error>:
     Send + Sync + std::panic::RefUnwindSafe
 {
-    /// Adds one to a sum under the lock, unless [`Engine::admit`] refuses it.
+    /// Adds one to a sum under the lock, unless the process refuses it.
     fn add_one(&self, sum: Sum) -> Result<(), CallError<E>>;
 }
 
@@ -42,7 +42,7 @@ where
     fn add_one(&self, sum: Sum) -> Result<(), CallError<B::Error>> {
         let mut engine = locked(self);
         engine.admit(&sum, 1)?;
-        engine.stage(Some((sum, 1)), None)
+        Ok(engine.stage(Some((sum, 1)), None)?)
     }
 }
 
@@ -78,7 +78,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> SharedWriter<B> {
     /// Counts one, without waiting for a commit.
     #[inline(always)]
     fn count(&mut self, direction: Direction, key: &str) -> Result<(), CallError<B::Error>> {
-        if self.signals.has_alert() && !self.has_room(direction, key) {
+        if self.alerts.has_any() && !self.has_room(direction, key) {
             return self.count_checked(direction, key);
         }
         match direction {
@@ -93,7 +93,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> SharedWriter<B> {
     #[cold]
     fn has_room(&self, direction: Direction, key: &str) -> bool {
         let reader = self.live.loaded(key);
-        !self.signals.is_stopped()
+        !self.alerts.is_stopped()
             && reader.is_some_and(|reader| reader.sum(direction) < u64::MAX / 2)
     }
 

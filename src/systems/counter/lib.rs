@@ -27,6 +27,8 @@
 mod compat;
 mod dense;
 mod pn_counters;
+#[doc(hidden)]
+pub mod process;
 mod reference;
 pub mod shell;
 mod space;

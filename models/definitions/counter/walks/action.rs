@@ -14,13 +14,13 @@ pub(super) const KINDS: &[(&str, u32)] = &[
     ("count", 160),
     ("count_all", 8),
     ("stream", 70),
+    ("transaction", 15),
     ("commit", 250),
     ("read", 50),
     ("list", 5),
     ("publish", 60),
     ("sync", 25),
-    ("fold", 90),
-    ("partial_fold", 10),
+    ("fold", 40),
     ("resize", 40),
     ("remove_log", 8),
     ("backup", 4),
@@ -83,13 +83,13 @@ pub(super) enum NodeStep {
     Decrement(usize),
     CountAll,
     Stream(usize),
+    Transaction(usize),
     Commit,
     Read(usize),
     List,
     Publish,
     Sync,
     Fold,
-    PartialFold,
     Resize(u64),
     RemoveLog,
     Prune,
@@ -146,15 +146,15 @@ impl Action {
                 NodeStep::Decrement(_) => ("count", "decrements"),
                 NodeStep::CountAll => ("count_all", "counts every key"),
                 NodeStep::Stream(_) => ("stream", "increments, commits and publishes"),
+                NodeStep::Transaction(_) => ("transaction", "runs a transaction that increments"),
                 NodeStep::Commit => ("commit", "commits"),
                 NodeStep::Read(_) => ("read", "reads"),
                 NodeStep::List => ("list", "lists and reads all counters"),
                 NodeStep::Publish => ("publish", "publishes a slice"),
                 NodeStep::Sync => ("sync", "takes a step of a sync"),
-                NodeStep::Fold => ("fold", "takes a step of a checkpoint or fold"),
-                NodeStep::PartialFold => ("partial_fold", "begins a fold without a checkpoint"),
+                NodeStep::Fold => ("fold", "ends its fold"),
                 NodeStep::Resize(_) => ("resize", "resizes its database to"),
-                NodeStep::RemoveLog => ("remove_log", "folds and removes its log"),
+                NodeStep::RemoveLog => ("remove_log", "closes its store, but keeps running"),
                 NodeStep::Prune => ("prune", "prunes its blocks"),
                 NodeStep::Backup => ("backup", "is backed up"),
                 NodeStep::Close => ("close", "closes"),
@@ -227,6 +227,7 @@ impl Display for Action {
             NodeStep::Increment(key)
             | NodeStep::Decrement(key)
             | NodeStep::Read(key)
+            | NodeStep::Transaction(key)
             | NodeStep::Stream(key) => {
                 write!(f, " /{}", path(key))
             }

@@ -15,12 +15,16 @@ use super::deployment::{BLOCK_PEER, Deployment, Feature, NAMES, Topology};
 use super::node::{Node, delta};
 use super::properties::{Outcome, ensure};
 use super::reference::{DIRECTIONS, StoreKey, Versions};
+use super::storage::Events;
 use crate::counter::node::block_peer::{BlockPeer, End, Exchange};
 use crate::counter::node::host::{Ids, address};
 use crate::shared::Shared;
 
 /// The number of the connection with the block peer. The others count from 1.
 const CONNECTION: u64 = 0;
+
+/// The number of fetches after which an exchange must have ended. No walk writes as many blocks.
+const MAX_FETCHES: usize = 100_000;
 
 impl Node {
     pub(super) fn keeps_blocks(&self) -> bool {
@@ -43,61 +47,41 @@ impl Node {
                 .any(|session| session.peer == BLOCK_PEER)
     }
 
-    pub(super) fn stored_height(&self) -> u64 {
-        let heads = &self.storage.store.database.blocks.heads;
-        heads.values().copied().max().unwrap_or(0)
-    }
-
-    pub(super) fn prune(&mut self) -> Outcome {
+    /// Checks the prune, the export and the announcement of the last call, if it had any.
+    pub(super) fn observe_blocks(&mut self) -> Outcome {
+        let name = self.name();
+        let Events {
+            has_pruned,
+            export,
+            announced,
+        } = std::mem::take(&mut self.storage.store.running.events);
         let is_needed =
             self.keeps_blocks() || self.has_block_peer() || self.replica.blocks().is_exchanging();
         ensure!(
             BLOCKS_FOLLOW_RETENTION,
-            !(self.is_running && is_needed),
-            "{} prunes blocks that are in use",
-            self.name()
+            !(has_pruned && self.is_running && is_needed),
+            "{name} prunes blocks that are in use"
         );
-        self.storage.end_fold()?;
-        self.storage.store.transaction()?.blocks = Shared::default();
-        self.replica.pruned();
-        Ok(())
-    }
-
-    pub(super) fn keep_blocks(&mut self, retention: Retention) -> Outcome {
-        if self.replica.keep_log(retention) {
-            self.export()?;
-        }
-        Ok(())
-    }
-
-    fn export(&mut self) -> Outcome {
-        self.close_log()?;
-        self.exports += 1;
+        let stored = self.storage.store.database.blocks.clone();
+        let earlier = if has_pruned { 0 } else { self.height };
+        self.height = stored.heads.values().copied().max().unwrap_or(0);
+        ensure!(
+            BLOCKS_FOLLOW_RETENTION,
+            announced.is_none_or(|head| stored.blocks.contains(&head) && self.height >= earlier),
+            "{name} announces a head that it has not stored, or that is below {earlier}"
+        );
+        let Some((nonce, before)) = export else {
+            return Ok(());
+        };
         self.owes_export = false;
-        let before = self.storage.store.database.blocks.clone();
-        let nonce = (self.incarnation << 32 | self.exports).to_be_bytes();
-        loop {
-            let Ok(update) = self.replica.export(&nonce, &*self.storage, address);
-            self.write(&update, &Versions::default())?;
-            let stored = &self.storage.store.database.blocks;
-            let is_unique = stored.blocks.values().any(|block| *block.value == nonce);
-            ensure!(
-                BLOCKS_FOLLOW_RETENTION,
-                is_unique,
-                "the export of {} begins with no unique block",
-                self.name()
-            );
-            if update.head.is_some() {
-                self.check_export(&before)?;
-                return self.check_blocks(&self.published);
-            }
-            ensure!(
-                BLOCKS_FOLLOW_RETENTION,
-                stored.heads == before.heads,
-                "{} stores a head before its export ends",
-                self.name()
-            );
-        }
+        let mut blocks = stored.blocks.values();
+        ensure!(
+            BLOCKS_FOLLOW_RETENTION,
+            blocks.any(|block| *block.value == nonce.to_be_bytes()),
+            "the export of {name} begins with no unique block"
+        );
+        self.check_export(&before)?;
+        self.check_blocks(&self.committed)
     }
 
     /// Checks that a log that is on has a block for each of these entries, or withholds it until a timeout.
@@ -177,7 +161,7 @@ impl Node {
         Ok(inputs.into())
     }
 
-    fn merge_blocks(&mut self, input: Input<Ids>) -> Outcome {
+    fn step_blocks(&mut self, input: Input<Ids>) -> Outcome {
         let mut outputs = Vec::new();
         self.replica.blocks_mut().step(input, &mut outputs);
         let mut writes = Vec::new();
@@ -194,8 +178,9 @@ impl Node {
             writes.push(write);
         }
         self.oracle.merge(&delta(&merged.iter_from("").collect()));
-        let Ok(update) = self.replica.merge_blocks(writes, &*self.storage, address);
-        self.apply_merge(&update, &merged.beyond(&self.committed))?;
+        let newer = merged.beyond(&self.committed);
+        let changed = self.merge_blocks(writes)?;
+        self.observe_merge(&changed, &newer)?;
         // An older block must not end the withholding of a newer version.
         merged.0.retain(|key, version| {
             *version = self.committed.get(key);
@@ -270,6 +255,7 @@ impl Cluster {
                 node.replica.block_peer_connected();
                 node.owes_export = true;
                 node.keep_blocks(Retention::ForPeers)?;
+                node.observe()?;
                 let is_ready = node.replica.is_logging()
                     && node.replica.exports_for_unknown_block() == node.owes_export;
                 ensure!(
@@ -318,6 +304,7 @@ impl Cluster {
                         );
                     } else if self.nodes[0].replica.exports_for_unknown_block() {
                         self.nodes[0].export()?;
+                        self.nodes[0].observe()?;
                     }
                 }
                 if end == End::New && block.is_none() {
@@ -329,7 +316,7 @@ impl Cluster {
         };
         for input in inputs {
             match end {
-                End::New => self.nodes[0].merge_blocks(input)?,
+                End::New => self.nodes[0].step_blocks(input)?,
                 End::Old => self.block_peer.step(counter::Input::Store(input)),
             }
         }
@@ -343,7 +330,14 @@ impl Cluster {
                 if self.may_exchange(end, exchange) {
                     self.exchange(end, exchange)?;
                 }
+                let mut fetches = 0;
                 while self.may_exchange(end, Exchange::Fetch) {
+                    fetches += 1;
+                    ensure!(
+                        DAG_IS_SOUND,
+                        fetches < MAX_FETCHES,
+                        "an exchange of blocks never ends"
+                    );
                     self.exchange(end, Exchange::Fetch)?;
                 }
             }
@@ -352,8 +346,8 @@ impl Cluster {
         node.session(CONNECTION).depth = Some(u8::MAX);
         node.replica
             .set_depth(NAMES[BLOCK_PEER], CONNECTION, Some(u8::MAX));
-        let update = node.replica.age_withheld(1, address);
-        node.write(&update, &Versions::default())?;
+        node.age_withheld(1)?;
+        node.observe()?;
         self.nodes[0].check_dag()?;
         self.note_change(0)
     }

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use concord_systems::counter::process::Budget;
 use concord_systems::counter::transfer::{Capacity, Config, Defect};
 use concord_systems::counter::{Generation, MAX_AMOUNT};
 
@@ -153,7 +154,21 @@ impl Deployment {
         config
     }
 
-    pub(super) fn capacity(&self, node: usize) -> Capacity {
+    /// Returns limits of a few entries, so that evictions, folds and checkpoints overlap.
+    pub(super) fn budget(&self, node: usize) -> Budget {
+        let unit = self.scale * ENTRY_BYTES;
+        Budget {
+            counters: self.capacity(node),
+            staged: 3 * unit,
+            slice: 1 + (self.scale - 1) * ENTRY_BYTES / 2,
+            unfolded: (1 + 2 * (node % 2)) * unit,
+            max_unfolded: 4 * unit,
+            min_log: 2 * unit,
+            max_log: 6 * unit,
+        }
+    }
+
+    fn capacity(&self, node: usize) -> Capacity {
         let counters = match self.feature {
             Feature::ManyKeys => self.keys - 1 + 2 * node,
             _ => 2 * self.scale + node % 2,

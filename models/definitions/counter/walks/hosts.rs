@@ -28,8 +28,8 @@ impl Cluster {
         let mut offer = |is_enabled: bool, step| {
             actions.extend(is_enabled.then_some(Action::Node(node.index, step)))
         };
-        let storage = &*node.storage;
-        let store = &storage.store;
+        let store = &node.storage.store;
+        let is_folding = store.running.fold.is_some();
         offer(!node.is_running, NodeStep::Start);
         if node.is_running && self.deployment.feature == Feature::Flapping {
             for key in 0..self.deployment.keys.min(3) {
@@ -42,13 +42,10 @@ impl Cluster {
             offer(!node.staged.is_empty(), NodeStep::Commit);
             offer(node.has_unpublished(), NodeStep::Publish);
             offer(
-                storage.syncing.is_some() || store.unsynced().is_some(),
+                store.running.syncing.is_some() || store.unsynced().is_some(),
                 NodeStep::Sync,
             );
-            offer(
-                storage.fold.is_some() || storage.pending.is_some() || storage.has_unfolded(),
-                NodeStep::Fold,
-            );
+            offer(is_folding, NodeStep::Fold);
             offer(
                 node.replica.may_prune() && !node.has_block_peer(),
                 NodeStep::Prune,
@@ -66,7 +63,12 @@ impl Cluster {
             let keys = self.deployment.keys;
             // Among many keys, the last ones have their bits in the second word of the cache's bitmap.
             for key in (0..keys).filter(|key| *key < 4 || key + 4 >= keys) {
-                for step in [NodeStep::Increment, NodeStep::Decrement, NodeStep::Read] {
+                for step in [
+                    NodeStep::Increment,
+                    NodeStep::Decrement,
+                    NodeStep::Transaction,
+                    NodeStep::Read,
+                ] {
                     offer(true, step(key));
                 }
             }
@@ -75,15 +77,8 @@ impl Cluster {
             }
             offer(store.wal.is_some(), NodeStep::RemoveLog);
             offer(!host.has_counted_all, NodeStep::CountAll);
-            offer(
-                storage.fold.is_none() && storage.memtable.bytes() > 0,
-                NodeStep::PartialFold,
-            );
             for len in DATABASE_LENS {
-                offer(
-                    storage.fold.is_some() && len != store.lens[0],
-                    NodeStep::Resize(len),
-                );
+                offer(is_folding && len != store.lens[0], NodeStep::Resize(len));
             }
             return;
         }
@@ -122,6 +117,7 @@ impl Cluster {
             NodeStep::Turn => self.turn = index,
             NodeStep::Increment(key) => node.count(key, Direction::Incr)?,
             NodeStep::Decrement(key) => node.count(key, Direction::Decr)?,
+            NodeStep::Transaction(key) => node.run_transaction(key)?,
             NodeStep::CountAll => {
                 host.has_counted_all = true;
                 for key in 0..self.deployment.keys {
@@ -131,14 +127,17 @@ impl Cluster {
             NodeStep::Stream(key) => {
                 witnessed.record("steady_mesh", self.is_steady);
                 node.count(key, Direction::Incr)?;
-                node.commit()?;
+                node.flush()?;
                 node.publish()?;
             }
             NodeStep::Commit => {
-                witnessed.record("commit_during_fold", node.storage.fold.is_some());
+                witnessed.record(
+                    "commit_during_fold",
+                    node.storage.store.running.fold.is_some(),
+                );
                 witnessed.record("resumed", node.replica.config().is_resumed);
 
-                node.commit()?;
+                node.flush()?;
             }
             NodeStep::Read(key) => {
                 let is_answered = node.read(&path(key))?;
@@ -148,15 +147,27 @@ impl Cluster {
                     is_answered && node.replica.is_repairing(),
                 );
             }
-            NodeStep::List => node.list()?,
-            NodeStep::Publish => node.publish_slice()?,
-            NodeStep::Sync => node.storage.advance_sync()?,
-            NodeStep::Fold => node.advance_fold()?,
-            NodeStep::PartialFold => node.storage.begin_fold(None),
+            NodeStep::List => {
+                node.try_scan()?;
+                node.try_handles()?;
+                node.try_fork()?;
+                node.read_all()?;
+            }
+            NodeStep::Publish => node.sweep()?,
+            NodeStep::Sync => node.storage.store.advance_sync()?,
+            NodeStep::Fold => {
+                let store = &mut node.storage.store;
+                let fold = store.running.fold.as_ref();
+                let has_checkpoint = fold.is_some_and(|(fold, _)| fold.checkpoint.is_some());
+                witnessed.record("checkpoint", has_checkpoint);
+                witnessed.record("partial_fold", !has_checkpoint);
+                store.finish_fold()?;
+            }
             NodeStep::Resize(len) => node.storage.store.resize(len)?,
             NodeStep::RemoveLog => node.close_log()?,
             NodeStep::Prune => {
                 node.prune()?;
+                node.observe()?;
                 return self.note_change(index);
             }
             NodeStep::Backup => host.backup = Some(node.storage.store.clone()),
@@ -192,7 +203,7 @@ impl Cluster {
             if self.deployment.feature == Feature::ManyKeys && !self.hosts[index].has_counted_all {
                 self.step_node(index, NodeStep::CountAll, witnessed)?;
             }
-            self.nodes[index].commit()?;
+            self.nodes[index].flush()?;
             self.nodes[index].publish()?;
             self.nodes[index].elapse();
             self.note_change(index)?;
@@ -209,6 +220,8 @@ impl Cluster {
 
     fn start(&mut self, index: usize, witnessed: &mut Witnessed) -> Outcome {
         let store = &mut self.nodes[index].storage.store;
+        // A backup or a copy has none of its process's state.
+        store.running = Default::default();
         store
             .try_faults()
             .map_err(|halt| halt.after("further power failures or a flipped bit"))?;
@@ -237,7 +250,9 @@ impl Cluster {
             "a node resumes {resumed:?}, which its ticket and its entries do not justify"
         );
         self.starts += 1;
-        let node = Node::open(index, self.deployment, self.starts, resumed, store.clone());
+        let opened = Node::open(index, self.deployment, self.starts, resumed, store.clone());
+        // A failed process drops its copy of the store, so it is killed before its first operation.
+        let node = opened.inspect_err(|_| store.file.is_killed = true)?;
         let is_behind = |writer: &Shared<Node>| {
             let mut entries = node.published.iter_from("");
             writer.is_running
@@ -252,21 +267,14 @@ impl Cluster {
 
     fn close(&mut self, index: usize) -> Outcome {
         let node = &mut *self.nodes[index];
-        node.commit()?;
+        node.flush()?;
         node.close_log()?;
-        let ticket = Ticket {
-            generation: node.replica.config().generation,
-            secret: u128::from(node.incarnation).to_be_bytes(),
-        };
-        node.storage.store.transaction()?.ticket = Some(ticket);
-        let store = node.storage.store.clone();
-        let resumed = Node::open(index, self.deployment, 0, Some(ticket.generation), store);
-        resumed
+        let generation = node.replica.config().generation;
+        let mut store = node.storage.store.clone();
+        store.file.remaining = None;
+        Node::open(index, self.deployment, 0, Some(generation), store)?
             .try_counts()
             .map_err(|halt| halt.after("a restart"))?;
-        self.hosts[index]
-            .tickets
-            .push((ticket, node.committed.clone()));
         self.stop(index);
         Ok(())
     }
@@ -274,6 +282,12 @@ impl Cluster {
     pub(super) fn stop(&mut self, index: usize) {
         let node = &mut *self.nodes[index];
         node.is_running = false;
+        if let Some(ticket) = node.storage.store.running.ticket.take() {
+            // The entries of other generations need no ticket.
+            let mut own = node.committed.clone();
+            own.0.retain(|key, _| key.ends_with(&*node.writer));
+            self.hosts[index].tickets.push((ticket, own));
+        }
         node.storage.store.file.remaining = None;
         node.storage.store.file.is_killed = false;
         for lane in &mut self.lanes {

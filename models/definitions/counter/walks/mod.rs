@@ -1,7 +1,7 @@
 //! `counter/walks`: whole nodes count, replicate and fail, and a plain map checks each of their steps.
 //!
-//! `node`, `storage` and `store` compose the cores as `adapters::counter` does. Where a node acts on a timer or
-//! a size, such as for a publication or a fold, the walk chooses the moment.
+//! Each node runs the real `Process` on a simulated store, with budgets of a few entries. Where a real node has a timer
+//! or another thread, such as for a publication or the end of a fold, the walk chooses the moment.
 
 mod action;
 mod blocks;
@@ -17,6 +17,7 @@ mod reference;
 mod sessions;
 mod storage;
 mod store;
+mod trials;
 
 use std::hash::{Hash, Hasher};
 
@@ -115,6 +116,8 @@ impl World for Cluster {
         "the database is a value with atomic commits",
         "messages are not encoded",
         "damage is found at a start",
+        "the order in which a store creates, recovers, rebuilds and removes its log is retyped",
+        "messages are too small to be merged in slices or sent in pieces",
         "the completeness depth is the number of nodes",
         "at most one block peer, whose node keeps its blocks in memory and gets no other node's store",
     ];
@@ -189,7 +192,16 @@ impl World for Cluster {
                     .nodes
                     .iter()
                     .position(|node| node.storage.store.file.is_killed);
-                self.stop(killed.expect("a process was killed"));
+                let killed = killed.expect("a process was killed");
+                // The process may just as well have seen a failed write, and lived on.
+                if self.nodes[killed].is_running
+                    && let Err(Halt::Violated(violation)) = self.nodes[killed]
+                        .try_after_failure()
+                        .map_err(|halt| halt.after("a failed write"))
+                {
+                    return Err(violation);
+                }
+                self.stop(killed);
                 witnessed.record("killed_in_step", true);
             }
         }
@@ -256,6 +268,7 @@ impl World for Cluster {
             let traffic = match &connection.traffic {
                 Traffic::Idle | Traffic::Lost => "idle".to_owned(),
                 Traffic::Reply(reply) => format!("reply {reply:?}"),
+                Traffic::Merged(..) => "sync before the reply".to_owned(),
                 Traffic::Message(message, _) => match &**message {
                     Message::Merge { entries, depth } => {
                         format!("merge {}, depth {depth:?}", Versions::of(entries))
@@ -296,13 +309,10 @@ impl Cluster {
         let mut nodes = Vec::new();
         let mut lanes = Vec::new();
         for from in 0..deployment.nodes {
-            nodes.push(Shared::new(Node::open(
-                from,
-                deployment,
-                0,
-                None,
-                Store::new(),
-            )));
+            let Ok(node) = Node::open(from, deployment, 0, None, Store::new()) else {
+                unreachable!("a new store has no fault")
+            };
+            nodes.push(Shared::new(node));
             for to in 0..deployment.nodes {
                 if deployment.requires(from, to) || deployment.requires(to, from) {
                     lanes.extend([0, 1].map(|lane| Lane::new(Route { from, to, lane })));
@@ -339,7 +349,7 @@ impl Cluster {
         }
         // A timer ends the repair of a node that became complete by the end of a connection.
         for node in self.nodes.iter_mut().filter(|node| node.is_running) {
-            node.end_repair()?;
+            node.try_ending_repair()?;
         }
         self.is_steady = self.is_full_mesh()
             && self.nodes.iter().all(|node| node.bypassed.is_empty())
@@ -371,7 +381,7 @@ impl Cluster {
             has_all(0, &self.nodes[0].committed, &entries)?;
         }
         for node in self.nodes.iter().filter(|node| node.is_running) {
-            if let Err(Halt::Violated(violation)) = node.clone().list() {
+            if let Err(Halt::Violated(violation)) = node.clone().read_all() {
                 return Err(violation.text);
             }
         }

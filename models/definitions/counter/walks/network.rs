@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use concord_systems::counter::process::{Received, Store as _};
 use concord_systems::counter::transfer::{Incarnation, Message, RangeDigest, Reply, Sweep};
 
 use super::Cluster;
@@ -61,6 +62,8 @@ pub(super) enum Traffic {
     Idle,
     /// A message, and the state of its sender against which its delivery is checked.
     Message(Arc<Message>, Arc<Snapshot>),
+    /// The reply to a merge of these entries, which waits for a sync.
+    Merged(Reply, Versions),
     Reply(Reply),
     Lost,
 }
@@ -122,7 +125,9 @@ impl Lane {
         let connection = self.connection.as_ref()?;
         let has_sender = connection.sender != Sender::Closed;
         match connection.traffic {
-            Traffic::Message(..) if connection.has_receiver => Some(LinkStep::Deliver),
+            Traffic::Message(..) | Traffic::Merged(..) if connection.has_receiver => {
+                Some(LinkStep::Deliver)
+            }
             Traffic::Reply(_) if has_sender => Some(LinkStep::Send),
             Traffic::Idle if has_sender && self.is_awake => Some(LinkStep::Send),
             _ => None,
@@ -299,7 +304,7 @@ impl Cluster {
             receiver,
             sender: Sender::Standby,
             has_receiver: true,
-            sweep: self.nodes[from].cache.sweep_end(),
+            sweep: self.nodes[from].cache().sweep_end(),
             initial: self.nodes[from].committed.clone(),
             ..Connection::default()
         }));
@@ -315,8 +320,9 @@ impl Cluster {
             receiver, sweep, ..
         } = *self.lanes[index].open();
         let node = &mut *self.nodes[route.from];
-        if !node.cache.has_swept(sweep) {
-            node.publish_slice()?;
+        let has_started = node.start_sending(receiver, sweep);
+        if !has_started && !node.cache().has_swept(sweep) {
+            node.sweep()?;
             return self.note_change(route.from);
         }
         let has_rival = self.lanes[index ^ 1].is_active_for(receiver);
@@ -327,7 +333,6 @@ impl Cluster {
             missing.is_empty(),
             "the sweep for {route} ends without {missing}"
         );
-        let has_started = node.replica.start_sending_slowly(receiver);
         ensure!(
             SENDS_EVERY_CHANGE,
             has_started != has_rival,
@@ -353,7 +358,7 @@ impl Cluster {
             node.replica.replied(peer, &reply);
         }
         let was_drained = node.replica.is_drained();
-        let Ok(message) = node.replica.next_message(peer, &*node.storage);
+        let message = node.next_message(peer)?;
         let now = Arc::new(Snapshot {
             table: node.published.clone(),
             sources: node.sources_of(peer),
@@ -443,10 +448,7 @@ impl Cluster {
         }
         // Any steps can come between the receiver's reads and its merge.
         if connection.has_receiver && message.entry_count() > 0 {
-            let Node {
-                replica, storage, ..
-            } = &mut *self.nodes[route.to];
-            let Ok(_) = replica.prefetch(connection.number, &message, &**storage);
+            self.nodes[route.to].prefetch(connection.number, &message)?;
         }
         connection.traffic = Traffic::Message(Arc::new(message), snapshot);
         Ok(())
@@ -455,10 +457,13 @@ impl Cluster {
     fn deliver(&mut self, index: usize) -> Outcome {
         let route = self.lanes[index].route;
         let connection = self.lanes[index].open();
-        let Traffic::Message(message, sender) =
-            std::mem::replace(&mut connection.traffic, Traffic::Lost)
-        else {
-            unreachable!("a message is in flight")
+        let (message, sender) = match std::mem::replace(&mut connection.traffic, Traffic::Lost) {
+            Traffic::Message(message, sender) => (message, sender),
+            Traffic::Merged(reply, entries) => {
+                self.nodes[route.to].storage.store.sync_log()?;
+                return self.reply(index, reply, &entries);
+            }
+            _ => unreachable!("a message is in flight"),
         };
         if let Message::Merge { entries, .. } = &*message {
             let [from, to] = [route.from, route.to].map(|node| &self.nodes[node]);
@@ -473,14 +478,15 @@ impl Cluster {
             );
         }
         let node = &mut *self.nodes[route.to];
-        let reply = node.receive(connection.number, &message)?;
+        // After it has answered, the receiver may publish for a checkpoint.
+        let compared = node.published.clone();
+        let Received {
+            reply, needs_sync, ..
+        } = node.handle(connection.number, &message)?;
         match &*message {
             Message::Compare(ranges) if report(&message).is_none() => {
-                let expected = Vec::from_iter(
-                    ranges
-                        .iter()
-                        .map(|range| sender.differs(range, &node.published)),
-                );
+                let expected =
+                    Vec::from_iter(ranges.iter().map(|range| sender.differs(range, &compared)));
                 ensure!(
                     COMPARISONS_ARE_EXACT,
                     reply == expected,
@@ -498,9 +504,26 @@ impl Cluster {
             }
             _ => {}
         }
-        if !connection.is_broken {
-            connection.traffic = Traffic::Reply(reply);
+        let entries = match &*message {
+            Message::Merge { entries, .. } => Versions::of(entries),
+            Message::Compare(_) => Versions::default(),
+        };
+        // The sync holds no lock, so any steps can come before it.
+        if needs_sync && !node.storage.store.is_synced() {
+            connection.traffic = Traffic::Merged(reply, entries);
+        } else {
+            self.reply(index, reply, &entries)?;
         }
         self.note_change(route.to)
+    }
+
+    /// Sends the reply to a message, which tells the sender that these entries are durable (CTR-22).
+    fn reply(&mut self, index: usize, reply: Reply, entries: &Versions) -> Outcome {
+        let lane = &mut self.lanes[index];
+        self.nodes[lane.route.to].check_durable(entries)?;
+        if !lane.open().is_broken {
+            lane.open().traffic = Traffic::Reply(reply);
+        }
+        Ok(())
     }
 }

@@ -1,25 +1,24 @@
-//! One process, which drives the replica, the cache and the storage as `adapters::counter::Engine` does.
+//! One node: the process that real nodes run, and the oracles that check each of its calls.
 
+use std::ops::{ControlFlow, Deref, DerefMut};
 use std::sync::Arc;
 
-use concord_systems::counter::transfer::{
-    Cache, Entries, Incarnation, Message, Published, Record, Replica, Reply, Retention, Sweep,
-    Update, Version,
+use concord_systems::counter::process::{
+    Options, Process, Received, Staging, Store as _, SyncPolicy,
 };
-use concord_systems::counter::{CounterDelta, DataKey, Direction, Generation, PnCounters};
-use concord_systems::merkle::Write;
+use concord_systems::counter::shell::{Counted, Live};
+use concord_systems::counter::transfer::{Cache, Entries, Incarnation, Message, Sweep, Table as _};
+use concord_systems::counter::{CounterDelta, DataKey, Direction, Generation, PnCounters, process};
 
-use super::deployment::{Deployment, ENTRY_BYTES, Feature, NAMES, path};
+use super::deployment::{Deployment, Feature, NAMES, path};
 use super::properties::{Outcome, ensure};
 use super::reference::{Versions, store_key};
 use super::sessions::Session;
-use super::storage::Storage;
 use super::store::Store;
-use crate::counter::node::host::{address, summary};
 use crate::shared::Shared;
 
-/// The total from which a node checks for overflows, and distrusts the increases of a merge (CTR-30).
-const LARGE_TOTAL: u64 = 1 << 48;
+/// The number of slices and pauses after which a process must have done the work that a caller waits for.
+const MAX_SLICES: usize = 2_000;
 
 #[derive(Clone)]
 pub(super) struct Node {
@@ -29,24 +28,25 @@ pub(super) struct Node {
     /// The end of this generation's store keys.
     pub(super) writer: Arc<str>,
     pub(super) is_running: bool,
-    pub(super) replica: Shared<Replica<u64>>,
-    pub(super) cache: Shared<Cache>,
-    pub(super) storage: Shared<Storage>,
+    process: Shared<Process<Store>>,
     pub(super) sessions: Shared<Vec<Session>>,
     /// The processes that must not be reported as sources (CTR-44).
     pub(super) bypassed: Vec<Incarnation>,
     /// The processes whose transfer was suspended, and that were sent no depth since (CTR-43).
     pub(super) interrupted: Vec<Incarnation>,
-    pub(super) exports: u64,
     /// Whether the block peer has connected since the last export.
     pub(super) owes_export: bool,
     pub(super) has_failed_fetch: bool,
+    /// The greatest height of a stored head after the last call.
+    pub(super) height: u64,
     counts: usize,
+    /// The number of actions of users that were staged.
+    actions: u8,
     /// The end of the current sweep for the peers, and the commits before its beginning.
     sweep: Option<(Sweep, Versions)>,
     /// The reference for reads: the specification, after the same counts and merges.
     pub(super) oracle: Shared<PnCounters>,
-    /// The reference for the table.
+    /// The entries of the table after the last call.
     pub(super) published: Versions,
     /// The reference for the table together with the unpublished commits.
     pub(super) committed: Versions,
@@ -54,68 +54,83 @@ pub(super) struct Node {
     pub(super) staged: Versions,
 }
 
+impl Deref for Node {
+    type Target = Process<Store>;
+
+    fn deref(&self) -> &Process<Store> {
+        &self.process
+    }
+}
+
+impl DerefMut for Node {
+    fn deref_mut(&mut self) -> &mut Process<Store> {
+        &mut self.process
+    }
+}
+
 impl Node {
-    /// Opens the core on a recovered store. [`Node::configure`] completes the start.
+    /// Opens a process on a recovered store. [`Node::configure`] completes the start.
     pub(super) fn open(
         index: usize,
         deployment: Deployment,
         incarnation: Incarnation,
         resumed: Option<Generation>,
-        store: Store,
-    ) -> Self {
+        mut store: Store,
+    ) -> Outcome<Self> {
         let generation = resumed.unwrap_or(Generation(u128::from(incarnation).to_be_bytes()));
         let mut config = deployment.config(index, generation);
         config.is_resumed = resumed.is_some();
         let entries = store.database.entries.clone();
-        let mut cache = Cache::new(&config, deployment.capacity(index));
-        for (key, version) in entries.iter_from("") {
-            cache.preload(key, version);
-        }
+        store.running = Default::default();
+        store.running.incarnation = incarnation;
+        store.running.logged = entries.clone();
+        let options = Options {
+            config,
+            budget: deployment.budget(index),
+            syncs: match deployment.feature {
+                Feature::PeriodicSync if index == 1 => SyncPolicy::OnDemand,
+                Feature::PeriodicSync => SyncPolicy::Periodic,
+                _ => SyncPolicy::EachCount,
+            },
+            needs_blocks: false,
+        };
         let blocks = (*store.database.blocks).clone();
-        let storage = Storage::new(store);
-        let Ok(()) = cache.end_preload(&storage);
-        let Ok(mut replica) = Replica::open(config, blocks, &storage);
-        replica.set_summary(summary(entries.iter_from("")));
+        let mut process = Process::open(store, blocks, options, Live::new())?;
+        process.want_ticket();
         let mut oracle = PnCounters::new(NAMES[index], generation);
         oracle.merge(&delta(&entries.iter_from("").collect()));
-        Self {
+        Ok(Self {
             index,
             deployment,
             incarnation,
             writer: format!("/{}/{generation}", NAMES[index]).into(),
             is_running: false,
-            replica: Shared::new(replica),
-            cache: Shared::new(cache),
-            storage: Shared::new(storage),
+            process: Shared::new(process),
             sessions: Shared::default(),
             bypassed: Vec::new(),
             interrupted: Vec::new(),
-            exports: 0,
             owes_export: false,
             has_failed_fetch: false,
+            height: 0,
             counts: 0,
+            actions: 0,
             sweep: None,
             oracle: Shared::new(oracle),
             published: entries.clone(),
             committed: entries,
             staged: Versions::default(),
-        }
+        })
     }
 
     pub(super) fn configure(&mut self) -> Outcome {
-        if self.replica.has_stale_log() {
-            self.prune()?;
+        let peers = self.required().map(|peer| NAMES[peer]);
+        let keeps_blocks = self.keeps_blocks();
+        self.join(peers, keeps_blocks)?;
+        let lost = self.storage.store.database.lost.clone();
+        if !lost.is_empty() {
+            self.begin_repair(lost, false)?;
         }
-        for peer in self.required() {
-            self.replica.require(NAMES[peer]);
-        }
-        if self.keeps_blocks() {
-            self.keep_blocks(Retention::Permanent)?;
-        } else {
-            self.replica.keep_stored_log_for_peers();
-        }
-        self.replica
-            .begin_repair(self.storage.store.database.lost.clone());
+        self.observe()?;
         self.is_running = true;
         self.check_dag()?;
         self.check_blocks(&self.published)
@@ -125,110 +140,189 @@ impl Node {
         NAMES[self.index]
     }
 
+    /// Returns the cache for reading. Earlier states of the walk may share it.
+    pub(super) fn cache(&self) -> impl Deref<Target = Cache> {
+        self.staging.cache()
+    }
+
+    /// Returns the sums of a counter if the cache has them.
+    pub(super) fn cached_sums(&mut self, path: &str) -> Option<[u128; 2]> {
+        // A lookup marks the counter as used.
+        self.own_staging().cache().get(path)?.sums()
+    }
+
+    /// Returns the staging area for a change, after copying it if earlier states of the walk share it.
+    pub(super) fn own_staging(&mut self) -> &Staging {
+        &self.deref_mut().staging
+    }
+
+    /// Makes the calls of a client's request.
     pub(super) fn count(&mut self, key: usize, direction: Direction) -> Outcome {
         let amount = self.deployment.amount(key, self.counts);
         self.counts += 1;
         let path = path(key);
-        let counted = match direction {
-            Direction::Incr => self.oracle.increment(&path, amount),
-            Direction::Decr => self.oracle.decrement(&path, amount),
+        let is_admitted = match self.stage_count(direction, &path, amount) {
+            Err(process::Error::Overflow) => false,
+            staged => staged.map(|()| true)?,
         };
-        // A node refuses the same overflow before it stages the amount (CTR-30).
-        if counted.is_err() {
-            return Ok(());
+        let fits = self.expect_count(direction, &path, amount);
+        ensure!(
+            COUNTED_EXACTLY_ONCE,
+            is_admitted == fits,
+            "{} admits {amount} for /{path}: {is_admitted}, expected {fits}",
+            self.name()
+        );
+        self.observe()?;
+        if is_admitted && amount > 0 {
+            self.check_total(direction, &path)?;
         }
-        if self.cache.get(&path).is_none() {
-            self.make_room()?;
+        if let Some(sums) = self.cached_sums(&path) {
+            self.check_sums(&path, sums)?;
         }
-        let Ok(mut cached) = self.cache.fetch(&DataKey::new(&path), &*self.storage);
-        let total = cached.add(direction, amount);
-        let sums = cached.sums();
-        if amount > 0 {
-            let key = store_key(direction, &path, &self.writer);
-            let committed = self.committed.get(&key).total;
-            let staged = self.staged.0.or_default(key.into());
-            staged.total += amount;
-            let expected = committed + staged.total;
-            ensure!(
-                COUNTED_EXACTLY_ONCE,
-                total == expected,
-                "{} has counted {expected} of /{path}, but its sub-counter is {total}",
-                self.name()
-            );
-        }
-        sums.map_or(Ok(()), |sums| self.check_sums(&path, sums))
-    }
-
-    pub(super) fn commit(&mut self) -> Outcome {
-        if self.staged.is_empty() {
-            return Ok(());
-        }
-        self.prepare_write()?;
-        let height = self.stored_height();
-        let mut written = std::mem::take(&mut self.staged);
-        written.0.retain(|key, version| {
-            let old = self.committed.get(key);
-            version.priority = old.priority.max(height) + 1;
-            version.total += old.total;
-            true
-        });
-        self.committed.join(&written);
-        let mut record = Record::default();
-        self.cache.commit(self.replica.log_height(), &mut record);
-        if self.replica.is_logging() {
-            let update = self
-                .replica
-                .publish(self.cache.publish(usize::MAX), true, address);
-            self.write(&update, &written)?;
-        } else {
-            let syncs = self.deployment.feature != Feature::PeriodicSync;
-            self.storage.store.append(record, written, syncs)?;
-        }
-        self.make_room()
-    }
-
-    fn prepare_write(&mut self) -> Outcome {
-        if self.replica.is_log_unused() {
-            self.prune()?;
+        if self.staging.needs_commit() {
+            self.commit_with(&[], false)?;
         }
         Ok(())
     }
 
-    pub(super) fn make_room(&mut self) -> Outcome {
-        if !self.cache.is_full() {
+    fn stage_count(
+        &mut self,
+        direction: Direction,
+        path: &str,
+        amount: u64,
+    ) -> process::Result<(), Store> {
+        let process = &mut *self.process;
+        let is_staged = match self.counts % 5 {
+            0 | 1 => process.staging.try_add((direction, path), amount),
+            2 | 3 => process
+                .staging
+                .try_add_and_read((direction, path), amount)
+                .is_some(),
+            _ => false,
+        };
+        if is_staged {
             return Ok(());
         }
-        let published = self.cache.evict();
+        let sum = (direction, DataKey::new(path));
+        process.admit(&sum, amount)?;
+        // Some counts come with an action of a user, as a like does.
+        let action = (self.counts % 10 == 4).then(|| vec![self.actions]);
+        self.actions = self.actions.wrapping_add(action.is_some().into());
+        process.stage(Some((sum, amount)), action)
+    }
+
+    /// Checks the total of a sub-counter with a staged count, by adding 1 and taking it back as a rollback does.
+    fn check_total(&mut self, direction: Direction, path: &str) -> Outcome {
+        let key = store_key(direction, path, &self.writer);
+        let expected = self.committed.get(&key).total + self.staged.get(&key).total;
+        let name = self.name();
+        let mut cache = self.own_staging().cache();
+        let Some(mut cached) = cache.get(path).filter(|_| expected < u64::MAX) else {
+            return Ok(());
+        };
+        let total = cached.add(direction, 1) - 1;
+        cached.unstage(direction, 1);
         ensure!(
-            PUBLISHES_IN_TIME,
-            !self.cache.is_full() || !self.staged.is_empty(),
-            "the cache of {} stays full",
+            COUNTED_EXACTLY_ONCE,
+            total == expected,
+            "{name} has counted {expected} of /{path}, but its sub-counter is {total}"
+        );
+        Ok(())
+    }
+
+    /// Adds a count to the references, unless it would overflow (CTR-30).
+    pub(super) fn expect_count(&mut self, direction: Direction, path: &str, amount: u64) -> bool {
+        let counted = match direction {
+            Direction::Incr => self.oracle.increment(path, amount),
+            Direction::Decr => self.oracle.decrement(path, amount),
+        };
+        if counted.is_ok() && amount > 0 {
+            let key = store_key(direction, path, &self.writer);
+            self.staged.0.or_default(key.into()).total += amount;
+        }
+        counted.is_ok()
+    }
+
+    /// Flushes the staged counts, after which clients are told that they are as durable as the policy promises.
+    pub(super) fn flush(&mut self) -> Outcome {
+        // Timers and clients also ask for syncs under the other policies.
+        let syncs =
+            self.deployment.feature != Feature::PeriodicSync || self.counts.is_multiple_of(7);
+        self.commit_with(&[], syncs)
+    }
+
+    pub(super) fn commit_with(&mut self, totals: &[Counted], syncs: bool) -> Outcome {
+        let name = self.name();
+        let height = if self.replica.is_log_unused() {
+            0
+        } else {
+            self.height
+        };
+        self.commit(totals, syncs)?;
+        if self.staging.is_in_transaction() {
+            return self.observe();
+        }
+        let running = &self.process.storage.store.running;
+        let mut written = std::mem::take(&mut self.staged);
+        let mut outranks = true;
+        written.0.retain(|key, version| {
+            let old = self.committed.get(key);
+            version.total += old.total;
+            version.priority = running.logged.get(key).priority;
+            outranks &= version.priority > old.priority.max(height);
+            true
+        });
+        ensure!(
+            COUNTED_EXACTLY_ONCE,
+            outranks && running.actions == self.actions,
+            "the commit of {name} lacks an action, or a newer version of {written}"
+        );
+        ensure!(
+            SINGLE_WRITER,
+            written.is_empty() || running.ticket.is_none(),
+            "{name} commits {written}, although a ticket lets another process resume its generation"
+        );
+        self.committed.join(&written);
+        self.observe()?;
+        self.check_blocks(&written)?;
+        if syncs {
+            self.storage.store.sync_log()?;
+            self.check_durable(&self.committed)?;
+        }
+        Ok(())
+    }
+
+    /// Checks entries that the node has just acknowledged as durable.
+    pub(super) fn check_durable(&self, entries: &Versions) -> Outcome {
+        let endangered = self.storage.store.endangered(entries);
+        ensure!(
+            RECORDS_SURVIVE,
+            endangered.is_empty(),
+            "{} acknowledges {endangered}, which a power failure can lose",
             self.name()
         );
-        self.insert(published)
+        Ok(())
     }
 
     pub(super) fn has_unpublished(&self) -> bool {
-        self.cache.unpublished_bytes() > 0
+        self.cache().unpublished_bytes() > 0
     }
 
-    pub(super) fn publish_slice(&mut self) -> Outcome {
-        let before = self.cache.unpublished_bytes();
-        // Slices are small, so that commits interrupt a sweep, unless that would take dozens of them.
-        let slice = (before / 4).max(1 + self.deployment.scale % 2 * ENTRY_BYTES);
-        let (end, earlier) = self
-            .sweep
-            .take()
-            .unwrap_or((self.cache.sweep_end(), self.committed.clone()));
-        let published = self.cache.publish(slice);
+    /// Takes a step of the sweep for the peers.
+    pub(super) fn sweep(&mut self) -> Outcome {
+        let before = self.cache().unpublished_bytes();
+        let begun = self.sweep.take();
+        let (end, earlier) = begun.unwrap_or((self.cache().sweep_end(), self.committed.clone()));
+        self.publish_slice()?;
+        let has_advanced = self.cache().unpublished_bytes() < before;
         ensure!(
             PUBLISHES_IN_TIME,
-            self.cache.unpublished_bytes() < before,
+            has_advanced || self.storage.store.running.fold.is_some(),
             "the sweep of {} makes no progress",
             self.name()
         );
-        self.insert(published)?;
-        if self.cache.has_swept(end) {
+        self.observe()?;
+        if self.cache().has_swept(end) {
             let missing = earlier.beyond(&self.published);
             ensure!(
                 PUBLISHES_IN_TIME,
@@ -243,130 +337,111 @@ impl Node {
     }
 
     pub(super) fn publish(&mut self) -> Outcome {
-        while self.has_unpublished() {
-            self.publish_slice()?;
-        }
-        Ok(())
-    }
-
-    fn insert(&mut self, published: Published) -> Outcome {
-        let entries = self
-            .replica
-            .publish(published, false, address)
-            .changes
-            .entries;
-        if entries.is_empty() {
-            return Ok(());
-        }
-        let versions = Versions::of(&entries);
-        let is_committed = entries
-            .iter()
-            .all(|(key, version)| self.committed.get(key) == version);
-        ensure!(
-            COUNTED_EXACTLY_ONCE,
-            is_committed,
-            "{} publishes {versions}, but has committed {}",
-            self.name(),
-            self.committed
-        );
-        // No walk forks a generation, so the node's own entries stand in for those of a second process.
-        let detects_fork = self.replica.is_forked(&entries) || !self.replica.config().is_resumed;
-        ensure!(
-            SINGLE_WRITER,
-            detects_fork,
-            "{} would not notice a second writer",
-            self.name()
-        );
-        self.published.join(&versions);
-        self.storage.memtable.insert(entries);
-        self.storage.check(&self.published)
-    }
-
-    pub(super) fn advance_fold(&mut self) -> Outcome {
-        match self.storage.pending {
-            _ if self.storage.fold.is_some() => self.storage.end_fold()?,
-            None => self.storage.begin_checkpoint(self.cache.sweep_end())?,
-            Some((checkpoint, sweep)) if self.cache.has_swept(sweep) => {
-                self.storage.pending = None;
-                self.storage.begin_fold(Some(checkpoint));
+        self.repeat("publishing", |node| {
+            if node.has_unpublished() {
+                node.sweep()?;
             }
-            Some(_) => self.publish_slice()?,
+            Ok(!node.has_unpublished())
+        })
+    }
+
+    /// Calls `slice` until it reports the end of its work.
+    pub(super) fn repeat(
+        &mut self,
+        work: &str,
+        mut slice: impl FnMut(&mut Self) -> Outcome<bool>,
+    ) -> Outcome {
+        let mut slices = 0;
+        while !slice(self)? {
+            slices += 1;
+            ensure!(
+                PUBLISHES_IN_TIME,
+                slices < MAX_SLICES,
+                "{} never finishes {work}",
+                self.name()
+            );
         }
         Ok(())
     }
 
+    /// Folds and removes the log, and issues a ticket. The process can go on afterwards.
     pub(super) fn close_log(&mut self) -> Outcome {
-        self.publish()?;
-        self.storage.close_log()?;
-        let missing = self.published.beyond(&self.storage.store.database.entries);
+        self.close()?;
+        self.observe()?;
+        let missing = self.committed.beyond(&self.storage.store.database.entries);
         ensure!(
             RECORDS_SURVIVE,
             missing.is_empty(),
-            "{} removes its log without folding {missing}",
+            "{} closes its store without folding {missing}",
             self.name()
         );
         Ok(())
     }
 
-    /// Makes an update durable, which must change exactly the `expected` entries.
-    pub(super) fn write(&mut self, update: &Update<u64>, expected: &Versions) -> Outcome {
-        let entries = &update.changes.entries;
+    /// Checks the store and the table after a call, which may have evicted, published, folded, pruned or exported.
+    pub(super) fn observe(&mut self) -> Outcome {
+        let name = self.name();
+        let logged = &self.storage.store.running.logged;
         ensure!(
             COUNTED_EXACTLY_ONCE,
-            entries.iter().eq(expected.iter_from("")),
-            "{} changes {}, expected {expected}",
-            self.name(),
-            Versions::of(entries)
+            *logged == self.committed,
+            "{name} has written {}, expected {}",
+            logged.beyond(&self.committed),
+            self.committed.beyond(logged)
         );
-        if entries.is_empty() && update.writes.is_empty() {
-            return Ok(());
-        }
-        if !self.replica.is_logging() && !entries.is_empty() {
-            let mut record = Record::default();
-            record.push_entries(entries);
-            // A node syncs before it replies. Here any later step may do so, which allows more power failures.
-            let syncs = self.deployment.feature != Feature::PeriodicSync;
-            self.storage.store.append(record, expected.clone(), syncs)?;
-            self.storage.memtable.insert(entries.clone());
-        } else {
-            self.close_log()?;
-            let height = self.stored_height();
-            let database = self.storage.store.transaction()?;
-            for write in &update.writes {
-                match write {
-                    Write::Entry(key, entry) => drop(
-                        database
-                            .entries
-                            .0
-                            .insert(Arc::clone(key), Version::of(entry)),
-                    ),
-                    write => database.blocks.apply(write),
-                }
-            }
+        if let Some(table) = self.changed_table()? {
+            let vanished = self.published.beyond(&table);
             ensure!(
-                BLOCKS_FOLLOW_RETENTION,
-                update.head.is_none() || self.stored_height() >= height,
-                "the head of {} falls below {height}",
-                self.name()
+                COUNTED_EXACTLY_ONCE,
+                vanished.is_empty(),
+                "a scan of the table of {name} lacks {vanished}"
             );
-            self.check_blocks(expected)?;
+            let new = table.beyond(&self.published);
+            let is_committed = |(key, version)| self.committed.get(key) == version;
+            ensure!(
+                COUNTED_EXACTLY_ONCE,
+                new.iter_from("").all(is_committed),
+                "{name} publishes {new}, but has committed {}",
+                self.committed
+            );
+            self.published = table;
         }
-        self.published.join(expected);
-        self.committed.join(expected);
-        self.storage.check(&self.published)
+        self.observe_blocks()
     }
 
-    pub(super) fn receive(&mut self, connection: u64, message: &Message) -> Outcome<Reply> {
+    /// Returns the entries of the table, unless they are those after the last call.
+    fn changed_table(&self) -> Outcome<Option<Versions>> {
+        let mut rest = self.published.iter_from("");
+        let mut is_equal = true;
+        self.storage.scan("", &mut |key, version| {
+            is_equal &= rest.next() == Some((key, version));
+            ControlFlow::Continue(())
+        })?;
+        if is_equal && rest.next().is_none() {
+            return Ok(None);
+        }
+        Ok(Some(Versions::of(&self.entries()?)))
+    }
+
+    /// Makes the calls of a connection that has read a message.
+    pub(super) fn handle(&mut self, connection: u64, message: &Message) -> Outcome<Received> {
         let mut newer = Versions::default();
         if let Message::Merge { entries, .. } = message
             && !entries.is_empty()
         {
-            self.prepare_write()?;
+            // Other threads can undo this preparation, so the merge must also work without it.
+            if connection.is_multiple_of(2) {
+                let earlier = self.cache().sweep_end();
+                self.repeat("preparing a merge", |node| {
+                    Ok(node.prepare_merge(message, earlier)?)
+                })?;
+                self.observe()?;
+            }
             let is_returned = |(key, version): (&str, _)| {
                 key.ends_with(&*self.writer) && self.published.lacks(key, version)
             };
             let expected = entries.iter().any(is_returned);
-            let Ok(must_publish) = self.replica.must_publish_before(message, &*self.storage);
+            let must_publish = self.replica.must_publish_before(message, &self.storage)?;
             ensure!(
                 PUBLISHES_IN_TIME,
                 must_publish == expected,
@@ -374,42 +449,31 @@ impl Node {
                 self.name(),
                 Versions::of(entries)
             );
-            if must_publish {
-                self.publish()?;
-            }
             newer = Versions::of(entries).beyond(&self.committed);
             self.oracle.merge(&delta(entries));
         }
         let session = self.note_message(connection, message);
         let origin = (NAMES[session.peer], connection, session.origin);
-        let Ok((update, reply)) =
-            self.replica
-                .receive(origin, message.clone(), &*self.storage, address);
-        self.apply_merge(&update, &newer)?;
+        let received = self.receive(origin, message.clone())?;
+        self.observe_merge(&received.changed, &newer)?;
         self.note_omissions(&newer, origin.2);
-        self.end_repair()?;
-        Ok(reply)
+        self.try_ending_repair()?;
+        Ok(received)
     }
 
-    pub(super) fn apply_merge(&mut self, update: &Update<u64>, expected: &Versions) -> Outcome {
-        let Ok(()) = self.cache.count_new(&update.changes, &*self.storage);
-        self.write(update, expected)?;
-        for ((direction, key), increase) in &update.changes.increases {
-            let is_exact = self
-                .committed
-                .0
-                .values()
-                .all(|version| version.total < LARGE_TOTAL);
-            self.cache
-                .raise(*direction, key, is_exact.then_some(*increase));
-        }
+    /// Checks a merge, which must have changed exactly the `expected` entries.
+    pub(super) fn observe_merge(&mut self, changed: &Entries, expected: &Versions) -> Outcome {
+        self.committed.join(expected);
+        self.observe()?;
+        let hidden = expected.beyond(&self.published);
         ensure!(
-            SINGLE_WRITER,
-            !self.replica.is_forked(&update.changes.entries),
-            "{} takes {expected} for a fork of its generation",
-            self.name()
+            COUNTED_EXACTLY_ONCE,
+            changed.iter().eq(expected.iter_from("")) && hidden.is_empty(),
+            "{} changes {}, expected {expected}",
+            self.name(),
+            Versions::of(changed)
         );
-        Ok(())
+        self.check_blocks(expected)
     }
 }
 

@@ -1,5 +1,7 @@
 //! The properties of `counter/walks`, and the ways in which a step ends early.
 
+use concord_systems::counter::process;
+
 use crate::sampled::{Requirement, Violation};
 
 pub(super) enum Halt {
@@ -15,6 +17,20 @@ impl Halt {
             violation.text = format!("after {fault}, {}", violation.text);
         }
         self
+    }
+}
+
+impl From<process::Error<Self>> for Halt {
+    fn from(error: process::Error<Self>) -> Self {
+        let (invariant, text) = match error {
+            process::Error::Store(_, halt) => return halt,
+            process::Error::Outdated => (SINGLE_WRITER, "a process finds a fork of its generation"),
+            process::Error::Stopped => (COUNTED_EXACTLY_ONCE, "a process stops without a failure"),
+            process::Error::Overflow => {
+                (COUNTED_EXACTLY_ONCE, "a process refuses an admitted count")
+            }
+        };
+        Self::Violated(Violation::new(&invariant, text))
     }
 }
 
@@ -156,6 +172,14 @@ pub(super) const REPAIR_ENDS: Requirement = Requirement {
 
 pub(super) const WITNESSES: &[(&str, &str)] = &[
     ("commit_during_fold", "A node committed during a fold."),
+    (
+        "partial_fold",
+        "A node folded its memtable without a checkpoint.",
+    ),
+    (
+        "checkpoint",
+        "A fold ended a checkpoint while its node kept running.",
+    ),
     (
         "killed_in_step",
         "A process died between two file operations.",

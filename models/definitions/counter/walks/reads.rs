@@ -38,23 +38,17 @@ impl Node {
             );
             return Ok(false);
         }
-        let mut sums = self
-            .cache
-            .get(key.as_str())
-            .and_then(|cached| cached.sums());
-        if sums.is_none() {
-            self.make_room()?;
-            if !self.cache.is_absent(&key) {
-                let Ok(cached) = self.cache.fetch(&key, &*self.storage);
-                sums = Some(cached.sums().expect("a fetch loads the sums"));
-            }
-        }
-        self.check_sums(path, sums.unwrap_or_default())?;
+        let sums = match self.cached_sums(key.as_str()) {
+            Some(sums) => sums,
+            None => self.sums(&key)?,
+        };
+        self.observe()?;
+        self.check_sums(path, sums)?;
         Ok(true)
     }
 
     /// Lists the counters, and reads each from the cache and from the table.
-    pub(super) fn list(&mut self) -> Outcome {
+    pub(super) fn read_all(&mut self) -> Outcome {
         let name = self.name();
         self.check_pass()?;
         self.try_counts()?;
@@ -62,7 +56,7 @@ impl Node {
         let mut listed = Vec::new();
         let mut cursor = Some(String::new());
         while let Some(current) = cursor {
-            let Ok(page) = Listing::read(&*self.storage, &current, page_len);
+            let page = Listing::read(&self.storage, &current, page_len)?;
             ensure!(
                 READS_ARE_EXACT,
                 page.next.as_ref().is_none_or(|next| *next > current),
@@ -71,28 +65,29 @@ impl Node {
             listed.extend(page.paths);
             cursor = page.next;
         }
-        let cached = self.cache.list(&mut self.cache.positions(), usize::MAX);
+        let mut positions = self.cache().positions();
+        let cached = self.cache().list(&mut positions, usize::MAX);
         let mut stored = 0;
         let mut counted = 0;
         for path in (0..self.deployment.keys).map(path) {
             let expected = self.published.sums(&path);
             let key = DataKey::new(&path);
             let sums = DIRECTIONS
-                .map(|direction| Replica::<u64>::exact_sum(&*self.storage, direction, &key));
+                .map(|direction| Replica::<u64>::exact_sum(&self.storage, direction, &key).ok());
             ensure!(
                 READS_ARE_EXACT,
-                sums == expected.map(Ok),
+                sums == expected.map(Some),
                 "the table of {name} does not sum /{path} to {expected:?}"
             );
             let is_stored = expected != [0; 2];
             let is_counted = self.expected_sums(&path) != [0; 2];
             let is_new = is_counted && self.committed.sums(&path) == [0; 2];
             let is_listed = listed.iter().any(|other| *other == path);
-            let is_listed_as_new = self.cache.new_paths().any(|other| other == path);
+            let is_listed_as_new = self.cache().new_paths().any(|other| other == path);
             let is_listed_as_cached = cached.iter().any(|other| *other == path);
             let is_exact = is_listed == is_stored
                 && is_listed_as_new == is_new
-                && (is_listed_as_cached == is_counted || !self.cache.has_all());
+                && (is_listed_as_cached == is_counted || !self.cache().has_all());
             ensure!(
                 READS_ARE_EXACT,
                 is_exact,
@@ -101,7 +96,7 @@ impl Node {
             stored += u64::from(is_stored);
             counted += u64::from(is_counted);
         }
-        let Ok(count) = Listing::count(&*self.storage, page_len);
+        let count = Listing::count(&self.storage, page_len)?;
         ensure!(
             READS_ARE_EXACT,
             count == stored,
@@ -109,12 +104,12 @@ impl Node {
         );
         ensure!(
             READS_ARE_EXACT,
-            self.cache.total_counters() == counted,
+            self.cache().total_counters() == counted,
             "the cache of {name} miscounts its {counted} counters"
         );
         // Cached counters go first, since the other reads evict them.
         for path in (0..self.deployment.keys).map(path) {
-            if let Some(sums) = self.cache.get(&path).and_then(|cached| cached.sums()) {
+            if let Some(sums) = self.cached_sums(&path) {
                 self.check_sums(&path, sums)?;
             }
         }
@@ -123,9 +118,9 @@ impl Node {
 
     /// Counts every key in a copy of the cache, which must continue each sub-counter.
     pub(super) fn try_counts(&self) -> Outcome {
-        let mut cache = (*self.cache).clone();
+        let mut cache = self.cache().clone();
         for path in (0..self.deployment.keys).map(path) {
-            let Ok(mut cached) = cache.fetch(&DataKey::new(&path), &*self.storage);
+            let mut cached = cache.fetch(&DataKey::new(&path), &self.storage)?;
             for direction in DIRECTIONS {
                 let key = store_key(direction, &path, &self.writer);
                 let total = self.committed.get(&key).total + self.staged.get(&key).total;
@@ -144,15 +139,14 @@ impl Node {
     /// equal entries has kept no digest, and must agree with each one.
     fn check_pass(&self) -> Outcome {
         const PEER: Incarnation = Incarnation::MAX;
-        let mut sender = (*self.replica).clone();
-        let Ok(mut fresh) =
-            Replica::open(sender.config().clone(), Default::default(), &*self.storage);
+        let mut sender = self.replica.clone();
+        let mut fresh = Replica::open(sender.config().clone(), Default::default(), &self.storage)?;
         fresh.set_summary(summary(self.published.iter_from("")));
         sender.start_sending(PEER);
         let mut unsent = self.published.iter_from("").peekable();
         // Each entry takes at most a coarse range, a fine range and a merge.
         for _ in 0..3 * (self.published.0.len() + 1) {
-            let Ok(Some(message)) = sender.next_message(PEER, &*self.storage) else {
+            let Some(message) = sender.next_message(PEER, &self.storage)? else {
                 break;
             };
             if let Message::Merge { entries, .. } = &message {
@@ -160,7 +154,7 @@ impl Node {
                     unsent.next_if(|next| *next == entry);
                 }
             } else if report(&message).is_none() {
-                let Ok((_, reply)) = fresh.receive(("", 0, PEER), message, &*self.storage, address);
+                let (_, reply) = fresh.receive(("", 0, PEER), message, &self.storage, address)?;
                 ensure!(
                     COMPARISONS_ARE_EXACT,
                     !reply.contains(&true),
@@ -186,7 +180,7 @@ impl Node {
         let name = self.name();
         ensure!(
             COUNTED_EXACTLY_ONCE,
-            (self.cache.staged_bytes() == 0) == self.staged.is_empty(),
+            (self.cache().staged_bytes() == 0) == self.staged.is_empty(),
             "{name} misjudges the size of its staged counts {}",
             self.staged
         );

@@ -92,12 +92,13 @@ impl History {
             .filter(|appended| payloads.contains(&appended.record.bytes()))
         {
             expected.join(&appended.entries);
-            expected_local.extend(appended.local.clone());
+            expected_local.extend(appended.actions.clone());
         }
         let mut entries = Versions::default();
         let mut local = Vec::new();
         let mut rest = payloads.iter().copied();
-        while rest.len() > 0 {
+        // Each batch takes at least one record.
+        for _ in payloads {
             let batch = Replay::decode_batch(&mut rest, 6).unwrap_or_default();
             for (key, version) in batch.entries.iter() {
                 entries.0.insert(key.into(), version);
@@ -175,7 +176,7 @@ impl Store {
         let Some(wal) = self.wal.as_ref().filter(|_| failures > 0) else {
             return Ok(());
         };
-        for remaining in 0.. {
+        for remaining in 0..u8::MAX {
             let mut copy = self.clone();
             let mut process = Process {
                 disk: &mut copy.file.disk,
@@ -227,9 +228,10 @@ impl Store {
                 *count = end.min(*count);
             }
             self.resize(DATABASE_LENS[end % DATABASE_LENS.len()])?;
-            self.fold(&entries, Some(recovered.checkpoint()))?;
+            self.transaction()?.entries.join(&entries);
+            self.end_checkpoint(recovered.checkpoint())?;
         }
-        self.remove_log()
+        self.delete_log()
     }
 
     fn rebuild(&mut self, recovered: Option<&Recovered>) -> Outcome {

@@ -62,10 +62,8 @@ impl Node {
     ) -> Outcome {
         // A block peer can listen to a node that has not yet dialed it, and so has not learned its protocol.
         if peer != BLOCK_PEER || self.deployment.scale == 1 {
-            let update = self
-                .replica
-                .set_block_peer(NAMES[peer], peer == BLOCK_PEER, address);
-            self.write(&update, &Versions::default())?;
+            self.set_block_peer(NAMES[peer], peer == BLOCK_PEER)?;
+            self.observe()?;
         }
         self.sessions.push(Session {
             connection,
@@ -78,7 +76,7 @@ impl Node {
         });
         self.replica.set_depth(NAMES[peer], connection, None);
         self.check_blocks(&self.published)?;
-        self.end_repair()
+        self.try_ending_repair()
     }
 
     pub(super) fn close_session(&mut self, connection: u64, peer: usize) {
@@ -172,8 +170,8 @@ impl Node {
         Ok(is_complete)
     }
 
-    pub(super) fn end_repair(&mut self) -> Outcome {
-        if self.replica.is_repairing() && self.replica.end_repair() {
+    pub(super) fn try_ending_repair(&mut self) -> Outcome {
+        if self.replica.is_repairing() && self.end_repair()? {
             let may_end = self.check_completeness()? && self.required().next().is_some();
             ensure!(
                 READS_SURVIVE_DAMAGE,
@@ -181,8 +179,6 @@ impl Node {
                 "{} ends its repair before a configured peer has made it complete",
                 self.name()
             );
-            self.storage.store.transaction()?.lost.clear();
-            self.storage.store.destroyed = Versions::default();
         }
         Ok(())
     }
@@ -206,7 +202,7 @@ impl Node {
         let Some(source) = sources.last().filter(|_| !self.interrupted.contains(&peer)) else {
             return Ok(());
         };
-        let mut replica = (*self.replica).clone();
+        let mut replica = self.replica.clone();
         let entry = (
             format!("/STATS/incr/new{source}"),
             Version {
@@ -218,7 +214,7 @@ impl Node {
             entries: [entry].into_iter().collect(),
             depth: None,
         };
-        let Ok(_) = replica.receive(("", 0, Incarnation::MAX), change, &*self.storage, address);
+        replica.receive(("", 0, Incarnation::MAX), change, &self.storage, address)?;
         for session in self
             .sessions
             .iter()
@@ -231,7 +227,7 @@ impl Node {
         // The rest of the pass and of the queue takes at most three messages per entry.
         for _ in 0..3 * all_equal.len() {
             replica.replied(peer, &all_equal);
-            let Ok(Some(message)) = replica.next_message(peer, &*self.storage) else {
+            let Some(message) = replica.next_message(peer, &self.storage)? else {
                 break;
             };
             has_new_pass |= matches!(&message, Message::Compare(ranges) if ranges[0].first.is_empty() && ranges[0].len == 0);

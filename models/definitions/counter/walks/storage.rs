@@ -1,128 +1,306 @@
-//! The table of a running node: its memtable, the fold in progress, and the database.
+//! The simulated store as a process uses it, with the conditions under which each of its operations is safe.
 
-use std::convert::Infallible;
-use std::ops::ControlFlow;
+use std::sync::Arc;
 
-use concord_systems::counter::transfer::{Memtable, Sweep, Table, Visitor};
+use concord_systems::counter::Generation;
+use concord_systems::counter::process::{self, Action, Applied, Fold};
+use concord_systems::counter::transfer::{BlockHash, Record, Table, Ticket, Version, Visitor};
 use concord_systems::counter::wal::{Checkpoint, Wal};
+use concord_systems::merkle::{self, Write};
 
-use super::properties::{Outcome, ensure};
+use super::properties::{Halt, Outcome, ensure};
 use super::reference::Versions;
 use super::store::Store;
+use crate::counter::node::host::{Ids, address};
 use crate::shared::Shared;
 
-#[derive(Clone)]
-pub(super) struct Storage {
-    pub(super) store: Store,
-    pub(super) memtable: Shared<Memtable>,
-    /// A checkpoint that has begun, and the sweep that publishes its records.
-    pub(super) pending: Option<(Checkpoint, Sweep)>,
-    pub(super) fold: Option<(Shared<Memtable>, Option<Checkpoint>)>,
+/// The number of times that a process finds a fold in progress, unless the walk ends it earlier. Folds take these in turn.
+const FOLD_LENGTHS: [u8; 5] = [40, 3, 12, 0, 1];
+
+/// The part of a store that ends with its process.
+#[derive(Clone, Default)]
+pub(super) struct Running {
+    pub(super) incarnation: u64,
+    /// The fold in progress, and the number of times that the process will still find it so.
+    pub(super) fold: Option<(Fold, u8)>,
+    folds: usize,
     /// The end of the log at a sync that has not yet been reported to it.
     pub(super) syncing: Option<Checkpoint>,
+    /// The ticket whose secret this process has created, and not destroyed.
+    pub(super) ticket: Option<Ticket>,
+    nonces: u64,
+    /// The entries that would survive a crash of the process.
+    pub(super) logged: Versions,
+    /// The number of actions that this process has written.
+    pub(super) actions: u8,
+    pub(super) events: Events,
 }
 
-impl Storage {
-    pub(super) fn new(store: Store) -> Self {
-        Self {
-            store,
-            memtable: Shared::default(),
-            pending: None,
-            fold: None,
-            syncing: None,
-        }
-    }
+/// The changes of the block log since the node last checked it.
+#[derive(Clone, Default)]
+pub(super) struct Events {
+    pub(super) has_pruned: bool,
+    /// The nonce of an export, and the blocks before it.
+    pub(super) export: Option<(u64, Shared<merkle::Disk<Ids>>)>,
+    pub(super) announced: Option<u64>,
+}
 
+impl Running {
+    fn unique(&mut self) -> u64 {
+        self.nonces += 1;
+        self.incarnation << 32 | self.nonces
+    }
+}
+
+impl Store {
+    /// Takes one of the two steps of a sync that holds no lock.
     pub(super) fn advance_sync(&mut self) -> Outcome {
-        if let Some(end) = self.syncing.take() {
-            return self.store.note_synced(end);
+        if let Some(end) = self.running.syncing.take() {
+            return self.note_synced(end);
         }
-        self.syncing = self.store.unsynced();
-        self.store.sync()
+        self.running.syncing = self.unsynced();
+        self.sync()
     }
 
-    pub(super) fn has_unfolded(&self) -> bool {
-        self.store
-            .wal
-            .as_ref()
-            .is_some_and(|wal| wal.unfolded_bytes() > 0)
+    /// Lets the thread of the fold in progress end, if there is one.
+    pub(super) fn finish_fold(&mut self) -> Outcome {
+        let Some((fold, _)) = self.running.fold.take() else {
+            return Ok(());
+        };
+        // A crash just before the fold's commit would need the most records, so that recovery is always tried.
+        self.clone()
+            .read_log()
+            .map_err(|halt| halt.after("a crash at this point"))?;
+        let covered = fold.checkpoint.map_or(&[][..], |end| self.passed_by(end));
+        let actions = covered.iter().flat_map(|appended| &appended.actions);
+        ensure!(
+            RECORDS_APPLY_ONCE,
+            actions.eq(&fold.actions),
+            "a fold applies other actions than those in the records of its checkpoint"
+        );
+        let database = self.transaction()?;
+        // The database does not join: a later fold replaces an entry.
+        for (key, version) in fold.entries.iter_from("") {
+            database.entries.0.insert(key.into(), version);
+        }
+        if let Some(checkpoint) = fold.checkpoint {
+            self.end_checkpoint(checkpoint)?;
+            self.wal.iter_mut().for_each(Wal::end_fold);
+        }
+        Ok(())
     }
 
-    pub(super) fn begin_checkpoint(&mut self, sweep: Sweep) -> Outcome {
-        let end = self.store.wal.as_mut().expect("a log exists").begin_fold();
-        let written = self.store.history.written as u64;
+    /// Returns the entries that a power failure could lose.
+    pub(super) fn endangered(&self, entries: &Versions) -> Versions {
+        let mut rest = entries.beyond(&self.database.entries);
+        for appended in self.history.records[..self.history.durable].iter().rev() {
+            if rest.is_empty() {
+                break;
+            }
+            rest = rest.beyond(&appended.entries);
+        }
+        rest
+    }
+
+    fn ensure_folded(&self, operation: &str) -> Outcome {
+        let folded = self.database.checkpoint.map_or(0, |end| end.folded);
+        ensure!(
+            RECORDS_SURVIVE,
+            folded == self.history.written as u64,
+            "a process {operation} after it has folded {folded} of {} records",
+            self.history.written
+        );
+        Ok(())
+    }
+
+    /// Checks that the actions of users, which are numbered, are written once and in order.
+    fn count_actions(&mut self, actions: &[Action]) -> Outcome {
+        for action in actions {
+            let expected = self.running.actions;
+            ensure!(
+                RECORDS_APPLY_ONCE,
+                *action == [expected],
+                "a process writes the action {action:?} instead of {expected}"
+            );
+            self.running.actions = expected.wrapping_add(1);
+        }
+        Ok(())
+    }
+
+    fn write_directly(&mut self, writes: &[Write<Ids>], actions: &[Action]) -> Outcome {
+        self.finish_fold()?;
+        // A later fold or recovery would replace these entries with older ones.
+        self.ensure_folded("writes to its database")?;
+        if let Some((_, before)) = &self.running.events.export {
+            ensure!(
+                BLOCKS_FOLLOW_RETENTION,
+                self.database.blocks.heads == before.heads,
+                "a process stores a head before its export ends"
+            );
+        }
+        let database = self.transaction()?;
+        for write in writes {
+            match write {
+                Write::Entry(key, entry) => {
+                    database
+                        .entries
+                        .0
+                        .insert(Arc::clone(key), Version::of(entry));
+                }
+                write => database.blocks.apply(write),
+            }
+        }
+        self.running.logged = self.database.entries.clone();
+        self.count_actions(actions)
+    }
+}
+
+impl process::Store for Store {
+    type Address = u64;
+
+    const HASH: BlockHash<u64> = address;
+
+    fn has_log(&self) -> bool {
+        true
+    }
+
+    fn append(&mut self, record: Record, has_actions: bool, syncs: bool) -> Outcome {
+        let appended = self.append_record(record, syncs)?;
+        ensure!(
+            RECORDS_SURVIVE,
+            appended.actions.is_empty() || (has_actions && syncs),
+            "a process logs an action, which no peer can restore, without syncing it or saying so"
+        );
+        self.running.logged.join(&appended.entries);
+        self.count_actions(&appended.actions)
+    }
+
+    fn is_synced(&self) -> bool {
+        self.unsynced().is_none()
+    }
+
+    fn sync_log(&mut self) -> Outcome {
+        let Some(end) = self.unsynced() else {
+            return Ok(());
+        };
+        self.sync()?;
+        self.note_synced(end)
+    }
+
+    fn unfolded_bytes(&self) -> u64 {
+        self.wal.as_ref().map_or(0, Wal::unfolded_bytes)
+    }
+
+    fn begin_checkpoint(&mut self) -> Outcome<Option<Checkpoint>> {
+        let Some(end) = self.wal.as_mut().map(Wal::begin_fold) else {
+            return Ok(None);
+        };
+        let written = self.history.written as u64;
         ensure!(
             RECORDS_APPLY_ONCE,
             end.folded == written,
             "the checkpoint of {written} records ends at {}",
             end.folded
         );
-        self.pending = Some((end, sweep));
+        let folding = self.running.fold.as_ref();
+        if let Some(earlier) = folding.and_then(|(fold, _)| fold.checkpoint) {
+            ensure!(
+                RECORDS_SURVIVE,
+                earlier == end,
+                "a checkpoint of {written} records begins during a fold of {}, whose end will free them all",
+                earlier.folded
+            );
+        }
+        Ok(Some(end))
+    }
+
+    fn begin_fold(&mut self, fold: Fold) -> Outcome {
+        // The database has one writer at a time.
+        self.finish_fold()?;
+        let running = &mut self.running;
+        let turn = running.folds + running.incarnation as usize;
+        running.fold = Some((fold, FOLD_LENGTHS[turn % FOLD_LENGTHS.len()]));
+        running.folds += 1;
         Ok(())
     }
 
-    pub(super) fn begin_fold(&mut self, checkpoint: Option<Checkpoint>) {
-        self.fold = Some((std::mem::take(&mut self.memtable), checkpoint));
+    fn end_fold(&mut self, waits: bool) -> Outcome<bool> {
+        match &mut self.running.fold {
+            Some((_, remaining @ 1..)) if !waits => *remaining -= 1,
+            _ => self.finish_fold()?,
+        }
+        Ok(self.running.fold.is_none())
     }
 
-    pub(super) fn end_fold(&mut self) -> Outcome {
-        let Some((memtable, checkpoint)) = self.fold.take() else {
-            return Ok(());
-        };
-        let mut entries = Versions::default();
-        for (key, version) in memtable.iter_from("") {
-            entries.0.insert(key.into(), version);
-        }
-        // A crash just before the fold's commit would need the most records, so that recovery is always tried.
-        self.store
-            .clone()
-            .read_log()
-            .map_err(|halt| halt.after("a crash at this point"))?;
-        self.store.fold(&entries, checkpoint)?;
-        if checkpoint.is_some() {
-            self.store.wal.iter_mut().for_each(Wal::end_fold);
-        }
-        Ok(())
+    fn remove_log(&mut self) -> Outcome {
+        self.ensure_folded("removes its log")?;
+        self.delete_log()
     }
 
-    /// Folds the log, all of whose commits must be published, and removes it.
-    pub(super) fn close_log(&mut self) -> Outcome {
-        self.end_fold()?;
-        if self.has_unfolded() {
-            self.begin_checkpoint(Sweep::default())?;
-        }
-        if let Some((checkpoint, _)) = self.pending.take() {
-            self.begin_fold(Some(checkpoint));
-            self.end_fold()?;
-        }
-        self.store.remove_log()
+    fn write(
+        &mut self,
+        writes: Vec<Write<Ids>>,
+        actions: Vec<Action>,
+    ) -> Result<(), (Applied, Halt)> {
+        let written = self.write_directly(&writes, &actions);
+        written.map_err(|halt| (Applied::Unknown, halt))
     }
 
-    pub(super) fn check(&self, expected: &Versions) -> Outcome {
-        let mut rest = expected.iter_from("");
-        let mut is_equal = true;
-        let Ok(()) = self.scan("", &mut |key, version| {
-            is_equal &= rest.next() == Some((key, version));
-            ControlFlow::Continue(())
-        });
+    fn prune(&mut self) -> Outcome<bool> {
+        self.finish_fold()?;
+        self.transaction()?.blocks = Shared::default();
+        self.running.events.has_pruned = true;
+        Ok(true)
+    }
+
+    fn forget_lost(&mut self) -> Outcome {
+        // The pages of a transaction can reach the disk before the records that its sync also covers.
+        let endangered = self.endangered(&self.running.logged);
         ensure!(
-            COUNTED_EXACTLY_ONCE,
-            is_equal && rest.next().is_none(),
-            "a scan of the table differs from {expected}"
+            READS_SURVIVE_DAMAGE,
+            endangered.is_empty(),
+            "a process ends its repair before it has synced {endangered}"
         );
+        self.finish_fold()?;
+        self.transaction()?.lost.clear();
+        self.destroyed = Versions::default();
         Ok(())
+    }
+
+    fn issue_ticket(&mut self, generation: Generation) -> Outcome<Option<Ticket>> {
+        self.ensure_folded("issues a ticket")?;
+        let secret = u128::from(self.running.unique()).to_be_bytes();
+        self.transaction()?.ticket = Some(Ticket { generation, secret });
+        ensure!(
+            SINGLE_WRITER,
+            self.running.ticket.is_none(),
+            "a process issues a second ticket for its generation"
+        );
+        self.running.ticket = self.database.ticket;
+        Ok(self.running.ticket)
+    }
+
+    fn revoke_ticket(&mut self, ticket: Ticket) -> bool {
+        self.running.ticket.take_if(|it| *it == ticket).is_some()
+    }
+
+    fn nonce(&mut self) -> u64 {
+        let nonce = self.running.unique();
+        // Only an export needs a nonce.
+        self.running.events.export = Some((nonce, self.database.blocks.clone()));
+        nonce
+    }
+
+    fn announce(&mut self, head: Option<u64>) {
+        self.running.events.announced = head;
     }
 }
 
-impl Table for Storage {
-    type Error = Infallible;
+impl Table for Store {
+    type Error = Halt;
 
-    fn scan(&self, first: &str, visit: &mut Visitor<'_>) -> Result<(), Infallible> {
-        let stored = |visit: &mut Visitor<'_>| self.store.database.entries.0.scan(first, visit);
-        let older = |visit: &mut Visitor<'_>| match &self.fold {
-            Some((folding, _)) => folding.scan_over(stored, first, visit),
-            None => stored(visit),
-        };
-        self.memtable.scan_over(older, first, visit)
+    fn scan(&self, first: &str, visit: &mut Visitor<'_>) -> Outcome {
+        let Ok(()) = self.database.entries.0.scan(first, visit);
+        Ok(())
     }
 }

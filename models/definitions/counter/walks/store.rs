@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
-use concord_systems::counter::transfer::{KeyRange, Record, Ticket};
+use concord_systems::counter::process::Action;
+use concord_systems::counter::transfer::{KeyRange, Record, Replay, Ticket};
 use concord_systems::counter::wal::{Checkpoint, Config, File as _, Wal};
 use concord_systems::merkle;
 
 use super::properties::{Halt, Outcome, ensure};
 use super::reference::Versions;
+use super::storage::Running;
 use crate::counter::log::disk::{Damage, Disk, Killed, Process};
 use crate::counter::node::host::Ids;
 use crate::shared::Shared;
@@ -63,7 +65,7 @@ pub(super) struct Database {
 pub(super) struct Appended {
     pub(super) record: Record,
     pub(super) entries: Versions,
-    pub(super) local: Option<Vec<u8>>,
+    pub(super) actions: Vec<Action>,
     /// Whether all earlier records were acknowledged as synced.
     pub(super) follows_synced: bool,
 }
@@ -96,6 +98,7 @@ pub(super) struct Store {
     pub(super) history: History,
     /// The entries that damage has destroyed since the last repair ended. Only the oracle knows them.
     pub(super) destroyed: Versions,
+    pub(super) running: Running,
 }
 
 impl Store {
@@ -114,6 +117,7 @@ impl Store {
             flip_shift: 0,
             history: History::default(),
             destroyed: Versions::default(),
+            running: Running::default(),
         }
     }
 
@@ -131,8 +135,8 @@ impl Store {
         Ok(&mut self.database)
     }
 
-    /// Appends a record that must decode to `entries`.
-    pub(super) fn append(&mut self, mut record: Record, entries: Versions, syncs: bool) -> Outcome {
+    /// Appends a record, and returns its contents.
+    pub(super) fn append_record(&mut self, record: Record, syncs: bool) -> Outcome<Arc<Appended>> {
         if self.wal.is_none() {
             self.logs += 1;
             let id = 0xa1a2_a3a4_a5a6_0000 + self.logs;
@@ -141,17 +145,13 @@ impl Store {
         }
         let wal = self.wal.as_mut().expect("the log was created");
         let history = &mut self.history;
-        // Some records carry a user's action, which is always synced.
-        let local = (history.written % 5 == 4).then(|| vec![history.written as u8]);
-        let syncs = syncs || local.is_some();
-        if let Some(local) = &local {
-            record.push_local(local);
-        }
+        // The node compares these contents with its counts, and so notices a record that cannot be decoded.
+        let decoded = Replay::decode([record.bytes()].into_iter()).unwrap_or_default();
         let follows_synced = history.synced == history.written;
         let appended = Arc::new(Appended {
             record,
-            entries,
-            local,
+            entries: Versions::of(&decoded.entries),
+            actions: decoded.local,
             follows_synced,
         });
         history.records.push(Arc::clone(&appended));
@@ -164,7 +164,7 @@ impl Store {
             self.file.run(|file| wal.append_unsynced(file, payload))?;
         }
         history.written += 1;
-        self.check_unsynced()
+        self.check_unsynced().map(|()| appended)
     }
 
     pub(super) fn note_synced(&mut self, end: Checkpoint) -> Outcome {
@@ -195,23 +195,19 @@ impl Store {
         Ok(())
     }
 
-    pub(super) fn fold(&mut self, entries: &Versions, checkpoint: Option<Checkpoint>) -> Outcome {
-        self.transaction()?.entries.join(entries);
-        let Some(checkpoint) = checkpoint else {
-            return Ok(());
-        };
-        let earlier = self
-            .database
-            .checkpoint
-            .replace(checkpoint)
-            .map_or(0, |old| old.folded);
-        for record in self
+    /// Returns the records between the stored checkpoint and `end`.
+    pub(super) fn passed_by(&self, end: Checkpoint) -> &[Arc<Appended>] {
+        let earlier = self.database.checkpoint.map_or(0, |old| old.folded);
+        let records = self
             .history
             .records
-            .iter()
-            .take(checkpoint.folded as usize)
-            .skip(earlier as usize)
-        {
+            .get(earlier as usize..end.folded as usize);
+        records.unwrap_or_default()
+    }
+
+    /// Stores a checkpoint, as part of the transaction that has written its entries.
+    pub(super) fn end_checkpoint(&mut self, end: Checkpoint) -> Outcome {
+        for record in self.passed_by(end) {
             let missing = record.entries.beyond(&self.database.entries);
             ensure!(
                 RECORDS_SURVIVE,
@@ -219,6 +215,7 @@ impl Store {
                 "a checkpoint passes over {missing}"
             );
         }
+        self.database.checkpoint = Some(end);
         Ok(())
     }
 
@@ -243,7 +240,7 @@ impl Store {
         Ok(())
     }
 
-    pub(super) fn remove_log(&mut self) -> Outcome {
+    pub(super) fn delete_log(&mut self) -> Outcome {
         if let Some(wal) = self.wal.take() {
             self.file.run(|file| wal.remove(file))?;
         }

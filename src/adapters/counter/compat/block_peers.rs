@@ -27,7 +27,7 @@ impl Shared {
         let (mut link, _permit) = attempt.listen(TOPIC)?;
         let _heard = attempt.succeeded();
         let noted = self.counter.locked().set_block_peer(peer, true);
-        noted.map_err(|error| self.fail(&error))?;
+        noted.map_err(|error| self.fail(&error.into()))?;
         let session = Session::open(self, peer);
         self.has_met_block_peer.store(true, Relaxed);
         let (mut dropped, mut greeted_at) = (self.announcer.traffic.dropped(), Instant::now());
@@ -69,7 +69,7 @@ impl Shared {
         let kept = engine.keep_blocks(Retention::ForPeers);
         let heads = engine.heads();
         drop(engine);
-        kept.map_err(|error| self.fail(&error)).ok()?;
+        kept.map_err(|error| self.fail(&error.into())).ok()?;
         (!heads.is_empty()).then(|| announcement("", &heads))
     }
 
@@ -84,7 +84,7 @@ impl Shared {
         };
         drop(engine);
         if let Err(error) = exported {
-            self.fail(&error);
+            self.fail(&error.into());
         }
     }
 

@@ -30,11 +30,11 @@ use concord_systems::counter::transfer::Incarnation;
 use concord_systems::merkle::Exchanged;
 use thiserror::Error;
 
-use super::budget::Budget;
 use super::commit::CommitError;
 use super::compat::announcement;
 use super::failure::{CallError, OpenError};
 use super::generation;
+use super::memory::Memory;
 use super::network::{Address, Ids, Network, Unreachable};
 use super::shared::{Durability, SharedCounter};
 use super::storage::random;
@@ -160,7 +160,7 @@ impl NodeCounter {
         let replica = &engine.replica;
         let mut peers: Vec<String> = replica.connected().map(str::to_owned).collect();
         peers.dedup();
-        let recorded = self.recorded.filter(|_| !engine.has_counted);
+        let recorded = self.recorded.filter(|_| !engine.has_counted());
         Status {
             generation: recorded.unwrap_or(replica.config().generation),
             heads: replica.blocks().disk().heads.len(),
@@ -509,14 +509,15 @@ impl Node {
         }
         // A failure here loses nothing: the next start prunes.
         let _ = shared.prune_if(|| !shared.has_met_block_peer.load(Relaxed));
-        let _between_transactions = shared.counter.staging.exclude_transactions();
+        let _between_transactions = shared.counter.signals.exclude_transactions();
         let committed = committed.and_then(|()| match &shared.trace {
             // Other threads may have counted since the first commit.
             Some(trace) => trace.close(|| shared.counter.commit()),
             None => Ok(()),
         });
         // The process may exit while others still hold the counter.
-        shared.counter.locked().close();
+        // A failure loses nothing.
+        let _ = shared.counter.locked().close();
         committed
     }
 }
@@ -536,26 +537,20 @@ fn open(
         on_damage => on_damage,
     };
     let name = &announcer.name;
-    let budget = options.cache.map_or(Budget::DEFAULT, Budget);
+    let memory = options.cache.map_or(Memory::DEFAULT, Memory);
     let open_store = |path: &Path| {
-        super::repair::open(path, budget, on_damage, &|event| tell(Event::Store(event)))
+        super::repair::open(path, memory, on_damage, &|event| tell(Event::Store(event)))
     };
     let cluster = options.cluster.as_ref();
     let opened = generation::open(store, name, options.resume, cluster, &open_store)?;
     let lost = super::repair::read_lost(&opened.store).map_err(OpenError::Database)?;
-    let counter = NodeCounter::on_file(opened, name, announcer.clone(), durability, budget, peers)?;
+    let counter = NodeCounter::on_file(opened, name, announcer.clone(), durability, memory, peers)?;
     let mut engine = counter.locked();
     if options.resume && had_store && !engine.replica.config().is_resumed {
         tell(Event::NewGeneration);
     }
-    for peer in announcer.peers.names() {
-        engine.replica.require(peer);
-    }
-    if options.keep_blocks {
-        engine.keep_blocks_from_open()?;
-    } else {
-        engine.replica.keep_stored_log_for_peers();
-    }
+    let joined = engine.join(announcer.peers.names(), options.keep_blocks);
+    joined.map_err(OpenError::Database)?;
     let has_all_data = had_store && lost.as_ref().is_none_or(Vec::is_empty);
     // The trace is opened after the store, which only one process can open.
     let trace = options.trace.map(|file| {
@@ -706,7 +701,7 @@ mod tests {
     #[test]
     fn failed_event_follows_a_failure_in_a_callers_commit() {
         let (node, _folder, events) = start(Durability::EachIncrement, Duration::from_millis(10));
-        node.counter().signals.stop();
+        node.counter().staging.alerts.stop();
         let event = events.recv_timeout(Duration::from_secs(30));
         assert_eq!(event.as_deref(), Ok("Failed(Stopped)"));
         node.shutdown().expect("nothing is left to commit");
@@ -737,6 +732,7 @@ mod tests {
                 node.counter()
                     .locked()
                     .storage
+                    .store
                     .disk
                     .unsynced_log()
                     .is_none()
@@ -774,7 +770,11 @@ mod tests {
             depth: None,
         };
         let mut engine = counter.locked();
-        engine.storage.disk.fail(&io::Error::other("no space"));
+        engine
+            .storage
+            .store
+            .disk
+            .fail(&io::Error::other("no space"));
         assert!(engine.receive(("b", 0, 0), message).is_err());
         drop(engine);
         let cause = counter.failure().expect("the merge has failed").to_string();
@@ -797,7 +797,7 @@ mod tests {
             let posts = node.posts().expect("the store is intact");
             let mut requests = node.requests();
             let full = io::Error::other("no space");
-            node.counter().locked().storage.disk.fail(&full);
+            node.counter().locked().storage.store.disk.fail(&full);
             requests
                 .stage(Direction::Incr, "k", 1)
                 .expect("the counter is running");

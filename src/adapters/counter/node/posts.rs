@@ -8,6 +8,7 @@
 
 use std::sync::{Arc, Mutex};
 
+use concord_systems::counter::process::Sum;
 use concord_systems::counter::{DataKey, Direction};
 use concord_systems::machine::Machine as _;
 use concord_systems::merkle::key::escape;
@@ -17,7 +18,6 @@ use concord_systems::stats::{
 use thiserror::Error;
 
 use super::requests::{RequestError, TracedCounter};
-use crate::counter::engine::Sum;
 use crate::counter::network::Ids;
 use crate::error::Error;
 use crate::stats::{encode_changes, load_local};
@@ -44,7 +44,13 @@ pub struct Posts {
 
 impl Posts {
     pub(super) fn open(node: &str, recorded: TracedCounter) -> Result<Self, Error> {
-        let local = recorded.counter.locked().storage.disk.read(load_local)?;
+        let local = recorded
+            .counter
+            .locked()
+            .storage
+            .store
+            .disk
+            .read(load_local)?;
         let disk = Disk {
             local,
             ..Disk::default()
@@ -81,7 +87,7 @@ impl Posts {
             readable.map_err(RequestError::Call)?;
         }
         let mut local = locked(&self.local);
-        if self.recorded.counter.signals.has_alert() {
+        if self.recorded.counter.staging.alerts.has_any() {
             self.admit(&local.preview(op.clone()))?;
         }
         let call = Input::Call {

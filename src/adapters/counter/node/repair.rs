@@ -6,8 +6,6 @@ use std::sync::atomic::Ordering::Relaxed;
 use concord_systems::counter::transfer::KeyRange;
 
 use super::{Event, EventHandler, NodeCounter, Shared};
-use crate::counter::failure::{Applied, CallError};
-use crate::counter::repair;
 use crate::error::Error;
 use crate::integrity::{self, OnDamage};
 
@@ -19,12 +17,11 @@ impl NodeCounter {
         on_damage: OnDamage,
         tell: &EventHandler,
     ) -> Result<(), Error> {
+        let accepts_loss = on_damage == OnDamage::AcceptLoss;
         let mut engine = self.locked();
-        if lost.is_empty() || on_damage == OnDamage::AcceptLoss {
-            repair::end(&mut engine.storage.disk)?;
+        if engine.begin_repair(lost, accepts_loss)? {
             tell(Event::Store(integrity::Event::Repaired));
         } else {
-            engine.replica.begin_repair(lost);
             self.signals.is_repairing.store(true, Relaxed);
         }
         Ok(())
@@ -32,21 +29,28 @@ impl NodeCounter {
 
     /// Makes the first damaged read stop the counter, even if the reader ignores its error.
     pub(super) fn stop_on_damage(&self, tell: Arc<EventHandler>) {
-        let signals = Arc::clone(&self.signals);
+        let alerts = Arc::clone(&self.staging.alerts);
         self.locked()
             .storage
+            .store
             .disk
             .monitor()
             .on_damage(move |damage| {
                 // The event comes first, so that it precedes every refusal.
                 tell(Event::Store(integrity::Event::Stopped(damage)));
-                signals.stop();
+                alerts.stop();
             });
     }
 
     /// Returns whether the counter was stopped by damage.
     pub(super) fn has_found_damage(&self) -> bool {
-        self.locked().storage.disk.monitor().damage().is_some()
+        self.locked()
+            .storage
+            .store
+            .disk
+            .monitor()
+            .damage()
+            .is_some()
     }
 }
 
@@ -58,17 +62,14 @@ impl Shared {
             return;
         }
         let mut engine = self.counter.locked();
-        if signals.is_stopped() || !engine.replica.end_repair() {
-            return;
-        }
-        signals.is_repairing.store(false, Relaxed);
-        match repair::end(&mut engine.storage.disk) {
-            Ok(()) => (self.tell)(Event::Store(integrity::Event::Repaired)),
-            Err(source) => {
-                signals.stop();
-                let applied = Applied::Unknown;
-                self.report(&CallError::Database { applied, source });
-            }
+        let has_ended = engine.end_repair();
+        signals
+            .is_repairing
+            .store(engine.replica.is_repairing(), Relaxed);
+        match has_ended {
+            Ok(true) => (self.tell)(Event::Store(integrity::Event::Repaired)),
+            Ok(false) => {}
+            Err(error) => self.report(&error.into()),
         }
     }
 }

@@ -3,6 +3,7 @@
 use std::io;
 use std::sync::{Arc, MutexGuard};
 
+use concord_systems::counter::process::{self, Cursor, Page, Staging, Sum};
 use concord_systems::counter::{DataKey, Direction, MAX_AMOUNT, saturate};
 use concord_systems::stats::{Op, Returns};
 use serde_json::{Value, json};
@@ -13,9 +14,8 @@ use super::recorder::Recorder;
 use super::{Announcer, NodeCounter};
 use crate::counter::archive::Store;
 use crate::counter::commit::CommitError;
-use crate::counter::engine::{Engine, Sum};
+use crate::counter::engine::Engine;
 use crate::counter::failure::CallError;
-use crate::counter::listing::{Cursor, Page};
 use crate::counter::shared::Durability;
 
 /// An error from a request to a node.
@@ -34,6 +34,13 @@ pub enum RequestError {
     /// The amount is above [`MAX_AMOUNT`].
     #[error("amount {0} is above the maximum of {MAX_AMOUNT}; nothing was changed")]
     Amount(u64),
+}
+
+#[doc(hidden)]
+impl From<process::Error<crate::error::Error>> for RequestError {
+    fn from(error: process::Error<crate::error::Error>) -> Self {
+        Self::Call(error.into())
+    }
 }
 
 /// A handle for one thread to count and read. With [`Durability::EachIncrement`](crate::Durability), counting waits for
@@ -171,15 +178,10 @@ impl Requests {
     ) -> Result<u64, RequestError> {
         let counter = &self.recorded.counter;
         counter.ensure_readable(key)?;
-        let signals = &counter.signals;
         // This is the path of a Redis client, so it looks the key up only once.
         if amount <= MAX_AMOUNT
             && self.recorded.trace.is_none()
-            && !signals.has_alert()
-            && let Some([incr, decr]) =
-                counter
-                    .staging
-                    .try_add_and_read((direction, key), amount, signals)
+            && let Some([incr, decr]) = counter.staging.try_add_and_read((direction, key), amount)
         {
             self.note_staged();
             return Ok(saturate(incr.saturating_sub(decr)));
@@ -287,6 +289,18 @@ impl Requests {
     }
 }
 
+/// A guard that ends a transaction, even if it panics.
+struct Transaction<'a> {
+    staging: &'a Staging,
+    is_complete: bool,
+}
+
+impl Drop for Transaction<'_> {
+    fn drop(&mut self) {
+        self.staging.end_transaction(self.is_complete);
+    }
+}
+
 impl NodeCounter {
     /// Runs a transaction: no merge happens during `run`, and the counts that it stages reach the log in one record.
     ///
@@ -294,15 +308,19 @@ impl NodeCounter {
     /// meanwhile. If `run` returns `false` or panics, the counter stops, so that no part of the transaction is written.
     #[doc(hidden)]
     pub fn atomically(&self, run: &mut dyn FnMut() -> bool) {
-        let mut transaction = self.staging.begin_transaction(&self.signals);
+        let _exclusive = self.signals.lock(&self.signals.transaction);
+        self.staging.begin_transaction();
+        let mut transaction = Transaction {
+            staging: &self.staging,
+            is_complete: false,
+        };
         transaction.is_complete = run();
     }
 
     /// Adds an amount to a counter through the cache. Writes to the log only if staged amounts fill their share of it.
     #[inline]
     fn stage(&self, direction: Direction, key: &str, amount: u64) -> Result<(), RequestError> {
-        let signals = &self.signals;
-        if !signals.has_alert() && self.staging.try_add((direction, key), amount, signals) {
+        if self.staging.try_add((direction, key), amount) {
             return Ok(());
         }
         self.make_room()?;
@@ -314,7 +332,7 @@ impl NodeCounter {
 
     /// Writes the staged amounts if they fill their share of the cache.
     fn make_room(&self) -> Result<(), RequestError> {
-        if self.staging.is_full() && !self.is_stopped() && !self.staging.is_in_transaction() {
+        if self.staging.needs_commit() {
             self.write_staged()?;
         }
         Ok(())
@@ -369,7 +387,7 @@ impl TracedCounter {
         key: &str,
         amount: u64,
     ) -> Result<(), RequestError> {
-        if self.counter.signals.has_alert() {
+        if self.counter.staging.alerts.has_any() {
             self.counter
                 .locked()
                 .admit(&(direction, DataKey::new(key)), amount)?;

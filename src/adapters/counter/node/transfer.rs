@@ -113,7 +113,7 @@ impl Shared {
         sends: bool,
     ) -> Result<Infallible, ConnectionError> {
         let noted = self.counter.locked().set_block_peer(peer, false);
-        noted.map_err(|error| self.fail(&error))?;
+        noted.map_err(|error| self.fail(&error.into()))?;
         let session = Session::open(self, peer);
         if !sends {
             let ended = self.receive(link, &session, incarnation);
@@ -150,7 +150,6 @@ impl Shared {
         link.limit(limits.timeouts.progress)?;
         let peer = process.incarnation;
         let mut is_active = false;
-        // The peer's completeness must cover every commit before this connection (CTR-25).
         let earlier = self.counter.staging.cache().sweep_end();
         let mut probes = self.probes.load(Relaxed);
         loop {
@@ -158,10 +157,7 @@ impl Shared {
             let mut engine = self.counter.locked();
             let mut is_kept = false;
             let message = loop {
-                if !is_active
-                    && engine.staging.cache().has_swept(earlier)
-                    && engine.replica.start_sending_slowly(peer)
-                {
+                if !is_active && engine.start_sending(peer, earlier) {
                     is_active = true;
                     on_start();
                     if let Some(kept) = engine.replica.take_kept_message(peer) {
@@ -177,9 +173,10 @@ impl Shared {
                     engine
                         .publish_slice()
                         .map(|_| Some(Instant::now() + SLICE_PAUSE))
+                        .map_err(CallError::from)
                 };
                 let (publish_at, message) = match publish_at {
-                    Ok(at) if is_active => (at, engine.next_message(peer)),
+                    Ok(at) if is_active => (at, engine.next_message(peer).map_err(CallError::from)),
                     Ok(at) => (at, Ok(None)),
                     Err(error) => (None, Err(error)),
                 };
@@ -270,10 +267,7 @@ impl Shared {
         // The peer takes a long silence for a dead connection.
         let deadline = Instant::now() + self.limits.connections.heartbeat / 2;
         loop {
-            let engine = &mut *guard;
-            engine.ensure_running()?;
-            let has_more = engine.replica.prepare_message(peer, &engine.storage);
-            if !engine.check(has_more)? || Instant::now() >= deadline {
+            if !guard.prepare_message(peer)? || Instant::now() >= deadline {
                 return Ok(());
             }
             drop(guard);
@@ -335,19 +329,10 @@ impl Shared {
         if message.entry_count() < MIN_PREFETCHED {
             return Ok(());
         }
-        loop {
-            let mut guard = self.counter.locked();
-            let engine = &mut *guard;
-            engine.ensure_running()?;
-            let has_more = engine
-                .replica
-                .prefetch(session.number, message, &engine.storage);
-            if !engine.check(has_more)? {
-                return Ok(());
-            }
-            drop(guard);
+        while self.counter.locked().prefetch(session.number, message)? {
             self.counter.signals.yield_to_waiters();
         }
+        Ok(())
     }
 
     /// Makes the other peers relay the entries of a peer whose link is weak (CTR-44).
@@ -378,6 +363,7 @@ impl Shared {
         let origin = (session.peer, session.number, peer);
         let mut reply = Reply::new();
         let mut merged = 0_u64;
+        let mut needs_sync = false;
         for slice in message.into_slices() {
             self.counter.signals.yield_to_waiters();
             if slice.entry_count() > 0 {
@@ -385,20 +371,20 @@ impl Shared {
                 self.prepare_merge(&slice)?;
             }
             let receive = || {
-                let (changed, received) = self.counter.locked().receive(origin, slice)?;
+                let mut received = self.counter.locked().receive(origin, slice)?;
                 // A replay expects every recorded merge to survive a crash.
-                if self.trace.is_some() && !changed.is_empty() {
+                if self.trace.is_some() && !received.changed.is_empty() {
                     self.counter.sync_log()?;
                 }
-                Ok::<_, CallError>((changed, received))
+                Ok::<_, CallError>((std::mem::take(&mut received.changed), received))
             };
-            let _between_transactions = self.counter.staging.exclude_transactions();
-            let (differs, commits) = Recorder::merge(self.trace.as_deref(), receive)?;
-            reply.extend(differs);
-            merged = merged.saturating_add(commits);
+            let _between_transactions = self.counter.signals.exclude_transactions();
+            let received = Recorder::merge(self.trace.as_deref(), receive)?;
+            reply.extend(received.reply);
+            merged = merged.saturating_add(received.merged);
+            needs_sync |= received.needs_sync;
         }
-        // The peer may rely on its entries being durable once it has the reply (CTR-22).
-        if entries > 0 {
+        if needs_sync {
             self.counter.sync_log()?;
         }
         self.end_repair();
@@ -416,18 +402,10 @@ impl Shared {
     /// would do both without releasing the lock.
     fn prepare_merge(&self, message: &Message) -> Result<(), CallError> {
         let end = self.counter.staging.cache().sweep_end();
-        loop {
-            let mut engine = self.counter.locked();
-            engine.ensure_running()?;
-            let has_room = engine.fold_if_full()?;
-            let has_swept = engine.staging.cache().has_swept(end);
-            if has_room && (has_swept || !engine.must_publish_before(message)?) {
-                return Ok(());
-            }
-            engine.publish_slice()?;
-            drop(engine);
+        while !self.counter.locked().prepare_merge(message, end)? {
             thread::sleep(SLICE_PAUSE);
         }
+        Ok(())
     }
 
     /// Waits briefly until all connected peers have acknowledged all entries.

@@ -2,13 +2,9 @@
 
 use std::ops::Range;
 
-use concord_systems::counter::Generation;
-use concord_systems::counter::transfer::{Listing, Sweep};
-
-use super::archive::Store;
-use super::engine::Engine;
-use super::failure::CallError;
-use super::node::Announcer;
+use super::{Process, Result, Store};
+use crate::Generation;
+use crate::transfer::{Listing, Sweep};
 
 /// The progress of a listing. Positions in the cache apply only to the generation that has returned them.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -30,9 +26,9 @@ pub struct Page {
     pub next: Option<Cursor>,
 }
 
-impl Engine<Store, Announcer> {
+impl<S: Store> Process<S> {
     /// Returns a page of about `count` counters. The pages together list every counter that had counts before the first.
-    pub(super) fn list(&mut self, cursor: &Cursor, count: usize) -> Result<Page, CallError> {
+    pub fn list(&mut self, cursor: &Cursor, count: usize) -> Result<Page, S> {
         self.ensure_running()?;
         let current = self.replica.config().generation;
         let has_all = self.staging.cache().has_all();
@@ -68,7 +64,7 @@ impl Engine<Store, Announcer> {
     }
 
     /// Advances a sweep. Returns the first page of the table once it has ended, and an empty page until then.
-    fn list_after(&mut self, end: Sweep, count: usize) -> Result<Page, CallError> {
+    fn list_after(&mut self, end: Sweep, count: usize) -> Result<Page, S> {
         self.publish_slice()?;
         if self.staging.cache().has_swept(end) {
             return self.list_stored("", count);
@@ -80,7 +76,7 @@ impl Engine<Store, Announcer> {
         })
     }
 
-    fn list_stored(&self, position: &str, count: usize) -> Result<Page, CallError> {
+    fn list_stored(&self, position: &str, count: usize) -> Result<Page, S> {
         let Listing { paths, next } = self.check(Listing::read(&self.storage, position, count))?;
         let next = next.map(Cursor::Stored);
         Ok(Page { paths, next })

@@ -1,0 +1,398 @@
+//! The driver of a node: it decides the order of all commits, merges, syncs, folds and checkpoints.
+//!
+//! Nodes run a [`Process`] on a database file, and `counter/walks` runs the same one on a simulated disk. One lock
+//! guards the process. Threads count and read cached keys through its [`Staging`], without that lock.
+
+#![allow(clippy::missing_errors_doc, reason = "each failure is an `Error`")]
+
+mod alerts;
+mod blocks;
+mod budget;
+mod error;
+mod listing;
+mod peers;
+mod publication;
+mod staging;
+mod storage;
+mod store;
+
+use std::hash::BuildHasher as _;
+use std::ops::ControlFlow;
+
+pub use alerts::Alerts;
+pub use budget::Budget;
+use concord_merkle::Disk;
+pub use error::{Applied, Error};
+use foldhash::fast::FixedState;
+use hashbrown::HashMap;
+pub use listing::{Cursor, Page};
+pub use peers::Received;
+pub use staging::Staging;
+pub use storage::Storage;
+pub use store::{Action, Fold, Store, Write};
+
+// Loom compiles this module beside its own copy of the shell.
+use super::shell::{Counted, Live};
+use crate::sync::Arc;
+use crate::transfer::{
+    Cache, Changes, Config, Entries, Record, Replica, Summary, Table, Ticket, Update, Version,
+};
+use crate::{DataKey, Direction, Text, saturate};
+
+/// One of the two sums of a counter.
+pub type Sum = (Direction, DataKey);
+
+/// The result of a call on a process with the store `S`.
+pub type Result<T, S> = std::result::Result<T, Error<<S as Table>::Error>>;
+
+/// When the log is synced.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum SyncPolicy {
+    /// Clients wait for the sync of each count.
+    EachCount,
+    /// A timer asks for syncs, and no client waits for one.
+    Periodic,
+    /// Clients ask for syncs.
+    OnDemand,
+}
+
+/// The settings of a process.
+#[derive(Clone, Debug)]
+pub struct Options {
+    /// The identity and the limits of the replica.
+    pub config: Config,
+    /// The limits of the process.
+    pub budget: Budget,
+    /// When the log is synced.
+    pub syncs: SyncPolicy,
+    /// Whether every commit must be announced as a block.
+    pub needs_blocks: bool,
+}
+
+/// One run of a node, from the opening of its store to a close or a crash.
+pub struct Process<S: Store> {
+    /// The state of the replication.
+    pub replica: Replica<S::Address>,
+    /// The table of the replica, which has the published entries.
+    pub storage: Storage<S>,
+    /// The part that threads use without the lock.
+    pub staging: Arc<Staging>,
+    budget: Budget,
+    syncs: SyncPolicy,
+    /// The part of each handle's and writer's total that is already in the cache.
+    committed: HashMap<Sum, u64, FixedState>,
+    /// The actions of users that the next commit writes.
+    staged_actions: Vec<Action>,
+    has_counted: bool,
+    /// The number of cache misses since the last throttled one.
+    misses: u32,
+    ticket: TicketState,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum TicketState {
+    NotWanted,
+    Wanted,
+    Issued(Ticket),
+}
+
+/// Returns an independent process, for a model. It has no handle, writer or reader.
+impl<S: Store + Clone> Clone for Process<S> {
+    fn clone(&self) -> Self {
+        Self {
+            replica: self.replica.clone(),
+            storage: self.storage.clone(),
+            staging: Arc::new(self.staging.copy()),
+            committed: self.committed.clone(),
+            staged_actions: self.staged_actions.clone(),
+            ..*self
+        }
+    }
+}
+
+impl<S: Store> Process<S> {
+    /// Opens a process on a recovered store, whose block log is `image`. Reads every entry, and caches as many as fit.
+    /// Handles and writers count in `live`.
+    pub fn open(
+        store: S,
+        image: Disk<Text<S::Address>>,
+        options: Options,
+        live: Live,
+    ) -> std::result::Result<Self, S::Error> {
+        let Options { budget, syncs, .. } = options;
+        // Clients that choose keys cannot predict a random generation.
+        let seed = FixedState::default().hash_one(options.config.generation);
+        let (storage, mut replica) = Storage::open(store, image, options.config)?;
+        let alerts = Alerts::default();
+        let mut cache = Cache::new(replica.config(), budget.counters);
+        let mut summary = Summary::default();
+        storage.scan("", &mut |key, version| {
+            cache.preload(key, version);
+            summary.replace(key, Version::default(), version);
+            alerts.note_total(version.total);
+            ControlFlow::Continue(())
+        })?;
+        cache.end_preload(&storage)?;
+        if !cache.has_all() {
+            storage.store.expect_lookups()?;
+        }
+        replica.set_summary(summary);
+        let mut process = Self {
+            replica,
+            storage,
+            staging: Arc::new(Staging::new(cache, budget.staged, alerts, live)),
+            budget,
+            syncs,
+            committed: HashMap::with_hasher(FixedState::with_seed(seed)),
+            staged_actions: Vec::new(),
+            has_counted: false,
+            misses: 0,
+            ticket: TicketState::NotWanted,
+        };
+        if options.needs_blocks || process.replica.has_merged_blocks(&process.storage)? {
+            process.keep_blocks_from_open()?;
+        }
+        Ok(process)
+    }
+
+    /// Makes each [close](Self::close) issue a ticket.
+    pub fn want_ticket(&mut self) {
+        self.ticket = TicketState::Wanted;
+    }
+
+    /// Returns whether this process has committed a count.
+    pub fn has_counted(&self) -> bool {
+        self.has_counted
+    }
+
+    /// Returns the sums of a counter, without the uncommitted counts of handles and writers.
+    pub fn sums(&mut self, key: &DataKey) -> Result<[u128; 2], S> {
+        self.make_room()?;
+        self.sums_in(&mut self.staging.cache(), key)
+    }
+
+    fn sums_in(&self, cache: &mut Cache, key: &DataKey) -> Result<[u128; 2], S> {
+        // Reads of absent counters must not displace others.
+        if cache.is_absent(key) {
+            return Ok([0; 2]);
+        }
+        let cached = self.check(cache.fetch(key, &self.storage))?;
+        Ok(cached.sums().expect("a fetch loads the sums"))
+    }
+
+    /// Loads a counter's sums into the in-memory counts, so that readers need no lock.
+    pub fn load(&mut self, key: &DataKey) -> Result<(), S> {
+        self.make_room()?;
+        // The lock keeps a staged amount from being missed, or added twice.
+        let mut cache = self.staging.cache();
+        let mut sums = self.sums_in(&mut cache, key)?;
+        for direction in [Direction::Incr, Direction::Decr] {
+            let committed = self.committed.get(&(direction, key.clone()));
+            let sum = &mut sums[direction as usize];
+            *sum = sum.saturating_sub(committed.copied().unwrap_or(0).into());
+        }
+        self.staging.live().load_exact(key, sums);
+        Ok(())
+    }
+
+    /// Checks that the process is running, and that a sum has room for `amount` (CTR-30).
+    pub fn admit(&mut self, (direction, key): &Sum, amount: u64) -> Result<(), S> {
+        self.ensure_running()?;
+        if !self.staging.alerts.has_any() {
+            return Ok(());
+        }
+        let sum = if self.staging.is_live(key.as_str()) {
+            self.load(key)?;
+            self.staging.live().reader(key).sum(*direction)
+        } else {
+            saturate(self.sums(key)?[*direction as usize])
+        };
+        sum.checked_add(amount).map(drop).ok_or(Error::Overflow)
+    }
+
+    /// Returns all stored sub-counters, in key order.
+    pub fn entries(&self) -> std::result::Result<Entries, S::Error> {
+        let mut entries = Entries::default();
+        self.storage.scan("", &mut |key, version| {
+            assert!(entries.try_push(key, version), "a scan ascends");
+            ControlFlow::Continue(())
+        })?;
+        Ok(entries)
+    }
+
+    /// Adds an amount to a counter, visible to readers at once, and queues it and an `action` for the next
+    /// commit. Call [`Self::admit`] first.
+    pub fn stage(&mut self, count: Option<(Sum, u64)>, action: Option<Action>) -> Result<(), S> {
+        if let Some(((direction, key), amount)) = count {
+            self.make_room()?;
+            let mut cache = self.staging.cache();
+            let cached = self.check(cache.fetch(&key, &self.storage))?;
+            let counter = (direction, key.as_str());
+            self.staging.add(cached, counter, amount);
+        }
+        self.staged_actions.extend(action);
+        Ok(())
+    }
+
+    /// Writes these in-memory totals and all staged amounts and actions, atomically. If there are none, succeeds even
+    /// after a stop.
+    ///
+    /// They then survive a crash of the process. If `syncs` is set, they are durable once the caller has synced the log
+    /// unless it [is synced](Store::is_synced), which needs no lock.
+    pub fn commit(&mut self, totals: &[Counted], syncs: bool) -> Result<(), S> {
+        let has_staged = self.staging.cache().staged_bytes() > 0 || !self.staged_actions.is_empty();
+        if totals.is_empty() && !has_staged {
+            return Ok(());
+        }
+        self.prepare_write()?;
+        if let TicketState::Issued(issued) = self.ticket {
+            self.ticket = TicketState::Wanted;
+            if !self.storage.store.revoke_ticket(issued) {
+                self.staging.alerts.stop();
+                return Err(Error::Outdated);
+            }
+        }
+        let mut cache = self.staging.cache();
+        for (sum, total) in totals {
+            let mut cached = self.check(cache.fetch(&sum.1, &self.storage))?;
+            let before = self.committed.insert(sum.clone(), *total).unwrap_or(0);
+            self.staging
+                .alerts
+                .note_total(cached.add(sum.0, total - before));
+        }
+        // A transaction in progress must reach the log in one record. None of the staged counts is acknowledged yet.
+        if self.staging.is_in_transaction() {
+            return Ok(());
+        }
+        // A transaction may have failed since the first check.
+        self.ensure_running()?;
+        let staged_bytes = cache.staged_bytes();
+        let has_counts = staged_bytes > 0;
+        // A transaction may also have been rolled back, which leaves nothing to write.
+        if !has_counts && totals.is_empty() && self.staged_actions.is_empty() {
+            return Ok(());
+        }
+        let had_unpublished = cache.unpublished_bytes() > 0;
+        let mut record = Record::default();
+        cache.commit(self.replica.log_height(), &mut record);
+        self.has_counted |= has_counts;
+        let actions = std::mem::take(&mut self.staged_actions);
+        if !self.uses_log() {
+            let update = self
+                .replica
+                .publish(cache.publish(usize::MAX), true, S::HASH);
+            drop(cache);
+            self.write(update, actions)?;
+            return self.make_room_after_commit();
+        }
+        drop(cache);
+        // The caller syncs several records, or those of a timer, without the lock, so that requests need not wait.
+        let syncs = syncs && self.syncs != SyncPolicy::Periodic && self.storage.store.is_synced();
+        let appended = self.storage.append(record, actions, syncs);
+        self.check_write(appended)?;
+        if has_counts {
+            self.storage.store.announce(None);
+        }
+        // Otherwise the senders already wait for the next publication.
+        if !had_unpublished {
+            self.storage.store.wake();
+        }
+        self.make_room_after_commit()?;
+        self.advance_checkpoint(staged_bytes)
+    }
+
+    /// Evicts the counters that a commit has loaded beyond the capacity.
+    fn make_room_after_commit(&mut self) -> Result<(), S> {
+        self.evict_if_full()
+            .map_err(|error| error.applied(Applied::Unknown))
+    }
+
+    /// Returns whether writes go to the write-ahead log. Blocks cannot, since peers fetch them from the database.
+    fn uses_log(&self) -> bool {
+        self.storage.store.has_log() && !self.replica.is_logging()
+    }
+
+    /// Checks that the process is running, and prunes an unused block log before a write would add to it.
+    fn prepare_write(&mut self) -> Result<(), S> {
+        self.ensure_running()?;
+        if self.replica.is_log_unused() {
+            self.prune()?;
+        }
+        Ok(())
+    }
+
+    /// Writes an update, then announces it. Returns its changes. They are durable once the log is synced.
+    fn write(&mut self, update: Update<S::Address>, actions: Vec<Action>) -> Result<Changes, S> {
+        let entries = &update.changes.entries;
+        if self.uses_log() && !entries.is_empty() {
+            let mut record = Record::default();
+            record.push_entries(entries);
+            // Clients that do not wait for their own syncs must not wait for those of a merge (CTR-41).
+            let syncs = self.syncs == SyncPolicy::EachCount;
+            let appended = self.storage.append(record, actions, syncs);
+            self.check_write(appended)?;
+            self.storage.insert(entries.clone());
+        } else if !update.writes.is_empty() || !actions.is_empty() {
+            self.close_log()?;
+            let written = self.storage.write(update.writes, actions);
+            written.map_err(|(applied, source)| self.stop(applied, source))?;
+        }
+        for (_, version) in update.changes.entries.iter() {
+            self.staging.alerts.note_total(version.total);
+        }
+        if let Some(head) = update.head {
+            self.storage.release(&mut self.replica);
+            // A failed announcement is repeated by the timer.
+            self.storage.store.announce(Some(head));
+        } else if !self.replica.is_logging() && !update.changes.entries.is_empty() {
+            self.storage.store.announce(None);
+        }
+        self.storage.store.wake();
+        Ok(update.changes)
+    }
+
+    fn is_stopped(&self) -> bool {
+        self.staging.alerts.is_stopped()
+    }
+
+    /// Fails if the process has stopped.
+    pub fn ensure_running(&self) -> Result<(), S> {
+        if self.is_stopped() {
+            Err(Error::Stopped)
+        } else {
+            Ok(())
+        }
+    }
+
+    fn stop(&self, applied: Applied, source: S::Error) -> Error<S::Error> {
+        // The cause comes first, so that every caller who is refused finds it.
+        self.storage.store.note_failure(applied, &source);
+        self.staging.alerts.stop();
+        Error::Store(applied, source)
+    }
+
+    /// Passes `result` on. On an error, stops the process and reports that nothing was applied.
+    pub fn check<T>(&self, result: std::result::Result<T, S::Error>) -> Result<T, S> {
+        result.map_err(|source| self.stop(Applied::No, source))
+    }
+
+    /// Like [`Self::check`], for a write that may have been applied.
+    pub fn check_write<T>(&self, result: std::result::Result<T, S::Error>) -> Result<T, S> {
+        result.map_err(|source| self.stop(Applied::Unknown, source))
+    }
+
+    /// Folds the log and removes it. Then issues a ticket that lets the next process resume this generation, if
+    /// resuming was requested. A later commit begins a new log, and revokes the ticket.
+    ///
+    /// A failure loses nothing: the next process recovers the log, and starts a new generation.
+    pub fn close(&mut self) -> Result<(), S> {
+        self.close_log()?;
+        if let TicketState::Wanted = self.ticket {
+            let generation = self.replica.config().generation;
+            let issued = self.storage.store.issue_ticket(generation);
+            let issued = issued.map_err(|source| Error::Store(Applied::Unknown, source))?;
+            self.ticket = issued.map_or(TicketState::Wanted, TicketState::Issued);
+        }
+        Ok(())
+    }
+}

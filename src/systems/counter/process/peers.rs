@@ -1,0 +1,177 @@
+//! The transfers between a process and its peers, and the repair that they complete (spec section 12).
+
+use super::alerts::LARGE_TOTAL;
+use super::{Applied, Error, Process, Result, Store};
+use crate::transfer::{Changes, Entries, Incarnation, KeyRange, Message, Reply, Sweep, Update};
+
+/// The result of a peer's message.
+#[derive(Debug)]
+pub struct Received {
+    /// The reply to the peer.
+    pub reply: Reply,
+    /// The entries that have changed.
+    pub changed: Entries,
+    /// The number of remote commits that these stand for.
+    pub merged: u64,
+    /// Whether the log must be synced before the reply, after which the peer relies on its entries (CTR-22).
+    pub needs_sync: bool,
+}
+
+impl<S: Store> Process<S> {
+    /// Makes an opened process a node with these configured peers. Unless it `keeps_blocks`, it keeps a block log only
+    /// while one of them needs it.
+    pub fn join<'a>(
+        &mut self,
+        peers: impl Iterator<Item = &'a str>,
+        keeps_blocks: bool,
+    ) -> std::result::Result<(), S::Error> {
+        peers.for_each(|peer| self.replica.require(peer));
+        if keeps_blocks {
+            return self.keep_blocks_from_open();
+        }
+        self.replica.keep_stored_log_for_peers();
+        Ok(())
+    }
+
+    /// Continues the repair of the ranges that the store has `lost`. Returns `true` if it has ended instead, because
+    /// there are none or the user `accepts_loss` (CTR-31).
+    pub fn begin_repair(
+        &mut self,
+        lost: Vec<KeyRange>,
+        accepts_loss: bool,
+    ) -> std::result::Result<bool, S::Error> {
+        if lost.is_empty() || accepts_loss {
+            return self.record_end_of_repair().map(|()| true);
+        }
+        self.replica.begin_repair(lost);
+        Ok(false)
+    }
+
+    /// Ends a repair if the replica allows it, and returns whether it did. Call it whenever the node may have become
+    /// complete.
+    pub fn end_repair(&mut self) -> Result<bool, S> {
+        if self.is_stopped() || !self.replica.is_repairing() || !self.replica.end_repair() {
+            return Ok(false);
+        }
+        let recorded = self.record_end_of_repair();
+        self.check_write(recorded).map(|()| true)
+    }
+
+    fn record_end_of_repair(&mut self) -> std::result::Result<(), S::Error> {
+        // The entries that the peers have restored must be durable first.
+        self.storage.store.sync_log()?;
+        self.storage.store.forget_lost()
+    }
+
+    /// Begins a transfer to a peer, unless another connection sends to it or `earlier` has not ended.
+    ///
+    /// That is the sweep at the beginning of the connection: the peer's completeness must cover every commit before it
+    /// (CTR-25).
+    pub fn start_sending(&mut self, peer: Incarnation, earlier: Sweep) -> bool {
+        self.staging.cache().has_swept(earlier) && self.replica.start_sending_slowly(peer)
+    }
+
+    /// Does a slice of the work for a peer's next message, and returns whether more may remain.
+    pub fn prepare_message(&mut self, peer: Incarnation) -> Result<bool, S> {
+        self.ensure_running()?;
+        let has_more = self.replica.prepare_message(peer, &self.storage);
+        self.check(has_more)
+    }
+
+    /// Looks up the stored versions of some entries of a message, and returns whether more remain.
+    pub fn prefetch(&mut self, connection: u64, message: &Message) -> Result<bool, S> {
+        self.ensure_running()?;
+        let has_more = self.replica.prefetch(connection, message, &self.storage);
+        self.check(has_more)
+    }
+
+    /// Returns whether [`Self::receive`] would neither wait for a fold nor publish counts from before the sweep
+    /// `earlier` (CTR-38). Otherwise does a slice of that work.
+    pub fn prepare_merge(&mut self, message: &Message, earlier: Sweep) -> Result<bool, S> {
+        self.ensure_running()?;
+        let has_room = self.fold_if_full()?;
+        let has_swept = self.staging.cache().has_swept(earlier);
+        if has_room && (has_swept || !self.must_publish_before(message)?) {
+            return Ok(true);
+        }
+        self.publish_slice().map(|_| false)
+    }
+
+    /// Writes a merge, then makes it visible to readers. Returns the entries that changed.
+    pub(super) fn apply_merge(&mut self, update: Update<S::Address>) -> Result<Entries, S> {
+        let partly = |error: Error<S::Error>| error.applied(Applied::Partly);
+        let counted = self
+            .staging
+            .cache()
+            .count_new(&update.changes, &self.storage);
+        self.check(counted)?;
+        let changes = self.write(update, Vec::new()).map_err(partly)?;
+        self.raise_sums(&changes).map_err(partly)?;
+        if self.replica.is_forked(&changes.entries) {
+            self.staging.alerts.stop();
+            return Err(Error::Outdated);
+        }
+        self.advance_checkpoint(0).map_err(partly)?;
+        Ok(changes.entries)
+    }
+
+    /// Makes a written merge visible to readers.
+    fn raise_sums(&mut self, changes: &Changes) -> Result<(), S> {
+        let mut cache = self.staging.cache();
+        let live = self.staging.used_live();
+        let mut outdated = Vec::new();
+        for ((direction, key), increase) in &changes.increases {
+            // An increase is modulo 2^64, so it is exact only if all totals are small and none fell.
+            let is_exact = *increase < LARGE_TOTAL && !self.staging.alerts.has_any();
+            cache.raise(*direction, key, is_exact.then_some(*increase));
+            match live {
+                Some(live) if is_exact => live.raise(key, *direction, *increase),
+                Some(live) if live.loaded(key.as_str()).is_some() => outdated.push(key),
+                _ => {}
+            }
+        }
+        drop(cache);
+        outdated.into_iter().try_for_each(|key| self.load(key))
+    }
+
+    /// Returns the next message for a peer.
+    pub fn next_message(&mut self, peer: Incarnation) -> Result<Option<Message>, S> {
+        self.ensure_running()?;
+        let message = self.replica.next_message(peer, &self.storage);
+        self.check(message)
+    }
+
+    /// Handles a peer's message. Merge a large one in [slices](Message::into_slices).
+    pub fn receive(
+        &mut self,
+        origin: (&str, u64, Incarnation),
+        message: Message,
+    ) -> Result<Received, S> {
+        self.ensure_running()?;
+        let has_entries = message.entry_count() > 0;
+        if has_entries {
+            self.prepare_write()?;
+            if self.must_publish_before(&message)? {
+                self.publish()?;
+            }
+        }
+        let received = self
+            .replica
+            .receive(origin, message, &self.storage, S::HASH);
+        let (update, reply) = self.check(received)?;
+        Ok(Received {
+            reply,
+            merged: update.merged,
+            changed: self.apply_merge(update)?,
+            // Even an entry that is no news may still be unsynced, from an earlier merge or commit.
+            needs_sync: has_entries,
+        })
+    }
+
+    /// Returns whether a message brings back unpublished counts, from a copy of the store (CTR-38).
+    fn must_publish_before(&self, message: &Message) -> Result<bool, S> {
+        let has_unpublished = self.staging.cache().unpublished_bytes() > 0;
+        Ok(has_unpublished
+            && self.check(self.replica.must_publish_before(message, &self.storage))?)
+    }
+}
