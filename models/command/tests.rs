@@ -139,3 +139,47 @@ fn every_subcommand_of_the_full_command_runs_or_says_how_to_get_it() {
 fn misspelled_subcommand_gets_a_suggestion() {
     assert!(expect(Path::new("."), 2, &["chek"]).contains("'check'"));
 }
+
+#[test]
+fn violated_comparison_names_the_flag_that_skips_it() {
+    let folder = Path::new(".");
+    let variant = "catalog/walks@overlap_saved";
+    let text = expect(folder, 0, &["check", variant]);
+    assert!(text.contains("Comparison with a reference"), "{text}");
+    assert!(text.contains("--no-comparisons"), "{text}");
+
+    let text = expect(
+        folder,
+        2,
+        &["check", variant, "causal/wire", "--no-comparisons"],
+    );
+    assert!(text.contains("nothing is selected"), "{text}");
+}
+
+#[test]
+fn walk_goes_on_past_a_comparison_and_its_replay_does_too() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    // The flag would skip this variant, so the test sets the flag's bound.
+    let line =
+        "simulate catalog/walks@overlap_saved --bound no_comparisons=1 --walks 30 --out found";
+    let text = expect(folder, 3, &Vec::from_iter(line.split(' ')));
+    assert!(text.contains("commits_are_valid is violated"), "{text}");
+    assert!(
+        !text.contains("calls_match_reference is violated"),
+        "{text}"
+    );
+    assert!(expect(folder, 0, &["rerun", "found"]).contains("confirmed"));
+}
+
+#[test]
+fn invariant_is_still_checked_without_comparisons() {
+    let arguments = [
+        "check",
+        "counter/walks@evicted_total_forgotten",
+        "--no-comparisons",
+    ];
+    let text = expect(Path::new("."), 0, &arguments);
+    assert!(text.contains("counted_exactly_once is violated"), "{text}");
+    assert!(text.contains("only invariants and convergence"), "{text}");
+}

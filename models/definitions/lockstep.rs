@@ -3,7 +3,7 @@
 //! The cluster models check protocol invariants on tiny data. These models check exact results, and start from data
 //! that is large enough for the fast paths.
 
-use std::fmt::Debug;
+use std::fmt::{self, Debug};
 use std::hash::Hash;
 
 use serde::de::DeserializeOwned;
@@ -12,7 +12,10 @@ use serde_json::Value;
 use stateright::Model;
 
 use crate::check::Check;
-use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark, MarkKind, Stated};
+use crate::checker::{
+    self, Bound, Bounds, COMPARISON_HINT, Checkable, Claim, Mark, MarkKind, Stated,
+};
+use crate::comparisons::{Agreement, Comparisons, Recorded};
 use crate::mismatch::mismatch_text;
 use crate::predicates::last_step;
 use crate::registry::{Budget, Precompiled, VariantOf};
@@ -28,7 +31,8 @@ pub(crate) trait Pair:
     type Action: Clone + Eq + Debug + Serialize + DeserializeOwned + Send + Sync;
 
     const NAME: &'static str;
-    /// The statement of the property `matches_reference`.
+    /// The statement of the property `matches_reference`. If it is a [`comparison!`](crate::comparisons::comparison),
+    /// `--no-comparisons` skips the model.
     const STATEMENT: &'static str;
     /// The name and statement of the `sometimes` property that shows that the interesting case is reached.
     const WITNESS: (&'static str, &'static str);
@@ -80,6 +84,7 @@ pub(crate) fn model<P: Pair>() -> Precompiled<impl Checkable> {
         let model = Lockstep::<P> {
             strategies: P::Strategies::default(),
             steps: P::STEPS + u8::from(budget == Budget::Full),
+            comparisons: Comparisons::default(),
         };
         Check::precompiled(model).documented(properties)
     };
@@ -95,13 +100,27 @@ pub(crate) fn model<P: Pair>() -> Precompiled<impl Checkable> {
 struct Lockstep<P: Pair> {
     strategies: P::Strategies,
     steps: u8,
+    comparisons: Comparisons,
 }
 
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Serialize)]
 struct Run<P> {
     pair: Option<P>,
     steps: u8,
     mismatch: Option<String>,
+    #[serde(skip)]
+    agreement: Agreement,
+}
+
+/// Omits the agreement, because saved counterexamples can hold a digest of this text.
+impl<P: Debug> Debug for Run<P> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Run")
+            .field("pair", &self.pair)
+            .field("steps", &self.steps)
+            .field("mismatch", &self.mismatch)
+            .finish()
+    }
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -120,11 +139,13 @@ impl<P: Pair> Model for Lockstep<P> {
             pair: None,
             steps: 0,
             mismatch: None,
+            agreement: Agreement::InStep,
         }]
     }
 
     fn actions(&self, run: &Run<P>, actions: &mut Vec<Self::Action>) {
         match &run.pair {
+            _ if run.agreement == Agreement::Lost => {}
             None => actions.extend(P::SETUPS.iter().map(|&setup| Action::Start(setup.into()))),
             Some(pair) if run.steps < self.steps && run.mismatch.is_none() => {
                 actions.extend(pair.actions().into_iter().map(Action::Step));
@@ -138,7 +159,10 @@ impl<P: Pair> Model for Lockstep<P> {
         match action {
             Action::Start(setup) => run.pair = Some(P::new(&setup, self.strategies)),
             Action::Step(action) => {
-                let error = run.pair.as_mut()?.step(action).err();
+                let pair = run.pair.as_mut()?;
+                let error = self
+                    .comparisons
+                    .step(&mut run.agreement, || pair.step(action));
                 run.mismatch = error.and_then(|error| error.lines().next().map(str::to_owned));
                 // A step without an effect is a self-loop, which keeps the space small.
                 run.steps += u8::from(run != *last);
@@ -150,7 +174,8 @@ impl<P: Pair> Model for Lockstep<P> {
 
 impl<P: Pair> Checkable for Lockstep<P> {
     fn bounds(&self) -> Bounds {
-        checker::bounds([("setups", P::SETUPS.len()), ("steps", self.steps.into())])
+        let bounds = [("setups", P::SETUPS.len()), ("steps", self.steps.into())];
+        self.comparisons.add_to(checker::bounds(bounds))
     }
 
     fn may_terminate(&self, run: &Run<P>) -> bool {
@@ -163,7 +188,7 @@ impl<P: Pair> Checkable for Lockstep<P> {
     }
 
     fn restrictions(&self, _: &dyn Fn(&str) -> bool) -> Vec<String> {
-        P::RESTRICTIONS.iter().copied().map(str::to_owned).collect()
+        self.comparisons.restrictions(P::RESTRICTIONS)
     }
 
     fn kind_of(&self, action: &Self::Action) -> &'static str {
@@ -194,7 +219,10 @@ impl<P: Pair> Checkable for Lockstep<P> {
     }
 
     fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
-        vec![("steps", Bound::number(&mut self.steps))]
+        vec![
+            ("steps", Bound::number(&mut self.steps)),
+            self.comparisons.bound(),
+        ]
     }
 
     fn claims(&self) -> Vec<Claim<Self>> {
@@ -220,13 +248,17 @@ fn properties<P: Pair>(_: &Lockstep<P>) -> Vec<Stated<Lockstep<P>>> {
 
 /// Explains a mismatch by replaying the last step, because the state does not record which values differ.
 fn mismatch_cause<P: Pair>(
-    _: &Lockstep<P>,
+    model: &Lockstep<P>,
     runs: &[Run<P>],
     actions: &[Action<P::Action>],
 ) -> String {
     match (last_step(runs).0.pair.clone(), actions.last()) {
         (Some(mut pair), Some(Action::Step(action))) => {
-            mismatch_text(&pair.step(action.clone()).err().unwrap_or_default())
+            let step = Recorded::run(model.comparisons.are_ignored, || pair.step(action.clone()));
+            // A pair that steps a sampled model reports both its invariants and its comparisons.
+            let hint = step.is_difference().then_some(COMPARISON_HINT);
+            let text = mismatch_text(&step.result.err().unwrap_or_default());
+            hint.map_or_else(|| text.clone(), |hint| format!("{text} ({hint})"))
         }
         _ => String::new(),
     }

@@ -17,6 +17,7 @@ use stateright::Model;
 
 use crate::check::Check;
 use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark, Walks};
+use crate::comparisons::{self, Agreement, Comparisons};
 use crate::registry::{Precompiled, Variant, VariantOf};
 
 /// The state of a system with its environment and its oracles.
@@ -97,13 +98,22 @@ pub(crate) struct Requirement {
     pub(crate) name: &'static str,
     /// The ids of the specification's requirements that it checks, separated by spaces.
     pub(crate) ids: &'static str,
+    /// The statement, which [`comparison!`](comparisons::comparison) marks if a valid protocol could violate it.
     pub(crate) statement: &'static str,
+}
+
+impl Requirement {
+    /// Returns whether the running step goes on although this requirement has just failed.
+    pub(crate) fn is_ignored(&self) -> bool {
+        comparisons::is_ignored(self.statement)
+    }
 }
 
 /// The sizes and the variant of one run.
 pub(crate) struct Setup {
     sizes: Vec<(&'static Size, u64)>,
     pub(crate) variant: Option<&'static str>,
+    pub(crate) comparisons: Comparisons,
 }
 
 impl Setup {
@@ -129,6 +139,7 @@ impl Setup {
             };
             bounds.push((*name, Bound::by(set)));
         }
+        bounds.push(self.comparisons.bound());
         bounds
     }
 }
@@ -153,8 +164,10 @@ pub(crate) struct Violation {
 }
 
 impl Violation {
+    /// Creates the violation that ends a step. Prefer [`require!`], after which a walk can ignore a comparison.
     #[cold]
     pub(crate) fn new(invariant: &Requirement, text: impl Display) -> Self {
+        comparisons::record_violation(invariant.statement);
         Violation {
             invariant: invariant.name,
             text: text.to_string(),
@@ -163,10 +176,12 @@ impl Violation {
 }
 
 /// Returns a [`Violation`] of the invariant unless the condition holds. The format arguments describe it.
+///
+/// Under `--no-comparisons`, it does not return for a comparison, so the bound of a loop must name another invariant.
 macro_rules! require {
     ($invariant:expr, $condition:expr, $($text:tt)+) => {{
         let holds: bool = $condition;
-        if !holds {
+        if !holds && !$invariant.is_ignored() {
             return Err($crate::sampled::Violation::new(&$invariant, format_args!($($text)+)));
         }
     }};
@@ -195,6 +210,7 @@ fn check<W: World>() -> Check<Sampled<W>> {
     let setup = Setup {
         sizes: W::SIZES.iter().map(|size| (size, size.default)).collect(),
         variant: None,
+        comparisons: Comparisons::default(),
     };
     // Stuttering lets the calls and the faults end at any time.
     let mut check = Check::precompiled(Sampled::<W> {
@@ -224,7 +240,7 @@ fn check<W: World>() -> Check<Sampled<W>> {
     for (goal, condition) in W::GOALS {
         check = check
             .eventually_always(goal.name, |_, state| {
-                state.violation.is_some() || condition(&state.world).is_ok()
+                state.has_ended() || condition(&state.world).is_ok()
             })
             .explains(|_, state| condition(&state.world).err().unwrap_or_default());
         check = documented(check, goal);
@@ -258,29 +274,43 @@ struct State<W> {
     disturbances: u64,
     witnessed: Witnessed,
     violation: Option<Violation>,
+    agreement: Agreement,
 }
 
-impl<W> State<W> {
+impl<W: World> State<W> {
     fn new(world: W) -> Self {
         State {
             world,
             disturbances: 0,
             witnessed: Witnessed::default(),
             violation: None,
+            agreement: Agreement::InStep,
         }
+    }
+
+    fn displayed(&self) -> Value {
+        match self.agreement {
+            // The step that lost its reference may have left the world half changed.
+            Agreement::Lost => "a reference cannot follow the code".into(),
+            _ => self.world.displayed(),
+        }
+    }
+
+    fn has_ended(&self) -> bool {
+        self.violation.is_some() || self.agreement == Agreement::Lost
     }
 }
 
 impl<W: World> Debug for State<W> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.world.displayed())
+        write!(f, "{}", self.displayed())
     }
 }
 
 /// Writes only the displayed state, so that saved counterexamples do not depend on the layout of the cores.
 impl<W: World> Serialize for State<W> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.world.displayed().serialize(serializer)
+        self.displayed().serialize(serializer)
     }
 }
 
@@ -296,7 +326,7 @@ impl<W: World> Model for Sampled<W> {
     }
 
     fn actions(&self, state: &State<W>, actions: &mut Vec<W::Action>) {
-        if state.violation.is_none() {
+        if !state.has_ended() {
             state.world.actions(actions);
         }
     }
@@ -304,7 +334,9 @@ impl<W: World> Model for Sampled<W> {
     fn next_state(&self, last: &State<W>, action: W::Action) -> Option<State<W>> {
         let mut next = State::new(last.world.clone());
         next.disturbances = last.disturbances + u64::from(W::fair_group(&action).is_none());
-        next.violation = next.world.step(action, &mut next.witnessed).err();
+        next.agreement = last.agreement;
+        let step = || next.world.step(action, &mut next.witnessed);
+        next.violation = self.setup.comparisons.step(&mut next.agreement, step);
         if let Some(Violation { invariant, .. }) = &next.violation {
             assert!(
                 W::INVARIANTS.iter().any(|known| known.name == *invariant),
@@ -317,12 +349,9 @@ impl<W: World> Model for Sampled<W> {
 
 impl<W: World> Checkable for Sampled<W> {
     fn bounds(&self) -> Bounds {
-        checker::bounds(
-            self.setup
-                .sizes
-                .iter()
-                .map(|(size, value)| (size.name, *value)),
-        )
+        let sizes = self.setup.sizes.iter();
+        let bounds = checker::bounds(sizes.map(|(size, value)| (size.name, *value)));
+        self.setup.comparisons.add_to(bounds)
     }
 
     fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
@@ -343,7 +372,7 @@ impl<W: World> Checkable for Sampled<W> {
     }
 
     fn restrictions(&self, _: &dyn Fn(&str) -> bool) -> Vec<String> {
-        W::RESTRICTIONS.iter().copied().map(str::to_owned).collect()
+        self.setup.comparisons.restrictions(W::RESTRICTIONS)
     }
 
     fn describe(&self, action: &W::Action) -> String {
@@ -351,7 +380,7 @@ impl<W: World> Checkable for Sampled<W> {
     }
 
     fn readable(&self, state: &State<W>) -> Value {
-        state.world.displayed()
+        state.displayed()
     }
 
     fn mark(&self, action: &W::Action) -> Option<Mark> {

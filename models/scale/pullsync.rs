@@ -28,6 +28,11 @@ const STAMP_BYTE: u8 = 1;
 const IDLE_MS: u64 = 500;
 const RETRY_MS: u64 = 5_000;
 
+/// The maximum number of streams that a node may try to open in one step. A correct node has a few for each bin and peer.
+const MAX_ANSWERS: usize = 100_000;
+/// The maximum number of chunks to draw for one at `DEPTH`.
+const MAX_DRAWS: usize = 1_000;
+
 /// All inputs that one step produces for one peer.
 pub(super) struct Packet {
     connection: u64,
@@ -53,6 +58,8 @@ pub(super) struct Pullsync {
     neighbours: Vec<Vec<usize>>,
     by_overlay: BTreeMap<Address, usize>,
     last_id: u64,
+    /// Whether a step of some node has not ended. No replica then counts as converged, and none takes a further step.
+    has_livelock: bool,
     /// The oracle: all acknowledged uploads.
     uploaded: BTreeMap<Address, Chunk<Real>>,
 }
@@ -84,7 +91,7 @@ impl Replica {
 }
 
 fn random_chunk(rng: &mut ChaCha8Rng) -> Chunk<Real> {
-    loop {
+    for _ in 0..MAX_DRAWS {
         let payload: [u8; PAYLOAD_BYTES] = rng.random();
         let (address, data) = chunk::new(&payload).expect("the payload fits into a chunk");
         if chunk::proximity(&address, &Address::default()) >= DEPTH {
@@ -96,6 +103,7 @@ fn random_chunk(rng: &mut ChaCha8Rng) -> Chunk<Real> {
             };
         }
     }
+    panic!("none of {MAX_DRAWS} random chunks has the proximity {DEPTH}")
 }
 
 /// Returns a stream id whose lower half is the XOR of both ends, so each end finds the other without a table.
@@ -123,7 +131,13 @@ impl Pullsync {
         let mut outputs = Vec::new();
         let mut outbox: BTreeMap<usize, Vec<_>> = BTreeMap::new();
         let mut is_placed = false;
+        let mut rounds_left = inputs.len() + MAX_ANSWERS;
         while let Some(input) = inputs.pop_front() {
+            self.has_livelock |= rounds_left == 0;
+            if self.has_livelock {
+                break;
+            }
+            rounds_left -= 1;
             let Replica { node, disk, .. } = &mut self.replicas[at];
             node.step(disk, input, &mut outputs);
             for output in outputs.drain(..) {
@@ -241,6 +255,7 @@ impl Driver for Pullsync {
             replicas,
             neighbours: neighbours(count, rng),
             last_id: 0,
+            has_livelock: false,
             uploaded: BTreeMap::new(),
         }
     }
@@ -303,9 +318,10 @@ impl Driver for Pullsync {
     }
 
     fn agrees(&self, at: usize) -> bool {
-        self.replicas[at]
-            .chunks()
-            .eq(self.uploaded.values().cloned())
+        !self.has_livelock
+            && self.replicas[at]
+                .chunks()
+                .eq(self.uploaded.values().cloned())
     }
 
     fn packet_bytes(packet: &Packet) -> usize {

@@ -55,14 +55,16 @@ pub use concord_search::disk::Disk;
 pub use concord_search::drops::{DropGuard, GuardedCache, is_fatal_drop};
 pub use concord_search::error::SearchError;
 pub use concord_search::invalid::abort_check;
-pub use concord_search::limits::{Limits, Notice, Observer, Progress, Stop};
 #[doc(hidden)]
-pub use concord_search::model::Deepening;
+pub use concord_search::invalid::{ENDLESS, is_endless};
+pub use concord_search::limits::{Limits, Notice, Observer, Progress, Stop};
 pub use concord_search::model::baseline::{Peer, explore, peer, peer_depth_first, peer_with};
 pub use concord_search::model::{
     Assumption, Bound, Bounds, Checkable, Claim, FairKinds, Fairness, Goal, Kind, Lane, Mark,
     MarkKind, Predicate, Stated, Tabling, Verdict, Wanted, bounds, claims, safety, set_bound,
 };
+#[doc(hidden)]
+pub use concord_search::model::{COMPARISON_HINT, Deepening, NO_COMPARISONS, is_comparison};
 #[doc(hidden)]
 pub use concord_search::panics::catch_panic;
 pub use concord_search::progress::Estimate;
@@ -72,6 +74,8 @@ pub use concord_search::proof::{Induction, Method, Proof};
 pub use concord_search::sampling::{FindingGroup, Sampling};
 #[doc(hidden)]
 pub use concord_search::time::{Deadline, Workers, stopwatch};
+#[doc(hidden)]
+pub use concord_search::watch;
 #[doc(hidden)]
 pub use concord_search::{invalid::catch_mistake, limits::Clock, model::short_type_name};
 

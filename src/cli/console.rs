@@ -23,6 +23,9 @@ use crate::text::{RED, YELLOW};
 static STYLE_MARKER: LazyLock<String> =
     LazyLock::new(|| format!("<{:016x}>", RandomState::new().hash_one(())));
 
+/// Whether the process has caught a signal. A command also sets [`Console::interrupt`] to cancel its own work.
+pub(crate) static HAS_SIGNAL: AtomicBool = AtomicBool::new(false);
+
 /// A style for text that a [`Console`] writes: `{style}` begins it, and `{style:#}` ends it.
 #[derive(Clone, Copy)]
 pub struct Style(pub(crate) anstyle::Style);
@@ -160,6 +163,7 @@ impl Console<'_> {
         }
         let interrupt = Arc::clone(&self.interrupt);
         on_signal(move || {
+            HAS_SIGNAL.store(true, Ordering::Relaxed);
             if interrupt.swap(true, Ordering::Relaxed) {
                 process::exit(exit::INTERRUPTED.into());
             }
@@ -188,9 +192,14 @@ const NUMBER_ERRORS: [(&str, &str); 5] = [
 /// Runs `command` on the standard streams of this process.
 pub fn with_process_console(command: impl FnOnce(&mut Console<'_>) -> u8) -> ExitCode {
     escape_panics();
+    ExitCode::from(with_standard_streams(command))
+}
+
+/// Runs `command` on a new console for the standard streams.
+pub(crate) fn with_standard_streams<T>(command: impl FnOnce(&mut Console<'_>) -> T) -> T {
     let is_terminal = io::stdout().is_terminal();
     let size = terminal_size::terminal_size_of(io::stdout()).filter(|_| is_terminal);
-    ExitCode::from(command(&mut Console {
+    command(&mut Console {
         input: &mut io::stdin(),
         output: &mut IgnoreBrokenPipe {
             inner: AutoStream::auto(io::stdout()),
@@ -200,7 +209,7 @@ pub fn with_process_console(command: impl FnOnce(&mut Console<'_>) -> u8) -> Exi
         width: size.map(|(width, _)| width.0.into()),
         interrupt: Arc::default(),
         owns_process: true,
-    }))
+    })
 }
 
 /// Escapes the messages of panics. Those that need no escaping keep the previous hook, and with it their backtrace.

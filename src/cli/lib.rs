@@ -29,6 +29,7 @@ mod simulate;
 mod specification;
 mod text;
 mod validate;
+mod watchdog;
 
 #[cfg(feature = "prove")]
 pub use check::prove::{command as prove_command, command_with as prove_command_with};

@@ -6,8 +6,10 @@ use std::sync::{Arc, Mutex};
 
 use anyhow::{Result, anyhow, bail, ensure};
 use concord_checker::check::Named;
-use concord_checker::checker::{CORRECT, OpenCheck};
-use concord_checker::registry::{Budget, CheckOptions, Listing, Subject, System, Target};
+use concord_checker::checker::{CORRECT, Kind, OpenCheck, is_comparison, run_name};
+use concord_checker::registry::{
+    Budget, CheckOptions, Claimed, Listing, Reduction, Subject, System, Target,
+};
 #[cfg(feature = "prove")]
 use concord_prove::Proof;
 use serde_json::{Map, Value};
@@ -15,6 +17,7 @@ use strsim::{damerau_levenshtein, jaro_winkler};
 use wildmatch::WildMatch;
 
 use crate::check::saved::SavedFiles;
+use crate::text::{self, MAX_NAMES};
 
 /// Maximum number of suggestions for an unknown name.
 const MAX_SUGGESTIONS: usize = 3;
@@ -385,6 +388,47 @@ pub(crate) fn set_options(
         bail!("there is no property `{name}`; did you mean {nearest}?");
     }
     Ok(())
+}
+
+/// Applies `--no-comparisons`. Removes the runs that only a comparison can decide, and returns their names.
+pub(crate) fn skip_comparisons(
+    selected: &mut Vec<Selected>,
+    budget: Budget,
+) -> Result<Vec<String>> {
+    let mut skipped = Vec::new();
+    for Selected { subject, variants } in selected.iter_mut() {
+        // A property that is no comparison itself may still include some.
+        let reduced = subject.reduce(Reduction::NoComparisons, budget);
+        let mut properties = subject.properties().iter();
+        if !properties.any(|property| is_comparison(property.statement)) {
+            continue;
+        }
+        reduced.map_err(|why| {
+            anyhow!(
+                "--no-comparisons cannot be used for {}: {why}",
+                subject.name()
+            )
+        })?;
+        variants.retain(|variant| {
+            let fault = subject.faults().iter().find(|it| Some(it.name) == *variant);
+            let decides = |claim: &Claimed| match fault {
+                Some(fault) => fault.violates.contains(&claim.name),
+                None => claim.kind != Kind::Sometimes,
+            };
+            let is_decided = subject.claims(*variant, budget).iter().any(decides);
+            if !is_decided {
+                skipped.push(run_name(subject.name(), variant.unwrap_or(CORRECT)));
+            }
+            is_decided
+        });
+    }
+    selected.retain(|selected| !selected.variants.is_empty());
+    ensure!(
+        !selected.is_empty(),
+        "nothing is selected: --no-comparisons skips {}, which only comparisons decide",
+        text::some(skipped.iter().map(String::as_str), MAX_NAMES)
+    );
+    Ok(skipped)
 }
 
 /// Returns the known names that are most similar to `name`, best first.

@@ -7,9 +7,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, value_parser};
+use concord_checker::checker::watch::Working;
 use concord_checker::checker::{
-    AuditReport, Coverage, Kind, Limits, Notice, Observer, Outcome, Progress, Report, Run,
-    Sampling, Saved, Simulated, Stop, Verdict, Walks,
+    AuditReport, CORRECT, Coverage, Kind, Limits, Notice, Observer, Outcome, Progress, Report, Run,
+    Sampling, Saved, Simulated, Stop, Verdict, Walks, run_name,
 };
 use concord_checker::readable;
 use concord_checker::registry::CheckOptions;
@@ -19,8 +20,9 @@ use crate::check::{Bar, saved, summary, violation};
 use crate::options::{
     BoundChange, BudgetName, Format, StateFilter, StatesShown, cores, parse_seconds,
 };
-use crate::registry::{Registry, Selected, set_options};
+use crate::registry::{Registry, Selected, set_options, skip_comparisons};
 use crate::text::{self, BOLD, Layout, MAX_NAMES, counted, grouped};
+use crate::watchdog::Watchdog;
 use crate::{Console, exit};
 
 /// Take random walks through a model, and shrink the counterexamples.
@@ -62,6 +64,11 @@ pub struct RandomWalks {
     /// Check only this property. May be repeated.
     #[arg(long, value_name = "NAME")]
     property: Vec<String>,
+
+    /// Check only the specification's invariants and convergence. Skips the comparisons with a second implementation,
+    /// which a valid change of a built-in protocol can violate.
+    #[arg(long)]
+    no_comparisons: bool,
 
     /// Also check that every state has an enabled action, unless the system has terminated.
     #[arg(long)]
@@ -116,11 +123,18 @@ impl Finished {
 impl RandomWalks {
     /// Runs the subcommand.
     pub fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
-        let selected = self.select(registry)?;
+        console.catch_signals()?;
+        // A node's process has a timeout of its own.
+        let _watchdog = (!registry.has_node())
+            .then(|| Watchdog::start(self.timeout, self.format, None, console));
+        let mut selected = self.select(registry)?;
+        let skipped = self
+            .no_comparisons
+            .then(|| skip_comparisons(&mut selected, self.budget.budget()));
+        let skipped = skipped.transpose()?;
         if let Some(directory) = &self.out {
             saved::create(directory)?;
         }
-        console.catch_signals()?;
 
         let out = saved::Out::of(self.out.as_deref(), registry);
         let started = Instant::now();
@@ -143,7 +157,13 @@ impl RandomWalks {
         let seconds = runs.iter().map(|run| run.seconds).sum();
         let report = Report::new(runs, seconds);
         match self.format {
-            Format::Json => console.print_document(&self.document(&report, &done)?)?,
+            Format::Json => {
+                let mut document = self.document(&report, &done)?;
+                if let Some(skipped) = skipped {
+                    document["skipped_comparisons"] = skipped.into();
+                }
+                console.print_document(&document)?;
+            }
             Format::Human => {
                 for finished in &done {
                     self.print(finished, registry, console)?;
@@ -151,6 +171,7 @@ impl RandomWalks {
                 let findings = done.iter().flat_map(|finished| &finished.findings);
                 self.filter
                     .warn_unmatched(findings.filter_map(|it| it.explanation.as_ref()), console);
+                console.print(summary::without_comparisons(skipped.as_deref()))?;
                 console.print(summary::text(&report, done.len()))?;
             }
         }
@@ -199,6 +220,10 @@ impl RandomWalks {
         console: &mut Console<'_>,
     ) -> Result<Finished> {
         let subject = &*model.subject;
+        let _working = Working::on(&run_name(
+            subject.name(),
+            model.variants[0].unwrap_or(CORRECT),
+        ));
         let limits = Limits {
             threads: self.threads.map_or_else(cores, usize::from),
             timeout,

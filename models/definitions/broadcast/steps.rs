@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::checker::Checkable;
+use crate::comparisons::comparison;
 use crate::lockstep::{Comparison, Pair, SeededBug, compare};
 use crate::readable;
 use crate::registry::Precompiled;
@@ -295,9 +296,11 @@ impl Pair for Steps {
     type Action = (CallId, Action);
 
     const NAME: &str = "broadcast/steps";
-    const STATEMENT: &str = "Every input has exactly the effect and output of its atomic step in \
+    const STATEMENT: &str = comparison!(
+        "Every input has exactly the effect and output of its atomic step in \
         section 3 of the specification, and a Receive call run as one fused step equals its single \
-        steps.";
+        steps."
+    );
     const WITNESS: (&str, &str) = (
         "rejected_after_close",
         "The queue is closed and a message was rejected.",

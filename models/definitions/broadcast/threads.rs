@@ -12,6 +12,7 @@ use stateright::{Model, Property as Peer};
 
 use crate::checker::{self, Checkable as _};
 use crate::processes::{Part, Parts, Processes};
+use crate::rounds::Rounds;
 
 use super::history::History;
 use super::scenarios::{Call, Returned};
@@ -304,7 +305,9 @@ impl Model for Threads {
         for message in self.pending.iter().copied() {
             let call = SETUP;
             let mut goes_on = drive(Input::Receive { call, message }, Some(message));
+            let mut rounds = Rounds::of("a Receive call of the set-up");
             while goes_on {
+                rounds.count();
                 let choice = None;
                 goes_on = drive(Input::Advance { call, choice }, Some(message));
             }

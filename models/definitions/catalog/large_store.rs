@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::display;
 use crate::checker::Checkable;
+use crate::comparisons::comparison;
 use crate::lockstep::{Comparison, Pair, SeededBug, compare};
 use crate::registry::Precompiled;
 
@@ -342,9 +343,11 @@ impl Pair for LargeStore {
     type Action = Action;
 
     const NAME: &str = "catalog/large_store";
-    const STATEMENT: &str = "A split that uses the store's route summary returns the same result \
+    const STATEMENT: &str = comparison!(
+        "A split that uses the store's route summary returns the same result \
         and engine table as one that scans all routes. The summary lists exactly the splits \
-        since the last change of another kind.";
+        since the last change of another kind."
+    );
     const WITNESS: (&str, &str) = (
         "splits_summarized",
         "The store's route summary lists several splits.",

@@ -15,6 +15,8 @@ use concord_systems::causal::{
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 
+use crate::rounds::Rounds;
+
 /// The wire profile and size of a generated message history.
 #[derive(Clone, Copy, Debug)]
 pub struct Shape {
@@ -97,7 +99,10 @@ impl Cluster {
     /// Delivers all messages at every node.
     pub fn settle(&mut self) {
         for node in 0..self.records.len() {
-            while self.deliver(Node(node as u16)) {}
+            let mut rounds = Rounds::at_most(self.messages.len(), "the delivery");
+            while self.deliver(Node(node as u16)) {
+                rounds.count();
+            }
         }
     }
 
@@ -127,7 +132,9 @@ pub fn reordered(seed: u64, messages: &[Arc<Message>]) -> Vec<Arc<Message>> {
     let members = messages.first().map_or(0, |m| m.stamp.entries().len());
     let mut clock = Clock::zero(members);
     let mut order = Vec::with_capacity(messages.len());
+    let mut rounds = Rounds::at_most(messages.len(), "the delivery");
     while let Some(message) = next(&mut rng, &clock, messages) {
+        rounds.count();
         clock.merge(&message.stamp);
         order.push(message);
     }

@@ -19,6 +19,7 @@ use crate::checker::{self, Bound, Bounds, Checkable, Claim, Fairness, Stated};
 use crate::documented_model;
 use crate::predicates::requested;
 use crate::registry::{Budget, Precompiled, VariantOf};
+use crate::rounds::Rounds;
 use crate::violation::{always, always_eventually, holds};
 
 const SERVER: u8 = 0;
@@ -183,7 +184,9 @@ impl DamagedServer {
     fn run(&self, state: &mut State, input: Input<Ids>) {
         let mut server = self.node(SERVER);
         let mut inputs = VecDeque::from([(PULLER, input)]);
+        let mut rounds = Rounds::of("the exchange");
         while let Some((node, input)) = inputs.pop_front() {
+            rounds.count();
             let stream = STREAM;
             if let Input::Opened { purpose, .. } = input {
                 let accepted = Input::Accepted {

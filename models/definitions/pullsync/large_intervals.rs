@@ -8,6 +8,7 @@ use concord_systems::pullsync::{IntervalSet, Strategies};
 use serde::{Deserialize, Serialize};
 
 use crate::checker::Checkable;
+use crate::comparisons::comparison;
 use crate::lockstep::{Comparison, Pair, SeededBug, compare};
 use crate::pullsync::display::{range, ranges};
 use crate::registry::Precompiled;
@@ -143,9 +144,11 @@ impl Pair for LargeSet {
     type Action = Action;
 
     const NAME: &str = "pullsync/large_intervals";
-    const STATEMENT: &str = "A large interval set has the same ranges as a sorted reference \
+    const STATEMENT: &str = comparison!(
+        "A large interval set has the same ranges as a sorted reference \
         list, answers queries at every range boundary correctly, and equals the result of \
-        parsing its text encoding.";
+        parsing its text encoding."
+    );
     const WITNESS: (&str, &str) = ("many_blocks", "A set has more than 256 ranges.");
     const VARIANTS: &[SeededBug<Self::Strategies>] = &[SeededBug {
         name: "nested_range_kept",

@@ -9,6 +9,7 @@ use concord_systems::pullsync::wire::{
 use serde::Serialize;
 
 use crate::checker::Checkable;
+use crate::comparisons::comparison;
 use crate::lockstep::{Comparison, Pair, SeededBug, compare};
 use crate::protobuf::{self, Field, Value, delimited, varint};
 use crate::readable;
@@ -176,9 +177,11 @@ impl Pair for Wire {
     type Action = Field;
 
     const NAME: &str = "pullsync/wire";
-    const STATEMENT: &str = "A complete frame decodes to the message that its fields encode, or \
+    const STATEMENT: &str = comparison!(
+        "A complete frame decodes to the message that its fields encode, or \
         fails at its first malformed field. The reader waits for the rest of an incomplete \
-        frame. Messages are encoded canonically.";
+        frame. Messages are encoded canonically."
+    );
     const WITNESS: (&str, &str) = ("late_error", "A malformed field follows a well-formed one.");
     const VARIANTS: &[SeededBug<Self::Strategies>] = &[SeededBug {
         name: "partial_body_decoded",

@@ -14,10 +14,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::checker::Checkable;
+use crate::comparisons::comparison;
 use crate::lockstep::{Comparison, Pair, SeededBug, compare};
 use crate::merkle::count_text;
 use crate::readable;
 use crate::registry::Precompiled;
+use crate::rounds::Rounds;
 
 use super::display::{self, counter_text};
 use super::oracle::{self, Done};
@@ -248,7 +250,9 @@ impl Calls {
             }
         });
         let (mut returned, mut outputs, mut unsynced) = (Vec::new(), Vec::new(), Vec::new());
+        let mut rounds = Rounds::of("the call");
         while let Some(input) = next.take() {
+            rounds.count();
             self.core.step(input, &mut outputs);
             for output in outputs.drain(..) {
                 match output {
@@ -275,8 +279,10 @@ impl Pair for Calls {
     type Action = Action;
 
     const NAME: &str = "stats/calls";
-    const STATEMENT: &str = "Calls and queries return in order, each with the error or count that \
-        follows from the history. Every change is synced in the step that makes it.";
+    const STATEMENT: &str = comparison!(
+        "Calls and queries return in order, each with the error or count that \
+        follows from the history. Every change is synced in the step that makes it."
+    );
     const WITNESS: (&str, &str) = ("calls_wait", "A call and a query wait for a store write.");
     const VARIANTS: &[SeededBug<Self::Strategies>] = &[SeededBug {
         name: "repeats_raise_counts",

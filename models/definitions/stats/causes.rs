@@ -6,6 +6,7 @@ use concord_systems::stats::{Op, Returns, Small, State};
 use crate::cluster::{Action, ActionOf, Effect, Event, Protocol as _, Publications, letter, token};
 use crate::merkle::{changed_writer, fall_text, fallen_entries};
 use crate::predicates::{at_some_node, call_with, image, last_step, node_name};
+use crate::rounds::Rounds;
 
 use super::display::counter_text;
 use super::oracle;
@@ -47,9 +48,11 @@ fn last_replies<'a>(
     };
     let (mut machine, mut effects) = (before.machine(node)?.clone(), Vec::new());
     protocol.step(&mut machine, event, &mut effects);
+    let mut rounds = Rounds::of("the publication");
     while cluster.bounds.publications == Publications::AtOnce
         && let Some((ticket, _)) = machine.publication()
     {
+        rounds.count();
         let published = Event::Published { ticket, ok: true };
         protocol.step(&mut machine, published, &mut effects);
     }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use concord_search::drops::try_drop;
+use concord_search::invalid::ENDLESS;
 
 use super::Cluster;
 use super::actions::{Action, ActionOf, cost, step_within};
@@ -16,6 +17,9 @@ use super::network::{Network, Packet, Timer};
 use super::outage::{BACK_UP, Outage};
 use super::protocol::{Cause, Effect, Event, Protocol, Seen, token};
 use super::state::{Client, Host, State, StepEnd, Writes};
+
+/// The maximum number of effects of one step, if its publications succeed at once.
+const MAX_EFFECTS: usize = 100_000;
 
 /// The number of a cluster's first steps whose results have their destructors audited, which costs a copy of each.
 const DROP_AUDITS: u32 = 1024;
@@ -923,6 +927,10 @@ impl<P: Protocol> Cluster<P> {
         if self.bounds.publications == Publications::AtOnce {
             // The end of one publication can begin another, so the list is read again each time.
             while let Some((ticket, message)) = self.protocol.publications(&machine).pop() {
+                assert!(
+                    effects.len() < MAX_EFFECTS,
+                    "{ENDLESS}a node never stops publishing"
+                );
                 effects.push(Effect::Broadcast(message));
                 let event = Event::Published { ticket, ok: true };
                 self.protocol.step(&mut machine, event, &mut effects);

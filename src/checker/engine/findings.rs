@@ -8,6 +8,7 @@ use concord_counterexample::format::{CORRECT, Counterexample, Origin};
 use concord_counterexample::path::Path;
 use concord_search::assurance::Assurance;
 use concord_search::error::SearchError;
+use concord_search::invalid::is_endless;
 use concord_search::limits::{Notice, Observer, Stop};
 use concord_search::model::{Bounds, COMPUTABLE, Description, Kind, PropertyInfo, Verdict};
 use concord_search::proof::Proof;
@@ -211,7 +212,16 @@ impl Findings {
 
     /// Returns the result for an invalid model: all verdicts are unknown, and `error` is a notice. For callers that
     /// cannot return an error.
+    ///
+    /// An endless loop in the set-up is a bug of the checked code, so it is a violation, although it has no path.
     pub(super) fn invalid(model: &Description<'_>, job: Job<'_>, error: &SearchError) -> Self {
+        if is_endless(&error.to_string()) {
+            let property = PropertyInfo::new(COMPUTABLE, Kind::Always);
+            let finding = Finding::new(property, Verdict::Violated).by(Strategy::Search);
+            let mut findings = Findings::unknown(model, job, &model.schema().properties);
+            findings.properties.push(finding.because(error.to_string()));
+            return findings;
+        }
         Findings {
             notices: vec![Notice::Invalid(error.to_string())],
             ..Findings::unknown(model, job, &model.schema().properties)

@@ -62,6 +62,9 @@ pub enum Reduction {
     SafetyOnly,
     /// Enables symmetry reduction.
     Symmetry,
+    /// Skips the properties that only compare the code with a second implementation.
+    #[doc(hidden)]
+    NoComparisons,
 }
 
 /// Command-line options that are added to a model's [`Check`](crate::Check), which has a method for each of them.

@@ -11,10 +11,11 @@ use concord_search::error::SearchError;
 use concord_search::invalid::in_model;
 use concord_search::limits::{Limits, Observer};
 use concord_search::model::{
-    Description, DynModel, NO_DEADLOCK, Options, Property, SYMMETRY_WITH_LIVENESS, SearchCode,
-    Searchable, Settings,
+    Description, DynModel, NO_COMPARISONS, NO_DEADLOCK, Options, Property, SYMMETRY_WITH_LIVENESS,
+    SearchCode, Searchable, Settings,
 };
 use concord_search::readable;
+use concord_search::watch::Working;
 use serde_json::Value;
 
 use super::{Budget, CheckOptions, Reduction, Variant, VariantOf};
@@ -83,6 +84,7 @@ pub fn erased_model_with<M: Searchable>(
 
 impl Named {
     fn new(name: &'static str, quick: Source) -> Self {
+        let _working = Working::on(name);
         Named {
             name,
             summary: "",
@@ -231,6 +233,7 @@ impl Named {
         budget: Budget,
         bounds: &[(&str, u64)],
     ) -> Description<'static> {
+        let _working = Working::on(self.name);
         let mut settings = self.settings.clone();
         (settings.bounds).extend(bounds.iter().map(|(name, to)| ((*name).to_owned(), *to)));
         self.description(self.source(variant, budget).configured(&settings))
@@ -313,6 +316,11 @@ impl Named {
     ) -> Result<(), String> {
         match reduction {
             Reduction::SafetyOnly => self.safety_only = true,
+            Reduction::NoComparisons => {
+                self.settings.skips_comparisons = true;
+                // Only a model whose steps make the comparisons has this bound.
+                let _ = self.change_bound(NO_COMPARISONS, 1);
+            }
             Reduction::Symmetry => {
                 let mut settings = self.settings.clone();
                 settings.symmetry = true;
@@ -364,7 +372,9 @@ impl Named {
         }
         // A changed model may refuse the saved bounds or lose a step to them, as a cluster with more calls does.
         let mut unbounded = recorded.clone();
-        unbounded.bounds.retain(|name, _| name == "network");
+        unbounded
+            .bounds
+            .retain(|name, _| name == "network" || name == NO_COMPARISONS);
         match best(&unbounded) {
             Ok(changed @ Reproduction::StatesDiffer { .. }) => changed,
             _ => result,
@@ -446,9 +456,11 @@ impl Named {
             if is_earlier && changes.contains_key("calls") {
                 settings.bounds.push(("identical_calls".to_owned(), 1));
             }
-            // A data type lists this bound only if it is positive, so it is not among the differences.
-            if let Some(count) = found.bounds.get(OVERTAKEN).and_then(|it| it.as_u64()) {
-                settings.bounds.push((OVERTAKEN.to_owned(), count));
+            // A model lists these bounds only if they are positive, so they are not among the differences.
+            for name in [OVERTAKEN, NO_COMPARISONS] {
+                if let Some(count) = found.bounds.get(name).and_then(|it| it.as_u64()) {
+                    settings.bounds.push((name.to_owned(), count));
+                }
             }
             let changes = changes.into_iter();
             let changes = changes.filter_map(|(name, to)| Some((name, to.as_u64()?)));

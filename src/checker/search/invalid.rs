@@ -7,9 +7,19 @@ use std::fmt::Display;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use super::error::SearchError;
+use super::watch;
 
 const INVALID: &str = "invalid model: ";
 const PANICKED: &str = "the model panicked in ";
+
+/// The beginning of the message with which a model panics once a loop has exceeded its bound.
+pub const ENDLESS: &str = "a loop exceeds its bound: ";
+
+/// Returns whether a panic or an error comes from a loop that has exceeded its bound.
+#[must_use]
+pub fn is_endless(message: &str) -> bool {
+    message.contains(ENDLESS)
+}
 
 /// Aborts the search by unwinding, with the reason why the model cannot be checked.
 pub fn refuse(why: impl Display) -> ! {
@@ -29,6 +39,7 @@ pub fn refusal(message: &str) -> Option<&str> {
 
 /// Runs `call`, which executes the user's model. A panic in it is reported as a panic in the model's `part`.
 pub fn in_model<T>(part: &str, call: impl FnOnce() -> T) -> T {
+    watch::beat();
     catch_unwind(AssertUnwindSafe(call)).unwrap_or_else(|panic| attribute(part, panic))
 }
 

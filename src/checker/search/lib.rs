@@ -51,3 +51,4 @@ pub mod time;
 pub(crate) mod values;
 pub mod visited;
 pub mod walk;
+pub mod watch;

@@ -14,6 +14,7 @@ use super::progress::Estimate;
 use super::sampling::FindingGroup;
 use super::time::Deadline;
 use super::visited::MAX_STATES;
+use super::watch;
 
 /// The thread count and resource limits of a run. Reaching a limit ends it before the state space is fully explored.
 #[derive(Clone, Debug)]
@@ -256,6 +257,7 @@ impl<'a> Clock<'a> {
 
     /// Returns the reason to stop if the run was interrupted or has timed out.
     pub fn stop(&self) -> Option<Stop> {
+        watch::beat();
         if self.interrupt.is_some_and(|i| i.load(Ordering::Relaxed)) {
             return Some(Stop::Interrupt);
         }

@@ -16,6 +16,9 @@ pub(super) struct Document<'a> {
     warnings: Vec<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     audit: Option<Value>,
+    /// The runs that `--no-comparisons` has skipped, if that flag was given.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    skipped_comparisons: Option<&'a [String]>,
 }
 
 #[derive(Serialize)]
@@ -32,6 +35,7 @@ pub(super) fn of<'a>(
     report: &'a Report,
     done: &'a [Finished],
     warning: Option<&'a str>,
+    skipped_comparisons: Option<&'a [String]>,
 ) -> Document<'a> {
     let runs = done.iter().map(|done| AssuredRun {
         run: &done.outcome.run,
@@ -46,6 +50,7 @@ pub(super) fn of<'a>(
         runs: runs.collect(),
         warnings: Vec::from_iter(warning),
         audit: audits.map(|audit| audit.json.clone()).reduce(total),
+        skipped_comparisons,
     }
 }
 

@@ -4,7 +4,8 @@ use std::fmt::{self, Write as _};
 use std::path::PathBuf;
 
 use concord_checker::checker::{
-    Counterexample, Explanation, Judgement, Outcome, PropertyVerdict, Run, Stop, Strategy, Verdict,
+    COMPARISON_HINT, Counterexample, Explanation, Judgement, Outcome, PropertyVerdict, Run, Stop,
+    Strategy, Verdict, is_comparison,
 };
 
 use super::table::verdict;
@@ -193,6 +194,10 @@ pub(crate) fn violation(
     );
     let violates = Some(&*found.property);
     text += &explained(found, explanation, layout, violates);
+    if explanation.is_some_and(|it| is_comparison(&it.statement)) {
+        let hint = wrap(&format!("  hint: {COMPARISON_HINT}"), 4, layout.terminal);
+        writeln!(text, "{hint}").expect(WRITABLE);
+    }
     if let Some(file) = file {
         writeln!(text, "  execute:    {rerun} {}", text::shell_word(&file)).expect(WRITABLE);
     }

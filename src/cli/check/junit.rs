@@ -132,6 +132,12 @@ pub(crate) fn finish(file: &Path, code: u8, error: Option<&str>) {
     }
 }
 
+/// Reports why a command is ended in the middle of its work.
+pub(crate) fn abandon(file: &Path, why: &str) {
+    // The exit code already reports a failure, which may be this very file.
+    let _ = write_error(file, Report::new(COMMAND), "unfinished", why);
+}
+
 /// Writes a report with a further suite, whose only case is an error of the command itself.
 fn write_error(file: &Path, mut report: Report, kind: &str, why: &str) -> Result<()> {
     let mut status = failed(

@@ -26,6 +26,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use clap::{Args, ValueEnum};
 use concord_checker::check::Named;
+use concord_checker::checker::watch::Working;
 use concord_checker::checker::{
     Assurance, AuditReport, Disk, Explanation, Induction, Judgement, Limits, Notice, OpenCheck,
     Outcome, Report, Run, SearchError, Stop,
@@ -37,8 +38,9 @@ use crate::options::{
     BoundChange, BudgetName, Format, MethodName, Partition, StateFilter, StatesShown, cores,
     parse_seconds, parse_size,
 };
-use crate::registry::{Registry, Selected, Which, open, set_options};
+use crate::registry::{Registry, Selected, Which, open, set_options, skip_comparisons};
 use crate::text::{counted, shell_word};
+use crate::watchdog::Watchdog;
 use crate::{Console, exit};
 
 pub(crate) use backend::Backend;
@@ -153,6 +155,12 @@ pub struct Check {
     #[arg(long)]
     #[serde(default)]
     safety_only: bool,
+
+    /// Check only the specification's invariants and convergence. Skips the comparisons with a second implementation,
+    /// which a valid change of a built-in protocol can violate.
+    #[arg(long)]
+    #[serde(default)]
+    no_comparisons: bool,
 
     /// Enable symmetry reduction.
     #[arg(long)]
@@ -338,6 +346,11 @@ impl Check {
                 false => "this checkpoint was made without a node: remove --node",
             }
         );
+        console.catch_signals()?;
+        // A node's process and a solver have timeouts of their own.
+        let is_watched = !self.has_node && self.prove_flags.is_none();
+        let _watchdog = is_watched
+            .then(|| Watchdog::start(self.timeout, self.format, self.junit.clone(), console));
         let mut registry = registry.clone();
         if self.may_stop {
             registry.named = registry.named.into_iter().map(Named::may_stop).collect();
@@ -348,6 +361,10 @@ impl Check {
         self.with_variants = with_variants.map(|it| it.name().to_owned()).collect();
         self.change_bounds(&mut selected, console)?;
         set_options(&mut selected, &self.options(), self.budget.budget())?;
+        let skipped = self
+            .no_comparisons
+            .then(|| skip_comparisons(&mut selected, self.budget.budget()));
+        let skipped = skipped.transpose()?;
         self.reduce(&mut selected)?;
         if let Some(partition) = self.partition {
             partition.take(&mut selected);
@@ -375,7 +392,6 @@ impl Check {
         if let Some(file) = &self.junit {
             junit::begin(file)?;
         }
-        console.catch_signals()?;
         let backend = match Backend::of(&self, console) {
             Err(_) if console.interrupt.load(Ordering::Relaxed) => return Ok(exit::INTERRUPTED),
             backend => backend?,
@@ -425,7 +441,12 @@ impl Check {
             junit::write(file, &self, &done, seconds)?;
         }
         match self.format {
-            Format::Json => console.print_document(&document::of(&report, &done, warning))?,
+            Format::Json => console.print_document(&document::of(
+                &report,
+                &done,
+                warning,
+                skipped.as_deref(),
+            ))?,
             Format::Human => {
                 let verbosity = self.verbosity(console);
                 if verbosity != Verbosity::Verdict {
@@ -445,6 +466,7 @@ impl Check {
                 for line in summary::cuts(&done) {
                     console.print(summary::caution(&line))?;
                 }
+                console.print(summary::without_comparisons(skipped.as_deref()))?;
                 console.print(summary::text(&report, all.sum()))?;
             }
         }
@@ -495,6 +517,7 @@ impl Check {
         runner.run(
             console,
             &mut |console, selected, _, (mut outcome, mut assurance)| {
+                let _working = Working::on(&outcome.run.name());
                 outcome.run.seconds = rounded(outcome.run.seconds);
                 if !self.bound.is_empty() && !self.strict {
                     let elapsed = started.elapsed();
@@ -758,6 +781,7 @@ impl Check {
         words.extend((self.seed > 0).then(|| format!("--seed {}", self.seed)));
         for (is_set, flag) in [
             (self.may_stop, "--may-stop"),
+            (self.no_comparisons, "--no-comparisons"),
             (self.deadlock, "--deadlock"),
             (self.strict, "--strict"),
             (self.exact, "--exact"),

@@ -123,7 +123,7 @@ fn runs(check: &Check) -> impl PartialEq {
         check.symmetry,
         check.hosts.is_some(),
         check.workers,
-        (&check.property, check.deadlock),
+        (&check.property, check.deadlock, check.no_comparisons),
         (check.exact, check.fingerprint_seed, check.wide_fingerprints),
     )
 }

@@ -9,6 +9,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
+use concord_checker::checker::watch::Working;
 use concord_checker::checker::{
     Assurance, CORRECT, Diagnosis, Estimate, Judgement, Limits, Notice, Observer, Outcome,
     Progress, SearchError, Stop, run_name,
@@ -21,6 +22,7 @@ use super::saved::{self, Out};
 use crate::Console;
 use crate::console::printable;
 use crate::registry::Selected;
+use crate::watchdog;
 
 /// The state limit of each run in the first round under a time limit, so that small models finish before large ones.
 const FIRST_ROUND: usize = 1 << 12;
@@ -198,6 +200,9 @@ impl<'a> Runner<'a> {
                 self.waiting().insert((more, at), Some(assured.clone()));
                 continue;
             }
+            if let Ok(Ok((outcome, _))) = &outcome {
+                watchdog::record(&outcome.run);
+            }
             let has_failed = matches!(outcome, Ok(Err(_)));
             // The receiver is gone once the check has stopped.
             if events
@@ -241,6 +246,7 @@ impl<'a> Runner<'a> {
         };
         let subject = &selected.subject;
         let name = run_name(subject.name(), variant.unwrap_or(CORRECT));
+        let _working = Working::on(&name);
         let label = printable(format_args!("[{}/{}] {name}", at + 1, self.runs.len()));
         bar.0.set_prefix(label.clone());
         let watcher = Watcher {

@@ -114,6 +114,12 @@ pub(crate) fn text(report: &Report, all: usize) -> String {
     format!("{style}{word}{style:#}  {details}\n")
 }
 
+/// Returns the line with the verdict of a command that is ended in the middle of a run.
+pub(crate) fn abandoned(report: &Report) -> String {
+    let (word, style, details) = verdict_of(report, report.runs.len());
+    format!("{style}{word}{style:#}  finished: {details}\n")
+}
+
 /// Returns a line for each run that has passed although a limit has cut it short.
 pub(super) fn cuts(done: &[Finished]) -> impl Iterator<Item = String> {
     let passed = done
@@ -123,6 +129,22 @@ pub(super) fn cuts(done: &[Finished]) -> impl Iterator<Item = String> {
         let name = it.outcome.run.name();
         format!("cut short: {name}: {}", it.cuts().join("; "))
     })
+}
+
+/// Returns the lines that say that `--no-comparisons` was given, if it was, with the runs that it has skipped.
+pub(crate) fn without_comparisons(skipped: Option<&[String]>) -> String {
+    let Some(skipped) = skipped else {
+        return String::new();
+    };
+    let mut lines = caution("--no-comparisons: only invariants and convergence were checked");
+    if !skipped.is_empty() {
+        let runs = counted(skipped.len(), "run");
+        lines += &caution(&format!(
+            "skipped {runs} that only comparisons decide: {}",
+            skipped.join(", ")
+        ));
+    }
+    lines
 }
 
 /// Returns a line that qualifies the verdict below it.

@@ -7,6 +7,8 @@ mod address_space;
 mod decided;
 mod destructors;
 mod runaway;
+#[cfg(unix)]
+mod stuck;
 mod timeouts;
 
 use stateright::Model;

@@ -26,6 +26,7 @@ use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark};
 use crate::cluster::letter;
 use crate::predicates::{possible_kinds, requested};
 use crate::processes::{Part, Parts, Processes};
+use crate::rounds::Rounds;
 
 use history::{History, Intent, Met, wrong};
 use oracle::{Op, Ret};
@@ -233,7 +234,9 @@ impl Nodes {
     /// Takes an action, then runs all tasks to completion.
     fn settle(&self, state: &mut Cluster, action: Action) {
         let mut due = Some(action);
+        let mut rounds = Rounds::of("a task of the set-up");
         while let Some(action) = due {
+            rounds.count();
             if let Some(next) = self.next_state(state, action) {
                 *state = next;
             }

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use stateright::Model;
 
 use crate::checker::{self, Bound, Bounds, Checkable, Mark, MarkKind, Stated};
+use crate::comparisons::comparison;
 use crate::documented_model;
 use crate::predicates::flagged;
 use crate::registry::{Budget, Precompiled, Status, VariantOf};
@@ -491,10 +492,10 @@ fn properties(_: &Stores) -> Vec<Stated<Stores>> {
             )
             .witness("old_reads_are_refused"),
         always!("reads_match_the_history", |_, process| !process.seen.wrong)
-            .stated(
+            .stated(comparison!(
                 "Gets, forward and reverse scans, and latest-commit queries return the same \
-                 results as a reference store, also after compaction, rollback and expiry.",
-            )
+                 results as a reference store, also after compaction, rollback and expiry."
+            ))
             .witness("expired_over_older"),
         always!("numbers_match_the_history", |_, process| {
             process.numbers_match()

@@ -44,6 +44,8 @@ pub(super) struct PlainNode {
 
 pub(super) struct Cluster {
     pub(super) config: Config,
+    /// Whether `table` and `next_id` come from the core, because the reference may be out of step with it.
+    pub(super) reads_core: bool,
     pub(super) core: State,
     pub(super) catalog: PlainCatalog,
     pub(super) nodes: Vec<PlainNode>,
@@ -67,9 +69,10 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    pub(super) fn new(config: Config) -> Self {
+    pub(super) fn new(config: Config, reads_core: bool) -> Self {
         Cluster {
             config,
+            reads_core,
             core: State::new(config.settings, config.nodes),
             catalog: PlainCatalog {
                 store: PlainStore::default(),

@@ -21,6 +21,7 @@ use serde_json::Value;
 
 use crate::checker::{Checkable, Mark, MarkKind};
 use crate::cluster::letter;
+use crate::comparisons::Recorded;
 use crate::registry::Variant;
 use crate::sampled::{
     self, Condition, PathHash, Requirement, Sample, Setup, Size, Witnessed, World,
@@ -44,6 +45,7 @@ pub fn model() -> Sample<impl Checkable> {
 #[derive(Clone)]
 struct Execution {
     config: Config,
+    ignores_comparisons: bool,
     actions: Vec<Action>,
     path: PathHash,
     cached: Arc<Mutex<Cache>>,
@@ -58,7 +60,7 @@ struct Cache {
 
 struct Transition {
     action: Action,
-    checked: Checked,
+    checked: Recorded<Checked>,
     witnessed: Witnessed,
     target: Weak<Mutex<Cache>>,
 }
@@ -74,10 +76,10 @@ impl Execution {
         if let Some(cluster) = self.cache().cluster.take() {
             return cluster;
         }
-        let mut cluster = Box::new(Cluster::new(self.config));
+        let mut cluster = Box::new(Cluster::new(self.config, self.ignores_comparisons));
         for action in &self.actions {
             // Only the last action can be a violation, which its first run has reported.
-            let _ = cluster.step(*action);
+            Recorded::run(self.ignores_comparisons, || cluster.step(*action));
         }
         cluster
     }
@@ -96,10 +98,10 @@ impl Execution {
             && let Some(target) = taken.target.upgrade()
         {
             witnessed.clone_from(&taken.witnessed);
-            return (taken.checked.clone(), target);
+            return (taken.checked.clone().repeat(), target);
         }
         let mut cluster = self.take_cluster();
-        let checked = cluster.step(action);
+        let checked = Recorded::run(self.ignores_comparisons, || cluster.step(action));
         witnessed.clone_from(&cluster.witnessed);
         let target = Arc::new(Mutex::new(Cache {
             cluster: Some(cluster),
@@ -111,7 +113,7 @@ impl Execution {
             witnessed: witnessed.clone(),
             target: Arc::downgrade(&target),
         });
-        (checked, target)
+        (checked.repeat(), target)
     }
 }
 
@@ -191,6 +193,7 @@ impl World for Execution {
                     };
                     all.push(Execution {
                         config,
+                        ignores_comparisons: setup.comparisons.are_ignored,
                         actions: Vec::new(),
                         path: PathHash::new(config),
                         cached: Arc::default(),

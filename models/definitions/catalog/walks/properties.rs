@@ -2,27 +2,36 @@
 
 use std::fmt::{Arguments, Debug};
 
+use crate::comparisons::comparison;
 use crate::sampled::{Requirement, Violation};
 
 pub(super) const CALLS_MATCH: Requirement = Requirement {
     name: "calls_match_reference",
     ids: "no_lost_save snapshot_is_atomic crash_leaves_readable_catalog bootstrap_agrees",
-    statement: "Each call is accepted or refused, and returns its result, as on a plain sequential route table.",
+    statement: comparison!(
+        "Each call is accepted or refused, and returns its result, as on a plain sequential route table."
+    ),
 };
 pub(super) const STORE_MATCHES: Requirement = Requirement {
     name: "store_matches_reference",
     ids: "commit_ts_increases codec_round_trip delta_log_contiguous split_preserves_coverage",
-    statement: "The store holds exactly the specified records, and reads at any timestamp return their contents.",
+    statement: comparison!(
+        "The store holds exactly the specified records, and reads at any timestamp return their contents."
+    ),
 };
 pub(super) const ENGINE_MATCHES: Requirement = Requirement {
     name: "engine_matches_reference",
     ids: "engine_version_monotone load_accounting no_double_split",
-    statement: "An engine has the version, the routes and the loads of a plain list, and answers queries like a linear scan.",
+    statement: comparison!(
+        "An engine has the version, the routes and the loads of a plain list, and answers queries like a linear scan."
+    ),
 };
 pub(super) const HISTORY_MATCHES: Requirement = Requirement {
     name: "history_matches",
     ids: "history_matches composed_1 composed_1a",
-    statement: "An engine remembers its last 32 tables, and checks commits against the observed and the current one.",
+    statement: comparison!(
+        "An engine remembers its last 32 tables, and checks commits against the observed and the current one."
+    ),
 };
 pub(super) const VALID_COMMITS: Requirement = Requirement {
     name: "commits_are_valid",
@@ -81,7 +90,7 @@ pub(super) type Checked = Result<(), Violation>;
 macro_rules! compare {
     ($invariant:expr, $actual:expr, $expected:expr, $($name:tt)+) => {
         match (&$actual, &$expected) {
-            (actual, expected) if actual == expected => {}
+            (actual, expected) if actual == expected || $invariant.is_ignored() => {}
             (actual, expected) => {
                 return Err(super::properties::mismatch(&$invariant, format_args!($($name)+), actual, expected));
             }

@@ -51,6 +51,11 @@ impl Cluster {
         Ok(())
     }
 
+    /// Returns the timestamp of the core's last commit.
+    pub(super) fn core_ts(&self) -> u64 {
+        self.core.store().last_commit_ts().unwrap_or(0)
+    }
+
     /// Checks the store after a change, reads the new table, and wakes the watchers.
     pub(super) fn check_store(&mut self) -> Checked {
         let store = self.core.store();
@@ -68,12 +73,21 @@ impl Cluster {
             "the oldest readable timestamp"
         );
         self.highest_ts = self.highest_ts.max(ts);
-        let table = self.catalog.snapshot(ts);
+        let mut table = self.catalog.snapshot(ts);
+        let mut next_id = self.catalog.next_id(ts);
         let is_readable = table.is_ok();
+        if self.reads_core {
+            table = coded(durable::snapshot_at(
+                store,
+                self.core_ts(),
+                &self.config.settings,
+            ));
+            next_id = coded(durable::next_route_id(store, &self.config.settings));
+        }
         if let Ok(table) = table {
             self.table = table;
         }
-        self.next_id = self.catalog.next_id(ts).unwrap_or(self.next_id);
+        self.next_id = next_id.unwrap_or(self.next_id);
         for node in &mut self.nodes {
             node.is_synced = false;
         }
@@ -236,8 +250,9 @@ impl Cluster {
                 found,
                 "the indexed route of {key:?}"
             );
-            if !self.config.has_hazards && plain.version > 0 {
-                let durable = owner_in(&self.committed[plain.version as usize], key);
+            if !self.config.has_hazards && engine.version() > 0 {
+                let table = self.committed.get(engine.version() as usize);
+                let durable = table.and_then(|table| owner_in(table, key));
                 compare!(
                     ENGINE_MIRRORS,
                     found.map(|route| (route.group, route.state)),

@@ -58,9 +58,9 @@ impl Cluster {
                 None => self.fault = None,
             }
         }
+        let last_ts = self.core_ts();
         let (actual, effect) = self.advance_core(node, task, &rival);
 
-        let last_ts = self.catalog.store.last_ts;
         if effect == Some(Effect::RivalFirst) {
             self.commit_rival(&rival);
         }
@@ -163,6 +163,7 @@ impl Cluster {
 
     /// Runs all steps of a call without interleaving.
     fn run(&mut self, node: u8, call: Call) -> Checked {
+        let last_ts = self.core_ts();
         let mut running = self.slot(node).take().expect("the node runs");
         let engine = Arc::make_mut(&mut Arc::make_mut(&mut running).engine);
         let actual = Task::run(
@@ -173,7 +174,6 @@ impl Cluster {
         );
         *self.slot(node) = Some(running);
 
-        let last_ts = self.catalog.store.last_ts;
         let mut expected = Ok(Stage::Begin(call.clone()));
         self.last_call = Some(call);
         loop {
@@ -190,10 +190,9 @@ impl Cluster {
     }
 
     pub(super) fn tick(&mut self, node: u8) -> Checked {
-        let before = self.nodes[usize::from(node)].engine.version;
+        let before = self.engines(node).0.version();
         self.run(node, Call::Sync { batch: 0 })?;
-        let plain = &mut self.nodes[usize::from(node)];
-        plain.is_synced = plain.engine.version == before;
+        self.nodes[usize::from(node)].is_synced = self.engines(node).0.version() == before;
         Ok(())
     }
 
@@ -299,7 +298,7 @@ impl Cluster {
             Ok(self.catalog.store.last_ts),
             "the last commit timestamp"
         );
-        if self.catalog.store.last_ts != last_ts {
+        if self.core_ts() != last_ts {
             self.check_commit()?;
         }
         self.check_engine(node)

@@ -17,8 +17,10 @@ use serde_json::{Value, json};
 use super::protocol::id_text;
 use crate::causal::group;
 use crate::checker::Checkable;
+use crate::comparisons::comparison;
 use crate::lockstep::{Comparison, Pair, SeededBug, compare};
 use crate::registry::Precompiled;
+use crate::rounds::Rounds;
 use crate::violation::braced;
 
 /// Returns the model `causal/damage`.
@@ -159,7 +161,9 @@ impl Damage {
         let peer = self.b.settings().me;
         let was_waiting = self.a.store().waiting().next().is_some();
         let mut next = Some(self.a.offer(peer));
+        let mut rounds = Rounds::of("the exchange");
         while let Some(request) = next {
+            rounds.count();
             let (_, reply) = self.b.receive(request).map_err(|error| error.to_string())?;
             let before = self.held(self.a.store());
             let reply = reply.ok_or("a request got no reply")?;
@@ -314,9 +318,11 @@ impl Pair for Damage {
     type Action = Action;
 
     const NAME: &str = "causal/damage";
-    const STATEMENT: &str = "A replica tells a damaged journal entry from a torn one, keeps the \
+    const STATEMENT: &str = comparison!(
+        "A replica tells a damaged journal entry from a torn one, keeps the \
         messages of all intact entries, and delivers none before its dependencies. A repair ends \
-        exactly when the replica's own surviving messages are delivered again.";
+        exactly when the replica's own surviving messages are delivered again."
+    );
     const WITNESS: (&str, &str) = (
         "gap_filled",
         "A peer supplied a damaged message, and the intact later ones were delivered.",

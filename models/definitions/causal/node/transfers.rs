@@ -15,8 +15,10 @@ use serde_json::{Value, json};
 use crate::causal::group;
 use crate::checker::Checkable;
 use crate::cluster::letter;
+use crate::comparisons::comparison;
 use crate::lockstep::{Comparison, Pair, SeededBug, compare};
 use crate::registry::Precompiled;
+use crate::rounds::Rounds;
 
 /// Returns the model `causal/transfers`.
 #[inline]
@@ -228,7 +230,9 @@ impl CatchUp {
         self.submit();
         if setup.starts_with("snapshot") {
             // `a` drops the messages once `b` has confirmed them, and `b` then loses its disk.
+            let mut rounds = Rounds::of("the transfer of the first two messages");
             while self.hosts[A].replica.store().logged().next().is_some() {
+                rounds.count();
                 self.deliver(A)?;
             }
             self.restart(B, empty);
@@ -247,9 +251,11 @@ impl Pair for CatchUp {
     type Action = Action;
 
     const NAME: &str = "causal/transfers";
-    const STATEMENT: &str = "A replica catches up over connections that each carry less than one \
+    const STATEMENT: &str = comparison!(
+        "A replica catches up over connections that each carry less than one \
         message, whichever node dials. It applies only whole parts, and writes during a transfer \
-        cost no further snapshot.";
+        cost no further snapshot."
+    );
     const WITNESS: (&str, &str) = (
         "caught_up",
         "A replica caught up with a peer that restarted and took a write during the transfer.",

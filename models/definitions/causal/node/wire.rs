@@ -11,6 +11,7 @@ use concord_systems::causal::framed::{
 use serde::Serialize;
 
 use crate::checker::Checkable;
+use crate::comparisons::comparison;
 use crate::lockstep::{Comparison, Pair, SeededBug, compare};
 use crate::protobuf::{self, Field, MAX_NUMBER, Value, delimited};
 use crate::readable::{self, counted};
@@ -180,9 +181,11 @@ impl Pair for Wire {
     type Action = Field;
 
     const NAME: &str = "causal/wire";
-    const STATEMENT: &str = "A transfer splits into its frames. Each frame decodes to the \
+    const STATEMENT: &str = comparison!(
+        "A transfer splits into its frames. Each frame decodes to the \
         message that its fields encode, or fails with the reason and offset of its first \
-        malformed field. Encoding and decoding a message returns it unchanged.";
+        malformed field. Encoding and decoding a message returns it unchanged."
+    );
     const WITNESS: (&str, &str) = ("late_error", "A malformed field follows a well-formed one.");
     const VARIANTS: &[SeededBug<Self::Strategies>] = &[SeededBug {
         name: "torn_frame_sent",

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::checker::Checkable;
 use crate::cluster::letter;
+use crate::comparisons::comparison;
 use crate::lockstep::{Comparison, Pair, SeededBug, compare};
 use crate::readable;
 use crate::registry::Precompiled;
@@ -180,9 +181,11 @@ impl Pair for Delivery {
     type Action = Transfer;
 
     const NAME: &str = "causal/delivery";
-    const STATEMENT: &str = "The index of undelivered messages delivers and purges them in the \
+    const STATEMENT: &str = comparison!(
+        "The index of undelivered messages delivers and purges them in the \
         same order as a linear scan of the receive log. Vector clocks of every size compare and \
-        merge entry by entry.";
+        merge entry by entry."
+    );
     const WITNESS: (&str, &str) = (
         "burst_delivered",
         "More than 64 messages of one sender were delivered.",

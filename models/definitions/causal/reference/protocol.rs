@@ -13,6 +13,7 @@ use serde_json::Value;
 
 use crate::cluster::{Cause, Effect, Event, Host, Protocol, Seen, changing};
 use crate::readable;
+use crate::rounds::Rounds;
 
 use super::history::{self, History};
 use crate::causal::{calls, display, records, text};
@@ -239,7 +240,9 @@ impl Causal {
         let mut cuts = vec![1, last];
         if self.profile() == Profile::Framed {
             let mut border = 0;
+            let mut rounds = Rounds::of("the splitting into frames");
             while let Ok((_, length)) = framed::first_frame(&bytes[border..]) {
+                rounds.count();
                 border += length;
                 cuts.push(border);
                 if border >= bytes.len() {

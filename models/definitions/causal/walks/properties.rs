@@ -1,5 +1,6 @@
 //! The properties of `causal/walks`.
 
+use crate::comparisons::comparison;
 use crate::sampled::Requirement;
 
 pub(super) const CAUSAL_DELIVERY: Requirement = Requirement {
@@ -32,23 +33,29 @@ pub(super) const NO_LOSS: Requirement = Requirement {
 pub(super) const TRACKS_PEERS: Requirement = Requirement {
     name: "tracks_peers",
     ids: "ack_honest",
-    statement: "A replica credits each peer with the messages of its latest report.",
+    statement: comparison!("A replica credits each peer with the messages of its latest report."),
 };
 pub(super) const KEEPS_MISSING: Requirement = Requirement {
     name: "keeps_missing",
     ids: "no_loss log_drains",
-    statement: "The log keeps the messages that a peer lacks and can use, up to its maximum size.",
+    statement: comparison!(
+        "The log keeps the messages that a peer lacks and can use, up to its maximum size."
+    ),
 };
 pub(super) const SENDS_MISSING: Requirement = Requirement {
     name: "sends_missing",
     ids: "",
-    statement: "An exchange carries the messages that the peer lacks, or a snapshot if they are no longer kept.",
+    statement: comparison!(
+        "An exchange carries the messages that the peer lacks, or a snapshot if they are no longer kept."
+    ),
 };
 pub(super) const DETECTS_DAMAGE: Requirement = Requirement {
     name: "detects_damage",
     ids: "",
-    statement: "Recovery distinguishes damaged bytes from torn ones, and a repair waits for the messages that are \
-                known to be lost.",
+    statement: comparison!(
+        "Recovery distinguishes damaged bytes from torn ones, and a repair waits for the messages that are \
+                known to be lost."
+    ),
 };
 pub(super) const NO_POISON: Requirement = Requirement {
     name: "no_poison",

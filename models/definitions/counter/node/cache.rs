@@ -15,6 +15,7 @@ use serde_json::Value;
 
 use super::host::{Ids, address, generation, summary};
 use crate::checker::Checkable;
+use crate::comparisons::comparison;
 use crate::lockstep::{Comparison, Pair, SeededBug, compare};
 use crate::registry::Precompiled;
 
@@ -302,9 +303,11 @@ impl Pair for Cached {
     type Action = Action;
 
     const NAME: &str = "counter/cache";
-    const STATEMENT: &str = "Counting through a cache that evicts gives the sums, entries and summary of \
+    const STATEMENT: &str = comparison!(
+        "Counting through a cache that evicts gives the sums, entries and summary of \
         direct commits, even if its own entries return from a snapshot, and its log records restore every committed \
-        entry. A transaction that is rolled back has no effect.";
+        entry. A transaction that is rolled back has no effect."
+    );
     const WITNESS: (&str, &str) = ("evicted", "A counter with committed counts is evicted.");
     const VARIANTS: &[SeededBug<Self::Strategies>] = &[
         SeededBug {

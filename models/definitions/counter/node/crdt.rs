@@ -11,6 +11,7 @@ use crate::checker::Checkable;
 use crate::cluster::letter;
 use crate::crdt::{Convergence, ConvergenceModel, Delivery, Replicated, spec};
 use crate::registry::{Budget, Precompiled, VariantOf};
+use crate::rounds::Rounds;
 
 const KEY: &str = "k";
 
@@ -64,7 +65,9 @@ impl Node {
     fn transfer(&mut self, peer: &mut Node) {
         let (name, connection) = (Arc::clone(&self.core.config().node), 0);
         self.core.start_sending(peer.index.into());
+        let mut rounds = Rounds::of("the transfer");
         while let Ok(Some(message)) = self.core.next_message(peer.index.into(), &self.table) {
+            rounds.count();
             let origin = (&*name, connection, self.index.into());
             let Ok((update, reply)) = peer.core.receive(origin, message, &peer.table, address);
             peer.store(&update);

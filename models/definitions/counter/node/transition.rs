@@ -10,6 +10,7 @@ use stateright::Model;
 use super::block_peer::{BlockPeer, End, Exchange};
 use super::host::{Disk, Host, NAMES, address};
 use super::{DriverBug, Faults, Transfer, is_zero};
+use crate::rounds::Rounds;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct Cluster {
@@ -413,7 +414,9 @@ impl Cluster {
             self.step_link(model, link, LinkStep::Connect);
         }
         let mut has_sent = true;
+        let mut rounds = Rounds::of("the first catch-up");
         while std::mem::take(&mut has_sent) {
+            rounds.count();
             for link in 0..self.links.len() {
                 has_sent |= self.step_link(model, link, LinkStep::Send).is_some();
                 self.step_link(model, link, LinkStep::Deliver);

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::checker::Checkable;
+use crate::comparisons::comparison;
 use crate::lockstep::{Comparison, Pair, SeededBug, compare};
 use crate::registry::Precompiled;
 use crate::{merkle::totals, readable};
@@ -320,9 +321,11 @@ impl Pair for Calls {
     type Action = Action;
 
     const NAME: &str = "counter/calls";
-    const STATEMENT: &str = "Every call returns in the same step and with the same result as in a \
+    const STATEMENT: &str = comparison!(
+        "Every call returns in the same step and with the same result as in a \
         reference queue of writes. Totals are stored under the keys of CTR-3, in the format of \
-        CTR-6.";
+        CTR-6."
+    );
     const WITNESS: (&str, &str) = ("flush_waits", "A flush waits behind another write.");
     const VARIANTS: &[SeededBug<Self::Strategies>] = &[SeededBug {
         name: "flush_writes_difference",

@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::checker::Checkable;
+use crate::comparisons::comparison;
 use crate::lockstep::{Comparison, Pair, SeededBug, compare};
 use crate::readable;
 use crate::registry::Precompiled;
@@ -369,9 +370,11 @@ impl Pair for Replica {
     type Action = Action;
 
     const NAME: &str = "counter/store";
-    const STATEMENT: &str = "Entries, heads, the dirty flag and all results match CTR-16 to \
+    const STATEMENT: &str = comparison!(
+        "Entries, heads, the dirty flag and all results match CTR-16 to \
         CTR-20, whether or not blocks are released from memory. Every write changes the disk, is \
-        crash-safe, and is synced before any other output.";
+        crash-safe, and is synced before any other output."
+    );
     const WITNESS: (&str, &str) = (
         "blocks_released",
         "The replica merged every remote block and keeps only its head in memory.",

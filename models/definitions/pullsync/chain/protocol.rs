@@ -14,6 +14,7 @@ use serde_json::Value;
 
 use crate::cluster::{Effect, Event, Protocol, Seen, changing};
 use crate::readable;
+use crate::rounds::Rounds;
 
 use super::history::{History, is_stamped};
 use super::{display, forgery, repetition, text};
@@ -255,7 +256,9 @@ impl Member {
     /// Steps the core, opens the streams that it requests, and adds its outputs to `batch`.
     fn drive(&mut self, input: Input<Ids>, batch: &mut Batch<'_>) {
         let mut inputs = VecDeque::from([input]);
+        let mut rounds = Rounds::of("the opening of streams");
         while let Some(input) = inputs.pop_front() {
+            rounds.count();
             let mut outputs = Vec::new();
             self.core.step(input, &mut outputs);
             for output in outputs {

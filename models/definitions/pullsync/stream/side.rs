@@ -9,6 +9,7 @@ use serde::Serialize;
 
 use super::pipe::{Ending, Pipe};
 use super::{PULLER, Seen, Stream, display};
+use crate::rounds::Rounds;
 use crate::violation::violates;
 
 /// The frame reader and the progress of the puller or the server.
@@ -63,7 +64,9 @@ pub(super) trait Side {
         seen: &mut Seen,
     ) {
         self.line().reader.push(piece);
+        let mut rounds = Rounds::of("the reading of one piece");
         while let Some(kind) = self.expects() {
+            rounds.count();
             let Some(read) = faulty::next(&mut self.line().reader, kind, &model.frames).transpose()
             else {
                 return;

@@ -6,6 +6,7 @@ use super::Cluster;
 use super::host::Release;
 use super::space::{BINS, order};
 use crate::cluster::letter;
+use crate::comparisons::comparison;
 use crate::sampled::{Requirement, Violation, require};
 
 pub(super) const SEALED_IMPLIES_PRESENT: Requirement = Requirement {
@@ -17,8 +18,10 @@ pub(super) const SEALED_IMPLIES_PRESENT: Requirement = Requirement {
 pub(super) const MATCHES_STORE: Requirement = Requirement {
     name: "matches_store",
     ids: "stored_once cursors_monotone binid_monotone",
-    statement: "The chunks, IDs, cursors and epochs of a store, and those that it reports, are those of a plain list \
-        of records.",
+    statement: comparison!(
+        "The chunks, IDs, cursors and epochs of a store, and those that it reports, are those of a plain list \
+        of records."
+    ),
 };
 pub(super) const INTERVALS_NORMAL: Requirement = Requirement {
     name: "intervals_normal",
@@ -29,29 +32,39 @@ pub(super) const WRITES_IN_ORDER: Requirement = Requirement {
     name: "writes_in_order",
     ids: "failed_exchange_seals_nothing intervals_grow no_lost_seal topmost_never_max only_valid_stored \
         deliveries_subset_wanted no_unsolicited",
-    statement: "A node stores exactly the wanted and admissible deliveries, seals exactly the complete pages, and \
-        deletes exactly the stale sets, in an order that is safe in a crash.",
+    statement: comparison!(
+        "A node stores exactly the wanted and admissible deliveries, seals exactly the complete pages, and \
+        deletes exactly the stale sets, in an order that is safe in a crash."
+    ),
 };
 pub(super) const REQUESTS_MISSING_ONLY: Requirement = Requirement {
     name: "requests_missing_only",
     ids: "fetched_once wanted_subset_offered",
-    statement: "A puller requests only unsealed IDs, and wants exactly the offered chunks that it lacks, each once.",
+    statement: comparison!(
+        "A puller requests only unsealed IDs, and wants exactly the offered chunks that it lacks, each once."
+    ),
 };
 pub(super) const EXCHANGE_OUTCOME: Requirement = Requirement {
     name: "exchange_outcome",
     ids: "",
-    statement: "An exchange ends exactly when it is complete, broken or stopped, and reports its true result.",
+    statement: comparison!(
+        "An exchange ends exactly when it is complete, broken or stopped, and reports its true result."
+    ),
 };
 pub(super) const CANCELS_FAILURES: Requirement = Requirement {
     name: "cancels_failures",
     ids: "",
-    statement: "A puller cancels every exchange that it abandons, and no successful one.",
+    statement: comparison!(
+        "A puller cancels every exchange that it abandons, and no successful one."
+    ),
 };
 pub(super) const WORKERS_EXACT: Requirement = Requirement {
     name: "workers_exact",
     ids: "",
-    statement: "Exactly the pulled bins have workers. Each has one exchange, has nothing left to pull, or is \
-        retried.",
+    statement: comparison!(
+        "Exactly the pulled bins have workers. Each has one exchange, has nothing left to pull, or is \
+        retried."
+    ),
 };
 pub(super) const EXCHANGES_END: Requirement = Requirement {
     name: "exchanges_end",
@@ -67,18 +80,22 @@ pub(super) const TOPMOST_BACKED: Requirement = Requirement {
 pub(super) const DELIVERS_WANTED: Requirement = Requirement {
     name: "delivers_wanted",
     ids: "deliveries_subset_wanted",
-    statement: "A server delivers exactly the wanted chunks that it still has.",
+    statement: comparison!("A server delivers exactly the wanted chunks that it still has."),
 };
 pub(super) const ANSWERS_REQUESTS: Requirement = Requirement {
     name: "answers_requests",
     ids: "cancel_scoped cancel_ends_server",
-    statement: "A server resets exactly the invalid, cancelled and failed requests, and waits only for incomplete \
-        pages.",
+    statement: comparison!(
+        "A server resets exactly the invalid, cancelled and failed requests, and waits only for incomplete \
+        pages."
+    ),
 };
 pub(super) const REGISTRY_EXACT: Requirement = Requirement {
     name: "registry_exact",
     ids: "registry_exact no_leaked_handler",
-    statement: "A server keeps exactly the running handlers and the latest unmatched cancels.",
+    statement: comparison!(
+        "A server keeps exactly the running handlers and the latest unmatched cancels."
+    ),
 };
 pub(super) const CODEC_ROUND_TRIP: Requirement = Requirement {
     name: "codec_round_trip",

@@ -113,6 +113,7 @@ pub struct Settings {
     pub bounds: Vec<(String, u64)>,
     pub symmetry: bool,
     pub deadlock: bool,
+    pub skips_comparisons: bool,
     /// The names of the properties to check; all if empty.
     pub only: Vec<String>,
 }
@@ -306,7 +307,7 @@ impl<M: Model + 'static> Definition<M> {
         for property in &mut schema.properties {
             property.is_required |= self.required.contains(&property.doc.name);
         }
-        let mut selected = schema.select(&self.only, &settings.only).into_iter();
+        let mut selected = schema.select(&self.only, settings).into_iter();
         conditions.retain(|_| selected.next() == Some(true));
         for premise in &self.premises {
             if schema.add_premise(premise.property, &premise.warning) {

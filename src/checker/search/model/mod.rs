@@ -42,7 +42,7 @@ pub use erased::Searchable;
 pub use erased::{Action, DynModel, DynSearch, State};
 pub use mark::{Lane, Mark, MarkKind};
 pub use presentation::RecordedAction;
-pub use property::PropertyInfo;
+pub use property::{COMPARISON_HINT, NO_COMPARISONS, PropertyInfo, is_comparison};
 pub use property::{Claim, FairKinds, Fairness, Goal, Kind, Predicate, Property, Verdict, safety};
 pub use schema::Schema;
 pub use stated::{Stated, claims};

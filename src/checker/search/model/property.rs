@@ -171,6 +171,19 @@ pub struct Property {
     pub witness: Option<&'static str>,
 }
 
+/// The bound by which a model that has comparisons ignores them. A model lists it only if it is set.
+pub const NO_COMPARISONS: &str = "no_comparisons";
+
+/// The advice after the violation of a comparison.
+pub const COMPARISON_HINT: &str = "this is a difference from a second implementation, which a valid change can cause too; \
+    --no-comparisons checks only invariants and convergence";
+
+/// Returns whether a property's statement says that it only compares the code with a second implementation.
+#[must_use]
+pub fn is_comparison(statement: &str) -> bool {
+    statement.starts_with("Comparison with a reference: ")
+}
+
 /// A property's metadata, without its predicates.
 #[derive(Clone, Copy)]
 pub struct PropertyInfo {

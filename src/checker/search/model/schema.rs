@@ -5,7 +5,9 @@ use std::iter::repeat_n;
 use std::sync::Arc;
 
 use super::declared::Declared;
-use super::{Bounds, COMPUTABLE, Kind, NO_DEADLOCK, Property, PropertyInfo};
+use super::{
+    Bounds, COMPUTABLE, Kind, NO_DEADLOCK, Property, PropertyInfo, Settings, is_comparison,
+};
 use crate::diagnostics::Diagnostics;
 use crate::proof::Prover;
 use crate::simulator::Simulator;
@@ -22,7 +24,7 @@ pub struct Schema {
     /// The reason why the model is invalid, if it is.
     pub mistake: Option<String>,
     pub properties: Vec<PropertyInfo>,
-    /// The properties that `--property` or `Check::only` excludes from the check.
+    /// The properties that `--property`, `--no-comparisons` or `Check::only` excludes from the check.
     pub skipped: Vec<PropertyInfo>,
     /// The warning of each premise. Their predicates follow those of the properties.
     pub premises: Vec<String>,
@@ -103,9 +105,9 @@ impl Schema {
         self.checks_deadlock = true;
     }
 
-    /// Keeps the properties that both `Check::only` and `--property` select, and records an error for a duplicate or
+    /// Keeps the properties that both `Check::only` and `--property` select and `--no-comparisons` leaves, and records an error for a duplicate or
     /// unknown name. Returns for each predicate whether it is kept.
-    pub(super) fn select(&mut self, by_program: &[String], by_command: &[String]) -> Vec<bool> {
+    pub(super) fn select(&mut self, by_program: &[String], settings: &Settings) -> Vec<bool> {
         let names: Vec<_> = self.properties.iter().map(|p| p.doc.name).collect();
         let mut seen = BTreeSet::from([COMPUTABLE]);
         if let Some(name) = names.iter().find(|name| !seen.insert(name)) {
@@ -118,12 +120,19 @@ impl Schema {
         }
         let is_named = |name| {
             let selects = |only: &[String]| only.is_empty() || only.iter().any(|it| it == name);
-            selects(by_program) && selects(by_command)
+            selects(by_program) && selects(&settings.only)
         };
         let has_selection = names.iter().any(|name| is_named(*name));
         let required = self.properties.iter().filter(|p| p.is_required);
         let required: Vec<_> = required.map(|p| p.doc.name).collect();
-        let is_selected = |name| is_named(name) || has_selection && required.contains(&name);
+        let is_skipped =
+            |p: &&PropertyInfo| settings.skips_comparisons && is_comparison(p.doc.statement);
+        let skipped = self.properties.iter().filter(is_skipped);
+        let skipped: Vec<_> = skipped.map(|p| p.doc.name).collect();
+        let is_selected = |name| {
+            !skipped.contains(&name)
+                && (is_named(name) || has_selection && required.contains(&name))
+        };
         let stays =
             |p: &PropertyInfo| repeat_n(is_selected(p.doc.name), p.kind.predicates() as usize);
         let stays: Vec<_> = self.properties.iter().flat_map(stays).collect();
