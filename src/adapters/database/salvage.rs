@@ -223,6 +223,13 @@ impl Salvage {
         Ok(losses.into_iter().map(|loss| loss.gap).collect())
     }
 
+    /// Returns whether the file has a table, even an empty one, or may have lost it.
+    pub(crate) fn may_have_table(&self, table: &str) -> bool {
+        self.tables.contains_key(table)
+            || self.header.has_lost_commit()
+            || !self.unlisted.is_empty()
+    }
+
     /// Copies the intact records of a table, and returns its gaps.
     pub(crate) fn copy<K: Key + 'static, V: Value + 'static>(
         &self,

@@ -35,6 +35,8 @@ pub mod interval;
 pub mod limits;
 mod message;
 mod node;
+#[doc(hidden)]
+pub mod process;
 mod puller;
 mod server;
 pub mod shell;

@@ -4,6 +4,7 @@ use std::future::pending;
 use std::sync::Arc;
 
 use concord_systems::pullsync::Protocol;
+use concord_systems::pullsync::process::topology::{self, Incarnation};
 use concord_systems::pullsync::wire::{Kind, Message, Reader, frame};
 use socket2::SockRef;
 use tokio::io::AsyncWriteExt as _;
@@ -11,7 +12,7 @@ use tokio::net::{TcpListener, TcpStream, lookup_host};
 use tokio::select;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::topology::Incarnation;
+use super::topology::Link;
 use super::{Event, Shared, repair, streams};
 use crate::net::sockets::{EVICTION_PAUSE, Sockets};
 use crate::net::tls::Peer;
@@ -162,8 +163,9 @@ async fn serve(
                 None => sleep(shared.limits.pause).await,
             }
         };
-        shared.connected(peer, incarnation, number, opener.clone());
-        repair::fetch_lost(shared, &opener, &cursors).await;
+        let link = Link(opener.clone());
+        shared.update(|topology| topology.connected(peer, incarnation, number, link));
+        repair::fetch_lost(shared, &opener, cursors).await;
         if let Some(dialled) = dialled {
             shared.note_searched(dialled);
         }
@@ -188,7 +190,7 @@ async fn serve(
     if ended.is_err() {
         connection.opener().drained(shared.limits.bounds).await;
     }
-    shared.disconnected(peer, number);
+    shared.update(|topology| topology.disconnected(peer, number));
     connection.close().await;
     ended
 }
@@ -202,11 +204,5 @@ async fn identify(opener: &Opener) -> Option<(Incarnation, Vec<u64>)> {
     let answer = receive(&mut stream, &mut Reader::default(), Kind::Ack).await;
     // The answer is valid even if the stream cannot be closed.
     let _ = stream.shutdown().await;
-    match answer.ok()? {
-        Message::AckWithEpochs { epochs, cursors } => {
-            Some((epochs.last().map(|epoch| epoch.id), cursors))
-        }
-        Message::Ack { cursors } => Some((None, cursors)),
-        _ => None,
-    }
+    topology::identify(answer.ok()?.typed().ok()?)
 }

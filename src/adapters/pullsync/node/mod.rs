@@ -26,6 +26,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use concord_systems::pullsync::process::repair::Unsearched;
 use concord_systems::pullsync::shell::{Shell, Undone};
 use concord_systems::pullsync::{
     Address, Batches, Chunk, Mode, Node as Core, Placed, Real, Settings, StoreError, Strategies,
@@ -218,7 +219,7 @@ struct Shared {
     refusals: Mutex<Vec<ClusterError>>,
     /// The configured peers that a pending repair has yet to search for lost chunks. This lock is taken before the
     /// shell's.
-    unsearched: Mutex<BTreeSet<String>>,
+    unsearched: Mutex<Unsearched<String>>,
     limits: Limits,
     /// The depth and the connected peers. This lock is taken before the shell's.
     topology: Mutex<Topology>,
@@ -302,8 +303,7 @@ impl Node {
             .enable_all()
             .build()?;
         let (store, cluster) = open_store(&config, &options, &tell)?;
-        let unsearched = config.peers.iter().filter(|_| store.is_repairing());
-        let unsearched = Mutex::new(unsearched.cloned().collect());
+        let unsearched = Mutex::new(Unsearched::new(config.peers.clone(), store.is_repairing()));
         let settings = Settings {
             overlay: config.overlay,
             bins: limits::BINS,
@@ -322,7 +322,7 @@ impl Node {
             refusals: Mutex::default(),
             unsearched,
             limits,
-            topology: Mutex::new(Topology::new(config.depth)),
+            topology: Mutex::new(Topology::new(config.overlay, config.depth)),
             numbers: AtomicU64::new(0),
             tally: Mutex::default(),
             rejected: Mutex::default(),
@@ -431,7 +431,7 @@ impl Requests {
 
     /// Sets the node's depth. Bins below it are not pulled.
     pub fn set_depth(&self, depth: u8) {
-        self.0.set_depth(depth);
+        self.0.update(|topology| vec![topology.set_depth(depth)]);
     }
 
     /// Calls `look` with the chunk store. All other work is blocked meanwhile.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use concord_systems::pullsync::process::topology::Incarnation;
 use concord_systems::pullsync::shell::{Driver, Event as Task, Routines};
 use concord_systems::pullsync::{
     Address, CursorsError, ExchangeError, Exchanged, Failure, Protocol, Purpose, Real, SealError,
@@ -10,7 +11,6 @@ use concord_systems::pullsync::{
 use serde::Serialize;
 use tokio::time::{sleep, timeout};
 
-use super::topology::Incarnation;
 use super::{Event, Shared, streams};
 use crate::pullsync::store::{ChunkStore, Synced};
 use crate::pullsync::task::boxed;
@@ -108,7 +108,7 @@ pub(super) async fn retry(shared: Arc<Shared>) {
         .is_some()
     {
         if shared.shell.inspect(|node, _| node.has_retries()) {
-            shared.try_again();
+            shared.update(|topology| vec![topology.change()]);
             pause = (2 * pause).min(limits.longest_pause);
         } else {
             pause = limits.pause;
@@ -142,7 +142,11 @@ async fn stream_to(
     peer: Address,
     protocol: Protocol,
 ) -> Option<(Incarnation, Stream)> {
-    let (incarnation, opener) = shared.opener(&peer)?;
+    let (incarnation, opener) = {
+        let topology = shared.topology();
+        let (incarnation, link) = topology.route(&peer)?;
+        (incarnation, link.0.clone())
+    };
     Some((incarnation, opener.open(protocol).await.ok()?))
 }
 
@@ -154,9 +158,9 @@ impl Shared {
         purpose: Purpose,
         opened: Option<(Incarnation, Stream)>,
     ) -> Option<(Stream, Routines<Real, ChunkStore>)> {
-        // The peer's name may have passed to another process while the stream was opening. The lock prevents that now.
+        // The lock keeps the peer's name from passing to another process until the core has the stream.
         let topology = self.topology();
-        let opened = opened.filter(|(process, _)| topology.incarnation(&peer) == Some(*process));
+        let opened = opened.filter(|(incarnation, _)| topology.admits(&peer, *incarnation));
         // Each exchange gets a random ruid (spec 7).
         let Some(((_, stream), ruid)) = opened.zip(getrandom::u32().ok()) else {
             // The error only means that the node has stopped.
@@ -167,7 +171,7 @@ impl Shared {
         drop(topology);
         // The core pulls only from a peer that has sent its cursors.
         if matches!(purpose, Purpose::Pull { .. }) {
-            self.report_clone(&peer);
+            self.report_clone(peer);
         }
         Some((stream, routines.ok()?))
     }

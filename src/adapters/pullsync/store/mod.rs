@@ -3,27 +3,31 @@
 //! Guarantee: each call is one transaction. A put, a deletion or a removal of interval sets survives a crash once it
 //! has returned, and a seal never survives without the puts before it. The assumptions are those of
 //! [`crate::Database`]. Memory use is bounded by the cache size.
+//!
+//! The core's [`store`] decides what each transaction writes, and whether it is synced.
 
 mod repair;
+mod tables;
 mod verify;
 
-use std::collections::BTreeSet;
 use std::fmt;
 use std::io;
 use std::path::Path;
 use std::sync::OnceLock;
 
 use bytes::Bytes;
-use concord_systems::pullsync::limits::{self, BINS, HASH_SIZE};
+use concord_systems::pullsync::limits::{BINS, HASH_SIZE};
+use concord_systems::pullsync::process::{
+    Commit, Done, LossRecord, Losses as _, Tables as _, store,
+};
 use concord_systems::pullsync::store::interval_key;
 use concord_systems::pullsync::{
-    Address, Batches, Chunk, Epoch, IntervalSet, Mode, Placed, Real, Scan, Space, Storage,
-    StoreError,
+    Address, Batches, Chunk, Epoch, IntervalSet, Mode, Placed, Real, Scan, Storage, StoreError,
 };
 use data_encoding::HEXLOWER;
 use redb::{
     Durability, ReadTransaction, ReadableDatabase, ReadableTable, ReadableTableMetadata,
-    StorageBackend, Table, TableDefinition, TableError, WriteTransaction,
+    StorageBackend, TableDefinition, WriteTransaction,
 };
 use serde::Serialize;
 use smol_str::format_smolstr;
@@ -31,9 +35,10 @@ use smol_str::format_smolstr;
 use crate::cluster::ClusterName;
 use crate::database::file::{self, Kind, begin};
 use crate::database::monitor::Monitor;
-use crate::database::schema::{Flaw, META, read_cluster, write_cluster};
+use crate::database::schema::{Flaw, read_cluster, write_cluster};
 use crate::error::Error;
 use crate::integrity::Damage;
+use tables::{Reading, Writing, read_epochs};
 
 pub use repair::Unrestored;
 pub(crate) use verify::invalid_records;
@@ -73,8 +78,7 @@ const AGAIN: &str = "again";
 /// The ID and initial cursors of the latest epochs, by an increasing sequence number.
 const EPOCHS: TableDefinition<'_, u64, (u64, Bins)> = TableDefinition::new("epochs");
 
-/// The key of the record in [`META`] that holds the ID of the last epoch that ended with a clean close. An earlier
-/// release ignores the record, and outdates it by beginning an epoch.
+/// The key of the record in the table `meta` that holds the ID of the last epoch that ended with a clean close.
 const CLOSED_EPOCH: &str = "closed epoch";
 
 /// The latest epoch of each peer that reported one.
@@ -82,6 +86,9 @@ const MET: TableDefinition<'_, &Hash, u64> = TableDefinition::new("epochs of pee
 
 /// The stamp batches that the node accepts. Stores of earlier releases lack this table.
 const BATCHES: TableDefinition<'_, &Hash, ()> = TableDefinition::new("batches");
+
+/// The addresses of the indexed chunks that are known to be lost. Exists only with a [`LossRecord`].
+const LOST: TableDefinition<'_, &Hash, ()> = TableDefinition::new("lost");
 
 /// An open chunk store. The file is locked, so a second handle is refused.
 ///
@@ -175,10 +182,24 @@ impl ChunkStore {
             task: "given an epoch",
             source: io::Error::other(error.to_string()),
         })?;
-        let begun = begin_epoch(&self.redb, id.max(1), cluster);
-        self.entries = begun.map_err(|source| Error::Write {
+        let begun = self.transact(|tables| {
+            if let Some(cluster) = cluster {
+                write_cluster(tables.to, cluster)?;
+            }
+            // A read transaction cannot create this table.
+            tables.to.open_table(MET)?;
+            let mut entries = Bins::default();
+            for entry in tables.to.open_table(INDEX)?.iter()? {
+                entries[usize::from(entry?.0.value().0)] += 1;
+            }
+            Ok(store::begin_epoch(tables, id.max(1))?.commit.with(entries))
+        });
+        self.entries = begun.map_err(|flaw| Error::Write {
             file: self.file.clone(),
-            source: Box::new(source),
+            source: Box::new(match flaw {
+                Flaw::Database(error) => error,
+                Flaw::Record(record) => redb::Error::Corrupted(record),
+            }),
         })?;
         Ok(self)
     }
@@ -230,31 +251,7 @@ impl ChunkStore {
     /// # Errors
     /// If the database fails. The sets are then unchanged.
     pub fn accept(&mut self, batches: &Batches) -> Result<(), StoreError> {
-        let known = self.read(|from| match from.open_table(BATCHES) {
-            Err(TableError::TableDoesNotExist(_)) => Ok(None),
-            table => {
-                let mut known = BTreeSet::new();
-                for entry in table?.iter()? {
-                    known.insert(*entry?.0.value());
-                }
-                Ok(Some(known))
-            }
-        })?;
-        if known.as_ref() == Some(&*batches.0) {
-            return Ok(());
-        }
-        self.write(Durability::Immediate, |to, _| {
-            to.delete_table(BATCHES)?;
-            let mut table = to.open_table(BATCHES)?;
-            for batch in batches.0.iter() {
-                table.insert(batch, ())?;
-            }
-            if known.is_some_and(|known| !batches.0.is_subset(&known)) {
-                to.delete_table(INTERVALS)?;
-                to.open_table(INTERVALS)?;
-            }
-            Ok(Changed::Yes(()))
-        })
+        self.write(|tables| store::accept(tables, batches))
     }
 
     /// Returns the counters of all chunks ever synced.
@@ -310,26 +307,22 @@ impl ChunkStore {
     /// # Errors
     /// If the sync fails. All puts are still durable.
     pub fn sync(&self) -> Result<(), StoreError> {
-        self.commit(|| Ok(begin(&self.redb, Durability::Immediate)?.commit()?))
+        self.commit(|_| Ok(Commit::Synced.with(())))
     }
 
     /// Syncs, and records that the file holds its whole epoch (spec 3.2). No peer may be served afterwards.
     pub(super) fn end_epoch(&self) -> Result<(), StoreError> {
-        self.commit(|| {
-            let to = begin(&self.redb, Durability::Immediate)?;
-            if let Some((_, epoch)) = to.open_table(EPOCHS)?.last()? {
-                let (id, _) = epoch.value();
-                to.open_table(META)?
-                    .insert(CLOSED_EPOCH, &id.to_be_bytes()[..])?;
-            }
-            Ok(to.commit()?)
-        })
+        self.commit(|tables| store::end_epoch(tables))
     }
 
     /// Runs a transaction that changes no chunk, and stops the store if it fails.
-    fn commit(&self, run: impl FnOnce() -> Result<(), Flaw>) -> Result<(), StoreError> {
+    fn commit<T>(
+        &self,
+        apply: impl FnOnce(&mut Writing<'_>) -> Result<Done<T>, Flaw>,
+    ) -> Result<T, StoreError> {
         self.refuse_if_failed()?;
-        run().map_err(|flaw| self.failed_commit.get_or_init(|| self.told(flaw)).clone())
+        let done = self.transact(apply);
+        done.map_err(|flaw| self.failed_commit.get_or_init(|| self.told(flaw)).clone())
     }
 
     fn read<T>(
@@ -342,30 +335,35 @@ impl ChunkStore {
         read.map_err(|flaw| self.told(flaw))
     }
 
-    /// Runs `apply` in a transaction, and commits it unless `apply` reports no change.
+    /// Runs a transaction, and stops the store if it fails.
     fn write<T>(
         &mut self,
-        durability: Durability,
-        apply: impl FnOnce(&WriteTransaction, &Address) -> Result<Changed<T>, Flaw>,
+        apply: impl FnOnce(&mut Writing<'_>) -> Result<Done<T>, Flaw>,
     ) -> Result<T, StoreError> {
         self.refuse_if_failed()?;
-        let written = begin(&self.redb, durability)
-            .map_err(Flaw::from)
-            .and_then(|to| match apply(&to, &self.overlay)? {
-                Changed::Yes(told) => {
-                    to.commit()?;
-                    Ok(told)
-                }
-                Changed::No(told) => {
-                    to.abort()?;
-                    Ok(told)
-                }
-            });
-        written.map_err(|flaw| {
+        self.transact(apply).map_err(|flaw| {
             let error = self.told(flaw);
             self.failure = Some(error.clone());
             error
         })
+    }
+
+    /// Runs `apply` in a transaction, and ends that in the way that `apply` returns.
+    fn transact<T>(
+        &self,
+        apply: impl FnOnce(&mut Writing<'_>) -> Result<Done<T>, Flaw>,
+    ) -> Result<T, Flaw> {
+        let mut to = begin(&self.redb, Durability::Immediate)?;
+        let done = apply(&mut Writing::new(&to))?;
+        match done.commit {
+            Commit::Abort => to.abort()?,
+            Commit::Buffered => {
+                to.set_durability(Durability::None)?;
+                to.commit()?;
+            }
+            Commit::Synced => to.commit()?,
+        }
+        Ok(done.result)
     }
 
     fn refuse_if_failed(&self) -> Result<(), StoreError> {
@@ -435,12 +433,8 @@ impl Storage<Real> for ChunkStore {
     }
 
     fn put(&mut self, mode: Mode, chunks: &[Chunk<Real>]) -> Result<Vec<Placed>, StoreError> {
-        let placed = self.write(Durability::Immediate, |to, overlay| {
-            let mut putting = PutTransaction::new(to, overlay, mode)?;
-            let placed = chunks.iter().map(|chunk| putting.put(chunk));
-            let placed = placed.collect::<Result<Vec<Placed>, Flaw>>()?;
-            Ok(Changed::if_so(putting.tally()?, placed))
-        })?;
+        let overlay = self.overlay;
+        let placed = self.write(|tables| store::put(tables, &overlay, mode, chunks))?;
         let entered = |placed: &&Placed| !placed.exists && placed.bin_id.is_some();
         for placed in placed.iter().filter(entered) {
             self.entries[usize::from(placed.bin)] += 1;
@@ -449,15 +443,10 @@ impl Storage<Real> for ChunkStore {
     }
 
     fn delete(&mut self, address: &Address) -> Result<bool, StoreError> {
-        let (existed, place) = self.write(Durability::Immediate, |to, _| {
-            let existed = to.open_table(CHUNKS)?.remove(&address.0)?.is_some();
-            let mut places = to.open_table(PLACES)?;
-            let place = places.remove(&address.0)?.map(|place| place.value());
-            if let Some(place) = place {
-                to.open_table(INDEX)?.remove(place)?;
-            }
-            let was_lost = repair::forget(to, address)?;
-            Ok(Changed::if_so(existed || was_lost, (existed, place)))
+        let (existed, place) = self.write(|tables| {
+            let place = tables.place(address)?;
+            let done = store::delete(tables, address)?;
+            Ok(done.commit.with((done.result, place)))
         })?;
         if let Some((bin, _)) = place {
             self.entries[usize::from(bin)] -= 1;
@@ -479,14 +468,7 @@ impl Storage<Real> for ChunkStore {
         bin: u8,
         set: &IntervalSet,
     ) -> Result<(), StoreError> {
-        let key = interval_key(peer, bin.into());
-        let value = set.encode();
-        // If a crash loses the seal, the range is requested again and its chunks are found to be present.
-        self.write(Durability::None, |to, _| {
-            let mut table = to.open_table(INTERVALS)?;
-            table.insert(key.as_str(), value.as_bytes())?;
-            Ok(Changed::Yes(()))
-        })
+        self.write(|tables| store::set_intervals(tables, peer, bin, set))
     }
 
     fn reset_intervals(
@@ -494,29 +476,11 @@ impl Storage<Real> for ChunkStore {
         peer: Option<&Address>,
         below: Option<u8>,
     ) -> Result<u64, StoreError> {
-        self.write(Durability::Immediate, |to, _| {
-            let mut table = to.open_table(INTERVALS)?;
-            let mut deleted = Vec::new();
-            for entry in table.iter()? {
-                let (key, _) = entry?;
-                let (of, bin) = owner(key.value()).ok_or_else(|| flaw(key.value()))?;
-                if peer.is_none_or(|peer| *peer == of) && below.is_none_or(|below| bin < below) {
-                    deleted.push(key.value().to_owned());
-                }
-            }
-            for key in &deleted {
-                table.remove(key.as_str())?;
-            }
-            Ok(Changed::if_so(!deleted.is_empty(), deleted.len() as u64))
-        })
+        self.write(|tables| store::reset_intervals(tables, peer, below))
     }
 
     fn remove_intervals(&mut self, peer: &Address, bin: u8) -> Result<bool, StoreError> {
-        let key = interval_key(peer, bin.into());
-        self.write(Durability::Immediate, |to, _| {
-            let existed = to.open_table(INTERVALS)?.remove(key.as_str())?.is_some();
-            Ok(Changed::if_so(existed, existed))
-        })
+        self.write(|tables| store::remove_intervals(tables, peer, bin))
     }
 
     fn keeps_epochs(&self) -> bool {
@@ -524,14 +488,7 @@ impl Storage<Real> for ChunkStore {
     }
 
     fn epochs(&self) -> Result<Vec<Epoch>, StoreError> {
-        self.read(|from| {
-            let epoch = |entry: Result<(_, redb::AccessGuard<'_, (u64, Bins)>), _>| {
-                let (id, cursors) = entry?.1.value();
-                let cursors = cursors.to_vec();
-                Ok(Epoch { id, cursors })
-            };
-            from.open_table(EPOCHS)?.iter()?.map(epoch).collect()
-        })
+        self.read(|from| read_epochs(&from.open_table(EPOCHS)?))
     }
 
     fn epoch_met(&self, peer: &Address) -> Result<Option<u64>, StoreError> {
@@ -542,69 +499,8 @@ impl Storage<Real> for ChunkStore {
     }
 
     fn meet_epoch(&mut self, peer: &Address, id: Option<u64>) -> Result<(), StoreError> {
-        // Later seals cannot become durable without this write.
-        self.write(Durability::None, |to, _| {
-            let mut table = to.open_table(MET)?;
-            match id {
-                Some(id) => table.insert(&peer.0, id)?,
-                None => table.remove(&peer.0)?,
-            };
-            Ok(Changed::Yes(()))
-        })
+        self.write(|tables| store::meet_epoch(tables, peer, id))
     }
-}
-
-/// Begins an epoch, and returns the number of indexed chunks in each bin.
-fn begin_epoch(
-    redb: &redb::Database,
-    id: u64,
-    cluster: Option<&ClusterName>,
-) -> Result<Bins, redb::Error> {
-    let to = begin(redb, Durability::Immediate)?;
-    if let Some(cluster) = cluster {
-        write_cluster(&to, cluster)?;
-    }
-    let mut entries = Bins::default();
-    {
-        let mut cursors = Bins::default();
-        let counters = to.open_table(COUNTERS)?;
-        for (bin, cursor) in (0..BINS).zip(&mut cursors) {
-            *cursor = counters.get(bin)?.map_or(0, |counter| counter.value());
-        }
-        for entry in to.open_table(INDEX)?.iter()? {
-            entries[usize::from(entry?.0.value().0)] += 1;
-        }
-        let mut epochs = Vec::new();
-        for entry in to.open_table(EPOCHS)?.iter()? {
-            let (number, epoch) = entry?;
-            epochs.push((number.value(), epoch.value()));
-        }
-        if let Some((_, (previous, _))) = epochs.last()
-            && !was_closed(&to, *previous)?
-        {
-            // The file may be a copy of a running store, which went on to remove chunks. Peers may have sealed their
-            // IDs as holes, so the epoch vouches for no ID.
-            cursors = Bins::default();
-        }
-        let last = epochs.last().map_or(0, |(number, _)| *number);
-        epochs.push((last + 1, (id, cursors)));
-        // The table is small, and redb would compile its code for removals only for this place.
-        to.delete_table(EPOCHS)?;
-        let mut table = to.open_table(EPOCHS)?;
-        for (number, epoch) in &epochs[epochs.len().saturating_sub(limits::EPOCHS)..] {
-            table.insert(number, epoch)?;
-        }
-        to.open_table(MET)?;
-    }
-    to.commit()?;
-    Ok(entries)
-}
-
-/// Returns whether the epoch with this ID ended with a clean close.
-fn was_closed(to: &WriteTransaction, epoch: u64) -> Result<bool, redb::Error> {
-    let meta = to.open_table(META)?;
-    let closed = meta.get(CLOSED_EPOCH)?;
-    Ok(closed.is_some_and(|id| id.value() == epoch.to_be_bytes()))
 }
 
 impl fmt::Debug for ChunkStore {
@@ -614,124 +510,6 @@ impl fmt::Debug for ChunkStore {
             .field("overlay", &self.overlay)
             .field("failure", &self.failure)
             .finish_non_exhaustive()
-    }
-}
-
-/// A transaction's result, tagged with whether there is anything to commit.
-enum Changed<T> {
-    Yes(T),
-    No(T),
-}
-
-impl<T> Changed<T> {
-    fn if_so(changed: bool, told: T) -> Self {
-        match changed {
-            true => Self::Yes(told),
-            false => Self::No(told),
-        }
-    }
-}
-
-/// The open tables and counters of a put in progress.
-struct PutTransaction<'t> {
-    overlay: Address,
-    mode: Mode,
-    chunks: Table<'t, &'static Hash, (&'static [u8], &'static [u8])>,
-    index: Table<'t, (u8, u64), &'static Hash>,
-    places: Table<'t, &'static Hash, (u8, u64)>,
-    counters: Table<'t, u8, u64>,
-    synced: Table<'t, &'static str, u64>,
-    changed: bool,
-    tally: Synced,
-}
-
-impl<'t> PutTransaction<'t> {
-    fn new(to: &'t WriteTransaction, overlay: &Address, mode: Mode) -> Result<Self, Flaw> {
-        Ok(Self {
-            overlay: *overlay,
-            mode,
-            chunks: to.open_table(CHUNKS)?,
-            index: to.open_table(INDEX)?,
-            places: to.open_table(PLACES)?,
-            counters: to.open_table(COUNTERS)?,
-            synced: to.open_table(SYNCED)?,
-            changed: false,
-            tally: Synced::default(),
-        })
-    }
-
-    fn put(&mut self, chunk: &Chunk<Real>) -> Result<Placed, Flaw> {
-        let address = &chunk.address.0;
-        let place = self.places.get(address)?.map(|place| place.value());
-        if let (Mode::Upload | Mode::Sync, Some((bin, number))) = (self.mode, place) {
-            self.tally.again += u64::from(self.mode == Mode::Sync);
-            if self.mode == Mode::Upload && self.is_restamped(chunk)? {
-                // Peers may have rejected the old stamp and sealed the old ID.
-                self.index.remove((bin, number))?;
-                self.store(chunk)?;
-                self.enter(bin, address)?;
-            }
-            return Ok(Placed {
-                bin,
-                bin_id: Some(number),
-                exists: true,
-            });
-        }
-        let bin = Real::bin(&self.overlay, &chunk.address);
-        if self.mode == Mode::Cache {
-            let exists = self.chunks.get(address)?.is_some();
-            if !exists {
-                self.store(chunk)?;
-            }
-            let bin_id = place.map(|(_, number)| number);
-            return Ok(Placed {
-                bin,
-                bin_id,
-                exists,
-            });
-        }
-        self.store(chunk)?;
-        let number = self.enter(bin, address)?;
-        self.tally.new += u64::from(self.mode == Mode::Sync);
-        Ok(Placed {
-            bin,
-            bin_id: Some(number),
-            exists: false,
-        })
-    }
-
-    /// Returns whether the chunk is stored with a different stamp.
-    fn is_restamped(&self, chunk: &Chunk<Real>) -> Result<bool, Flaw> {
-        let held = self.chunks.get(&chunk.address.0)?;
-        Ok(held.is_some_and(|held| held.value().1 != chunk.stamp))
-    }
-
-    /// Adds a chunk to the pull index, and returns its bin ID.
-    fn enter(&mut self, bin: u8, address: &Hash) -> Result<u64, Flaw> {
-        let number = 1 + self.counters.get(bin)?.map_or(0, |counter| counter.value());
-        self.counters.insert(bin, number)?;
-        self.index.insert((bin, number), address)?;
-        self.places.insert(address, (bin, number))?;
-        Ok(number)
-    }
-
-    fn store(&mut self, chunk: &Chunk<Real>) -> Result<(), Flaw> {
-        let value = (chunk.data.as_ref(), chunk.stamp.as_ref());
-        self.chunks.insert(&chunk.address.0, value)?;
-        self.changed = true;
-        Ok(())
-    }
-
-    /// Updates the counters of synced chunks, and returns whether there is anything to commit.
-    fn tally(mut self) -> Result<bool, Flaw> {
-        for (name, more) in [(NEW, self.tally.new), (AGAIN, self.tally.again)] {
-            if more > 0 {
-                let before = self.synced.get(name)?.map_or(0, |count| count.value());
-                self.synced.insert(name, before + more)?;
-                self.changed = true;
-            }
-        }
-        Ok(self.changed)
     }
 }
 
@@ -772,7 +550,7 @@ impl Kind for StoreFormat {
     fn read(&self, from: &ReadTransaction) -> Result<Metadata, Flaw> {
         Ok(Metadata {
             cluster: read_cluster(from)?,
-            is_repairing: repair::pending(from)?.is_some(),
+            is_repairing: Reading(from).loss_record(LossRecord::Repairing)?.is_some(),
         })
     }
 }

@@ -1,35 +1,22 @@
-//! Rebuilds a damaged chunk store, and keeps the record of its lost chunks until they return or are given up (spec 3.3).
+//! Runs the core's rebuild and repair on a damaged file (spec 3.3).
 
 use std::path::Path;
 
-use concord_systems::pullsync::{Address, Real, Space as _, StoreError};
-use redb::{
-    Durability, ReadTransaction, ReadableTable, Table, TableDefinition, TableHandle as _, Value,
-    WriteTransaction,
-};
+use concord_systems::pullsync::process::rebuild::{self, Index, Table, Visit};
+use concord_systems::pullsync::process::repair::{self, Candidate};
+use concord_systems::pullsync::process::{Listing, LossRecord, Place};
+use concord_systems::pullsync::{Address, Real, Storage as _, StoreError};
+use redb::{TableHandle as _, Value};
 
-use super::{CHUNKS, COUNTERS, ChunkStore, EPOCHS, Hash, INDEX, PLACES, SYNCED, StoreFormat};
-use crate::database::file::begin;
+use super::tables::{Reading, Writing, decode_listing, key_of};
+use super::{
+    CHUNKS, COUNTERS, ChunkStore, EPOCHS, Hash, INDEX, INTERVALS, LOST, PLACES, SYNCED, StoreFormat,
+};
 use crate::database::rebuild::rebuild;
 use crate::database::salvage::{Gap, Salvage};
-use crate::database::schema::{Flaw, META};
+use crate::database::schema::Flaw;
 use crate::error::Error;
 use crate::integrity::{Event, OnDamage};
-
-/// The addresses of the indexed chunks that are known to be lost. Exists only with [`REPAIR`] or [`UNRESTORED`].
-const LOST: TableDefinition<'_, &Hash, ()> = TableDefinition::new("lost");
-
-/// The key of the record in [`META`] that marks a pending repair.
-const REPAIR: &str = "repair";
-
-/// The key of the record in [`META`] that replaces [`REPAIR`] if a repair ends without all chunks.
-const UNRESTORED: &str = "unrestored";
-
-/// The value of either record if [`LOST`] lists every indexed chunk that was lost.
-const LISTED: &[u8] = b"listed";
-
-/// The value of either record if chunks with unknown addresses may be lost too.
-const UNLISTED: &[u8] = b"unlisted";
 
 /// The chunks that a repair did not restore.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -54,7 +41,7 @@ impl ChunkStore {
         let store = match Self::open_file(path, &format) {
             Err(cause) if on_damage != OnDamage::Refuse => {
                 rebuild(path, &format, cause, report, &mut |old, to| {
-                    fill(old, to, &overlay)
+                    rebuild::fill(old, &mut Writing::new(to), &overlay)
                 })?;
                 let store = Self::open_file(path, &format)?;
                 if !store.is_repairing() {
@@ -76,21 +63,14 @@ impl ChunkStore {
         self.was_repairing && self.repaired.get().is_none()
     }
 
-    /// Returns whether a repair should fetch this chunk: it is not indexed, and is either known to be lost, or
-    /// `is_plausible` while the addresses of some lost chunks are unknown.
+    /// Returns whether a repair at this depth should fetch a chunk.
     pub(in crate::pullsync) fn misses(
         &self,
-        address: &Address,
-        is_plausible: bool,
+        chunk: &Candidate<Real>,
+        depth: u8,
     ) -> Result<bool, StoreError> {
-        self.read(|from| {
-            let Some(is_exact) = pending(from)? else {
-                return Ok(false);
-            };
-            let is_lost =
-                (is_plausible && !is_exact) || from.open_table(LOST)?.get(&address.0)?.is_some();
-            Ok(is_lost && from.open_table(PLACES)?.get(&address.0)?.is_none())
-        })
+        let is_indexed = self.has(&chunk.address)?;
+        self.read(|from| chunk.is_missed(&Reading(from), is_indexed, depth))
     }
 
     /// Returns whether an absent chunk may be one that the store lost to damage, and that no repair restored. That
@@ -99,11 +79,7 @@ impl ChunkStore {
     /// # Errors
     /// If the database fails.
     pub fn is_lost(&self, address: &Address) -> Result<bool, StoreError> {
-        self.read(|from| match is_listed(from, UNRESTORED)? {
-            None => Ok(false),
-            Some(false) => Ok(true),
-            Some(true) => Ok(from.open_table(LOST)?.get(&address.0)?.is_some()),
-        })
+        self.read(|from| repair::is_lost(&Reading(from), address))
     }
 
     /// Ends a pending repair durably, and returns its result, or `None` if there is nothing to end. Missing chunks stay
@@ -112,170 +88,70 @@ impl ChunkStore {
         &self,
         accepts_loss: bool,
     ) -> Result<Option<Unrestored>, StoreError> {
-        let unrestored = self.read(|from| {
-            let earlier = is_listed(from, UNRESTORED)?.filter(|_| accepts_loss);
-            let Some(is_exact) = pending(from)?.or(earlier) else {
-                return Ok(None);
-            };
-            let held = from.open_table(CHUNKS)?;
-            let mut chunks = 0;
-            for entry in from.open_table(LOST)?.iter()? {
-                chunks += u64::from(held.get(entry?.0.value())?.is_none());
-            }
-            Ok(Some(Unrestored { chunks, is_exact }))
-        })?;
-        if let Some(Unrestored { chunks, is_exact }) = unrestored {
-            self.commit(|| {
-                let to = begin(&self.redb, Durability::Immediate)?;
-                let mut meta = to.open_table(META)?;
-                meta.remove(REPAIR)?;
-                if accepts_loss || (chunks == 0 && is_exact) {
-                    meta.remove(UNRESTORED)?;
-                    to.delete_table(LOST)?;
-                } else {
-                    meta.insert(UNRESTORED, if is_exact { LISTED } else { UNLISTED })?;
-                }
-                drop(meta);
-                Ok(to.commit()?)
-            })?;
-            self.repaired.get_or_init(|| ());
+        let Some(missing) = self.commit(|tables| repair::end(tables, accepts_loss))? else {
+            return Ok(None);
+        };
+        self.repaired.get_or_init(|| ());
+        Ok(Some(Unrestored {
+            chunks: missing.chunks,
+            is_exact: missing.listing == Listing::Complete,
+        }))
+    }
+}
+
+impl<'t> rebuild::Salvage<Real, Writing<'t>> for Salvage {
+    type Gap = Gap;
+
+    fn has_format(&self) -> bool {
+        self.format().is_some()
+    }
+
+    fn loss_record(&self, record: LossRecord) -> Option<Listing> {
+        Some(decode_listing(&self.meta(key_of(record))?))
+    }
+
+    fn may_have(&self, table: Table) -> bool {
+        self.may_have_table(match table {
+            Table::Chunks => CHUNKS.name(),
+            Table::Counters => COUNTERS.name(),
+            Table::Epochs => EPOCHS.name(),
+            Table::Intervals => INTERVALS.name(),
+            Table::Lost => LOST.name(),
+            Table::Synced => SYNCED.name(),
+        })
+    }
+
+    fn copy(&self, table: Table, tables: &mut Writing<'t>) -> Result<bool, Flaw> {
+        let to = tables.to;
+        let gaps = match table {
+            Table::Chunks => self.copy(CHUNKS, to),
+            Table::Counters => self.copy(COUNTERS, to),
+            Table::Epochs => self.copy(EPOCHS, to),
+            Table::Intervals => self.copy(INTERVALS, to),
+            Table::Lost => self.copy(LOST, to),
+            Table::Synced => self.copy(SYNCED, to),
+        };
+        Ok(!gaps?.is_empty())
+    }
+
+    fn entries(&self, index: Index, visit: &mut Visit<'_, Real, Flaw>) -> Result<Vec<Gap>, Flaw> {
+        let mut entry = |address: &[u8], place: &[u8]| {
+            let address = Address(*<&Hash>::from_bytes(address));
+            visit(address, Place::from_bytes(place))
+        };
+        match index {
+            Index::ByAddress => self.visit(PLACES.name(), &mut entry),
+            Index::ByPlace => self.visit(INDEX.name(), &mut |place, address| entry(address, place)),
         }
-        Ok(unrestored)
-    }
-}
-
-/// Removes a deleted chunk from those that a repair did not restore, and returns whether it was among them.
-pub(super) fn forget(to: &WriteTransaction, address: &Address) -> Result<bool, Flaw> {
-    let has_lost = to.open_table(META)?.get(UNRESTORED)?.is_some();
-    Ok(has_lost && to.open_table(LOST)?.remove(&address.0)?.is_some())
-}
-
-/// Returns `None` unless a repair is pending, and otherwise whether all lost chunks are listed.
-pub(super) fn pending(from: &ReadTransaction) -> Result<Option<bool>, Flaw> {
-    is_listed(from, REPAIR)
-}
-
-fn is_listed(from: &ReadTransaction, record: &str) -> Result<Option<bool>, Flaw> {
-    let record = from.open_table(META)?.get(record)?;
-    Ok(record.map(|record| record.value() == LISTED))
-}
-
-/// Copies the intact chunks, indexes them again, and records the lost ones.
-///
-/// Epochs are dropped, so peers delete their interval sets for this store even if a lost counter makes it assign an ID
-/// again. The store's own interval sets are dropped because they may cover lost chunks. That also makes the epochs of
-/// peers and the accepted batches unnecessary.
-fn fill(old: &Salvage, to: &WriteTransaction, overlay: &Address) -> Result<(), Flaw> {
-    let has_format = old.format().is_some();
-    if !has_format && !may_have(old, CHUNKS.name()) && !may_have(old, EPOCHS.name()) {
-        return Err(Flaw::Record(
-            "its format record is lost, and it has no table of chunks".to_owned(),
-        ));
-    }
-    let chunk_gaps = old.copy(CHUNKS, to)?;
-    let lost_gaps = old.copy(LOST, to)?;
-    old.copy(COUNTERS, to)?;
-    old.copy(SYNCED, to)?;
-    let mut tables = Reindexing {
-        overlay,
-        has_format,
-        chunks: to.open_table(CHUNKS)?,
-        index: to.open_table(INDEX)?,
-        places: to.open_table(PLACES)?,
-        counters: to.open_table(COUNTERS)?,
-        lost: to.open_table(LOST)?,
-    };
-    // The two tables are inverses, so each fills the other's gaps.
-    let place_gaps = old.visit(PLACES.name(), &mut |address, place| {
-        tables.restore(address, place)
-    })?;
-    let index_gaps = old.visit(INDEX.name(), &mut |place, address| {
-        tables.restore(address, place)
-    })?;
-    let has_lost_entries = !place_gaps.is_empty() && !index_gaps.is_empty();
-    if has_lost_entries {
-        tables.index_unplaced(&place_gaps)?;
-    }
-    // An earlier repair may be pending or incomplete. Its record shares a page with the format.
-    let earlier = old.meta(REPAIR).or_else(|| old.meta(UNRESTORED));
-    let has_unlisted = (has_lost_entries && !chunk_gaps.is_empty())
-        || !lost_gaps.is_empty()
-        || earlier.as_deref() == Some(UNLISTED)
-        || (!has_format && may_have(old, LOST.name()));
-    let has_losses = has_unlisted || !chunk_gaps.is_empty() || tables.lost.first()?.is_some();
-    drop(tables);
-    if has_losses {
-        let record = if has_unlisted { UNLISTED } else { LISTED };
-        to.open_table(META)?.insert(REPAIR, record)?;
-    } else {
-        to.delete_table(LOST)?;
-    }
-    Ok(())
-}
-
-/// Returns whether a table has an intact record or a gap.
-fn may_have(old: &Salvage, table: &str) -> bool {
-    let visited = old.visit(table, &mut |_, _| Err(()));
-    !visited.is_ok_and(|gaps| gaps.is_empty())
-}
-
-/// The tables of a new store that has its chunks, while its pull index is restored.
-struct Reindexing<'t> {
-    overlay: &'t Address,
-    /// Whether the old store's format record, which names its overlay, is intact.
-    has_format: bool,
-    chunks: Table<'t, &'static Hash, (&'static [u8], &'static [u8])>,
-    index: Table<'t, (u8, u64), &'static Hash>,
-    places: Table<'t, &'static Hash, (u8, u64)>,
-    counters: Table<'t, u8, u64>,
-    lost: Table<'t, &'static Hash, ()>,
-}
-
-impl Reindexing<'_> {
-    /// Restores an entry of the pull index from its stored bytes, or records its chunk as lost.
-    fn restore(&mut self, address: &[u8], place: &[u8]) -> Result<(), Flaw> {
-        let address = <&Hash>::from_bytes(address);
-        let place @ (bin, id) = <(u8, u64)>::from_bytes(place);
-        if bin != Real::bin(self.overlay, &Address(*address)) {
-            if self.has_format {
-                return Ok(());
-            }
-            return Err(Flaw::Record(
-                "its format record is lost, and its bins belong to another overlay".to_owned(),
-            ));
-        }
-        if self.counter(bin)? < id {
-            self.counters.insert(bin, id)?;
-        }
-        if self.chunks.get(address)?.is_none() {
-            self.lost.insert(address, ())?;
-        } else if self.places.get(address)?.is_none() && self.index.get(place)?.is_none() {
-            self.index.insert(place, address)?;
-            self.places.insert(address, place)?;
-        }
-        Ok(())
     }
 
-    /// Gives a new ID to each chunk whose entry may be lost. Indexing one that was only cached is harmless.
-    fn index_unplaced(&mut self, gaps: &[Gap]) -> Result<(), Flaw> {
-        for entry in self.chunks.iter()? {
-            let address = *entry?.0.value();
-            let is_in = |gap: &Gap| {
-                gap.after.as_deref().is_none_or(|key| key < &address[..])
-                    && gap.before.as_deref().is_none_or(|key| &address[..] < key)
-            };
-            if gaps.iter().any(is_in) && self.places.get(&address)?.is_none() {
-                let bin = Real::bin(self.overlay, &Address(address));
-                let id = self.counter(bin)? + 1;
-                self.counters.insert(bin, id)?;
-                self.index.insert((bin, id), &address)?;
-                self.places.insert(&address, (bin, id))?;
-            }
-        }
-        Ok(())
+    fn contains(gap: &Gap, address: &Address) -> bool {
+        let address = &address.0[..];
+        gap.after.as_deref().is_none_or(|key| key < address)
+            && gap.before.as_deref().is_none_or(|key| address < key)
     }
 
-    fn counter(&self, bin: u8) -> Result<u64, Flaw> {
-        Ok(self.counters.get(bin)?.map_or(0, |counter| counter.value()))
+    fn refusal(reason: &str) -> Flaw {
+        Flaw::Record(reason.to_owned())
     }
 }
