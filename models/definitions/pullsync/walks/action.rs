@@ -15,7 +15,10 @@ pub(super) const KINDS: &[(&str, u32)] = &[
     ("flush", 900),
     ("settle", 250),
     ("connect", 500),
-    ("notice", 150),
+    ("dial", 100),
+    ("identify", 500),
+    ("notice", 300),
+    ("search", 200),
     ("idle", 200),
     ("retry", 100),
     ("early_retry", 100),
@@ -34,6 +37,7 @@ pub(super) const KINDS: &[(&str, u32)] = &[
     ("upgrade", 60),
     ("restore", 50),
     ("lose_store", 20),
+    ("salvage", 25),
     ("store_fault", 300),
     ("refuse", 60),
     ("timeout", 50),
@@ -63,6 +67,11 @@ pub(super) enum Action {
     Flush(u8, u8),
     Settle(u8, u8),
     Connect(u8, u8),
+    /// A connection on which only the first node has identified its peer so far.
+    Dial(u8, u8),
+    Identify(u8, u8),
+    /// The retry of a page that a repair has failed to fetch.
+    Search(u8, u8),
     Disconnect(u8, u8),
     Notice(u8, u8),
     Partition(u8, u8),
@@ -127,7 +136,22 @@ pub(super) enum Restart {
     Backup,
     Restore,
     LoseStore,
+    /// A rebuild after [`Loss::OldestChunk`].
     Rebuild,
+    Salvage(Loss),
+    AcceptLoss,
+}
+
+/// The records that damage destroys in a store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Loss {
+    OldestChunk,
+    OldestChunkAndPlaces,
+    NewestEntry,
+    NewestChunkAndEntry,
+    Format,
+    LostTable,
 }
 
 impl Restart {
@@ -202,6 +226,7 @@ pub(super) struct Lane(pub(super) u8);
 impl Lane {
     const FETCH: Self = Lane(0);
     const CANCEL: Self = Lane(1);
+    pub(super) const REPAIR: Self = Lane(14);
     pub(super) const FOREIGN: Self = Lane(15);
 
     pub(super) fn of(purpose: Purpose) -> Self {
@@ -232,6 +257,7 @@ impl Action {
             Action::Restart(_, Restart::Often) => "many_restarts",
             Action::Restart(_, Restart::Restore) => "restore",
             Action::Restart(_, Restart::LoseStore | Restart::Rebuild) => "lose_store",
+            Action::Restart(_, Restart::Salvage(_)) => "salvage",
             Action::Restart(_, Restart::Upgrade) => "upgrade",
             Action::Restart(..) => "restart",
             Action::Focus(_) => "focus",
@@ -246,6 +272,9 @@ impl Action {
             Action::Flush(..) => "flush",
             Action::Settle(..) => "settle",
             Action::Connect(..) => "connect",
+            Action::Dial(..) => "dial",
+            Action::Identify(..) => "identify",
+            Action::Search(..) => "search",
             Action::Disconnect(..) => "disconnect",
             Action::Notice(..) => "notice",
             Action::Partition(..) | Action::Join(..) => "partition",
@@ -272,6 +301,9 @@ impl Action {
             | Flush(node, peer)
             | Settle(node, peer)
             | Connect(node, peer)
+            | Dial(node, peer)
+            | Identify(node, peer)
+            | Search(node, peer)
             | Disconnect(node, peer)
             | Notice(node, peer)
             | Partition(node, peer)
@@ -318,6 +350,9 @@ impl Display for Action {
                 write!(f, "{node} and {peer} exchange packets until none is left")
             }
             Action::Connect(..) => write!(f, "{node} and {peer} connect"),
+            Action::Dial(..) => write!(f, "{node} connects to {peer}, and identifies it first"),
+            Action::Identify(..) => write!(f, "{node} identifies the process of {peer}"),
+            Action::Search(..) => write!(f, "{node} retries its search for lost chunks at {peer}"),
             Action::Disconnect(..) => write!(f, "the connection of {node} and {peer} breaks"),
             Action::Notice(..) => write!(f, "{node} notices that {peer} is gone"),
             Action::Partition(..) => write!(f, "{node} and {peer} are partitioned"),
@@ -369,6 +404,21 @@ impl Display for Restart {
             Restart::Restore => "restarts from its backup",
             Restart::LoseStore => "restarts with an empty store",
             Restart::Rebuild => "rebuilds its store without its oldest chunk",
+            Restart::Salvage(loss) => return write!(f, "rebuilds its store without {loss}"),
+            Restart::AcceptLoss => "restarts, and gives up its lost chunks",
+        })
+    }
+}
+
+impl Display for Loss {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Loss::OldestChunk => "its oldest chunk",
+            Loss::OldestChunkAndPlaces => "its oldest chunk and the inverse of its index",
+            Loss::NewestEntry => "its counters and its newest chunk's ID",
+            Loss::NewestChunkAndEntry => "its counters and any trace of its newest chunk",
+            Loss::Format => "the page of its format record",
+            Loss::LostTable => "its table of lost chunks",
         })
     }
 }
@@ -378,6 +428,7 @@ impl Display for Lane {
         match *self {
             Lane::FETCH => write!(f, "a cursor fetch"),
             Lane::CANCEL => write!(f, "a cancel"),
+            Lane::REPAIR => write!(f, "a repair"),
             Lane::FOREIGN => write!(f, "a foreign request"),
             Lane(lane) if lane % 2 == 0 => write!(f, "a historical exchange in bin {}", lane / 2),
             Lane(lane) => write!(f, "a live exchange in bin {}", lane / 2),

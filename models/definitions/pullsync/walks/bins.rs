@@ -135,7 +135,7 @@ impl Pair for Bins {
     fn actions(&self) -> Vec<Step> {
         let events = EVENTS.into_iter().filter(|event| match *event {
             Action::Call(node, Call::Delete(_) | Call::Evict) => {
-                !self.cluster.host(node).store.contents.records.is_empty()
+                !self.cluster.host(node).store.contents.chunks.is_empty()
             }
             _ => true,
         });

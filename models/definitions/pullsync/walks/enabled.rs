@@ -3,7 +3,7 @@
 use concord_systems::pullsync::Mode;
 
 use super::Cluster;
-use super::action::{Action, Call, Damage, Fault, Focus, Operation, Pick, Request, Restart};
+use super::action::{Action, Call, Damage, Fault, Focus, Loss, Operation, Pick, Request, Restart};
 use super::network::Packet;
 use super::space::{BINS, FOREIGN_BATCH};
 
@@ -35,6 +35,11 @@ const CALLS_ON_CHUNKS: &[Call] = &[
     Call::Damage(Pick::Middle, Damage::Corrupt),
     Call::Damage(Pick::Middle, Damage::Missing),
     Call::Damage(Pick::Newest, Damage::Missing),
+];
+const LOSSES: [Loss; 3] = [
+    Loss::OldestChunkAndPlaces,
+    Loss::NewestEntry,
+    Loss::NewestChunkAndEntry,
 ];
 
 impl Cluster {
@@ -86,12 +91,13 @@ impl Cluster {
         let contents = &host.store.contents;
         let call = |call: &Call| Action::Call(node, *call);
         actions.extend(CALLS.iter().map(call));
-        if !contents.records.is_empty() {
+        if !contents.chunks.is_empty() {
             actions.extend(CALLS_ON_CHUNKS.iter().map(call));
+            actions.extend(LOSSES.map(|loss| Action::Restart(node, Salvage(loss))));
         }
         actions.extend(
             (0..BINS)
-                .filter(|depth| *depth != host.depth)
+                .filter(|depth| *depth != host.topology.depth())
                 .map(|depth| call(&Call::Depth(depth))),
         );
         actions.extend(
@@ -104,8 +110,15 @@ impl Cluster {
         list(Action::Restart(node, Restore), host.backup.is_some());
         list(
             Action::Restart(node, AcceptBatch),
-            contents.accepted_batches == FOREIGN_BATCH,
+            host.store.accepted_batches == FOREIGN_BATCH,
         );
+        // These matter only to a store that has lost chunks before.
+        for restart in [AcceptLoss, Salvage(Loss::Format), Salvage(Loss::LostTable)] {
+            list(
+                Action::Restart(node, restart),
+                !contents.history.destroyed.is_empty(),
+            );
+        }
     }
 
     fn list_timers(&self, node: u8, is_silent: bool, actions: &mut Vec<Action>) {
@@ -113,22 +126,17 @@ impl Cluster {
         let has_retries = host.core.has_retries();
         let is_futile = self.futile_retries[usize::from(node)] == MAX_FUTILE_RETRIES;
         let mut list = |action, is_enabled: bool| actions.extend(is_enabled.then_some(action));
-        list(Action::Reopen(node), host.pulling.is_closed);
+        list(Action::Reopen(node), host.core.server().is_closed());
         list(Action::Idle(node), self.timer(node).is_some());
-        list(Action::Expire(node), !host.pulling.exchanges.is_empty());
+        list(Action::Expire(node), host.core.exchanges().next().is_some());
         list(Action::Retry(node), has_retries && is_silent && !is_futile);
         list(Action::EarlyRetry(node), has_retries && !is_silent);
     }
 
     /// Returns the first stream whose idle timer runs.
     pub(super) fn timer(&self, node: u8) -> Option<u32> {
-        let (stream, _) = self
-            .host(node)
-            .serving
-            .streams
-            .iter()
-            .find(|(_, incoming)| incoming.has_timer)?;
-        Some(*stream)
+        let mut streams = self.host(node).streams.0.iter();
+        streams.find_map(|(stream, open)| open.has_timer.then_some(*stream))
     }
 
     fn list_link(&self, from: u8, to: u8, actions: &mut Vec<Action>) {
@@ -147,11 +155,22 @@ impl Cluster {
                 Action::Partition(from, to),
                 link.is_reachable && self.hosts.len() > 2,
             );
-            list(Action::Join(from, to), !link.is_reachable);
+            // Nodes with one overlay refuse each other.
+            let are_twins = self.host(from).store.overlay == self.host(to).store.overlay;
+            list(Action::Join(from, to), !link.is_reachable && !are_twins);
         }
         list(
-            Action::Notice(from, to),
-            link.is_listed && !link.is_connected,
+            Action::Dial(from, to),
+            link.is_reachable && !link.is_connected,
+        );
+        list(
+            Action::Identify(from, to),
+            link.is_connected && !link.is_identified,
+        );
+        list(Action::Notice(from, to), !link.lingering.is_empty());
+        list(
+            Action::Search(from, to),
+            (link.search.as_ref()).is_some_and(|searching| searching.stream.is_none()),
         );
         list(
             Action::Refuse(from, to),

@@ -7,7 +7,8 @@ use concord_systems::pullsync::{
 use super::host::Observed;
 use super::properties::{CANCELS_FAILURES, EXCHANGE_OUTCOME};
 use super::space::Names;
-use super::store::{Contents, Write};
+use super::store::{Store, Write};
+use super::tables::Contents;
 use crate::sampled::{Violation, require};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -58,7 +59,7 @@ impl Outgoing {
     pub(super) fn receive(
         &mut self,
         message: &Message<Names>,
-        contents: &Contents,
+        store: &Store,
     ) -> Option<Message<Names>> {
         let mut reply = None;
         match (message, self.topmost) {
@@ -69,7 +70,7 @@ impl Outgoing {
                 } else if hashes.contains(&0) {
                     self.due = Some(Ending::BadPage);
                 } else if !hashes.is_empty() {
-                    reply = Some(self.want(hashes, contents));
+                    reply = Some(self.want(hashes, &store.contents));
                 }
             }
             (Message::Delivery(delivery), Some(_)) => {
@@ -78,7 +79,7 @@ impl Outgoing {
                     .filter(|address| self.outstanding.contains(address))
                 {
                     None => self.due = Some(Ending::Fatal),
-                    Some(_) if delivery.stamp >= contents.accepted_batches => {}
+                    Some(_) if delivery.stamp >= store.accepted_batches => {}
                     Some(_) if !delivery.data => self.due = Some(Ending::BadPage),
                     Some(address) => self.kept.push(Chunk {
                         address,

@@ -1,18 +1,21 @@
-//! One machine: the core with its store and its oracles, its clients' calls, and its restarts.
+//! One machine: the core with its store and its oracles, and its clients' calls.
 
 use std::sync::Arc;
 
-use concord_systems::pullsync::{
-    Chunk, Input, Mode, Neighbour, Node, Output, Settings, Storage as _, Strategies,
-};
+use concord_systems::pullsync::process::repair::Unsearched;
+use concord_systems::pullsync::process::topology::Topology;
+use concord_systems::pullsync::{Batches, Chunk, Input, Mode, Node, Output, Settings, Strategies};
 
 use super::Cluster;
 use super::action::{Call, Operation, Pick, Restart};
-use super::properties::MATCHES_STORE;
+use super::network::{Connection, other_end};
+use super::properties::{MATCHES_STORE, ONLY_VALID_STORED};
 use super::pulling::{Cursors, Pulling};
 use super::serving::{PENDING_CANCELS, Serving};
-use super::space::{BINS, FOREIGN_BATCH, Names, batches, order};
-use super::store::{Access, Contents, Store};
+use super::space::{BINS, FOREIGN_BATCH, Names, batches};
+use super::store::{Access, Store, Write};
+use super::streams::Streams;
+use super::tables::Contents;
 use crate::cluster::letter;
 use crate::sampled::{Violation, Witnessed, require};
 use crate::shared::Shared;
@@ -29,12 +32,20 @@ pub(super) enum Release {
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct Host {
     pub(super) core: Node<Names>,
+    pub(super) topology: Topology<Names, Connection>,
+    pub(super) unsearched: Unsearched<u8>,
     pub(super) store: Store,
+    pub(super) streams: Streams,
     pub(super) backup: Option<Shared<Contents>>,
     pub(super) serving: Serving,
     pub(super) pulling: Pulling,
     pub(super) release: Release,
-    pub(super) depth: u8,
+    /// The number of processes so far.
+    pub(super) life: u32,
+    /// Whether the process has configured peers, which are those that were reachable at its start.
+    pub(super) has_peers: bool,
+    /// The configured peers at which no search has ended.
+    pub(super) awaited: Vec<u8>,
     /// Whether the store was ever lost, restored or rebuilt.
     pub(super) was_replaced: bool,
 }
@@ -67,38 +78,43 @@ impl Observed<'_> {
 
 impl Host {
     pub(super) fn new(node: u8, max_page: usize, release: Release) -> Self {
-        let contents = Shared::new(Contents::new(node));
         Host {
-            core: core(node, max_page, &contents),
+            core: core(node, max_page, batches(FOREIGN_BATCH)),
+            topology: Topology::new(node, 0),
+            unsearched: Unsearched::default(),
             store: Store {
-                contents,
+                overlay: node,
+                contents: Shared::default(),
                 synced: None,
                 damage: None,
                 keeps_epochs: release != Release::WithoutEpochs,
+                accepted_batches: FOREIGN_BATCH,
             },
+            streams: Streams::default(),
             backup: None,
             serving: Serving::default(),
             pulling: Pulling::default(),
             release,
-            depth: 0,
+            life: 0,
+            has_peers: false,
+            awaited: Vec::new(),
             was_replaced: false,
         }
     }
 
     /// Returns one of the stored chunks, of which there must be some.
     fn pick(&self, pick: Pick) -> Chunk<Names> {
-        let records = &self.store.contents.records;
+        let chunks = &self.store.contents.chunks;
         let index = match pick {
             Pick::Oldest => 0,
-            Pick::Middle => records.len() / 2,
-            Pick::Newest => records.len() - 1,
+            Pick::Middle => chunks.len() / 2,
+            Pick::Newest => chunks.len() - 1,
         };
-        records[index].chunk.clone()
+        chunks[index].clone()
     }
 }
 
-fn core(overlay: u8, max_page: usize, contents: &Contents) -> Node<Names> {
-    let verifier = batches(contents.accepted_batches);
+pub(super) fn core(overlay: u8, max_page: usize, verifier: Batches) -> Node<Names> {
     Node::new(Arc::new(Settings {
         overlay,
         bins: BINS,
@@ -122,6 +138,13 @@ impl Cluster {
             .then(|| host.pulling.clone());
         let required = host.pulling.follow(&input, &host.store);
         host.serving.follow(&input, witnessed);
+        let abandoned = host.streams.follow(&input);
+        let fetching = match input {
+            Input::Message { stream, .. } => {
+                (host.core.fetches()).find_map(|(fetch, peer)| (*fetch == stream).then_some(*peer))
+            }
+            _ => None,
+        };
 
         let mut outputs = Vec::new();
         let mut access = Access::new(&mut host.store, &mut self.faults);
@@ -133,8 +156,7 @@ impl Cluster {
         }
         if fault.is_some_and(|fault| fault.crashes) {
             witnessed.record("crashed_between_writes", has_written);
-            self.restart(node, Restart::Kill);
-            return Ok(());
+            return self.restart(node, Restart::Kill);
         }
 
         // These failures leave the puller as it was.
@@ -163,6 +185,20 @@ impl Cluster {
             violation.text = format!("at {}, {}", letter(node), violation.text);
             violation
         };
+        host.streams.check(&seen).map_err(located)?;
+        check_pulled(&writes, &seen).map_err(located)?;
+        let has_cursors = |peer: &u8| {
+            let mut tracked = host.core.puller().tracked();
+            tracked.any(|(name, cursors)| name == peer && cursors.is_some())
+        };
+        // The sets that the node relies on from now on, and the stream to the process that they describe.
+        let trusted = match (fetching.filter(has_cursors), writes.last()) {
+            (Some(peer), _) => Some((peer, 0..BINS)),
+            (_, Some(&Write::Seal { peer, bin, .. })) => Some((peer, bin..bin + 1)),
+            _ => None,
+        };
+        let trusted = trusted.zip(seen.stream());
+
         required.check(writes, &seen).map_err(located)?;
         host.pulling.check(&seen, witnessed).map_err(located)?;
         host.serving.check(&seen).map_err(located)?;
@@ -170,12 +206,18 @@ impl Cluster {
             self.follow_answer(node, &input, &output)?;
             self.perform(node, output)?;
         }
-        match fetched {
-            Some(peer) if fault.is_none() => self.check_seals(node, peer),
-            // The core relies on its driver to report a topology until it has taken effect.
-            _ if is_change && is_refused => self.input(node, input, witnessed),
-            _ => Ok(()),
+        // The shell drops these streams, which resets those whose connection is still up.
+        for stream in abandoned {
+            self.perform(node, Output::Reset { stream })?;
         }
+        if let Some(((name, bins), stream)) = trusted {
+            self.check_seals(node, name, other_end(stream, node), bins)?;
+        }
+        // The core relies on its driver to report a topology until it has taken effect. Each repetition uses up a fault.
+        if is_change && fault.is_some() {
+            self.input(node, input, witnessed)?;
+        }
+        Ok(())
     }
 
     /// Tracks the removals that a node acknowledges to its client.
@@ -186,15 +228,19 @@ impl Cluster {
         output: &Output<Names>,
     ) -> Result<(), Violation> {
         match (input, output) {
-            (Input::Delete { address }, Output::Deleted(Ok(_))) => {
-                self.host_mut(node).store.contents.deleted.push(*address)
-            }
+            (Input::Delete { address }, Output::Deleted(Ok(_))) => self
+                .host_mut(node)
+                .store
+                .contents
+                .history
+                .deleted
+                .push(*address),
             (Input::Evict { addresses }, Output::Evicted(Ok(()))) => {
                 let contents = &mut self.host_mut(node).store.contents;
-                contents.deleted.clear();
+                contents.history.deleted.clear();
                 let are_gone = addresses
                     .iter()
-                    .all(|address| contents.record(*address).is_none());
+                    .all(|address| contents.chunk(*address).is_none());
                 require!(
                     MATCHES_STORE,
                     are_gone,
@@ -206,27 +252,25 @@ impl Cluster {
         Ok(())
     }
 
-    /// Reports a node's depth and connected peers to its core.
-    pub(super) fn report_topology(
+    /// Changes a node's topology, and passes the resulting inputs to its core.
+    pub(super) fn update(
         &mut self,
         node: u8,
         witnessed: &mut Witnessed,
+        change: impl FnOnce(&mut Topology<Names, Connection>) -> Vec<Input<Names>>,
     ) -> Result<(), Violation> {
-        let peers = self.nodes().filter(|peer| self.link(node, *peer).is_listed);
-        let peers = peers
-            .map(|peer| Neighbour {
-                peer,
-                order: order(node, peer),
-            })
-            .collect();
-        self.input(
-            node,
-            Input::Change {
-                depth: self.host(node).depth,
-                peers,
-            },
-            witnessed,
-        )
+        let life = self.host(node).life;
+        for input in change(&mut self.host_mut(node).topology) {
+            // An input may crash the node.
+            if self.host(node).life == life {
+                self.input(node, input, witnessed)?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn retry(&mut self, node: u8, witnessed: &mut Witnessed) -> Result<(), Violation> {
+        self.update(node, witnessed, |topology| vec![topology.change()])
     }
 
     pub(super) fn call(
@@ -288,11 +332,12 @@ impl Cluster {
             }
             Call::Close => Input::Close,
             Call::Depth(depth) => {
-                self.host_mut(node).depth = depth;
-                return self.report_topology(node, witnessed);
+                self.excuse_searches();
+                return self.update(node, witnessed, |topology| vec![topology.set_depth(depth)]);
             }
             Call::Damage(pick, damage) => {
                 self.host_mut(node).store.damage = Some((host.pick(pick).address, damage));
+                self.excuse_searches();
                 return Ok(());
             }
             Call::Mend => {
@@ -320,60 +365,19 @@ impl Cluster {
         }
         chunks
     }
+}
 
-    /// Replaces a node's process. Its peers have yet to notice that their connections are gone.
-    pub(super) fn restart(&mut self, node: u8, restart: Restart) {
-        self.drop_links(node);
-        let host = &mut *self.hosts[usize::from(node)];
-        let store = &mut host.store;
-        let synced = store.synced.take();
-        store.contents.is_closed = matches!(
-            restart,
-            Restart::Clean | Restart::Backup | Restart::AcceptBatch | Restart::Often
-        );
-        match restart {
-            Restart::Clean | Restart::Kill | Restart::Often => {}
-            Restart::PowerLoss => store.contents = synced.unwrap_or_else(|| store.contents.clone()),
-            Restart::Upgrade => (host.release, store.keeps_epochs) = (Release::Current, true),
-            Restart::Backup => host.backup = Some(store.contents.clone()),
-            Restart::AcceptBatch => store.contents.accept_batch(),
-            Restart::Restore => store.contents = host.backup.clone().expect("a backup was made"),
-            Restart::LoseStore => store.contents = Shared::new(Contents::new(node)),
-            Restart::Rebuild => {
-                let intact = Vec::from_iter(
-                    store
-                        .contents
-                        .records
-                        .iter()
-                        .skip(1)
-                        .map(|record| record.chunk.clone()),
-                );
-                store.contents = Shared::new(Contents::new(node));
-                Access::new(store, &mut Vec::new())
-                    .put(Mode::Sync, &intact)
-                    .expect("no fault is injected");
-            }
+/// Checks the chunks that an input has stored, unless they come from a client.
+fn check_pulled(writes: &[Write], seen: &Observed<'_>) -> Result<(), Violation> {
+    for write in writes {
+        if let Write::Put(_, chunks) = write {
+            require!(
+                ONLY_VALID_STORED,
+                matches!(seen.input, Input::Put { .. })
+                    || chunks.iter().all(|chunk| seen.store.admits(chunk)),
+                "the puller stores {chunks:?}"
+            );
         }
-        host.was_replaced |= matches!(
-            restart,
-            Restart::Restore | Restart::LoseStore | Restart::Rebuild
-        );
-        let keeps_cursors =
-            store.contents.is_closed || host.release != Release::Current || self.trusts_snapshots;
-        store.contents.is_closed = false;
-        if store.keeps_epochs {
-            for _ in 0..if restart == Restart::Often {
-                Restart::OFTEN
-            } else {
-                1
-            } {
-                // Real IDs are random, so these use all 64 bits and have no order.
-                self.latest_epoch = self.latest_epoch.wrapping_add(0x9e37_79b9_7f4a_7c15);
-                store.contents.begin_epoch(self.latest_epoch, keeps_cursors);
-            }
-        }
-        host.core = core(node, host.core.settings().max_page, &store.contents);
-        host.serving = Serving::default();
-        host.pulling = Pulling::default();
     }
+    Ok(())
 }

@@ -1,7 +1,9 @@
 //! `pullsync/walks`: nodes pull several bins from several peers, under every call and every fault at once.
 //!
-//! Oracles check each input of each core against the specification: `store` for the disk, `serving` for incoming
-//! streams, and `pulling` for workers and writes. `properties` compares the nodes with each other.
+//! A node is the core's `Node` with everything in its module `process`, on the simulated `tables`. The invariants read
+//! only these tables and the core's inputs and outputs. Two oracles also compare each input's effects with the expected
+//! ones: `serving` for incoming streams, and `pulling` for workers and writes. Nothing else reads their state, so a
+//! walk can go on after they have disagreed.
 
 mod action;
 pub mod bins;
@@ -11,9 +13,13 @@ mod host;
 mod network;
 mod properties;
 mod pulling;
+mod repair;
+mod restart;
 mod serving;
 mod space;
 mod store;
+mod streams;
+mod tables;
 
 use concord_systems::pullsync::{Input, Reason};
 use serde_json::{Map, Value};
@@ -78,10 +84,23 @@ impl Cluster {
             trusts_snapshots: false,
         };
         for node in 0..replicas {
-            cluster.restart(node, Restart::Clean);
+            cluster.start(node, Restart::Clean);
             cluster.set_reachable(node, (node + 1) % replicas, true);
         }
         cluster
+    }
+
+    /// Starts a node of an initial state. A bug that this reveals is reported at a later restart.
+    fn start(&mut self, node: u8, restart: Restart) {
+        let _ = self.restart(node, restart);
+    }
+
+    /// Replaces the last node of a ring of three by a copy of the running first one.
+    fn with_clone(mut self) -> Self {
+        self.host_mut(2).store = self.host(0).store.clone();
+        self.set_reachable(2, 0, false);
+        self.start(2, Restart::Kill);
+        self
     }
 
     fn nodes(&self) -> std::ops::Range<u8> {
@@ -144,6 +163,11 @@ impl World for Cluster {
             "A page of several IDs had a bad record.",
         ),
         ("cancel_overtook", "A cancel arrived before its request."),
+        ("alias_pulled", "A node opened a stream to a clone's alias."),
+        (
+            "repair_ended",
+            "A node searched all its peers for lost chunks.",
+        ),
     ];
     const VARIANTS: &'static [Variant] = &[Variant::mutant(
         "snapshot_trusted",
@@ -152,7 +176,8 @@ impl World for Cluster {
     )];
     const RESTRICTIONS: &'static [&'static str] = &[
         "a store has four bins, and a flag stands for the validity of a chunk's data",
-        "no two running nodes share an overlay, and a rebuilt store gets its chunks back only by pulling",
+        "the shell, the multiplexer, TLS and redb are simulated: streams carry whole messages, a transaction is atomic, and damage destroys whole records",
+        "a node identifies a peer in one step, and goes on after an error of its store, on which a real node exits",
         "no forged offer omits a chunk",
     ];
 
@@ -178,6 +203,15 @@ impl World for Cluster {
                 add(2, Release::TrustsCrashedStores);
                 add(3, Release::WithoutEpochs);
             }
+            if replicas == 3 {
+                for max_page in [2, 4] {
+                    all.push(Cluster {
+                        trusts_snapshots: setup.variant.is_some(),
+                        ..Cluster::new(3, setup.size("chunks"), max_page, Release::Current)
+                            .with_clone()
+                    });
+                }
+            }
         }
         all
     }
@@ -201,6 +235,8 @@ impl World for Cluster {
             Action::Reopen(node) | Action::Idle(node) | Action::Retry(node) => Some(node.into()),
             Action::Settle(node, peer)
             | Action::Connect(node, peer)
+            | Action::Identify(node, peer)
+            | Action::Search(node, peer)
             | Action::Notice(node, peer) => Some((node << 4 | peer).into()),
             _ => None,
         }
@@ -215,25 +251,20 @@ impl World for Cluster {
         }
         match action {
             Action::Call(node, call) => self.call(node, call, witnessed)?,
-            Action::Restart(node, restart) => self.restart(node, restart),
-            Action::Reopen(node) => self.restart(node, Restart::Clean),
+            Action::Restart(node, restart) => self.restart(node, restart)?,
+            Action::Reopen(node) => self.restart(node, Restart::Clean)?,
             Action::Idle(node) => {
                 let stream = self.timer(node).expect("a timer runs");
                 self.input(node, Input::Idle { stream }, witnessed)?;
             }
             Action::Retry(node) => {
                 self.futile_retries[usize::from(node)] += 1;
-                self.report_topology(node, witnessed)?;
+                self.retry(node, witnessed)?;
             }
-            Action::EarlyRetry(node) => self.report_topology(node, witnessed)?,
+            Action::EarlyRetry(node) => self.retry(node, witnessed)?,
             Action::Expire(node) => {
-                let stream = *self
-                    .host(node)
-                    .pulling
-                    .exchanges
-                    .keys()
-                    .last()
-                    .expect("an exchange runs");
+                let newest = self.host(node).core.exchanges().last();
+                let stream = *newest.expect("an exchange runs").0;
                 self.input(
                     node,
                     Input::Ended {
@@ -256,7 +287,13 @@ impl World for Cluster {
             Action::Refuse(from, to) => self.refuse(from, to, witnessed)?,
             Action::Flush(from, to) => self.flush(from, to, witnessed)?,
             Action::Settle(one, other) => self.settle(one, other, witnessed)?,
-            Action::Connect(one, other) => self.connect(one, other, witnessed)?,
+            Action::Connect(one, other) => {
+                self.dial(one, other, witnessed)?;
+                self.identify(other, one, witnessed)?;
+            }
+            Action::Dial(one, other) => self.dial(one, other, witnessed)?,
+            Action::Identify(node, peer) => self.identify(node, peer, witnessed)?,
+            Action::Search(node, peer) => self.request_page(node, peer, witnessed)?,
             Action::Disconnect(one, other) => self.disconnect(one, other),
             Action::Notice(node, peer) => self.notice_loss(node, peer, witnessed)?,
             Action::Partition(one, other) => self.set_reachable(one, other, false),
@@ -282,9 +319,12 @@ impl World for Cluster {
                     "{:?}, pages of {}, depth {}",
                     host.release,
                     host.core.settings().max_page,
-                    host.depth
+                    host.topology.depth()
                 ),
             );
+            if host.store.overlay != node {
+                show("clone of", letter(host.store.overlay).into());
+            }
             for bin in (0..space::BINS).filter(|bin| contents.cursors[usize::from(*bin)] > 0) {
                 let entries = Vec::from_iter(
                     contents
@@ -293,10 +333,10 @@ impl World for Cluster {
                 );
                 show(&format!("bin {bin}"), format!("{{{}}}", entries.join(", ")));
             }
-            for ((peer, bin), ids) in contents.sets.iter() {
+            for ((peer, bin), sealed) in contents.sets.iter() {
                 show(
-                    &format!("sealed in bin {bin} of {}", letter(*peer)),
-                    format!("{ids:?}"),
+                    &format!("sealed in bin {bin} of {}", space::show_peer(*peer)),
+                    format!("{:?}", sealed.ids),
                 );
             }
         }

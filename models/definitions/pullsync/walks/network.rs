@@ -1,12 +1,20 @@
 //! Connections and their streams. Each stream delivers in order, and different streams overtake each other.
 
+use concord_systems::pullsync::process::topology::{self, Incarnation, Transport};
 use concord_systems::pullsync::{Input, Message, Output, Protocol, Purpose, Reason};
 
 use super::Cluster;
 use super::action::{Forgery, Lane, Request};
 use super::properties::EXCHANGES_END;
-use super::space::{Names, check_codec};
+use super::repair::Searching;
+use super::space::{Names, alias, check_codec, order, overlay_of};
 use crate::sampled::{Violation, Witnessed, require};
+
+/// The maximum number of broken connections to one peer that a node has yet to notice.
+const MAX_LINGERING: usize = 2;
+
+/// The maximum number of packets that two nodes may exchange without becoming silent.
+const MAX_PACKETS: usize = 100_000;
 
 /// One direction of a connection.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
@@ -14,16 +22,55 @@ pub(super) struct Link {
     /// Whether the nodes can reach each other, and so will connect.
     pub(super) is_reachable: bool,
     pub(super) is_connected: bool,
-    /// Whether the sender counts the receiver as connected.
-    pub(super) is_listed: bool,
+    /// Whether the sender has learned which process is at the other end.
+    pub(super) is_identified: bool,
+    /// The number of connections so far, which identifies the latest one.
+    connections: u32,
+    /// The broken connections that the sender has yet to notice.
+    pub(super) lingering: Vec<u32>,
+    pub(super) search: Option<Box<Searching>>,
     pub(super) packets: Vec<Packet>,
     /// The number of streams that the sender has opened. As a request ID, it collides with those of other nodes.
     opened: u32,
+    /// The number of those streams that belong to earlier connections.
+    opened_earlier: u32,
+}
+
+/// A node's handle of a connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Connection {
+    pub(super) host: u8,
+    serial: u32,
+}
+
+impl Connection {
+    fn number(self) -> u64 {
+        u64::from(self.serial) << 4 | u64::from(self.host)
+    }
+}
+
+impl Transport<Names> for Connection {
+    fn proximity(own: &u8, peer: &u8) -> u8 {
+        order(*own, overlay_of(*peer))
+    }
+
+    fn alias(overlay: &u8, rank: u64) -> u8 {
+        alias(*overlay, rank)
+    }
+}
+
+/// A stream that the core has asked for.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) struct Opening {
+    peer: u8,
+    purpose: Purpose,
+    /// The process and the connection that `peer` stood for at that time.
+    route: Option<(Incarnation, Connection)>,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) enum Packet {
-    Open(Purpose),
+    Open(Opening),
     Message(u32, Message<Names>),
     End(u32, Reason),
 }
@@ -33,7 +80,15 @@ fn stream_id(serial: u32, lane: Lane, from: u8, to: u8) -> u32 {
     serial << 12 | u32::from(lane.0) << 8 | u32::from(from << 4 | to)
 }
 
-fn other_end(stream: u32, node: u8) -> u8 {
+pub(super) fn opener(stream: u32) -> u8 {
+    (stream >> 4) as u8 & 0xf
+}
+
+fn lane(stream: u32) -> Lane {
+    Lane((stream >> 8) as u8 & 0xf)
+}
+
+pub(super) fn other_end(stream: u32, node: u8) -> u8 {
     (stream ^ stream >> 4) as u8 & 0xf ^ node
 }
 
@@ -44,8 +99,8 @@ impl Packet {
 
     pub(super) fn lane(&self) -> Lane {
         match self {
-            Packet::Open(purpose) => Lane::of(*purpose),
-            Packet::Message(stream, _) | Packet::End(stream, _) => Lane((stream >> 8) as u8 & 0xf),
+            Packet::Open(opening) => Lane::of(opening.purpose),
+            Packet::Message(stream, _) | Packet::End(stream, _) => lane(*stream),
         }
     }
 
@@ -76,9 +131,9 @@ impl Cluster {
     pub(super) fn perform(&mut self, node: u8, output: Output<Names>) -> Result<(), Violation> {
         let (stream, packet) = match output {
             Output::Open { peer, purpose } => {
-                self.link_mut(node, peer)
-                    .packets
-                    .push(Packet::Open(purpose));
+                let opening = self.opening(node, peer, purpose);
+                let to = opening.route.map_or(overlay_of(peer), |(_, on)| on.host);
+                self.link_mut(node, to).packets.push(Packet::Open(opening));
                 return Ok(());
             }
             Output::Send { stream, message } => {
@@ -89,11 +144,28 @@ impl Cluster {
             Output::Reset { stream } => (stream, Packet::End(stream, Reason::Reset)),
             _ => return Ok(()),
         };
-        let link = self.link_mut(node, other_end(stream, node));
-        if link.is_connected {
+        let from = opener(stream);
+        let opened_on = self.link(from, other_end(stream, from));
+        if opened_on.is_connected && stream >> 12 > opened_on.opened_earlier {
+            let link = self.link_mut(node, other_end(stream, node));
             link.packets.push(packet);
         }
         Ok(())
+    }
+
+    fn opening(&self, node: u8, peer: u8, purpose: Purpose) -> Opening {
+        let route = self.host(node).topology.route(&peer);
+        Opening {
+            peer,
+            purpose,
+            route: route.map(|(incarnation, connection)| (incarnation, *connection)),
+        }
+    }
+
+    /// Returns the request ID for the latest stream of a link. Those of a node and its clone differ, as random ones do.
+    pub(super) fn ruid(&self, from: u8, to: u8) -> u32 {
+        let is_clone = self.host(from).store.overlay != from;
+        self.link(from, to).opened | u32::from(is_clone) << 31
     }
 
     /// Removes the oldest packet of a lane.
@@ -111,30 +183,65 @@ impl Cluster {
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
         match packet {
-            Packet::Open(_) if !self.link(from, to).is_connected => {
-                self.time_out(from, to, &packet, witnessed)
-            }
-            Packet::Open(purpose) => {
-                let stream = self.open(from, to, packet.lane(), purpose.protocol(), witnessed)?;
-                let ruid = self.link(from, to).opened;
-                self.input(
-                    from,
-                    Input::Opened {
-                        peer: to,
-                        purpose,
-                        stream,
-                        ruid,
-                    },
-                    witnessed,
-                )
-            }
-            Packet::Message(stream, message) => {
-                self.input(to, Input::Message { stream, message }, witnessed)
-            }
-            Packet::End(stream, reason) => {
-                self.input(to, Input::Ended { stream, reason }, witnessed)
-            }
+            Packet::Open(opening) => self.finish_opening(from, opening, witnessed),
+            Packet::Message(stream, message) => self.receive(to, stream, Ok(message), witnessed),
+            Packet::End(stream, reason) => self.receive(to, stream, Err(reason), witnessed),
         }
+    }
+
+    fn finish_opening(
+        &mut self,
+        node: u8,
+        Opening {
+            peer,
+            purpose,
+            route,
+        }: Opening,
+        witnessed: &mut Witnessed,
+    ) -> Result<(), Violation> {
+        let is_up = |(_, connection): &(Incarnation, Connection)| {
+            let link = self.link(node, connection.host);
+            link.is_connected && link.connections == connection.serial
+        };
+        // The task that opens the stream may have started late enough to use a later connection.
+        let later = || self.opening(node, peer, purpose).route.filter(is_up);
+        let Some((incarnation, Connection { host, .. })) = route.filter(is_up).or_else(later)
+        else {
+            return self.input(node, Input::Unopened { peer, purpose }, witnessed);
+        };
+        let stream = self.open(node, host, Lane::of(purpose), purpose.protocol(), witnessed)?;
+        if !self.host(node).topology.admits(&peer, incarnation) {
+            self.perform(node, Output::Reset { stream })?;
+            return self.input(node, Input::Unopened { peer, purpose }, witnessed);
+        }
+        witnessed.record("alias_pulled", peer != overlay_of(peer));
+        let ruid = self.ruid(node, host);
+        let opened = Input::Opened {
+            peer,
+            purpose,
+            stream,
+            ruid,
+        };
+        self.input(node, opened, witnessed)
+    }
+
+    /// Passes a message or the end of a stream to its reader.
+    fn receive(
+        &mut self,
+        node: u8,
+        stream: u32,
+        received: Result<Message<Names>, Reason>,
+        witnessed: &mut Witnessed,
+    ) -> Result<(), Violation> {
+        if lane(stream) == Lane::REPAIR && opener(stream) == node {
+            let peer = other_end(stream, node);
+            return self.continue_search(node, peer, stream, received, witnessed);
+        }
+        let input = match received {
+            Ok(message) => Input::Message { stream, message },
+            Err(reason) => Input::Ended { stream, reason },
+        };
+        self.input(node, input, witnessed)
     }
 
     /// Ends the wait for a packet that does not arrive.
@@ -146,17 +253,12 @@ impl Cluster {
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
         match *packet {
-            Packet::Open(purpose) => {
-                self.input(from, Input::Unopened { peer: to, purpose }, witnessed)
+            Packet::Open(Opening { peer, purpose, .. }) => {
+                self.input(from, Input::Unopened { peer, purpose }, witnessed)
             }
-            Packet::Message(stream, _) | Packet::End(stream, _) => self.input(
-                to,
-                Input::Ended {
-                    stream,
-                    reason: Reason::Timeout,
-                },
-                witnessed,
-            ),
+            Packet::Message(stream, _) | Packet::End(stream, _) => {
+                self.receive(to, stream, Err(Reason::Timeout), witnessed)
+            }
         }
     }
 
@@ -174,7 +276,7 @@ impl Cluster {
         Ok(())
     }
 
-    fn open(
+    pub(super) fn open(
         &mut self,
         from: u8,
         to: u8,
@@ -187,7 +289,7 @@ impl Cluster {
         self.input(
             to,
             Input::Accepted {
-                peer: from,
+                peer: self.host(from).store.overlay,
                 stream,
                 protocol,
             },
@@ -225,21 +327,26 @@ impl Cluster {
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
         let mut rounds = 0;
+        let mut packets = 0;
         while !self.is_silent(one, other) {
-            // An exchange takes three rounds, and a chunk costs each node at most one bisection.
+            // An exchange takes three rounds, and a chunk costs each node at most one bisection. A bug may also
+            // multiply the packets of each round.
             require!(
                 EXCHANGES_END,
-                rounds < 100 * u32::from(self.chunks),
-                "the exchanges go on after {rounds} round trips"
+                rounds < 100 * u32::from(self.chunks) && packets < MAX_PACKETS,
+                "the exchanges go on after {rounds} round trips with {packets} packets"
             );
-            self.flush(one, other, witnessed)?;
-            self.flush(other, one, witnessed)?;
+            for (from, to) in [(one, other), (other, one)] {
+                packets += self.link(from, to).packets.len();
+                self.flush(from, to, witnessed)?;
+            }
             rounds += 1;
         }
         Ok(())
     }
 
-    pub(super) fn connect(
+    /// Connects two nodes, of which the first identifies the second.
+    pub(super) fn dial(
         &mut self,
         one: u8,
         other: u8,
@@ -247,35 +354,75 @@ impl Cluster {
     ) -> Result<(), Violation> {
         let ends = [(one, other), (other, one)];
         for (node, peer) in ends {
-            // A new connection makes a node drop its peer and list it again (spec 9.6).
-            if self.link(node, peer).is_listed {
+            if self.link(node, peer).lingering.len() == MAX_LINGERING {
                 self.notice_loss(node, peer, witnessed)?;
             }
         }
         for (node, peer) in ends {
             let link = self.link_mut(node, peer);
-            (link.is_connected, link.is_listed) = (true, true);
+            link.is_connected = true;
+            link.connections += 1;
+            link.opened_earlier = link.opened;
         }
-        self.report_topology(one, witnessed)?;
-        self.report_topology(other, witnessed)
+        self.identify(one, other, witnessed)
     }
 
+    /// Tells a node which process is at the other end of a connection, unless a crash has broken that.
+    pub(super) fn identify(
+        &mut self,
+        node: u8,
+        peer: u8,
+        witnessed: &mut Witnessed,
+    ) -> Result<(), Violation> {
+        let link = self.link_mut(node, peer);
+        if !link.is_connected {
+            return Ok(());
+        }
+        link.is_identified = true;
+        let connection = Connection {
+            host: peer,
+            serial: link.connections,
+        };
+        let store = &self.host(peer).store;
+        let overlay = store.overlay;
+        let answer = Message::<Names>::ack(
+            store.contents.cursors.to_vec(),
+            store.contents.epochs.to_vec(),
+        );
+        let (incarnation, cursors) = topology::identify(answer).expect("the answer is valid");
+        self.update(node, witnessed, |topology| {
+            topology.connected(overlay, incarnation, connection.number(), connection)
+        })?;
+        if self.link(node, peer).is_connected && self.host(node).store.contents.is_repairing() {
+            self.begin_search(node, peer, cursors, witnessed)?;
+        }
+        Ok(())
+    }
+
+    /// Tells a node that its oldest broken connection to a peer is gone.
     pub(super) fn notice_loss(
         &mut self,
         node: u8,
         peer: u8,
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
-        self.link_mut(node, peer).is_listed = false;
-        self.input(node, Input::Disconnected { peer }, witnessed)?;
-        self.report_topology(node, witnessed)
+        let serial = self.link_mut(node, peer).lingering.remove(0);
+        let number = Connection { host: peer, serial }.number();
+        let overlay = self.host(peer).store.overlay;
+        self.update(node, witnessed, |topology| {
+            topology.disconnected(overlay, number)
+        })
     }
 
-    /// Breaks a connection without telling its ends. A stream that is still being opened may use the next connection.
+    /// Breaks a connection without telling its ends.
     pub(super) fn disconnect(&mut self, one: u8, other: u8) {
         for (from, to) in [(one, other), (other, one)] {
             let link = self.link_mut(from, to);
+            link.lingering
+                .extend(link.is_connected.then_some(link.connections));
             link.is_connected = false;
+            link.is_identified = false;
+            link.search = None;
             link.packets.retain(Packet::is_open);
         }
     }
@@ -290,14 +437,15 @@ impl Cluster {
         for peer in self.nodes() {
             self.disconnect(node, peer);
             let link = self.link_mut(node, peer);
-            link.is_listed = false;
+            link.lingering.clear();
             link.packets.clear();
         }
     }
 
     /// Alters the oldest packet of a link that can be forged.
     pub(super) fn forge(&mut self, from: u8, to: u8, forgery: Forgery) {
-        let exchanges = &self.hosts[usize::from(to)].pulling.exchanges;
+        self.excuse_searches();
+        let core = &self.hosts[usize::from(to)].core;
         let packets = &mut self.links[usize::from(from)][usize::from(to)].packets;
         let index = packets
             .iter()
@@ -307,13 +455,14 @@ impl Cluster {
         let Packet::Message(stream, message) = &mut head[index] else {
             return;
         };
-        let range = exchanges.get(stream).map(|exchange| exchange.range);
+        let running = core.exchanges().find(|(other, _)| **other == *stream);
+        let range = running.map(|(_, running)| running.exchange.range());
         match (forgery, message) {
             (Forgery::TopmostBelow, Message::Offer { topmost, .. }) => {
-                *topmost = range.map_or(0, |range| range.from - 1)
+                *topmost = range.map_or(0, |(from, _)| from - 1)
             }
             (Forgery::TopmostAbove, Message::Offer { topmost, .. }) => {
-                *topmost = range.map_or(0, |range| range.to.saturating_add(1))
+                *topmost = range.map_or(0, |(_, to)| to.saturating_add(1))
             }
             (Forgery::RepeatedHash, Message::Offer { hashes, .. }) => {
                 hashes.extend(hashes.first().copied())
@@ -330,7 +479,7 @@ impl Cluster {
         }
     }
 
-    /// Sends a whole request that no worker makes, as a repair or another implementation may. It reuses a request ID.
+    /// Sends a whole request that no worker makes, as another implementation may. It reuses a request ID.
     pub(super) fn send_request(
         &mut self,
         from: u8,
@@ -339,6 +488,7 @@ impl Cluster {
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
         let ruid = self.link(from, to).opened;
+        let cancel = Packet::Open(self.opening(from, to, Purpose::Cancel { ruid }));
         let next = self.host(to).store.contents.cursors[1] + 1;
         let pull = |bin, from, to, bits: &'static [u8]| {
             vec![
@@ -354,7 +504,7 @@ impl Cluster {
             Request::CancelledFirst => {
                 // The first cancel may end a handler, and the second then stays pending.
                 for _ in 0..2 {
-                    self.deliver(from, to, Packet::Open(Purpose::Cancel { ruid }), witnessed)?;
+                    self.deliver(from, to, cancel.clone(), witnessed)?;
                 }
                 pull(1, next, u64::MAX, &[0xff; 2])
             }
@@ -365,7 +515,6 @@ impl Cluster {
             Request::EmptyRange => pull(1, 0, 0, &[]),
             Request::OutOfTurn => vec![Message::Ruid { ruid }; 2],
             Request::RepeatedCancel => {
-                let cancel = Packet::Open(Purpose::Cancel { ruid });
                 self.link_mut(from, to)
                     .packets
                     .extend([cancel.clone(), cancel]);

@@ -1,9 +1,12 @@
 //! The properties of `pullsync/walks`, and the checks that compare two nodes.
 
+use std::ops::Range;
+
 use concord_systems::pullsync::Worker;
 
 use super::Cluster;
 use super::host::Release;
+use super::network::{opener, other_end};
 use super::space::{BINS, order};
 use crate::cluster::letter;
 use crate::comparisons::comparison;
@@ -102,6 +105,28 @@ pub(super) const CODEC_ROUND_TRIP: Requirement = Requirement {
     ids: "",
     statement: "Every message is read from its frame as it was written.",
 };
+pub(super) const IDS_UNIQUE: Requirement = Requirement {
+    name: "ids_unique",
+    ids: "stored_once cursors_monotone binid_monotone",
+    statement: "An uploaded or pulled chunk has exactly one ID until it is deleted. A new ID is above its bin's \
+        cursor, which never falls.",
+};
+pub(super) const ONLY_VALID_STORED: Requirement = Requirement {
+    name: "only_valid_stored",
+    ids: "only_valid_stored",
+    statement: "A chunk from a peer is stored only if its data is valid and its stamp is accepted.",
+};
+pub(super) const CHUNKS_SURVIVE: Requirement = Requirement {
+    name: "chunks_survive",
+    ids: "",
+    statement: "A restart or a power loss changes no ID. A rebuilt store indexes its intact chunks, and reports the \
+        others as lost until they return or are given up.",
+};
+pub(super) const REPAIR_RESTORES: Requirement = Requirement {
+    name: "repair_restores",
+    ids: "",
+    statement: "A repair fetches the lost chunks that a peer holds, and ends when every configured peer was searched.",
+};
 pub(super) const EVENTUAL_REPLICATION: Requirement = Requirement {
     name: "eventual_replication",
     ids: "eventual_replication chain_replication bad_record_isolated",
@@ -130,11 +155,21 @@ pub(super) const INVARIANTS: &[Requirement] = &[
     ANSWERS_REQUESTS,
     REGISTRY_EXACT,
     CODEC_ROUND_TRIP,
+    IDS_UNIQUE,
+    ONLY_VALID_STORED,
+    CHUNKS_SURVIVE,
+    REPAIR_RESTORES,
 ];
 
 impl Cluster {
-    /// Checks a puller's sets against the present store of its peer.
-    pub(super) fn check_seals(&self, node: u8, peer: u8) -> Result<(), Violation> {
+    /// Checks a puller's sets for `name` against the present store of `peer`, which has that name.
+    pub(super) fn check_seals(
+        &self,
+        node: u8,
+        name: u8,
+        peer: u8,
+        bins: Range<u8>,
+    ) -> Result<(), Violation> {
         let puller = self.host(node);
         let server = self.host(peer);
         // Earlier releases do not detect every replaced store (spec 3.2).
@@ -143,17 +178,17 @@ impl Cluster {
             return Ok(());
         }
         let own = &puller.store.contents;
-        for record in &server.store.contents.records {
-            let address = record.chunk.address;
-            let bin = record.bin;
-            if let Some(id) = record.id
-                && own.sealed(peer, bin).contains(&id)
-            {
+        let theirs = &server.store.contents;
+        for bin in bins {
+            let sealed = own.sealed(name, bin);
+            let entries = theirs.entries(bin);
+            for (id, address) in entries.filter(|(id, _)| sealed.binary_search(id).is_ok()) {
                 require!(
                     SEALED_IMPLIES_PRESENT,
                     own.is_indexed(address)
-                        || own.deleted.contains(&address)
-                        || record.chunk.stamp >= own.accepted_batches,
+                        || own.history.deleted.contains(&address)
+                        || (theirs.chunk(address))
+                            .is_some_and(|chunk| chunk.stamp >= puller.store.accepted_batches),
                     "{} lacks chunk {address}, but has sealed its ID {id} in bin {bin} of {}",
                     letter(node),
                     letter(peer)
@@ -165,28 +200,44 @@ impl Cluster {
 
     pub(super) fn is_replicated(&self) -> Result<(), String> {
         for node in self.nodes() {
-            let depth = self.host(node).depth;
-            for peer in self.nodes() {
-                if self.link(node, peer).is_reachable && order(node, peer) >= depth {
-                    self.check_seals(node, peer)
+            let host = self.host(node);
+            let depth = host.topology.depth();
+            for peer in self
+                .nodes()
+                .filter(|peer| self.link(node, *peer).is_reachable)
+            {
+                if self.link(node, peer).search.is_some() {
+                    return Err(format!(
+                        "{} never ends its search of {}",
+                        letter(node),
+                        letter(peer)
+                    ));
+                }
+                if order(host.store.overlay, self.host(peer).store.overlay) >= depth {
+                    let name = self.name_of(node, peer)?;
+                    self.check_seals(node, name, peer, 0..BINS)
                         .map_err(|violation| violation.text)?;
-                    (depth.max(1)..BINS).try_for_each(|bin| self.is_sealed(node, peer, bin))?;
+                    (depth.max(1)..BINS)
+                        .try_for_each(|bin| self.is_sealed(node, name, peer, bin))?;
                 }
             }
         }
         Ok(())
     }
 
-    fn is_sealed(&self, node: u8, peer: u8, bin: u8) -> Result<(), String> {
+    /// Returns the name under which a node pulls from a peer.
+    fn name_of(&self, node: u8, peer: u8) -> Result<u8, String> {
+        let topology = &self.host(node).topology;
+        let leads_to_peer =
+            |name: &&u8| topology.route(name).is_some_and(|(_, on)| on.host == peer);
+        let name = topology.peers().find(leads_to_peer).copied();
+        name.ok_or_else(|| format!("{} never pulls from {}", letter(node), letter(peer)))
+    }
+
+    fn is_sealed(&self, node: u8, name: u8, peer: u8, bin: u8) -> Result<(), String> {
         let store = &self.host(peer).store;
-        let is_bad = |address| {
-            let read = store
-                .contents
-                .record(address)
-                .and_then(|record| store.as_read(record.chunk.clone()));
-            address == 0 || read.is_none_or(|chunk| !chunk.data)
-        };
-        let sealed = self.host(node).store.contents.sealed(peer, bin);
+        let is_bad = |address| address == 0 || store.read(address).is_none_or(|chunk| !chunk.data);
+        let sealed = self.host(node).store.contents.sealed(name, bin);
         let newest = store.contents.entries(bin).last().map_or(0, |(id, _)| id);
         for id in (1..=newest).filter(|id| !sealed.contains(id)) {
             if !store
@@ -206,22 +257,16 @@ impl Cluster {
 
     pub(super) fn streams_end(&self) -> Result<(), String> {
         for (node, host) in (0..).zip(&self.hosts) {
-            for (stream, exchange) in host.pulling.exchanges.iter() {
-                if exchange.key.worker == Worker::Hist
-                    || !self
-                        .host(exchange.key.peer)
-                        .serving
-                        .streams
-                        .contains(stream)
-                {
-                    return Err(format!("at {}, {exchange:?} never ends", letter(node)));
+            for (stream, running) in host.core.exchanges() {
+                let server = self.host(other_end(*stream, node));
+                if running.worker == Worker::Hist || !server.streams.0.contains(stream) {
+                    return Err(format!("at {}, {running:?} never ends", letter(node)));
                 }
             }
-            for (stream, incoming) in host.serving.streams.iter() {
-                if incoming.want.is_none()
-                    && !self.host(incoming.peer).pulling.exchanges.contains(stream)
-                {
-                    return Err(format!("at {}, {incoming:?} never ends", letter(node)));
+            for (stream, open) in host.streams.0.iter() {
+                let mut exchanges = self.host(opener(*stream)).core.exchanges();
+                if !open.has_want && !exchanges.any(|(other, _)| other == stream) {
+                    return Err(format!("at {}, {open:?} never ends", letter(node)));
                 }
             }
         }

@@ -19,8 +19,8 @@ pub(super) struct Pulling {
     depth: u8,
     pub(super) peers: FlatMap<u8, Cursors>,
     opening: FlatMap<WorkerKey, Range>,
-    pub(super) exchanges: FlatMap<u32, Outgoing>,
-    pub(super) is_closed: bool,
+    exchanges: FlatMap<u32, Outgoing>,
+    is_closed: bool,
 }
 
 /// A node's knowledge of a tracked peer's cursors.
@@ -87,9 +87,7 @@ impl Pulling {
             }
             Input::Message { stream, message } => {
                 if let Some(exchange) = self.exchanges.get_mut(stream) {
-                    required
-                        .messages
-                        .extend(exchange.receive(message, &store.contents));
+                    required.messages.extend(exchange.receive(message, store));
                 }
                 match (self.end_fetch(*stream), message) {
                     (Some(peer), Message::Ack { cursors }) => {
@@ -206,7 +204,7 @@ impl Pulling {
         self.peers.insert(peer, Cursors::Known(known));
         required.fetched = Some(peer);
         let epochs = if store.keeps_epochs { epochs } else { &[] };
-        let met = store.contents.met[usize::from(peer)];
+        let met = store.contents.met.get(&peer).copied();
         let epoch = epochs.last().map(|epoch| epoch.id);
         let unchanged = match epochs.windows(2).find(|pair| Some(pair[0].id) == met) {
             Some(pair) => &pair[1].cursors,
@@ -229,7 +227,7 @@ impl Pulling {
         seen: &Observed<'_>,
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
-        let mut cancels = 0;
+        let mut cancels = 0_u32;
         for output in seen.outputs {
             match *output {
                 Output::Exchanged(ref report) => {
@@ -238,6 +236,9 @@ impl Pulling {
                         bin: report.bin,
                         worker: report.worker,
                     })?;
+                    let Some(exchange) = exchange else {
+                        continue;
+                    };
                     let is_cancelled = exchange.check_report(report, seen)?;
                     cancels += u32::from(is_cancelled);
                     witnessed.record(
@@ -259,7 +260,7 @@ impl Pulling {
                         cancels > 0,
                         "request {ruid} is cancelled, but has not failed"
                     );
-                    cancels -= 1;
+                    cancels = cancels.saturating_sub(1);
                 }
                 Output::Open {
                     peer,
@@ -296,21 +297,21 @@ impl Pulling {
                 "{exchange:?} does not end"
             );
         }
+        self.exchanges.retain(|_, exchange| exchange.due.is_none());
         self.check_workers(seen)
     }
 
-    fn end_exchange(&mut self, key: WorkerKey) -> Result<Outgoing, Violation> {
-        let Some((&stream, _)) = self
-            .exchanges
-            .iter()
-            .find(|(_, exchange)| exchange.key == key)
-        else {
-            return Err(Violation::new(
-                &EXCHANGE_OUTCOME,
-                format_args!("{key:?} has no exchange to end"),
-            ));
+    fn end_exchange(&mut self, key: WorkerKey) -> Result<Option<Outgoing>, Violation> {
+        let stream = (self.exchanges.iter())
+            .find_map(|(stream, exchange)| (exchange.key == key).then_some(*stream));
+        require!(
+            EXCHANGE_OUTCOME,
+            stream.is_some(),
+            "{key:?} has no exchange to end"
+        );
+        let Some(exchange) = stream.and_then(|stream| self.exchanges.remove(&stream)) else {
+            return Ok(None);
         };
-        let exchange = self.exchanges.remove(&stream).expect("it was found");
         // The live worker leaves a bad page to the historical one.
         if let (Worker::Live, Some(Ending::BadPage), Some(topmost)) =
             (key.worker, exchange.due, exchange.topmost)
@@ -318,7 +319,7 @@ impl Pulling {
         {
             cursors[usize::from(key.bin)] = topmost;
         }
-        Ok(exchange)
+        Ok(Some(exchange))
     }
 
     fn is_running(&self, key: WorkerKey) -> bool {
@@ -327,18 +328,20 @@ impl Pulling {
 
     /// Returns the cursor of a worker's bin, which must be one that the node pulls.
     fn cursor(&self, key: WorkerKey) -> Result<u64, Violation> {
-        match self.peers.get(&key.peer) {
+        let cursors = self.peers.get(&key.peer);
+        let cursor = match cursors {
             Some(Cursors::Known(cursors)) if (self.depth.max(1)..BINS).contains(&key.bin) => {
-                Ok(cursors[usize::from(key.bin)])
+                Some(cursors[usize::from(key.bin)])
             }
-            cursors => Err(Violation::new(
-                &WORKERS_EXACT,
-                format_args!(
-                    "{key:?} exists at depth {} with the cursors {cursors:?}",
-                    self.depth
-                ),
-            )),
-        }
+            _ => None,
+        };
+        require!(
+            WORKERS_EXACT,
+            cursor.is_some(),
+            "{key:?} exists at depth {} with the cursors {cursors:?}",
+            self.depth
+        );
+        Ok(cursor.unwrap_or(0))
     }
 
     fn check_start(

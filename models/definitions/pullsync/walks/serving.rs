@@ -4,9 +4,7 @@ use concord_systems::map::FlatMap;
 use concord_systems::pullsync::{Delivery, Input, Message, Output, Protocol, Reason};
 
 use super::host::Observed;
-use super::properties::{
-    ANSWERS_REQUESTS, DELIVERS_WANTED, MATCHES_STORE, REGISTRY_EXACT, TOPMOST_BACKED,
-};
+use super::properties::{ANSWERS_REQUESTS, DELIVERS_WANTED, MATCHES_STORE, REGISTRY_EXACT};
 use super::space::Names;
 use crate::sampled::{Violation, Witnessed, require};
 
@@ -15,7 +13,7 @@ pub(super) const PENDING_CANCELS: usize = 2;
 
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Serving {
-    pub(super) streams: FlatMap<u32, Incoming>,
+    streams: FlatMap<u32, Incoming>,
     pending: [Vec<u32>; 5],
     is_closed: bool,
     /// The streams that the current input has ended, so that the core must forget them.
@@ -23,14 +21,14 @@ pub(super) struct Serving {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Incoming {
-    pub(super) peer: u8,
+struct Incoming {
+    peer: u8,
     protocol: Protocol,
     ruid: Option<u32>,
     request: Option<Request>,
     offer: Option<Vec<u8>>,
-    pub(super) want: Option<Vec<u8>>,
-    pub(super) has_timer: bool,
+    want: Option<Vec<u8>>,
+    has_timer: bool,
     /// The ending that the current input requires.
     due: Option<Ending>,
 }
@@ -96,7 +94,10 @@ impl Serving {
                     .iter()
                     .filter(|(_, incoming)| incoming.peer == peer);
                 self.gone.extend(streams.map(|(stream, _)| stream));
-                self.pending[usize::from(peer)].clear();
+                // Streams are accepted under an overlay, never under an alias.
+                if let Some(pending) = self.pending.get_mut(usize::from(peer)) {
+                    pending.clear();
+                }
             }
             Input::Close if !self.is_closed => {
                 self.is_closed = true;
@@ -233,9 +234,7 @@ impl Incoming {
             match output {
                 Output::Send { stream, message } if *stream == own && ending.is_none() => {
                     match message {
-                        Message::Offer { topmost, hashes } => {
-                            self.check_offer(*topmost, hashes, seen)?
-                        }
+                        Message::Offer { hashes, .. } => self.follow_offer(hashes)?,
                         Message::Delivery(Delivery {
                             address: Some(address),
                             ..
@@ -274,36 +273,11 @@ impl Incoming {
         Ok(ending)
     }
 
-    fn check_offer(
-        &mut self,
-        topmost: u64,
-        hashes: &[u8],
-        seen: &Observed<'_>,
-    ) -> Result<(), Violation> {
-        let (Some(Request { bin, from, to }), None) = (self.request, &self.offer) else {
-            return Err(Violation::new(
-                &ANSWERS_REQUESTS,
-                format_args!("{self:?} gets an offer"),
-            ));
-        };
-        let contents = &seen.store.contents;
-        let covered = contents
-            .entries(bin)
-            .filter(|(id, _)| (from..=topmost).contains(id));
-        // An eviction can complete a page before it deletes its chunks.
-        let stays = |address: &u8| !seen.evicts(*address);
-        let is_exact = covered
-            .map(|(_, address)| address)
-            .filter(stays)
-            .eq(hashes.iter().copied().filter(stays));
-        let highest = to.min(contents.cursors[usize::from(bin)]);
+    fn follow_offer(&mut self, hashes: &[u8]) -> Result<(), Violation> {
         require!(
-            TOPMOST_BACKED,
-            is_exact
-                && (from..=highest).contains(&topmost)
-                && hashes.len() <= seen.core.settings().max_page,
-            "the offer for {from}..={to} is {hashes:?} up to {topmost}, but bin {bin} holds {:?}",
-            Vec::from_iter(contents.entries(bin))
+            ANSWERS_REQUESTS,
+            self.request.is_some() && self.offer.is_none(),
+            "{self:?} gets an offer"
         );
         self.offer = Some(hashes.to_vec());
         if hashes.is_empty() {
@@ -338,15 +312,10 @@ impl Incoming {
         } else if let (Some(offer), Some(want)) = (&self.offer, &self.want) {
             let mut expected = Vec::new();
             for (index, address) in offer.iter().enumerate() {
-                if want[index / 8] >> (index % 8) & 1 == 1
-                    && !seen.evicts(*address)
-                    && let Some(record) = contents.record(*address)
-                {
-                    expected.extend(
-                        seen.store
-                            .as_read(record.chunk.clone())
-                            .map(|chunk| Message::Delivery(chunk.into())),
-                    );
+                let byte = want.get(index / 8).copied().unwrap_or(0);
+                if byte >> (index % 8) & 1 == 1 && !seen.evicts(*address) {
+                    let chunk = seen.store.read(*address);
+                    expected.extend(chunk.map(|chunk| Message::Delivery(chunk.into())));
                 }
             }
             require!(
@@ -363,8 +332,8 @@ impl Incoming {
         if let (Some(Request { bin, from, to }), None) = (self.request, &self.offer) {
             let contents = &seen.store.contents;
             let found = contents.entries(bin).filter(|(id, _)| *id >= from).count();
-            let is_incomplete =
-                found < seen.core.settings().max_page && contents.cursors[usize::from(bin)] < to;
+            let cursor = contents.cursors.get(usize::from(bin)).map_or(0, |id| *id);
+            let is_incomplete = found < seen.core.settings().max_page && cursor < to;
             require!(
                 ANSWERS_REQUESTS,
                 is_incomplete && (found == 0 || self.has_timer),

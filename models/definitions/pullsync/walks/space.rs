@@ -8,6 +8,7 @@ use concord_systems::pullsync::{Address, Batches, Delivery, Message, Real, Space
 use serde::Serialize;
 
 use super::properties::CODEC_ROUND_TRIP;
+use crate::cluster::letter;
 use crate::sampled::{Violation, require};
 
 pub(super) const BINS: u8 = 4;
@@ -76,7 +77,22 @@ pub(super) fn bin_at(node: u8, chunk: u8) -> u8 {
     (difference.leading_zeros() as u8).min(BINS - 1)
 }
 
-/// Returns the proximity order of two nodes.
+/// Returns the name of a further process of an overlay.
+pub(super) fn alias(overlay: u8, rank: u64) -> u8 {
+    (rank as u8) << 3 | overlay
+}
+
+pub(super) fn overlay_of(name: u8) -> u8 {
+    name & 7
+}
+
+/// Returns a peer's name as text, with one prime for each rank of an alias.
+pub(super) fn show_peer(name: u8) -> String {
+    let primes = "'".repeat((name >> 3).into());
+    format!("{}{primes}", letter(overlay_of(name)))
+}
+
+/// Returns the proximity order of two overlays.
 pub(super) fn order(node: u8, peer: u8) -> u8 {
     (OVERLAYS[usize::from(node)] ^ OVERLAYS[usize::from(peer)]).leading_zeros() as u8
 }

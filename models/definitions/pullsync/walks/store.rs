@@ -1,185 +1,178 @@
-//! A node's store: the core's disk beside a plain reference, with injected failures and the durability of the database.
+//! A node's store: the core's transactions on a disk that loses unsynced commits, with injected failures.
 
 use std::cell::{Cell, RefCell};
 
-use concord_systems::map::FlatMap;
-use concord_systems::pullsync::limits::EPOCHS;
+use concord_systems::pullsync::process::{Commit, Done, store};
 use concord_systems::pullsync::{
-    Chunk, Disk, Epoch, IntervalSet, Mode, Placed, Scan, Storage, StoreError,
+    Chunk, Epoch, IntervalSet, Mode, Placed, Scan, Storage, StoreError,
 };
 
 use super::action::{Damage, Fault, Operation};
-use super::properties::{INTERVALS_NORMAL, MATCHES_STORE};
-use super::space::{BINS, Names, bin_at};
+use super::properties::{IDS_UNIQUE, INTERVALS_NORMAL, MATCHES_STORE};
+use super::space::{Names, bin_at};
+use super::tables::{Contents, Refusal, Sealed};
 use crate::sampled::{Violation, require};
 use crate::shared::Shared;
 
-/// The maximum number of IDs that are listed for a set, since a bug may seal all 2^64.
-const MAX_IDS: usize = 10_000;
-
-/// Everything that a copy of the store's file holds. The oracles read only the reference, never `disk`.
-#[derive(Clone, PartialEq, Eq, Hash)]
-pub(super) struct Contents {
-    disk: Disk<Names>,
-    /// The chunks in the order of their insertion.
-    pub(super) records: Vec<Record>,
-    pub(super) cursors: [u64; BINS as usize],
-    /// The sealed IDs in ascending order, by peer and bin.
-    pub(super) sets: FlatMap<(u8, u8), Vec<u64>>,
-    pub(super) epochs: Shared<Vec<Epoch>>,
-    pub(super) met: [Option<u64>; 5],
-    /// The chunks that a client has deleted, which need not be pulled again.
-    pub(super) deleted: Vec<u8>,
-    pub(super) accepted_batches: u8,
-    pub(super) is_closed: bool,
-}
-
-#[derive(Clone, PartialEq, Eq, Hash)]
-pub(super) struct Record {
-    pub(super) chunk: Chunk<Names>,
-    pub(super) bin: u8,
-    /// The bin ID, unless the chunk is only cached.
-    pub(super) id: Option<u64>,
-}
-
-impl Contents {
-    pub(super) fn new(node: u8) -> Self {
-        Contents {
-            disk: Disk::of(node),
-            records: Vec::new(),
-            cursors: Default::default(),
-            sets: FlatMap::new(),
-            epochs: Shared::default(),
-            met: Default::default(),
-            deleted: Vec::new(),
-            accepted_batches: 2,
-            is_closed: false,
-        }
-    }
-
-    pub(super) fn record(&self, address: u8) -> Option<&Record> {
-        self.records
-            .iter()
-            .find(|record| record.chunk.address == address)
-    }
-
-    pub(super) fn is_indexed(&self, address: u8) -> bool {
-        self.record(address)
-            .is_some_and(|record| record.id.is_some())
-    }
-
-    /// Returns the IDs and addresses of a bin in ascending order.
-    pub(super) fn entries(&self, bin: u8) -> impl Iterator<Item = (u64, u8)> {
-        let records = self.records.iter().filter(move |record| record.bin == bin);
-        records.filter_map(|record| Some((record.id?, record.chunk.address)))
-    }
-
-    pub(super) fn sealed(&self, peer: u8, bin: u8) -> &[u64] {
-        self.sets.get(&(peer, bin)).map_or(&[], Vec::as_slice)
-    }
-
-    /// Returns the lowest unsealed ID above `id`.
-    pub(super) fn missing_above(&self, peer: u8, bin: u8, id: u64) -> u64 {
-        self.sealed(peer, bin)
-            .iter()
-            .fold(id + 1, |next, sealed| next + u64::from(*sealed == next))
-    }
-
-    pub(super) fn begin_epoch(&mut self, id: u64, keeps_cursors: bool) {
-        let mut cursors = self.cursors.to_vec();
-        if keeps_cursors {
-            self.disk.begin_epoch(id);
-        } else {
-            self.disk.begin_epoch_after_crash(id);
-            cursors.fill(0);
-        }
-        if self.epochs.len() == EPOCHS {
-            self.epochs.remove(0);
-        }
-        self.epochs.push(Epoch { id, cursors });
-    }
-
-    /// Accepts a further batch, whose chunks the interval sets may cover (spec 9.5).
-    pub(super) fn accept_batch(&mut self) {
-        self.accepted_batches += 1;
-        self.sets = FlatMap::new();
-        self.disk
-            .reset_intervals(None, None)
-            .expect("a disk never fails");
-    }
-
-    fn place(&mut self, mode: Mode, chunk: &Chunk<Names>) -> Placed {
-        let bin = bin_at(*self.disk.overlay(), chunk.address);
-        let old = self.record(chunk.address);
-        let mut bin_id = old.and_then(|old| old.id);
-        let exists = bin_id.is_some() || mode == Mode::Cache && old.is_some();
-        if !exists || mode == Mode::Upload && old.is_some_and(|old| old.chunk.stamp != chunk.stamp)
-        {
-            let mut id = None;
-            if mode != Mode::Cache {
-                self.cursors[usize::from(bin)] += 1;
-                id = Some(self.cursors[usize::from(bin)]);
-                self.deleted.retain(|address| *address != chunk.address);
-            }
-            self.records
-                .retain(|record| record.chunk.address != chunk.address);
-            self.records.push(Record {
-                chunk: chunk.clone(),
-                bin,
-                id,
-            });
-            bin_id = bin_id.or(id);
-        }
-        Placed {
-            bin,
-            bin_id,
-            exists,
-        }
-    }
-
-    /// Compares the part of the disk that a write may have changed with the reference.
-    fn agrees_after(&self, write: &Write) -> bool {
-        let has_chunk = |address: u8| {
-            let bin = bin_at(*self.disk.overlay(), address);
-            self.disk.chunk(&address) == Ok(self.record(address).map(|record| record.chunk.clone()))
-                && self.disk.has(&address) == Ok(self.is_indexed(address))
-                && self.disk.entries(bin).eq(self.entries(bin))
-                && self
-                    .disk
-                    .cursors()
-                    .is_ok_and(|cursors| cursors == self.cursors)
-        };
-        match write {
-            Write::Put(_, chunks) => chunks.iter().all(|chunk| has_chunk(chunk.address)),
-            Write::Delete(address) => has_chunk(*address),
-            Write::Seal { .. } | Write::Unseal { .. } => {
-                self.disk.sets().map(|(key, _)| key).eq(self.sets.keys())
-            }
-            Write::Meet { peer, epoch } => self.disk.epoch_met(peer) == Ok(*epoch),
-        }
-    }
-}
-
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct Store {
+    pub(super) overlay: u8,
     pub(super) contents: Shared<Contents>,
-    /// The contents that a power loss leaves, if later writes are not yet durable.
+    /// The contents that a power loss leaves, if later commits are not yet durable.
     pub(super) synced: Option<Shared<Contents>>,
     /// The chunk that is offered, but cannot be read intact.
     pub(super) damage: Option<(u8, Damage)>,
     pub(super) keeps_epochs: bool,
+    /// The number of batches that the node accepts.
+    pub(super) accepted_batches: u8,
 }
 
 impl Store {
-    /// Returns the result of reading a stored chunk.
-    pub(super) fn as_read(&self, chunk: Chunk<Names>) -> Option<Chunk<Names>> {
-        match self.damage.filter(|(address, _)| *address == chunk.address) {
+    /// Runs a transaction, and ends it in the way that it returns.
+    pub(super) fn transact<T>(
+        &mut self,
+        apply: impl FnOnce(&mut Contents) -> Result<Done<T>, Refusal>,
+    ) -> T {
+        let before = self.contents.clone();
+        let done = apply(&mut self.contents).expect("the tables never fail");
+        match done.commit {
+            Commit::Abort => self.contents = before,
+            Commit::Buffered => self.synced = self.synced.take().or(Some(before)),
+            Commit::Synced => self.synced = None,
+        }
+        done.result
+    }
+
+    /// Replaces the file by one that is wholly on the disk.
+    pub(super) fn replace(&mut self, contents: Shared<Contents>) {
+        self.contents = contents;
+        self.synced = None;
+    }
+
+    /// Returns the result of reading a chunk.
+    pub(super) fn read(&self, address: u8) -> Option<Chunk<Names>> {
+        let chunk = self.contents.chunk(address)?.clone();
+        match self.damage.filter(|(damaged, _)| *damaged == address) {
             None => Some(chunk),
             Some((_, Damage::Corrupt)) => Some(Chunk {
                 data: false,
                 ..chunk
             }),
             Some((_, Damage::Missing)) => None,
+        }
+    }
+
+    pub(super) fn admits(&self, chunk: &Chunk<Names>) -> bool {
+        chunk.data && chunk.stamp < self.accepted_batches
+    }
+
+    /// Checks the pull index, given the contents before the latest transaction.
+    pub(super) fn check_index(&self, before: &Contents) -> Result<(), Violation> {
+        let now = &self.contents;
+        require!(
+            IDS_UNIQUE,
+            (now.cursors.iter().zip(before.cursors)).all(|(now, before)| *now >= before),
+            "the cursors fall from {:?} to {:?}",
+            before.cursors,
+            now.cursors
+        );
+        for (place @ &(bin, id), address) in now.index.iter() {
+            let bin = usize::from(bin);
+            let is_fresh = id > before.cursors[bin] && now.chunk(*address).is_some();
+            require!(
+                IDS_UNIQUE,
+                now.places.get(address) == Some(place)
+                    && id <= now.cursors[bin]
+                    && (is_fresh || before.index.get(place) == Some(address)),
+                "chunk {address} has the ID {id} in bin {bin}, whose cursor goes from {} to {}",
+                before.cursors[bin],
+                now.cursors[bin]
+            );
+        }
+        Ok(())
+    }
+
+    fn check_put(
+        &self,
+        before: &Contents,
+        mode: Mode,
+        chunks: &[Chunk<Names>],
+        placed: &[Placed],
+    ) -> Result<(), Violation> {
+        self.check_index(before)?;
+        let is_entered = |chunk: &Chunk<Names>| self.contents.is_indexed(chunk.address);
+        require!(
+            IDS_UNIQUE,
+            mode == Mode::Cache || chunks.iter().all(is_entered),
+            "one of {chunks:?} gets no ID"
+        );
+        let mut reference = Records::of(before);
+        let place = |chunk| reference.place(self.overlay, mode, chunk);
+        let expected = Vec::from_iter(chunks.iter().map(place));
+        require!(
+            MATCHES_STORE,
+            placed == expected && reference == Records::of(&self.contents),
+            "the store differs from the reference after a put of {chunks:?} in mode {mode:?}"
+        );
+        Ok(())
+    }
+
+    fn check_delete(&self, before: &Contents, address: u8, existed: bool) -> Result<(), Violation> {
+        self.check_index(before)?;
+        require!(
+            IDS_UNIQUE,
+            !self.contents.is_indexed(address),
+            "chunk {address} keeps its ID after its deletion"
+        );
+        let mut reference = Records::of(before);
+        reference.list.retain(|(chunk, _)| chunk.address != address);
+        require!(
+            MATCHES_STORE,
+            existed == before.chunk(address).is_some() && reference == Records::of(&self.contents),
+            "the store differs from the reference after the deletion of chunk {address}"
+        );
+        Ok(())
+    }
+}
+
+/// The reference for puts and deletions: a plain list of chunks, each with its bin ID unless it is only cached.
+#[derive(PartialEq)]
+struct Records {
+    list: Vec<(Chunk<Names>, Option<u64>)>,
+    cursors: Vec<u64>,
+}
+
+impl Records {
+    fn of(contents: &Contents) -> Self {
+        let record = |chunk: &Chunk<Names>| {
+            let place = contents.places.get(&chunk.address);
+            (chunk.clone(), place.map(|(_, id)| *id))
+        };
+        Records {
+            list: contents.chunks.iter().map(record).collect(),
+            cursors: contents.cursors.to_vec(),
+        }
+    }
+
+    fn place(&mut self, overlay: u8, mode: Mode, chunk: &Chunk<Names>) -> Placed {
+        let bin = bin_at(overlay, chunk.address);
+        let old = (self.list.iter()).find(|(old, _)| old.address == chunk.address);
+        let mut bin_id = old.and_then(|(_, id)| *id);
+        let exists = bin_id.is_some() || mode == Mode::Cache && old.is_some();
+        if !exists || mode == Mode::Upload && old.is_some_and(|(old, _)| old.stamp != chunk.stamp) {
+            let mut id = None;
+            if mode != Mode::Cache {
+                self.cursors[usize::from(bin)] += 1;
+                id = Some(self.cursors[usize::from(bin)]);
+            }
+            self.list.retain(|(old, _)| old.address != chunk.address);
+            self.list.push((chunk.clone(), id));
+            bin_id = bin_id.or(id);
+        }
+        Placed {
+            bin,
+            bin_id,
+            exists,
         }
     }
 }
@@ -200,8 +193,8 @@ pub(super) struct Access<'a> {
     faults: RefCell<&'a mut Vec<Fault>>,
     struck: Cell<Option<Fault>>,
     writes: Vec<Write>,
-    has_right_results: bool,
-    invalid_set: Option<IntervalSet>,
+    /// The result of the checks so far.
+    verdict: Result<(), Violation>,
 }
 
 impl<'a> Access<'a> {
@@ -211,34 +204,18 @@ impl<'a> Access<'a> {
             faults: RefCell::new(faults),
             struck: Cell::new(None),
             writes: Vec::new(),
-            has_right_results: true,
-            invalid_set: None,
+            verdict: Ok(()),
         }
     }
 
-    /// Checks the writes, and returns them with the fault that has struck, if any.
+    /// Returns the writes with the fault that has struck, if any.
     pub(super) fn finish(self) -> Result<(Vec<Write>, Option<Fault>), Violation> {
-        if let Some(set) = self.invalid_set {
-            return Err(Violation::new(
-                &INTERVALS_NORMAL,
-                format_args!("the set {set:?} is stored as {}", set.encode()),
-            ));
-        }
-        let agrees = self
-            .writes
-            .iter()
-            .all(|write| self.store.contents.agrees_after(write));
-        require!(
-            MATCHES_STORE,
-            agrees && self.has_right_results,
-            "the store differs from the reference after {:?}",
-            self.writes
-        );
+        self.verdict?;
         Ok((self.writes, self.struck.get()))
     }
 
-    /// Returns the disk, unless the operation fails. After a crash, every operation fails.
-    fn attempt(&self, operation: Operation) -> Result<&Disk<Names>, StoreError> {
+    /// Returns the contents, unless the operation fails. After a crash, every operation fails.
+    fn attempt(&self, operation: Operation) -> Result<&Shared<Contents>, StoreError> {
         let failure = || Err(StoreError("injected".into()));
         if self.struck.get().is_some_and(|fault| fault.crashes) {
             return failure();
@@ -251,133 +228,148 @@ impl<'a> Access<'a> {
             }
             faults[index].after -= 1;
         }
-        Ok(&self.store.contents.disk)
+        Ok(&self.store.contents)
     }
 
-    /// Records a write before it is applied. Seals and epochs of peers become durable only with the next other write.
-    fn log(&mut self, write: Write) -> &mut Contents {
-        if !matches!(write, Write::Seal { .. } | Write::Meet { .. }) {
-            self.store.synced = None;
-        } else if self.store.synced.is_none() {
-            self.store.synced = Some(self.store.contents.clone());
+    fn check(&mut self, check: impl FnOnce(&Store) -> Result<(), Violation>) {
+        if self.verdict.is_ok() {
+            self.verdict = check(self.store);
         }
-        self.writes.push(write);
-        &mut self.store.contents
     }
 
-    /// Deletes the selected sets of the reference, and compares their number with the disk's `count`.
-    fn unseal(&mut self, count: u64, selects: &dyn Fn(u8, u8) -> bool) {
-        let keys = self.store.contents.sets.keys().copied();
-        let keys = Vec::from_iter(keys.filter(|(peer, bin)| selects(*peer, *bin)));
-        self.has_right_results &= keys.len() as u64 == count;
-        for (peer, bin) in keys {
-            self.log(Write::Unseal { peer, bin })
-                .sets
-                .remove(&(peer, bin));
-        }
+    /// Records the sets that a transaction has deleted, and compares their number with the `count` that it returned.
+    fn unsealed(&mut self, before: &Contents, count: u64) {
+        let now = &self.store.contents.sets;
+        let deleted = before.sets.keys().filter(|key| !now.contains(key));
+        self.writes
+            .extend(deleted.map(|&(peer, bin)| Write::Unseal { peer, bin }));
+        self.check(|store| {
+            require!(
+                MATCHES_STORE,
+                store.contents.sets.len() as u64 + count == before.sets.len() as u64,
+                "{count} is not the number of deleted sets"
+            );
+            Ok(())
+        });
     }
+}
+
+fn check_normal(Sealed { set, ids }: &Sealed) -> Result<(), Violation> {
+    let runs = ids.chunk_by(|id, next| id.checked_add(1) == Some(*next));
+    require!(
+        INTERVALS_NORMAL,
+        runs.count() == set.ranges().count()
+            && IntervalSet::decode(set.encode().as_bytes()).as_ref() == Ok(set),
+        "the set {set:?} is stored as {}",
+        set.encode()
+    );
+    Ok(())
 }
 
 impl Storage<Names> for Access<'_> {
     fn has(&self, address: &u8) -> Result<bool, StoreError> {
-        self.attempt(Operation::Has)?.has(address)
+        Ok(self.attempt(Operation::Has)?.is_indexed(*address))
     }
 
     fn chunk(&self, address: &u8) -> Result<Option<Chunk<Names>>, StoreError> {
-        let chunk = self.attempt(Operation::Get)?.chunk(address)?;
-        Ok(chunk.and_then(|chunk| self.store.as_read(chunk)))
+        self.attempt(Operation::Get)?;
+        Ok(self.store.read(*address))
     }
 
     fn scan(&self, bin: u8, from: u64, to: u64, limit: usize) -> Result<Scan<Names>, StoreError> {
-        self.attempt(Operation::Scan)?.scan(bin, from, to, limit)
+        let contents = self.attempt(Operation::Scan)?;
+        let entries = contents.entries_from(bin, from);
+        Ok(Scan {
+            entries: Vec::from_iter(entries.take_while(|(id, _)| *id <= to).take(limit)),
+            counter: contents.cursors.get(usize::from(bin)).map_or(0, |id| *id),
+        })
     }
 
     fn cursors(&self) -> Result<Vec<u64>, StoreError> {
-        self.attempt(Operation::ReadCursors)?.cursors()
+        Ok(self.attempt(Operation::ReadCursors)?.cursors.to_vec())
     }
 
     fn put(&mut self, mode: Mode, chunks: &[Chunk<Names>]) -> Result<Vec<Placed>, StoreError> {
-        self.attempt(Operation::Put)?;
-        let contents = self.log(Write::Put(mode, chunks.to_vec()));
-        let placed = contents.disk.put(mode, chunks)?;
-        let mut expected = Vec::new();
+        let before = self.attempt(Operation::Put)?.clone();
+        let overlay = self.store.overlay;
+        let placed = self
+            .store
+            .transact(|tables| store::put(tables, &overlay, mode, chunks));
+        let history = &mut self.store.contents.history;
         for chunk in chunks {
-            expected.push(contents.place(mode, chunk));
+            history.destroyed.remove(&chunk.address);
+            if mode != Mode::Cache {
+                history.deleted.retain(|address| *address != chunk.address);
+            }
         }
-        self.has_right_results &= placed == expected;
+        self.writes.push(Write::Put(mode, chunks.to_vec()));
+        self.check(|store| store.check_put(&before, mode, chunks, &placed));
         Ok(placed)
     }
 
     fn delete(&mut self, address: &u8) -> Result<bool, StoreError> {
-        self.attempt(Operation::Delete)?;
-        let contents = self.log(Write::Delete(*address));
-        let expected = contents.record(*address).is_some();
-        contents
-            .records
-            .retain(|record| record.chunk.address != *address);
-        let existed = contents.disk.delete(address)?;
-        self.has_right_results &= existed == expected;
+        let before = self.attempt(Operation::Delete)?.clone();
+        let existed = self.store.transact(|tables| store::delete(tables, address));
+        self.writes.push(Write::Delete(*address));
+        self.check(|store| store.check_delete(&before, *address, existed));
         Ok(existed)
     }
 
     fn intervals(&self, peer: &u8, bin: u8) -> Result<Option<IntervalSet>, StoreError> {
-        self.attempt(Operation::ReadSet)?.intervals(peer, bin)
+        let sealed = self.attempt(Operation::ReadSet)?.sets.get(&(*peer, bin));
+        Ok(sealed.map(|sealed| sealed.set.clone()))
     }
 
     fn set_intervals(&mut self, &peer: &u8, bin: u8, set: &IntervalSet) -> Result<(), StoreError> {
         self.attempt(Operation::Seal)?;
-        let ids = Vec::from_iter(set.ranges().flat_map(|(from, to)| from..=to).take(MAX_IDS));
-        let runs = ids
-            .chunk_by(|id, next| id.checked_add(1) == Some(*next))
-            .count();
-        if runs != set.ranges().count()
-            || IntervalSet::decode(set.encode().as_bytes()).as_ref() != Ok(set)
-        {
-            self.invalid_set = Some(set.clone());
-        }
-        let contents = self.log(Write::Seal {
-            peer,
-            bin,
-            ids: ids.clone(),
+        self.store
+            .transact(|tables| store::set_intervals(tables, &peer, bin, set));
+        let ids = self.store.contents.sealed(peer, bin).to_vec();
+        self.writes.push(Write::Seal { peer, bin, ids });
+        self.check(|store| {
+            let sealed = store.contents.sets.get(&(peer, bin));
+            sealed.map_or(Ok(()), |sealed| check_normal(sealed))
         });
-        contents.sets.insert((peer, bin), ids);
-        contents.disk.set_intervals(&peer, bin, set)
+        Ok(())
     }
 
     fn reset_intervals(&mut self, peer: Option<&u8>, below: Option<u8>) -> Result<u64, StoreError> {
-        self.attempt(Operation::ResetSets)?;
-        let count = self.store.contents.disk.reset_intervals(peer, below)?;
-        self.unseal(count, &|owner, bin| {
-            peer.is_none_or(|peer| *peer == owner) && bin < below.unwrap_or(BINS)
-        });
+        let before = self.attempt(Operation::ResetSets)?.clone();
+        let count = self
+            .store
+            .transact(|tables| store::reset_intervals(tables, peer, below));
+        self.unsealed(&before, count);
         Ok(count)
     }
 
     fn remove_intervals(&mut self, peer: &u8, bin: u8) -> Result<bool, StoreError> {
-        self.attempt(Operation::RemoveSet)?;
-        let existed = self.store.contents.disk.remove_intervals(peer, bin)?;
-        self.unseal(existed.into(), &|owner, other| {
-            (owner, other) == (*peer, bin)
-        });
+        let before = self.attempt(Operation::RemoveSet)?.clone();
+        let existed = self
+            .store
+            .transact(|tables| store::remove_intervals(tables, peer, bin));
+        self.unsealed(&before, existed.into());
         Ok(existed)
     }
 
     fn keeps_epochs(&self) -> bool {
-        self.store.keeps_epochs && self.store.contents.disk.keeps_epochs()
+        self.store.keeps_epochs
     }
 
     fn epochs(&self) -> Result<Vec<Epoch>, StoreError> {
-        self.attempt(Operation::ReadEpochs)?.epochs()
+        Ok(self.attempt(Operation::ReadEpochs)?.epochs.to_vec())
     }
 
     fn epoch_met(&self, peer: &u8) -> Result<Option<u64>, StoreError> {
-        self.attempt(Operation::ReadPeerEpoch)?.epoch_met(peer)
+        let contents = self.attempt(Operation::ReadPeerEpoch)?;
+        Ok(contents.met.get(peer).copied())
     }
 
     fn meet_epoch(&mut self, &peer: &u8, epoch: Option<u64>) -> Result<(), StoreError> {
         self.attempt(Operation::SavePeerEpoch)?;
-        let contents = self.log(Write::Meet { peer, epoch });
-        contents.met[usize::from(peer)] = epoch;
-        contents.disk.meet_epoch(&peer, epoch)
+        self.store
+            .transact(|tables| store::meet_epoch(tables, &peer, epoch));
+        let epoch = self.store.contents.met.get(&peer).copied();
+        self.writes.push(Write::Meet { peer, epoch });
+        Ok(())
     }
 }

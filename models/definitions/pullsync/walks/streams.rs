@@ -1,0 +1,119 @@
+//! A node's open streams. They follow only the core's inputs and outputs, so they assume nothing about its decisions.
+
+use concord_systems::map::FlatMap;
+use concord_systems::pullsync::{Input, Message, Output, Reason};
+
+use super::host::Observed;
+use super::properties::TOPMOST_BACKED;
+use super::space::Names;
+use crate::sampled::{Violation, require};
+
+#[derive(Clone, Default, PartialEq, Eq, Hash)]
+pub(super) struct Streams(pub(super) FlatMap<u32, Stream>);
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct Stream {
+    /// The name under which the core knows the other end.
+    peer: u8,
+    /// The bin and the range that the peer has requested.
+    request: Option<(u8, u64, u64)>,
+    pub(super) has_want: bool,
+    pub(super) has_timer: bool,
+}
+
+impl Streams {
+    /// Follows an input, and returns the streams that a disconnection abandons.
+    pub(super) fn follow(&mut self, input: &Input<Names>) -> Vec<u32> {
+        let mut abandoned = Vec::new();
+        match *input {
+            Input::Accepted { peer, stream, .. } | Input::Opened { peer, stream, .. } => {
+                let opened = Stream {
+                    peer,
+                    ..Stream::default()
+                };
+                self.0.insert(stream, opened);
+            }
+            Input::Message {
+                stream,
+                message: Message::GetRange { bin, from, to },
+            } => self.change(stream, |open| open.request = Some((bin as u8, from, to))),
+            Input::Message {
+                stream,
+                message: Message::Want { .. },
+            } => self.change(stream, |open| open.has_want = true),
+            Input::Idle { stream } => self.change(stream, |open| open.has_timer = false),
+            Input::Ended {
+                stream,
+                reason: Reason::Reset,
+            } => {
+                self.0.remove(&stream);
+            }
+            Input::Disconnected { peer } => self.0.retain(|stream, open| {
+                abandoned.extend((open.peer == peer).then_some(*stream));
+                open.peer != peer
+            }),
+            _ => {}
+        }
+        abandoned
+    }
+
+    fn change(&mut self, stream: u32, change: impl FnOnce(&mut Stream)) {
+        if let Some(open) = self.0.get_mut(&stream) {
+            change(open);
+        }
+    }
+
+    /// Follows the outputs, and checks the offers among them.
+    pub(super) fn check(&mut self, seen: &Observed<'_>) -> Result<(), Violation> {
+        for output in seen.outputs {
+            match *output {
+                Output::Arm { stream } => self.change(stream, |open| open.has_timer = true),
+                Output::Finish { stream } | Output::Reset { stream } => {
+                    self.0.remove(&stream);
+                }
+                Output::Send {
+                    stream,
+                    message:
+                        Message::Offer {
+                            topmost,
+                            ref hashes,
+                        },
+                } => {
+                    if let Some(request) = self.0.get(&stream).and_then(|open| open.request) {
+                        check_offer(request, topmost, hashes, seen)?;
+                    }
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+}
+
+fn check_offer(
+    (bin, from, to): (u8, u64, u64),
+    topmost: u64,
+    hashes: &[u8],
+    seen: &Observed<'_>,
+) -> Result<(), Violation> {
+    let contents = &seen.store.contents;
+    let covered = contents
+        .entries_from(bin, from)
+        .take_while(|(id, _)| *id <= topmost);
+    // An eviction can complete a page before it deletes its chunks.
+    let stays = |address: &u8| !seen.evicts(*address);
+    let is_exact = covered
+        .map(|(_, address)| address)
+        .filter(stays)
+        .eq(hashes.iter().copied().filter(stays));
+    let cursor = contents.cursors.get(usize::from(bin)).map_or(0, |id| *id);
+    require!(
+        TOPMOST_BACKED,
+        is_exact
+            && (from..=to.min(cursor)).contains(&topmost)
+            && hashes.len() <= seen.core.settings().max_page,
+        "the offer for {from}..={to} is {hashes:?} up to {topmost}, but bin {bin} holds {:?}",
+        Vec::from_iter(contents.entries(bin))
+    );
+    Ok(())
+}
