@@ -35,7 +35,7 @@ pub fn explore(
     let start = Instant::now();
     let iterations = Arc::new(AtomicU64::new(0));
     let counted = Arc::clone(&iterations);
-    builder(preemption_bound).check(move || {
+    search(preemption_bound, move || {
         counted.fetch_add(1, Ordering::Relaxed);
         case();
     });
@@ -97,16 +97,61 @@ pub fn fails<T>(case: impl Fn() -> T + Send + Sync + 'static) -> String {
     silence_this_thread(true);
     let case = Arc::new(case);
     // Most bugs need few preemptions, and each further one multiplies the interleavings.
-    let search = || {
+    let deepen = || {
         for bound in 1..=3 {
             let case = Arc::clone(&case);
-            builder(Some(bound)).check(move || drop(case()));
+            search(Some(bound), move || drop(case()));
         }
     };
-    let found = panic::catch_unwind(AssertUnwindSafe(search));
+    let found = panic::catch_unwind(AssertUnwindSafe(deepen));
     silence_this_thread(false);
     let failure = found.expect_err("an interleaving that fails");
     message(failure.as_ref())
+}
+
+/// Like `loom::model`, but also tries both answers of each call of [`is_awaited`](crate::sync::is_awaited).
+pub fn model(case: impl Fn() + Send + Sync + 'static) {
+    for_all_answers(case, loom::model);
+}
+
+fn search(preemption_bound: Option<usize>, case: impl Fn() + Send + Sync + 'static) {
+    for_all_answers(case, |case| builder(preemption_bound).check(case));
+}
+
+thread_local! {
+    /// The answers of [`either`] in this execution, one bit for each call, and the number of calls so far.
+    static ANSWERS: Cell<Option<(u64, u32)>> = const { Cell::new(None) };
+    /// The largest number of calls of [`either`] in an execution of this case.
+    static MOST_CALLS: Cell<u32> = const { Cell::new(0) };
+}
+
+/// Lets `check` explore `case` once for each sequence of answers of [`either`], since loom cannot branch on a choice.
+fn for_all_answers(
+    case: impl Fn() + Send + Sync + 'static,
+    check: impl Fn(Box<dyn Fn() + Send + Sync>),
+) {
+    let case = Arc::new(case);
+    MOST_CALLS.set(0);
+    let mut answers = 0;
+    while answers < 1 << MOST_CALLS.get() {
+        let case = Arc::clone(&case);
+        check(Box::new(move || {
+            ANSWERS.set(Some((answers, 0)));
+            case();
+        }));
+        answers += 1;
+    }
+    ANSWERS.set(None);
+}
+
+/// Returns true in one search of the case, and false in another. Each call in an execution doubles the searches.
+pub(crate) fn either() -> bool {
+    let (answers, calls) = ANSWERS
+        .get()
+        .expect("the case runs through `explore::model`, not `loom::model`");
+    ANSWERS.set(Some((answers, calls + 1)));
+    MOST_CALLS.set(MOST_CALLS.get().max(calls + 1));
+    answers & (1 << calls) == 0
 }
 
 /// Returns a builder that ignores limits from the environment, because a search that hits one looks complete.
@@ -183,4 +228,22 @@ fn a_lost_update_is_found() {
         assert_eq!(atomic.load(Ordering::Relaxed), 2, "lost");
     });
     assert!(message.contains("lost"), "{message}");
+}
+
+#[test]
+fn is_awaited_gives_every_sequence_of_answers() {
+    use crate::sync::{Mutex, is_awaited};
+
+    let seen = Arc::new(std::sync::Mutex::new(Vec::new()));
+    let noted = Arc::clone(&seen);
+    model(move || {
+        let mutex = Mutex::new(());
+        let answers = [is_awaited(&mutex), is_awaited(&mutex)];
+        noted.lock().expect("nobody panics with it").push(answers);
+    });
+    let seen = seen.lock().expect("nobody panics with it");
+    assert_eq!(
+        *seen,
+        [[true, true], [false, true], [true, false], [false, false]]
+    );
 }

@@ -5,11 +5,14 @@
 
 pub mod explore;
 pub mod process;
+mod seq_cst;
 #[allow(clippy::new_without_default, reason = "no shell needs one")]
 pub mod sync;
 pub mod tasks;
 
 mod primitives {
-    pub(crate) use loom::cell::Cell;
     pub use loom::sync::*;
+
+    pub(crate) use crate::explore::either;
+    pub(crate) use crate::seq_cst;
 }

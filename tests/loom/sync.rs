@@ -1,14 +1,22 @@
 //! A replacement for `concord_base::sync` that uses the primitives of loom or shuttle, as the crate's root
 //! selects.
+//!
+//! A substitute may not be stronger than the real primitive, nor hide a path that the real one takes.
+//! `docs/internals/loom.md` compares each with its original.
 
+#[path = "../../src/systems/base/sync/numbers.rs"]
+mod numbers;
+
+use std::cell::Cell;
 use std::mem;
 use std::ops::Deref;
 
-use crate::primitives::Cell;
 use crate::primitives::atomic::{AtomicBool, AtomicUsize};
+use crate::primitives::seq_cst as atomic;
 
 pub use crate::primitives::atomic::{AtomicU8, AtomicU64, Ordering};
 pub use crate::primitives::{Mutex, MutexGuard};
+pub use numbers::{Count, SeqCstU64, SingleWriterU64, fence};
 
 /// Replaces `concord_base::sync::SmallMutex`.
 pub type SmallMutex<T> = Mutex<T>;
@@ -61,142 +69,52 @@ impl<T> Drop for Arc<T> {
     }
 }
 
-/// Replaces `concord_base::sync::SeqCstU64`. Loom treats `SeqCst` accesses as acquire and release but supports
-/// fences, so a fence after every access puts exactly these accesses in one total order.
-#[derive(Debug, Default)]
-pub struct SeqCstU64(AtomicU64);
-
 impl SeqCstU64 {
     /// Creates the atomic with an initial value.
     pub fn new(value: u64) -> Self {
-        Self(AtomicU64::new(value))
-    }
-
-    /// Returns the value.
-    pub fn load(&self) -> u64 {
-        ordered(self.0.load(Ordering::Acquire))
-    }
-
-    /// Adds 1.
-    pub fn add_one(&self) {
-        ordered(self.0.fetch_add(1, Ordering::AcqRel));
-    }
-
-    /// Adds 1 and returns the new value.
-    pub fn increment(&self) -> u64 {
-        ordered(self.0.fetch_add(1, Ordering::AcqRel)) + 1
-    }
-
-    /// Sets the value.
-    pub fn store(&self, value: u64) {
-        self.0.store(value, Ordering::Release);
-        ordered(());
+        Self(atomic::AtomicU64::new(value))
     }
 }
 
-/// Replaces `concord_base::sync::SingleWriterU64`.
-#[derive(Debug)]
-pub struct SingleWriterU64 {
-    number: AtomicU64,
-    /// The writer's copy of the value, as in [`Count`].
-    alone: Cell<u64>,
-}
-
-impl Default for SingleWriterU64 {
-    fn default() -> Self {
-        Self {
-            number: AtomicU64::new(0),
-            alone: Cell::new(0),
-        }
-    }
-}
-
-impl SingleWriterU64 {
-    /// Returns the value.
-    pub fn load(&self) -> u64 {
-        ordered(self.number.load(Ordering::Acquire))
-    }
-
-    /// Adds 1. Only the single writer may call this.
-    pub fn add_one(&self) {
-        let sum = self.alone.get() + 1;
-        self.alone.set(sum);
-        self.number.store(sum, Ordering::Release);
-    }
-}
-
-/// Replaces `concord_base::sync::Count`.
-#[derive(Debug)]
-pub struct Count {
-    number: AtomicU64,
-    /// The single writer's copy of the value, which saves it a load. Loom compares an access only with the previous
-    /// one, so that load would hide earlier loads from the search. Loom fails the case if two threads use this cell
-    /// without synchronization.
-    alone: Cell<u64>,
-}
-
-impl Default for Count {
-    fn default() -> Self {
-        Self {
-            number: AtomicU64::new(0),
-            alone: Cell::new(0),
-        }
-    }
-}
-
-impl Count {
-    /// Returns the value.
-    pub fn load(&self) -> u64 {
-        self.number.load(Ordering::Acquire)
-    }
-
-    /// Adds `number` and returns the new value.
-    pub fn add(&self, number: u64) -> u64 {
-        self.number.fetch_add(number, Ordering::AcqRel) + number
-    }
-
-    /// Like [`Self::add`], for a single writer.
-    pub fn add_alone(&self, number: u64) -> u64 {
-        let sum = self.alone.get() + number;
-        self.alone.set(sum);
-        self.number.store(sum, Ordering::Release);
-        sum
-    }
-
-    /// Sets the value.
-    pub fn store(&self, value: u64) {
-        self.number.store(value, Ordering::Release);
-    }
-}
-
-/// Replaces `concord_base::sync::fence`.
-pub fn fence() {
-    ordered(());
-}
-
-fn ordered<T>(accessed: T) -> T {
-    if !WEAKENED.get() {
-        crate::primitives::atomic::fence(Ordering::SeqCst);
-    }
-    accessed
+/// A deviation from the usual behavior of the primitives.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Mode {
+    Usual,
+    Weakened,
+    WithoutFences,
+    WakingSpuriously,
 }
 
 thread_local! {
-    static WEAKENED: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
+    pub(crate) static MODE: Cell<Mode> = const { Cell::new(Mode::Usual) };
 }
 
-/// Runs `case` with a seeded bug in the primitives: [`SeqCstU64`] and [`fence`] give no total order, only acquire and
-/// release.
-pub fn weakened(case: impl FnOnce()) {
+fn run_in(mode: Mode, case: impl FnOnce()) {
     struct Restore;
     impl Drop for Restore {
         fn drop(&mut self) {
-            WEAKENED.set(false);
+            MODE.set(Mode::Usual);
         }
     }
-    WEAKENED.set(true);
+    MODE.set(mode);
     let _restore = Restore;
     case();
+}
+
+/// Runs `case` with a seeded bug: the atomic numbers only acquire and release, and [`fence`] does nothing.
+pub fn weakened(case: impl FnOnce()) {
+    run_in(Mode::Weakened, case);
+}
+
+/// Runs `case` with a seeded bug: [`fence`] does nothing, while all accesses keep their orderings.
+pub fn without_fences(case: impl FnOnce()) {
+    run_in(Mode::WithoutFences, case);
+}
+
+/// Runs `case` with every other wait on a [`Condvar`] returning at once, as a real one may. This is not the default,
+/// because a spurious wake-up can make up for a lost one.
+pub fn waking_spuriously(case: impl FnOnce()) {
+    run_in(Mode::WakingSpuriously, case);
 }
 
 /// Replaces `concord_base::sync::Identity`. It does not synchronize.
@@ -334,22 +252,32 @@ impl<T> OnceLock<T> {
 
 /// Replaces `concord_base::sync::Condvar`.
 #[derive(Debug)]
-pub struct Condvar(crate::primitives::Condvar);
+pub struct Condvar {
+    inner: crate::primitives::Condvar,
+    /// Whether the last wait returned spuriously.
+    was_spurious: std::sync::atomic::AtomicBool,
+}
 
 impl Condvar {
     /// Creates a condition variable.
     pub fn new() -> Self {
-        Self(crate::primitives::Condvar::new())
+        Self {
+            inner: crate::primitives::Condvar::new(),
+            was_spurious: false.into(),
+        }
     }
 
     /// Releases the lock, waits for a notification and reacquires the lock.
     pub fn wait<'a, T>(&self, guard: MutexGuard<'a, T>) -> MutexGuard<'a, T> {
-        self.0.wait(guard).expect("a panic ends the execution")
+        if MODE.get() == Mode::WakingSpuriously && !self.was_spurious.fetch_not(Ordering::Relaxed) {
+            return guard;
+        }
+        self.inner.wait(guard).expect("a panic ends the execution")
     }
 
     /// Wakes all waiting threads.
     pub fn notify_all(&self) {
-        self.0.notify_all();
+        self.inner.notify_all();
     }
 }
 
@@ -373,9 +301,9 @@ pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().expect("a panic ends the execution")
 }
 
-/// Returns true, because any thread may be about to request the lock.
+/// Returns either answer: the real one overlooks a waiter that still spins, and any thread may be about to wait.
 pub fn is_awaited<T>(_: &Mutex<T>) -> bool {
-    true
+    crate::primitives::either()
 }
 
 /// Releases and reacquires the lock, so that any thread may take it in between.

@@ -141,7 +141,7 @@ fn many_senders_and_consumers_account_for_every_message() {
 }
 
 fn is_found(strategies: Strategies) -> bool {
-    fails(1_000, move || {
+    fails(10_000, move || {
         run(strategies);
     })
 }

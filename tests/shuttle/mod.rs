@@ -14,24 +14,14 @@ use broadcast::*;
 use concord_systems::counter::{DataKey, Direction, Totals, saturate};
 
 mod primitives {
+    use shuttle::rand::{Rng, thread_rng};
+    // All of shuttle's accesses are sequentially consistent.
+    pub use shuttle::sync::atomic as seq_cst;
     pub use shuttle::sync::*;
 
-    /// Like `loom::cell::Cell`, but does not detect data races.
-    #[derive(Debug)]
-    pub struct Cell<T>(std::sync::Mutex<T>);
-
-    impl<T: Copy> Cell<T> {
-        pub fn new(value: T) -> Self {
-            Self(std::sync::Mutex::new(value))
-        }
-
-        pub fn get(&self) -> T {
-            *self.0.lock().expect("nobody panics with it")
-        }
-
-        pub fn set(&self, value: T) {
-            *self.0.lock().expect("nobody panics with it") = value;
-        }
+    /// Returns a random answer, which the schedule's seed determines.
+    pub fn either() -> bool {
+        thread_rng().gen_bool(0.5)
     }
 }
 

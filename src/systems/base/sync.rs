@@ -2,23 +2,27 @@
 //! systems uses any directly.
 //!
 //! Shells import this module as `crate::sync`. Loom and shuttle compile the same shell files against their own versions
-//! of these names, called *twins* (`tests/loom`, `tests/shuttle`). Their results rely on these assumptions:
+//! of these names, called *twins* (`tests/loom`, `tests/shuttle`). The atomic numbers and [`fence`] have no twins: the
+//! tests compile their real source. The results rely on these assumptions:
 //!
 //! - [`let_in`] allows no more interleavings than its twin.
 //! - The locks provide mutual exclusion.
-//! - All accesses of [`SeqCstU64`] have one total order, and [`fence`] orders the accesses of [`Count`] around it.
 //! - A value loaded from [`Published`] or [`Cached`] was stored there, stays alive, and makes all earlier writes
 //!   visible.
 
+mod numbers;
+
 use std::hint::spin_loop;
 use std::ops::Deref;
-use std::sync::atomic::AtomicU32;
+use std::sync::atomic::{self, AtomicU32};
 pub use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 pub use std::sync::{Arc, MutexGuard, OnceLock};
 use std::sync::{PoisonError, TryLockError};
 
 use arc_swap::{ArcSwap, Cache};
 use crossbeam_utils::CachePadded;
+
+pub use numbers::{Count, SeqCstU64, SingleWriterU64, fence};
 
 /// A mutex that tracks whether any thread is waiting for it.
 #[derive(Debug, Default)]
@@ -55,101 +59,12 @@ pub fn lock_small<T>(mutex: &SmallMutex<T>) -> MutexGuard<'_, T> {
     mutex.0.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// A wrapping atomic number whose accesses are all sequentially consistent. On x86-64 that costs additions and loads
-/// nothing extra. Loom supports sequential consistency only for fences, so the loom version uses those.
-#[derive(Debug, Default)]
-pub struct SeqCstU64(AtomicU64);
-
+// This is not in `numbers`, because loom cannot create an atomic in a constant function.
 impl SeqCstU64 {
     /// Creates a number with this value.
     pub const fn new(value: u64) -> Self {
         Self(AtomicU64::new(value))
     }
-
-    /// Returns the current value.
-    #[inline]
-    pub fn load(&self) -> u64 {
-        self.0.load(Ordering::SeqCst)
-    }
-
-    /// Adds 1.
-    #[inline]
-    pub fn add_one(&self) {
-        self.0.fetch_add(1, Ordering::SeqCst);
-    }
-
-    /// Adds 1, and returns the new value.
-    #[inline]
-    pub fn increment(&self) -> u64 {
-        self.0.fetch_add(1, Ordering::SeqCst).wrapping_add(1)
-    }
-
-    /// Sets the value. Only one thread at a time may call this.
-    #[inline]
-    pub fn store(&self, value: u64) {
-        self.0.store(value, Ordering::SeqCst);
-    }
-}
-
-/// A wrapping atomic number with a single writer, so that an addition needs no locked instruction. Loads are
-/// sequentially consistent with [`SeqCstU64`]; an addition enters that order when its thread passes a [`fence`].
-#[derive(Debug, Default)]
-pub struct SingleWriterU64(AtomicU64);
-
-impl SingleWriterU64 {
-    /// Returns the current value.
-    #[inline]
-    pub fn load(&self) -> u64 {
-        self.0.load(Ordering::SeqCst)
-    }
-
-    /// Adds 1. Only one thread at a time may call this: concurrent additions can be lost, and panic in interleaving
-    /// tests.
-    #[inline]
-    pub fn add_one(&self) {
-        let sum = self.0.load(Ordering::Relaxed).wrapping_add(1);
-        self.0.store(sum, Ordering::Release);
-    }
-}
-
-/// A wrapping atomic number with acquire loads and release writes. Any stronger ordering needs a [`fence`].
-#[derive(Debug, Default)]
-pub struct Count(AtomicU64);
-
-impl Count {
-    /// Returns the current value.
-    #[inline]
-    pub fn load(&self) -> u64 {
-        self.0.load(Ordering::Acquire)
-    }
-
-    /// Adds `number`, and returns the new value.
-    #[inline]
-    pub fn add(&self, number: u64) -> u64 {
-        let before = self.0.fetch_add(number, Ordering::AcqRel);
-        before.wrapping_add(number)
-    }
-
-    /// Like [`Self::add`], but several times faster, for a single writer: a load and a store. Concurrent additions can
-    /// be lost, and panic in interleaving tests.
-    #[inline]
-    pub fn add_alone(&self, number: u64) -> u64 {
-        let sum = self.0.load(Ordering::Relaxed).wrapping_add(number);
-        self.0.store(sum, Ordering::Release);
-        sum
-    }
-
-    /// Sets the value.
-    pub fn store(&self, value: u64) {
-        self.0.store(value, Ordering::Release);
-    }
-}
-
-/// Issues a sequentially consistent fence. If two threads each change a [`Count`], call this and load the other's
-/// count, at least one sees the other's change.
-#[inline]
-pub fn fence() {
-    std::sync::atomic::fence(Ordering::SeqCst);
 }
 
 /// A unique token that equals only its clones.

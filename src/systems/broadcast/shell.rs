@@ -235,10 +235,9 @@ impl<M> Inbox<M> {
         let mut receive = Receive::new(message);
         let mut removed = None;
         let mut inner = self.lock();
-        let is_awaited = is_awaited(&self.shared.inner);
         let channel = &mut inner.channel;
         // Checking once here lets the compiler remove the checks of each step.
-        if !channel.is_ordinary() || (!channel.has_room() && is_awaited) {
+        if !channel.is_ordinary() || (!channel.has_room() && is_awaited(&self.shared.inner)) {
             return self.receive_stepwise(receive, inner, choose);
         }
         let Progress::Done(receipt) = receive.run_through(channel, choose, &mut removed) else {

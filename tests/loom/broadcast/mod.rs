@@ -22,3 +22,4 @@ mod faults;
 mod plain;
 mod run;
 mod setting;
+mod waits;

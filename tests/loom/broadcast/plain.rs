@@ -2,17 +2,20 @@
 //!
 //! [`Inbox`] is the source of `src/systems/broadcast/shell.rs`, compiled with loom's primitives. `receive` queues a
 //! message from the network, and `blocking_take` takes one. Each test also runs with a defect, and must then fail.
+//!
+//! [`model`] is `loom::model`, repeated so that a message to a full queue takes both the fast path and the slow one.
 
 use std::num::NonZeroU64;
 
 use loom::thread;
 
 use crate::broadcast::{Inbox, Overflow, Strategies};
+use crate::explore::model;
 
 /// Two producers find the queue full. Each drops a message and appends its own, and the mutex keeps the other producer
 /// from taking the free place in between.
 fn race_two_producers(strategies: Strategies) {
-    loom::model(move || {
+    model(move || {
         let inbox = full_inbox([1, 2], strategies);
 
         let producer = thread::spawn({
@@ -46,7 +49,7 @@ fn early_unlock_overfills_the_queue() {
 
 /// A producer brings a message to a full queue while the consumer takes one.
 fn race_producer_and_consumer(strategies: Strategies) {
-    loom::model(move || {
+    model(move || {
         let inbox = full_inbox([1, 2], strategies);
 
         let producer = thread::spawn({

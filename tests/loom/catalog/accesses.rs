@@ -118,9 +118,9 @@ fn rejected_split_subtracts_each_access_once() {
 
 /// Counts three accesses to an unsplittable route with threshold 2, concurrently with a reader. Returns whether the
 /// reader saw the load both before and after it was reset.
-fn looked_at(collect: Collect) -> bool {
+fn looked_at(stripes: usize, collect: Collect) -> bool {
     let how = shell::Strategies { collect, ..SHELL };
-    let engine = engine(2, 1, CORE, how);
+    let engine = engine(2, stripes, CORE, how);
     install(&engine, 1, None).expect("it is the first");
     let other = accesses(&engine, b"b", 3);
     let found = engine.lookup(b"b").expect("it has no end");
@@ -133,14 +133,16 @@ fn looked_at(collect: Collect) -> bool {
 
 #[test]
 fn load_reads_are_linearizable() {
-    reach("catalog: looked at", 160, Some(3), || {
-        looked_at(Collect::Double)
-    });
+    for stripes in [0, 1] {
+        reach("catalog: looked at", 160, Some(3), move || {
+            looked_at(stripes, Collect::Double)
+        });
+    }
 }
 
 #[test]
 fn single_collect_is_not_linearizable() {
-    let message = fails(|| looked_at(Collect::Once));
+    let message = fails(|| looked_at(1, Collect::Once));
     assert!(message.contains("never was"), "{message}");
 }
 

@@ -1,7 +1,7 @@
 //! Hotspot splits: one for each crossing of the threshold.
 
 use crate::explore::{both_ways, explore, fails};
-use crate::sync::weakened;
+use crate::sync::without_fences;
 
 use super::strategy::SecondLook;
 use super::{CORE, SHELL, Strategies, accesses, engine, install, joined, loads, sound};
@@ -63,7 +63,7 @@ fn skipped_recheck_splits_twice_for_one_crossing() {
 #[test]
 fn weak_ordering_misses_a_threshold_crossing() {
     let message = fails(|| {
-        weakened(|| assert_eq!(accessors(2, 2, SecondLook::Taken), (2, 0), "missed"));
+        without_fences(|| assert_eq!(accessors(2, 2, SecondLook::Taken), (2, 0), "missed"));
     });
     assert!(
         message.contains("missed") && message.contains("(1, 2)"),

@@ -4,7 +4,7 @@ use loom::thread;
 
 use crate::explore::{explore, fails};
 use crate::process::own_process;
-use crate::sync::{Arc, Mutex, lock};
+use crate::sync::{Arc, Mutex, lock, waking_spuriously};
 
 use super::shell::{Strategies, Waking};
 use super::small_node::{Request, apply, own, send};
@@ -77,6 +77,13 @@ fn waking_oneself(strategies: Strategies) {
 fn routine_can_wake_itself_without_deadlock() {
     explore("causal: waking oneself", 170, None, || {
         waking_oneself(CORRECT)
+    });
+}
+
+#[test]
+fn spurious_wake_up_ends_no_wait() {
+    explore("causal: spurious wake-ups", 170, None, || {
+        waking_spuriously(|| waking_oneself(CORRECT));
     });
 }
 

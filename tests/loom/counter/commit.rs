@@ -9,6 +9,7 @@ use super::shell::{Counted, GroupCommit, Join, Live};
 use super::{Direction, key, total_in};
 use crate::explore::{explore, fails, reach};
 use crate::process::own_process;
+use crate::sync::waking_spuriously;
 
 /// A disk whose state loom does not explore.
 #[derive(Default)]
@@ -93,6 +94,13 @@ fn returned_increments_are_durable() {
         seen.fetch_or(1 << met.writes, Ordering::Relaxed);
     });
     assert_eq!(grouped.load(Ordering::Relaxed), 0b110, "one write and two");
+}
+
+#[test]
+fn spurious_wake_up_acknowledges_nothing() {
+    explore("counter: spurious wake-ups", 75, Some(2), || {
+        waking_spuriously(|| assert_eq!(callers(1, Join::Next, 0).failed, 0));
+    });
 }
 
 #[test]

@@ -128,12 +128,30 @@ fn all_at_once() -> bool {
 #[test]
 fn concurrent_counts_reads_flushes_and_merges_stay_consistent() {
     own_process!();
-    reach("counter: all at once", 10_000, Some(3), all_at_once);
+    reach("counter: all at once", 6_500, Some(3), all_at_once);
+}
+
+/// The second handle may share the slot of the first, which flushes must then know already.
+#[test]
+fn flush_includes_the_increment_of_a_new_handle() {
+    explore("counter: new handle, flushed", 35, Some(2), || {
+        let live = Live::new();
+        let other = live.clone();
+        let there = thread::spawn(move || {
+            other.handle(&key(), Direction::Incr).add_one();
+            let mut counted = Vec::new();
+            other.flush().counted(&mut counted);
+            total_in(&counted)
+        });
+        drop(live.handle(&key(), Direction::Incr));
+        let flushed = there.join().expect("a panic ends the case");
+        assert_eq!(flushed, Some(1), "a flush missed a count");
+    });
 }
 
 #[test]
 fn totals_of_a_failed_flush_are_flushed_again() {
-    explore("counter: failed flush", 6, None, || {
+    explore("counter: failed flush", 4, None, || {
         let live = Live::new();
         let handle = live.handle(&key(), Direction::Incr);
         let adder = thread::spawn(move || handle.add_one());

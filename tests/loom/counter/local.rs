@@ -2,14 +2,14 @@
 
 use loom::thread;
 
-use super::reads::{add_then_read, two_readers, up_or_down};
-use super::shell::{Handle, Live, LocalHandle};
+use super::reads::{add_then_read, down_and_up, two_readers, up_or_down};
+use super::shell::{Collect, Handle, Live, LocalHandle};
 use super::{Direction, key, total_in};
 use crate::explore::{both_ways, explore, fails, reach};
 use crate::process::own_process;
-use crate::sync::{Arc, SingleWriterU64, weakened};
+use crate::sync::{Arc, SingleWriterU64, without_fences};
 
-use Direction::Incr;
+use Direction::{Decr, Incr};
 
 #[test]
 fn local_handle_add_and_read_are_sequentially_consistent() {
@@ -25,17 +25,44 @@ fn local_handle_add_and_read_are_sequentially_consistent() {
 
 #[test]
 fn local_handles_without_a_fence_miss_each_other() {
-    let message = fails(|| weakened(|| _ = add_then_read::<LocalHandle, LocalHandle>()));
+    let message = fails(|| without_fences(|| _ = add_then_read::<LocalHandle, LocalHandle>()));
     assert!(
         message.contains("[Add(Incr), Read(1)] [Add(Incr), Read(1)]"),
         "{message}"
     );
 }
 
+/// A read needs its fence even if only the decrements have single-writer counts.
+#[test]
+fn local_decrements_see_each_other() {
+    both_ways("counter: alone, down", 33, None, || {
+        let live = Live::new();
+        live.merged(&key(), Incr, 2);
+        let [mine, theirs] = [(); 2].map(|()| {
+            let mut handle = live.local_handle(&key(), Decr);
+            move || {
+                handle.add_one();
+                handle.value()
+            }
+        });
+        let (there, mut mine) = (thread::spawn(theirs), mine);
+        let seen = [mine(), there.join().expect("a panic ends the case")];
+        assert!(seen.contains(&0), "each missed the other");
+        seen == [0, 0]
+    });
+}
+
+#[test]
+fn local_counts_are_seen_in_their_order() {
+    reach("counter: alone, down and up", 95, None, || {
+        down_and_up::<LocalHandle>(Collect::Double)
+    });
+}
+
 #[test]
 fn local_and_shared_handles_see_each_other() {
     let both = add_then_read::<LocalHandle, Handle>;
-    reach("counter: alone and shared", 15, None, both);
+    reach("counter: alone and shared", 11, None, both);
 }
 
 #[test]
@@ -58,6 +85,19 @@ fn reused_local_slot_keeps_its_count() {
         there.join().expect("a panic ends the case");
         assert_eq!(live.read(&key()), 2, "a count was lost");
         seen == 2
+    });
+}
+
+#[test]
+fn released_local_slot_goes_to_one_of_two_threads() {
+    explore("counter: two heirs", 65, Some(2), || {
+        let live = Live::new();
+        drop(live.local_handle(&key(), Incr));
+        let other = live.clone();
+        let there = thread::spawn(move || other.local_handle(&key(), Incr).add_one());
+        live.local_handle(&key(), Incr).add_one();
+        there.join().expect("a panic ends the case");
+        assert_eq!(live.read(&key()), 2, "a count was lost");
     });
 }
 

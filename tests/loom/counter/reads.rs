@@ -4,12 +4,12 @@
 use loom::thread;
 
 use super::key;
-use super::shell::{Collect, Handle, Live, Reader};
+use super::shell::{Collect, Handle, Live, LocalHandle, Reader};
 use super::{Counts, DataKey, Direction, Totals};
-use crate::explore::{fails, reach};
+use crate::explore::{both_ways, explore, fails, reach};
 use crate::orders::{Call, explained};
 use crate::process::own_process;
-use crate::sync::weakened;
+use crate::sync::{Arc, weakened};
 
 use Direction::{Decr, Incr};
 
@@ -38,7 +38,19 @@ fn two_adders() -> bool {
 
 #[test]
 fn no_increment_is_lost_and_reads_are_monotonic() {
-    reach("counter: two adders", 900, None, two_adders);
+    reach("counter: two adders", 380, None, two_adders);
+}
+
+#[test]
+fn shared_handle_loses_no_increment() {
+    explore("counter: one handle", 4, None, || {
+        let handle = Arc::new(Live::new().handle(&key(), Incr));
+        let other = Arc::clone(&handle);
+        let there = thread::spawn(move || other.add_one());
+        handle.add_one();
+        there.join().expect("a panic ends the case");
+        assert_eq!(handle.value(), 2, "a count was lost");
+    });
 }
 
 pub(super) fn add_then_read<Mine: Counts, Theirs: Counts>() -> bool {
@@ -58,7 +70,7 @@ pub(super) fn add_then_read<Mine: Counts, Theirs: Counts>() -> bool {
 fn add_and_read_are_sequentially_consistent() {
     reach(
         "counter: add then read",
-        15,
+        10,
         None,
         add_then_read::<Handle, Handle>,
     );
@@ -74,9 +86,9 @@ fn weak_ordering_lets_two_adders_miss_each_other() {
 }
 
 /// Reads while the counter goes from 1 to 0 and back to 1.
-fn down_and_up(collect: Collect) -> bool {
+pub(super) fn down_and_up<H: Counts>(collect: Collect) -> bool {
     let live = Live::new();
-    let [mut up, mut down] = [Incr, Decr].map(|direction| live.handle(&key(), direction));
+    let [mut up, mut down] = [Incr, Decr].map(|direction| H::new(&live, direction));
     let reader = live.reader(&key());
     let before = add(&mut up, Incr);
     let writes = thread::spawn(move || [add(&mut down, Decr), add(&mut up, Incr)]);
@@ -89,14 +101,14 @@ fn down_and_up(collect: Collect) -> bool {
 
 #[test]
 fn reads_are_linearizable() {
-    reach("counter: down and up", 70, None, || {
-        down_and_up(Collect::Double)
+    reach("counter: down and up", 33, None, || {
+        down_and_up::<Handle>(Collect::Double)
     });
 }
 
 #[test]
 fn single_collect_is_not_linearizable() {
-    let message = fails(|| _ = down_and_up(Collect::Once));
+    let message = fails(|| _ = down_and_up::<Handle>(Collect::Once));
     assert!(message.contains("[Read(2)]"), "{message}");
 }
 
@@ -114,7 +126,7 @@ pub(super) fn up_or_down<H: Counts>() -> bool {
 
 #[test]
 fn increment_and_decrement_are_sequentially_consistent() {
-    reach("counter: up or down", 28, None, up_or_down::<Handle>);
+    reach("counter: up or down", 17, None, up_or_down::<Handle>);
 }
 
 #[test]
@@ -175,7 +187,7 @@ fn merge_then_add(collect: Collect) -> bool {
 
 #[test]
 fn merges_are_seen_in_order_with_increments() {
-    reach("counter: merge then add", 290, None, || {
+    reach("counter: merge then add", 120, None, || {
         merge_then_add(Collect::Double)
     });
 }
@@ -186,12 +198,45 @@ fn single_collect_sees_an_increment_without_the_earlier_merge() {
     assert!(message.contains("Read(1)"), "{message}");
 }
 
+#[test]
+fn merge_and_increment_see_each_other() {
+    reach("counter: merge or add", 28, None, || {
+        let live = Live::new();
+        let mut handle = live.handle(&key(), Incr);
+        let reader = live.reader(&key());
+        let there = thread::spawn(move || [add(&mut handle, Incr), Call::Read(handle.value())]);
+        live.merged(&key(), Incr, 5);
+        let here = [Call::Merged(Incr, 5), read(&reader)];
+        let there = there.join().expect("a panic ends the case");
+        assert!(explained(&[], &[&here, &there]), "{here:?} {there:?}");
+        matches!((here[1], there[1]), (Call::Read(6), Call::Read(6)))
+    });
+}
+
+/// From 2^63 on, a read sums the counts under the lock that merges take.
+#[test]
+fn reads_of_huge_sums_are_linearizable() {
+    const HUGE: u64 = 1 << 63;
+    reach("counter: huge sums", 160, None, || {
+        let live = Live::new();
+        let handle = live.handle(&key(), Incr);
+        let reader = live.reader(&key());
+        live.merged(&key(), Incr, HUGE);
+        let reads = thread::spawn(move || reader.value() - HUGE);
+        live.merged(&key(), Incr, HUGE + 5);
+        handle.add_one();
+        let above = reads.join().expect("a panic ends the case");
+        assert!([0, 5, 6].contains(&above), "never was {above}");
+        above == 5
+    });
+}
+
 /// Two threads concurrently create a handle, increment and read.
-fn new_handles() -> bool {
+fn new_handles<H: Counts>() -> bool {
     let live = Live::new();
     let other = live.clone();
     let call = |live: &Live| {
-        let mut handle = live.handle(&key(), Incr);
+        let mut handle = H::new(live, Incr);
         [add(&mut handle, Incr), Call::Read(handle.value())]
     };
     let there = thread::spawn(move || call(&other));
@@ -204,12 +249,23 @@ fn new_handles() -> bool {
 
 #[test]
 fn reads_include_slots_of_new_handles() {
-    reach("counter: new handles", 1400, None, new_handles);
+    reach("counter: new handles", 1400, None, new_handles::<Handle>);
+}
+
+#[test]
+fn reads_include_counts_of_new_local_handles() {
+    reach(
+        "counter: new local handles",
+        180,
+        Some(2),
+        new_handles::<LocalHandle>,
+    );
 }
 
 /// Merges the counts of two peers concurrently.
 fn two_merges(tell: fn(&Live, &DataKey, u32)) -> bool {
     let live = Live::new();
+    live.load(&key(), [0, 0]);
     let reader = live.reader(&key());
     let peers = [1, 2].map(|peer| {
         let live = live.clone();
@@ -227,8 +283,42 @@ fn two_merges(tell: fn(&Live, &DataKey, u32)) -> bool {
 #[test]
 fn concurrent_merges_of_two_peers_add_up() {
     own_process!();
-    reach("counter: two merges", 25_000, None, || {
+    reach("counter: two merges", 10_000, None, || {
         two_merges(|live, key, peer| live.apply(key, Incr, peer, 1))
+    });
+}
+
+#[test]
+fn concurrent_raises_add_up() {
+    reach("counter: two raises", 115, Some(2), || {
+        two_merges(|live, key, _| live.raise(key, Incr, 1))
+    });
+}
+
+#[test]
+fn concurrent_merges_of_totals_add_up() {
+    reach("counter: two totals", 115, Some(2), || {
+        two_merges(|live, key, peer| live.merge(key, Incr, &Totals::from_sorted([(peer, 1)])))
+    });
+}
+
+/// Two threads load one key on demand.
+#[test]
+fn loaded_key_has_its_sums() {
+    both_ways("counter: two loads", 125, Some(2), || {
+        let live = Live::new();
+        let other = live.clone();
+        let there = thread::spawn(move || {
+            let was_loaded = other.loaded("/k").is_some();
+            if !was_loaded {
+                other.load(&key(), [5, 2]);
+            }
+            assert_eq!(other.read(&key()), 3, "read before the load");
+            was_loaded
+        });
+        live.load(&key(), [5, 2]);
+        assert_eq!(live.read(&key()), 3, "read before the load");
+        there.join().expect("a panic ends the case")
     });
 }
 

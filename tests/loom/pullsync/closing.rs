@@ -5,7 +5,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::explore::{both_ways, explore, fails};
 use crate::process::own_process;
-use crate::small_streams::{LIVE, SmallDriver, SmallShell, SmallSpace, actions, node, open, range};
+use crate::small_streams::{
+    LIVE, SmallDriver, SmallShell, SmallSpace, actions, chunk, node, open, range,
+};
 use crate::tasks::finish;
 
 use super::shell::{self, Action, Enrolling, Event, Joining};
@@ -63,6 +65,19 @@ fn close_and_open(how: shell::Strategies) -> bool {
 fn no_routine_joins_after_shutdown_is_awaited() {
     both_ways("pullsync: close, open", 190, Some(3), || {
         close_and_open(SHELL)
+    });
+}
+
+#[test]
+fn storage_does_not_change_after_shutdown() {
+    both_ways("pullsync: close, put", 12, Some(2), || {
+        let shell = server(1, 0, CORE, SHELL);
+        let putting = routine(&shell, |shell| shell.put(Mode::Upload, vec![chunk(0)]));
+        finish(shell.ended());
+        let at_the_end = shell.inspect(|_, disk| disk.clone());
+        let put = joined(putting);
+        shell.inspect(|_, disk| assert_eq!(*disk, at_the_end));
+        put.is_ok()
     });
 }
 

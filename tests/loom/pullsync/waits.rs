@@ -1,10 +1,11 @@
 //! Tests blocked readers, and events.
 
 use crate::explore::{explore, fails};
-use crate::small_streams::{actions, give, open, range, want};
+use crate::small_streams::{LIVE, actions, chunk, give, open, range, want};
+use crate::tasks::finish;
 
 use super::shell::{self, Action, Waiting};
-use super::{CORE, DEADLOCK, PEER, RUID, SHELL, accepted, joined, routine, server};
+use super::{CORE, DEADLOCK, Mode, PEER, RUID, SHELL, accepted, joined, routine, server};
 
 /// A peer sends its range and its `Want` at once, so the reader must wait until the offer is taken.
 fn a_reader_ahead(how: shell::Strategies) {
@@ -38,4 +39,43 @@ fn a_lost_wake_up_of_a_reader_is_found() {
     };
     let found = fails(move || a_reader_ahead(how));
     assert!(found.contains(DEADLOCK), "{found}");
+}
+
+#[test]
+fn disconnect_wakes_a_waiting_reader_and_writer() {
+    explore("pullsync: a disconnect among waiting", 70, Some(2), || {
+        let shell = server(1, 0, CORE, SHELL);
+        let (mut reader, mut writer) = accepted(&shell, PEER, 0);
+        // The handles outlive their threads, since dropping one wakes the other.
+        let reading = routine(&shell, move |_| {
+            finish(reader.stopped());
+            reader
+        });
+        let writing = routine(&shell, move |_| {
+            assert_eq!(actions(&mut writer), []);
+            writer
+        });
+        shell.disconnected(PEER).expect("the node is open");
+        drop((joined(reading), joined(writing)));
+    });
+}
+
+/// The first chunk arms the idle timer, and the second fills the page.
+#[test]
+fn outputs_of_two_puts_keep_the_order_of_their_steps() {
+    explore("pullsync: two puts", 5, Some(2), || {
+        let shell = server(2, 0, CORE, SHELL);
+        let (mut reader, mut writer) = accepted(&shell, PEER, 0);
+        open(&mut reader, RUID, range(1, LIVE)).expect("nobody stops it");
+        let other = routine(&shell, |shell| shell.put(Mode::Upload, vec![chunk(0)]));
+        shell
+            .put(Mode::Upload, vec![chunk(1)])
+            .expect("the node is open");
+        joined(other).expect("the node is open");
+        let actions = [(); 2].map(|()| finish(writer.action()).0);
+        assert!(
+            matches!(actions, [Some(Action::Arm), Some(Action::Send(_))]),
+            "{actions:?}"
+        );
+    });
 }
