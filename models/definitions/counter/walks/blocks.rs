@@ -18,6 +18,7 @@ use super::reference::{DIRECTIONS, StoreKey, Versions};
 use super::storage::Events;
 use crate::counter::node::block_peer::{BlockPeer, End, Exchange};
 use crate::counter::node::host::{Ids, address};
+use crate::rounds::Rounds;
 use crate::shared::Shared;
 
 /// The number of the connection with the block peer. The others count from 1.
@@ -330,14 +331,9 @@ impl Cluster {
                 if self.may_exchange(end, exchange) {
                     self.exchange(end, exchange)?;
                 }
-                let mut fetches = 0;
+                let mut fetches = Rounds::at_most(MAX_FETCHES, "an exchange of blocks");
                 while self.may_exchange(end, Exchange::Fetch) {
-                    fetches += 1;
-                    ensure!(
-                        DAG_IS_SOUND,
-                        fetches < MAX_FETCHES,
-                        "an exchange of blocks never ends"
-                    );
+                    fetches.count();
                     self.exchange(end, Exchange::Fetch)?;
                 }
             }

@@ -187,14 +187,13 @@ impl World for Cluster {
         match outcome {
             Ok(()) => {}
             Err(Halt::Violated(violation)) => return Err(violation),
-            Err(Halt::Killed) => {
+            Err(halt @ (Halt::Killed | Halt::Failed)) => {
                 let killed = self
                     .nodes
                     .iter()
                     .position(|node| node.storage.store.file.is_killed);
                 let killed = killed.expect("a process was killed");
-                // The process may just as well have seen a failed write, and lived on.
-                if self.nodes[killed].is_running
+                if matches!(halt, Halt::Failed)
                     && let Err(Halt::Violated(violation)) = self.nodes[killed]
                         .try_after_failure()
                         .map_err(|halt| halt.after("a failed write"))

@@ -12,6 +12,7 @@ use super::node::Node;
 use super::properties::{Outcome, ensure};
 use super::reference::Versions;
 use super::sessions::{Writers, report};
+use crate::rounds::Rounds;
 use crate::shared::Shared;
 
 /// The number of rounds after which senders must be silent. It is far above the length of any pass.
@@ -265,18 +266,12 @@ impl Cluster {
 
     /// Runs the connections of these lanes in turns, until all are silent.
     pub(super) fn drain(&mut self, lanes: std::ops::Range<usize>) -> Outcome {
-        let mut rounds = 0;
-        while let Some(busy) = self.lanes[lanes.clone()]
+        let mut rounds = Rounds::at_most(MAX_ROUNDS, "the traffic of the connections");
+        while self.lanes[lanes.clone()]
             .iter()
-            .find(|lane| lane.next_step().is_some())
+            .any(|lane| lane.next_step().is_some())
         {
-            rounds += 1;
-            ensure!(
-                SENDS_EVERY_CHANGE,
-                rounds < MAX_ROUNDS,
-                "{} never falls silent",
-                busy.route
-            );
+            rounds.count();
             for index in lanes.clone() {
                 if let Some(step) = self.lanes[index].next_step() {
                     self.step_link(index, step)?;

@@ -15,6 +15,7 @@ use super::properties::{Outcome, ensure};
 use super::reference::{Versions, store_key};
 use super::sessions::Session;
 use super::store::Store;
+use crate::rounds::Rounds;
 use crate::shared::Shared;
 
 /// The number of slices and pauses after which a process must have done the work that a caller waits for.
@@ -337,7 +338,7 @@ impl Node {
     }
 
     pub(super) fn publish(&mut self) -> Outcome {
-        self.repeat("publishing", |node| {
+        self.repeat("a publication", |node| {
             if node.has_unpublished() {
                 node.sweep()?;
             }
@@ -348,18 +349,12 @@ impl Node {
     /// Calls `slice` until it reports the end of its work.
     pub(super) fn repeat(
         &mut self,
-        work: &str,
+        work: &'static str,
         mut slice: impl FnMut(&mut Self) -> Outcome<bool>,
     ) -> Outcome {
-        let mut slices = 0;
+        let mut slices = Rounds::at_most(MAX_SLICES, work);
         while !slice(self)? {
-            slices += 1;
-            ensure!(
-                PUBLISHES_IN_TIME,
-                slices < MAX_SLICES,
-                "{} never finishes {work}",
-                self.name()
-            );
+            slices.count();
         }
         Ok(())
     }
@@ -432,7 +427,7 @@ impl Node {
             // Other threads can undo this preparation, so the merge must also work without it.
             if connection.is_multiple_of(2) {
                 let earlier = self.cache().sweep_end();
-                self.repeat("preparing a merge", |node| {
+                self.repeat("the preparation of a merge", |node| {
                     Ok(node.prepare_merge(message, earlier)?)
                 })?;
                 self.observe()?;

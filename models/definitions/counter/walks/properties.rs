@@ -6,8 +6,10 @@ use crate::comparisons::comparison;
 use crate::sampled::{Requirement, Violation};
 
 pub(super) enum Halt {
-    /// A process was killed between two file operations. A failed write has the same effect (CTR-33).
+    /// A process was killed between two file operations.
     Killed,
+    /// The same, in a call on the process, which may just as well have seen a failed write and lived on (CTR-33).
+    Failed,
     Violated(Violation),
 }
 
@@ -24,6 +26,7 @@ impl Halt {
 impl From<process::Error<Self>> for Halt {
     fn from(error: process::Error<Self>) -> Self {
         let (invariant, text) = match error {
+            process::Error::Store(_, Self::Killed) => return Self::Failed,
             process::Error::Store(_, halt) => return halt,
             process::Error::Outdated => (SINGLE_WRITER, "a process finds a fork of its generation"),
             process::Error::Stopped => (COUNTED_EXACTLY_ONCE, "a process stops without a failure"),

@@ -179,7 +179,7 @@ impl Node {
     pub(super) fn check_status(&self) -> Outcome {
         let name = self.name();
         ensure!(
-            COUNTED_EXACTLY_ONCE,
+            PUBLISHES_IN_TIME,
             (self.cache().staged_bytes() == 0) == self.staged.is_empty(),
             "{name} misjudges the size of its staged counts {}",
             self.staged

@@ -390,7 +390,7 @@ impl<S: Store> Process<S> {
         if let TicketState::Wanted = self.ticket {
             let generation = self.replica.config().generation;
             let issued = self.storage.store.issue_ticket(generation);
-            let issued = issued.map_err(|source| Error::Store(Applied::Unknown, source))?;
+            let issued = self.check_write(issued)?;
             self.ticket = issued.map_or(TicketState::Wanted, TicketState::Issued);
         }
         Ok(())
