@@ -4,9 +4,13 @@ mod commit;
 mod flushes;
 mod local;
 mod reads;
+mod requests;
 
 use concord_counter::{DataKey, Direction, Totals};
 
+#[path = "../../../src/systems/counter/process/mod.rs"]
+#[allow(dead_code, unused_imports, reason = "each case takes what it needs")]
+mod process;
 #[path = "../../../src/systems/counter/shell/mod.rs"]
 #[allow(dead_code, unused_imports, reason = "each case takes what it needs")]
 mod shell;
