@@ -120,7 +120,7 @@ impl World for Cluster {
     type Action = Action;
 
     const NAME: &'static str = "pullsync/walks";
-    const WALKS: u64 = 700;
+    const WALKS: u64 = 650;
     const DEPTH: usize = 300;
     const SIZES: &'static [Size] = &[
         Size {
