@@ -91,7 +91,7 @@ impl Host {
 
 impl Store {
     fn close(&mut self) {
-        self.transact(|tables| store::end_epoch(tables));
+        self.transact(store::end_epoch);
         self.contents.history.is_closed = true;
     }
 
