@@ -4,6 +4,7 @@ use std::io;
 
 use concord_systems::causal::RecoverError;
 use concord_systems::causal::incarnation::TakeOverError;
+use concord_systems::causal::process;
 use thiserror::Error;
 
 use crate::ClusterError;
@@ -126,5 +127,65 @@ pub enum StoreError {
 impl StoreError {
     pub(super) fn unchanged(file: String, task: &'static str, source: io::Error) -> Self {
         Self::Unchanged { file, task, source }
+    }
+}
+
+#[doc(hidden)]
+impl From<process::Error> for StoreError {
+    fn from(error: process::Error) -> Self {
+        use process::Error as E;
+        match error {
+            E::Unchanged { file, task, source } => Self::Unchanged { file, task, source },
+            E::Damaged {
+                file,
+                offset,
+                found,
+                expected,
+            } => Self::Damaged {
+                file,
+                offset,
+                found,
+                expected,
+            },
+            E::OtherNode {
+                file,
+                found,
+                expected,
+            } => Self::OtherNode {
+                file,
+                found,
+                expected,
+            },
+            E::Unrecoverable { directory, source } => Self::Unrecoverable { directory, source },
+            E::Write {
+                file,
+                task,
+                offset,
+                source,
+            } => Self::Write {
+                file,
+                task,
+                offset,
+                source,
+            },
+            E::Stopped { directory } => Self::Stopped { directory },
+            E::LaterRelease { file } => Self::LaterRelease { file },
+        }
+    }
+}
+
+/// Converts the core's description of damage to the public one.
+pub(super) fn described(damage: &process::Damage) -> Damage {
+    let process::Damage {
+        file,
+        bytes,
+        cause,
+        records,
+    } = damage.clone();
+    Damage {
+        file,
+        bytes,
+        cause,
+        records,
     }
 }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use concord_systems::causal::process::checkpoint;
 use concord_systems::causal::replica::journal::{Format, seal};
 use concord_systems::causal::replica::{Replica, Store};
 use concord_systems::causal::{
@@ -9,7 +10,6 @@ use concord_systems::causal::{
     Strategies, UserSets,
 };
 
-use super::checkpoint;
 use super::journal::{self, Item};
 
 fn settings() -> Settings {
@@ -134,7 +134,7 @@ fn fuzz_checkpoints_of_version_3() {
         )
     };
     let header = checkpoint::Header {
-        cluster: "production".parse().ok(),
+        cluster: Some("production".to_owned()),
         repair: Some(Clock::from_entries([2, 0])),
         ..checkpoint::Header::UNUSED
     };

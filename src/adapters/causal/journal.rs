@@ -5,12 +5,12 @@
 //! crash therefore leaves a state of spec 6.5: either a delivered message is still in the receive log, or it and the
 //! following duplicates are removed and the next message is delivered too.
 
-use bytes::Bytes;
-use concord_systems::causal::framed;
-use concord_systems::causal::replica::journal::Format;
-use concord_systems::causal::{Change, Group, areas};
+use std::sync::Arc;
 
-use super::encoding::{DecodeError, Reader, frame_of, message_in, put};
+use bytes::Bytes;
+use concord_systems::causal::framed::{self, Msg};
+use concord_systems::causal::process::encoding::{DecodeError, Reader, put};
+use concord_systems::causal::{Change, Clock, Group, Message, Operation, areas};
 
 /// The length of an entry's header.
 const HEAD: usize = 12;
@@ -68,9 +68,48 @@ pub(super) fn seal(body: &[u8]) -> Vec<u8> {
     entry
 }
 
-/// Returns whether a journal of any format holds more than a new one does.
-pub(super) fn has_updates(journal: &[u8]) -> bool {
-    !Format::detect(journal).scan(journal).bodies.is_empty()
+/// Encodes a message as a frame. An opaque payload is dropped, because only its stamp has an effect (spec 6.4). Returns
+/// `None` if a clock entry exceeds 32 bits.
+pub(super) fn frame_of(message: &Message, group: &Group) -> Option<Bytes> {
+    let mut msg = Msg {
+        replica: group.name(message.sender).clone(),
+        ..Msg::default()
+    };
+    for (name, entry) in group.names().iter().zip(message.stamp.entries()) {
+        msg.vclock.insert(name.clone(), u32::try_from(*entry).ok()?);
+    }
+    if let Some(Operation::Framed(operation)) = &message.operation {
+        put_operation(operation.clone(), &mut msg);
+    }
+    Some(framed::frame(&msg.encode()))
+}
+
+fn put_operation(operation: framed::Operation, msg: &mut Msg) {
+    use framed::Operation as O;
+    match operation {
+        O::Create(create) => (msg.operation, msg.create) = ("create".into(), Some(create)),
+        O::Delete(delete) => (msg.operation, msg.delete) = ("delete".into(), Some(delete)),
+        O::Append(append) => (msg.operation, msg.append) = ("append".into(), Some(append)),
+        O::Expunge(expunge) => (msg.operation, msg.expunge) = ("expunge".into(), Some(expunge)),
+        O::Store(store) => (msg.operation, msg.store) = ("store".into(), Some(store)),
+    }
+}
+
+/// Decodes a frame's body, or returns `None` if it is not a message of this group.
+pub(super) fn message_in(body: &Bytes, group: &Group) -> Option<Arc<Message>> {
+    let msg = Msg::decode(body).ok()?;
+    let sender = group.node(&msg.replica)?;
+    let mut stamp = Clock::zero(group.size());
+    for (name, entry) in &msg.vclock {
+        stamp.set(group.node(name)?, u64::from(*entry));
+    }
+    let operation = msg.operation().map(Operation::Framed);
+    let message = Message {
+        sender,
+        stamp,
+        operation,
+    };
+    (message.seq() > 0).then(|| Arc::new(message))
 }
 
 /// Decodes the items of an entry. Error offsets are relative to the body.
@@ -122,7 +161,8 @@ fn cursor(reader: &mut Reader<'_>, group: &Group) -> Result<Change, DecodeError>
 
 #[cfg(test)]
 mod tests {
-    use concord_systems::causal::{Clock, Message, Name, Node, Operation, framed::Create};
+    use concord_systems::causal::replica::journal::Format;
+    use concord_systems::causal::{Name, Node, framed::Create};
     use proptest::prelude::*;
 
     use super::*;

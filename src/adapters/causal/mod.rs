@@ -9,28 +9,24 @@
 //! Specification: `docs/spec/causal.md`, sections 5, 6.5, 6.9, 6.11, 6.12, 10 and 11.
 
 mod certificates;
-mod checkpoint;
 mod compat;
 mod directory;
-mod encoding;
 mod error;
 #[cfg(test)]
 mod fuzz;
 mod journal;
-mod layout;
 mod node;
-mod reader;
 mod recorder;
-mod recovery;
 mod replica;
 mod tls;
 mod verify;
-mod writer;
 
 pub use certificates::{Authority, CertificateError, Certified, write_certificates};
 pub use compat::durable::{Durable, Relief};
 pub use compat::files::{Files, Opened};
-pub use directory::{Directory, Folder};
+#[doc(inline)]
+pub use concord_systems::causal::process::Directory;
+pub use directory::Folder;
 pub use error::StoreError;
 pub use node::{
     Config, Event, Limits, Node, NodeError, Peer, PeerStatus, RequestError, Requests, Status,

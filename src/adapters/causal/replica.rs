@@ -1,38 +1,25 @@
-//! Runs a replica on the files of a directory, and records its trace (spec 6.9).
-//!
-//! | file | content |
-//! |---|---|
-//! | `checkpoint` | the store, the generation `g` and id of its journal, the cluster name and any pending repair; replaced atomically |
-//! | `journal.g` | a copy of the checkpoint's header, and the updates since the checkpoint |
-//! | `clock` | the clock at the checkpoint, for other programs |
-//! | `discarded.n` | the bytes of a torn write |
-//!
-//! Each step appends one journal entry, so a crash leaves the state before or after it. The files are read only when
-//! the directory is opened.
+//! Runs the core's process on the files of a directory, migrates earlier formats, and records the trace (spec 6.9).
 
 use std::collections::BTreeSet;
 use std::mem;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
-use concord_systems::causal::replica::journal::{self, Format};
-use concord_systems::causal::replica::{Commit, Replica};
+use concord_systems::causal::process::recovery::{self, Recovered, Source};
+use concord_systems::causal::process::{Append, Directory, Environment, Position, Stepped, Writer};
+use concord_systems::causal::replica::transfer::{Connection, Packet, Transfers};
+use concord_systems::causal::replica::{Commit, Replica, UpdateError};
 use concord_systems::causal::trace::live::{self, Look};
 use concord_systems::causal::{
-    FramedRequest, Node, Output, Profile, Settings, SubmitError, Submitted,
+    FramedRequest, Node, Output, Process, Profile, Settings, SubmitError, Submitted,
 };
 use concord_systems::replay::Answer;
 use data_encoding::HEXLOWER;
 use serde_json::{Value, json};
 
-use super::checkpoint::{self, Header};
-use super::compat::durable::Durable;
-use super::directory::Directory;
-use super::error::StoreError;
-use super::layout::{self, CHECKPOINT, SPARE_BYTES};
+use super::compat::{self, durable::Durable};
+use super::error::{StoreError, described};
 use super::recorder::{Found, Mark, Recorder, Since};
-use super::recovery::{self, Recovered, Source};
-use super::writer::Writer;
 use crate::ClusterName;
 use crate::integrity::{Event, OnDamage};
 
@@ -58,12 +45,14 @@ impl Options {
             Profile::Framed,
             "only the framed profile can be stored"
         );
-        let mut found = recovery::recover(directory, settings)?;
-        let cluster = ClusterName::resolve(found.header.cluster.clone(), self.cluster.as_ref());
+        let mut found = compat::recover(directory, settings)?;
+        let stored = found.header.cluster.as_deref().map(str::parse).transpose();
+        let cluster = stored.and_then(|stored| ClusterName::resolve(stored, self.cluster.as_ref()));
         let cluster = cluster.map_err(|source| StoreError::Cluster {
             directory: directory.name(),
             source,
         })?;
+        let cluster = cluster.map(|name| name.as_str().to_owned());
         found.is_clean &= cluster == found.header.cluster;
         found.header.cluster = cluster;
         match found.damages.first() {
@@ -83,16 +72,9 @@ impl Options {
 /// A failed write counts as a crash: every later step fails until the directory is opened again.
 #[derive(Debug)]
 pub struct DurableReplica<D> {
-    replica: Replica,
-    writer: Writer<D>,
+    process: Process<D>,
     recorder: Option<Recorder>,
-    header: Header,
-    journal_bytes: u64,
-    /// The length of the journal at its last sync.
-    synced_bytes: u64,
-    /// The length of the journal without updates.
-    label_bytes: u64,
-    checkpoint_bytes: u64,
+    cluster: Option<ClusterName>,
     /// The peers whose backlog overflowed ([`Commit::late`]) since the last call of `take_late`.
     late: BTreeSet<Node>,
 }
@@ -147,7 +129,13 @@ impl<D: Directory> DurableReplica<D> {
     ) -> Result<Self, StoreError> {
         let incarnation = fresh_incarnation()?;
         let mut writer = Writer::new(directory);
-        let evidence = preserve(&mut writer, &found, report)?;
+        for damage in &found.damages {
+            report(Event::Found(&described(damage)));
+        }
+        let evidence = found.preserve(&mut writer)?;
+        for tail in &found.torn {
+            report(Event::TornTail(&described(&tail.location)));
+        }
         let mut recorder = None;
         if found.source == Source::Legacy {
             let (member, files, old_recorder) =
@@ -158,44 +146,37 @@ impl<D: Directory> DurableReplica<D> {
             found.store = recovery::migrated(&mut writer.directory, member.state(), met)?;
             recorder = old_recorder;
         }
-        let ends_repair = ends_repair && found.header.repair.take().is_some();
+        let source = found.source;
+        let has_loss = found.has_loss;
+        let was_repairing = found.header.repair.is_some();
         let mut opened = Self {
-            replica: Replica::new(settings, found.store, incarnation),
-            writer,
+            cluster: cluster_of(&found),
+            process: Process::new(writer, settings, found, incarnation, ends_repair),
             recorder,
-            header: found.header,
-            journal_bytes: found.journal_bytes,
-            synced_bytes: found.journal_bytes,
-            label_bytes: found.journal_bytes,
-            checkpoint_bytes: found.checkpoint_bytes,
             late: BTreeSet::new(),
         };
-        if let Some(path) = trace.filter(|_| found.source != Source::Legacy) {
-            let is_intact = found.source == Source::Files && !found.has_loss;
+        if let Some(path) = trace.filter(|_| source != Source::Legacy) {
+            let is_intact = source == Source::Files && !has_loss;
             let now = is_intact.then_some(opened.mark());
-            Recorder::set_aside_if_cut(path, opened.replica.settings(), now, report)?;
+            Recorder::set_aside_if_cut(path, opened.replica().settings(), now, report)?;
         }
-        match (found.source, trace) {
+        match (source, trace) {
             (Source::Unused, Some(path)) => opened.recorder = Some(opened.begin_trace(path)?),
             (Source::Files, Some(path)) => {
-                opened.recorder = Some(opened.resume_trace(path, found.has_loss)?);
+                opened.recorder = Some(opened.resume_trace(path, has_loss)?);
             }
             _ => {}
         }
-        if found.source == Source::Files {
-            // A checkpoint's rename may not have been durable when the process ended.
-            (opened.writer).run(CHECKPOINT, "synced", 0, Directory::sync_names)?;
-        }
         let digits = HEXLOWER.encode(&incarnation.to_be_bytes());
         opened.begin(|| ("start", json!({ "incarnation": digits })))?;
-        if !found.is_clean || ends_repair {
-            opened.checkpoint()?;
-        }
+        opened
+            .process
+            .start(&mut Tracer::new(&mut opened.recorder))?;
         opened.end(live::started)?;
         if let Some(evidence) = &evidence {
             report(Event::Rebuilt { evidence });
         }
-        if (ends_repair || evidence.is_some()) && !opened.is_repairing() {
+        if (was_repairing || evidence.is_some()) && !opened.is_repairing() {
             report(Event::Repaired);
         }
         Ok(opened)
@@ -203,17 +184,17 @@ impl<D: Directory> DurableReplica<D> {
 
     /// Opens the trace of a replica whose directory is new.
     fn begin_trace(&self, path: &Path) -> Result<Recorder, StoreError> {
-        let (mut recorder, past) = Recorder::open(path, self.replica.settings())?;
+        let (mut recorder, past) = Recorder::open(path, self.replica().settings())?;
         let recovery = recorder.begin_recovery(&past, Found::New, self.mark())?;
         if recovery.is_some() {
-            recorder.end(&live::started(&self.replica))?;
+            recorder.end(&live::started(self.replica()))?;
         }
         Ok(recorder)
     }
 
     /// Reopens the trace, and records how the previous run ended and that the node has recovered.
     fn resume_trace(&self, path: &Path, has_loss: bool) -> Result<Recorder, StoreError> {
-        let (settings, now) = (self.replica.settings(), self.mark());
+        let (settings, now) = (self.replica().settings(), self.mark());
         let (mut recorder, mut past) = Recorder::open(path, settings)?;
         let began = past.mark().filter(|it| it.generation == now.generation);
         let since = began.map(|began| {
@@ -227,29 +208,29 @@ impl<D: Directory> DurableReplica<D> {
         });
         let found = Found::Used { since, tails: 0 };
         if has_loss || !past.leads_to(now) {
-            let checkpoint = self.replica.store().to_bytes(settings);
+            let checkpoint = self.replica().store().to_bytes(settings);
             recorder.restore(&mut past, &HEXLOWER.encode(&checkpoint))?;
         } else if past.replaced_all(found) {
-            recorder.finish(&mut past, &live::started(&self.replica))?;
+            recorder.finish(&mut past, &live::started(self.replica()))?;
         }
         recorder.begin_recovery(&past, found, now)?;
-        recorder.end(&live::started(&self.replica))?;
+        recorder.end(&live::started(self.replica()))?;
         Ok(recorder)
     }
 
     /// Returns the replica.
     pub const fn replica(&self) -> &Replica {
-        &self.replica
+        self.process.replica()
     }
 
     /// Returns the name of the replica's cluster.
     pub const fn cluster(&self) -> Option<&ClusterName> {
-        self.header.cluster.as_ref()
+        self.cluster.as_ref()
     }
 
     /// Returns whether the replica may lack messages that damage destroyed. This state survives restarts.
     pub const fn is_repairing(&self) -> bool {
-        self.header.repair.is_some()
+        self.process.floor().is_some()
     }
 
     /// Ends a repair durably. Call it once the replica has the messages of all peers. Returns the number of messages
@@ -258,16 +239,17 @@ impl<D: Directory> DurableReplica<D> {
     /// # Errors
     /// If a write fails.
     pub fn finish_repair(&mut self) -> Result<u64, StoreError> {
-        self.writer.check_running()?;
-        let Some(floor) = &self.header.repair else {
-            return Ok(0);
-        };
-        let missing = journal::shortfall(self.replica.store(), floor);
-        if missing == 0 {
-            self.header.repair = None;
-            self.checkpoint()?;
-        }
-        Ok(missing)
+        self.process
+            .finish_repair(&mut Tracer::new(&mut self.recorder))
+    }
+
+    /// Calls [`Self::finish_repair`] if the replica has the messages of all peers, and every peer `is_heard`.
+    pub(super) fn continue_repair(
+        &mut self,
+        is_heard: impl Fn(Node) -> bool,
+    ) -> Result<Option<u64>, StoreError> {
+        self.process
+            .continue_repair(is_heard, &mut Tracer::new(&mut self.recorder))
     }
 
     /// Submits a request, and returns once its message is durable.
@@ -278,14 +260,17 @@ impl<D: Directory> DurableReplica<D> {
         &mut self,
         request: &FramedRequest,
     ) -> Result<Result<Submitted, SubmitError>, StoreError> {
-        self.writer.check_running()?;
         let answer = |replica: &Replica, result| {
             live::answer(&replica.settings().group, &[Output::Submitted(result)])
         };
-        match self.replica.submit(request) {
-            Ok((submitted, commit)) => {
-                self.begin(|| live::submit(request))?;
-                self.append(&commit.update.to_bytes(), &commit)?;
+        let mut tracer = Tracer {
+            recorder: self.recorder.as_mut(),
+            request: Some(request),
+        };
+        match self.process.submit(request, &mut tracer)? {
+            Ok((commit, submitted)) => {
+                self.late
+                    .extend(commit.iter().flat_map(|commit| &commit.late));
                 self.end(|replica| answer(replica, Ok(submitted.clone())))?;
                 Ok(Ok(submitted))
             }
@@ -307,18 +292,40 @@ impl<D: Directory> DurableReplica<D> {
         &mut self,
         step: impl FnOnce(&mut Replica) -> Result<(Option<Commit>, T), E>,
     ) -> Result<Result<T, E>, StoreError> {
-        self.writer.check_running()?;
-        match step(&mut self.replica) {
-            Ok((Some(commit), result)) => self.commit(&commit).map(|()| Ok(result)),
-            Ok((None, result)) => Ok(Ok(result)),
-            Err(error) => Ok(Err(error)),
-        }
+        let result = self
+            .process
+            .step(step, &mut Tracer::new(&mut self.recorder))?;
+        self.end_update(&result)?;
+        Ok(result.map(|(_, result)| result))
     }
 
-    fn commit(&mut self, commit: &Commit) -> Result<(), StoreError> {
-        let body = commit.update.to_bytes();
-        self.begin(|| ("update", json!({"wire": HEXLOWER.encode(&body)})))?;
-        self.append(&body, commit)?;
+    /// Returns the request that begins an exchange on a connection that this node dialed.
+    pub(super) fn request(&mut self, connection: &Connection) -> Packet {
+        self.process.request(connection)
+    }
+
+    /// Handles a peer's packet, and returns the packet to send back, with a piece of at most `window` bytes.
+    pub(super) fn receive(
+        &mut self,
+        packet: Packet,
+        window: usize,
+    ) -> Result<Stepped<Option<Packet>, UpdateError>, StoreError> {
+        let result = self
+            .process
+            .receive(packet, window, &mut Tracer::new(&mut self.recorder))?;
+        self.end_update(&result)?;
+        Ok(result)
+    }
+
+    pub(super) const fn transfers(&mut self) -> &mut Transfers {
+        &mut self.process.transfers
+    }
+
+    fn end_update<T, E>(&mut self, result: &Stepped<T, E>) -> Result<(), StoreError> {
+        let Ok((Some(commit), _)) = result else {
+            return Ok(());
+        };
+        self.late.extend(&commit.late);
         self.end(|replica| live::updated(replica, Some(commit)))
     }
 
@@ -332,8 +339,8 @@ impl<D: Directory> DurableReplica<D> {
     /// # Errors
     /// If the trace cannot be written.
     pub fn look(&mut self, look: &Look) -> Result<Answer, StoreError> {
-        self.writer.check_running()?;
-        let answer = look.answer_of(&self.replica);
+        self.process.writer.check_running()?;
+        let answer = look.answer_of(self.replica());
         self.record(|recorder, _| {
             let (op, args) = live::look(look);
             recorder.note(op, args, &answer)
@@ -346,10 +353,7 @@ impl<D: Directory> DurableReplica<D> {
     /// # Errors
     /// If a write fails.
     pub fn tidy(&mut self) -> Result<(), StoreError> {
-        match self.journal_bytes > SPARE_BYTES.max(self.checkpoint_bytes) {
-            true => self.checkpoint(),
-            false => Ok(()),
-        }
+        self.process.tidy(&mut Tracer::new(&mut self.recorder))
     }
 
     /// Shuts down gracefully, and leaves a journal without updates.
@@ -357,79 +361,17 @@ impl<D: Directory> DurableReplica<D> {
     /// # Errors
     /// If a write fails. No acknowledged message is lost.
     pub fn close(mut self) -> Result<(), StoreError> {
-        if self.journal_bytes > self.label_bytes {
-            self.checkpoint()?;
-        }
+        self.process.close(&mut Tracer::new(&mut self.recorder))?;
         self.begin(|| ("shutdown", json!({})))?;
         self.end(live::stopped)
     }
 
-    fn checkpoint(&mut self) -> Result<(), StoreError> {
-        let (settings, store) = (self.replica.settings(), self.replica.store());
-        // A random id keeps apart the journals of all generations, members and restored copies.
-        let id = fresh_incarnation().inspect_err(|_| self.writer.stop())?;
-        let generation = self.header.generation + 1;
-        let header = Header {
-            generation,
-            journal: Format::Sealed(id),
-            ..self.header.clone()
-        };
-        let label = checkpoint::encode_label(id, &header, settings);
-        let entry = journal::seal(id, 0, 0, &label);
-        let content = checkpoint::encode_store(label, store, settings);
-        if let Some(recorder) = &mut self.recorder {
-            let raised = recorder.raise_limit(generation, entry.len() as u64 - 1);
-            raised.inspect_err(|_| self.writer.stop())?;
-        }
-        self.writer.create(&layout::journal(generation), &entry)?;
-        (self.writer).checkpoint(&content, &settings.group, store.clock())?;
-        self.header = header;
-        self.label_bytes = entry.len() as u64 - 1;
-        self.journal_bytes = self.label_bytes;
-        self.synced_bytes = self.label_bytes;
-        self.checkpoint_bytes = content.len() as u64;
-        let names = self.writer.run(".", "listed", 0, Directory::files)?;
-        for name in layout::leftovers(names, generation) {
-            self.writer.remove(&name)?;
-        }
-        Ok(())
-    }
-
-    /// Writes `body`, the encoded update of `commit`, to the journal.
-    fn append(&mut self, body: &[u8], commit: &Commit) -> Result<(), StoreError> {
-        let Format::Sealed(id) = self.header.journal else {
-            unreachable!("a start replaces a journal of an earlier format");
-        };
-        let name = layout::journal(self.header.generation);
-        let offset = self.journal_bytes;
-        let entry = journal::seal(id, offset, self.synced_bytes, body);
-        let generation = self.header.generation;
-        self.record(|recorder, _| {
-            recorder.raise_limit(generation, offset + entry.len() as u64 - 1)
-        })?;
-        let write = |directory: &mut D| directory.replace_end(&name, offset, &entry);
-        self.writer.run(&name, "written", offset, write)?;
-        // The next entry replaces the end mark.
-        self.journal_bytes += entry.len() as u64 - 1;
-        if commit.needs_sync {
-            self.writer.sync(&name, offset)?;
-            self.synced_bytes = self.journal_bytes;
-        }
-        self.late.extend(&commit.late);
-        Ok(())
-    }
-
     const fn mark(&self) -> Mark {
-        Mark {
-            generation: self.header.generation,
-            send: 0,
-            receive: 0,
-            journal: self.journal_bytes,
-        }
+        mark(self.process.position())
     }
 
     fn begin(&mut self, step: impl FnOnce() -> (&'static str, Value)) -> Result<(), StoreError> {
-        self.writer.check_running()?;
+        self.process.writer.check_running()?;
         let mark = self.mark();
         self.record(|recorder, _| {
             let (op, args) = step();
@@ -446,9 +388,66 @@ impl<D: Directory> DurableReplica<D> {
         write: impl FnOnce(&mut Recorder, &Replica) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
         let recorder = self.recorder.as_mut();
-        let written = recorder.map_or(Ok(()), |recorder| write(recorder, &self.replica));
-        written.inspect_err(|_| self.writer.stop())
+        let written = recorder.map_or(Ok(()), |recorder| write(recorder, self.process.replica()));
+        written.inspect_err(|_| self.process.writer.stop())
     }
+}
+
+/// The environment of a process, which records each operation in the trace before the files change.
+struct Tracer<'a> {
+    recorder: Option<&'a mut Recorder>,
+    /// The request of a running submit.
+    request: Option<&'a FramedRequest>,
+}
+
+impl<'a> Tracer<'a> {
+    const fn new(recorder: &'a mut Option<Recorder>) -> Self {
+        Self {
+            recorder: recorder.as_mut(),
+            request: None,
+        }
+    }
+}
+
+impl Environment for Tracer<'_> {
+    type Error = StoreError;
+
+    fn journal_id(&mut self) -> Result<u64, StoreError> {
+        fresh_incarnation()
+    }
+
+    fn before_append(&mut self, append: &Append<'_>) -> Result<(), StoreError> {
+        let Some(recorder) = &mut self.recorder else {
+            return Ok(());
+        };
+        let (op, args) = match self.request {
+            Some(request) => live::submit(request),
+            None => ("update", json!({"wire": HEXLOWER.encode(append.body)})),
+        };
+        recorder.begin(op, args, mark(append.start))?;
+        recorder.raise_limit(append.end.generation, append.end.bytes)
+    }
+
+    fn before_checkpoint(&mut self, end: Position) -> Result<(), StoreError> {
+        let recorder = self.recorder.as_mut();
+        recorder.map_or(Ok(()), |recorder| {
+            recorder.raise_limit(end.generation, end.bytes)
+        })
+    }
+}
+
+const fn mark(position: Position) -> Mark {
+    Mark {
+        generation: position.generation,
+        send: 0,
+        receive: 0,
+        journal: position.bytes,
+    }
+}
+
+/// Returns the cluster name of a directory that [`Options::recover`] has accepted.
+pub(super) fn cluster_of(found: &Recovered) -> Option<ClusterName> {
+    found.header.cluster.as_deref()?.parse().ok()
 }
 
 /// Returns a random, nonzero incarnation number.
@@ -459,26 +458,4 @@ pub(super) fn fresh_incarnation() -> Result<u64, StoreError> {
         source: std::io::Error::other(error),
     });
     Ok(random?.max(1))
-}
-
-/// Reports the damaged and torn parts of a directory, and keeps their bytes. Returns the location of the copy of a
-/// damaged directory.
-fn preserve<D: Directory>(
-    writer: &mut Writer<D>,
-    found: &Recovered,
-    report: &mut dyn FnMut(Event<'_>),
-) -> Result<Option<PathBuf>, StoreError> {
-    for damage in &found.damages {
-        report(Event::Found(damage));
-    }
-    for tail in &found.torn {
-        if !tail.bytes.is_empty() {
-            let names = writer.run(".", "listed", 0, Directory::files)?;
-            writer.create(&layout::unused_name(&names, "discarded"), &tail.bytes)?;
-            writer.run(".", "synced", 0, Directory::sync_names)?;
-        }
-        report(Event::TornTail(&tail.location));
-    }
-    let keep = || writer.run(".", "copied", 0, Directory::keep_evidence);
-    (!found.damages.is_empty()).then(keep).transpose()
 }

@@ -3,12 +3,14 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use super::checkpoint;
-use super::directory::{Directory, Folder};
-use super::error::StoreError;
-use super::layout::{self, CHECKPOINT};
-use super::reader::path;
-use super::recovery::{self, CHECKPOINT_RECORDS};
+use concord_systems::causal::process::layout::{self, CHECKPOINT};
+use concord_systems::causal::process::reader::path;
+use concord_systems::causal::process::recovery::{self, CHECKPOINT_RECORDS};
+use concord_systems::causal::process::{Directory, checkpoint};
+
+use super::compat;
+use super::directory::Folder;
+use super::error::{StoreError, described};
 use crate::integrity::{Damage, Verification};
 
 /// Verifies a directory of any format. The verdict is that of a real start.
@@ -32,10 +34,10 @@ pub(crate) fn verify(directory: &Path) -> Result<Verification, StoreError> {
         ..Verification::default()
     };
     if let Some(settings) = settings {
-        let found = recovery::recover(&mut folder, &Arc::new(settings))?;
+        let found = compat::recover(&mut folder, &Arc::new(settings))?;
         verification.records = found.records;
-        verification.damages = found.damages;
-        verification.torn_tail = found.torn.into_iter().next().map(|tail| tail.location);
+        verification.damages = found.damages.iter().map(described).collect();
+        verification.torn_tail = found.torn.first().map(|tail| described(&tail.location));
     } else if checkpoint::is_later_version(&file) {
         let file = path(&folder, CHECKPOINT);
         return Err(StoreError::LaterRelease { file });

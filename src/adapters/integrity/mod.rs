@@ -6,10 +6,10 @@ mod verify;
 
 use std::fmt;
 use std::fs;
-use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
+pub(crate) use concord_systems::causal::process::is_media_error;
 pub use verify::{Verification, VerifyError, verify};
 
 /// A part of a file that failed verification.
@@ -108,11 +108,4 @@ pub(crate) fn evidence_path(path: &Path) -> PathBuf {
         }
         number += 1;
     }
-}
-
-/// Returns whether a read failed because data is lost: the file is too short, or the disk cannot read a sector.
-pub(crate) fn is_media_error(error: &io::Error) -> bool {
-    const EIO: i32 = 5;
-    error.kind() == io::ErrorKind::UnexpectedEof
-        || (cfg!(unix) && error.raw_os_error() == Some(EIO))
 }

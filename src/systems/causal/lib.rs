@@ -38,6 +38,8 @@ mod group;
 mod local;
 mod message;
 mod orset;
+#[doc(hidden)]
+pub mod process;
 mod reference;
 pub mod replica;
 mod settings;
@@ -60,6 +62,8 @@ pub use message::{
     Stopped, Submitted, Write,
 };
 pub use orset::{AnyDot, Contents, Dot, Pair, Set, Sets, UserSets};
+#[doc(hidden)]
+pub use process::Process;
 pub use reference::crash::CrashPoint;
 pub use reference::delivery::{Found, Pending, Scan};
 pub use reference::log::{Log, LogName};

@@ -10,7 +10,7 @@ use concord_systems::machine::Machine as _;
 use concord_systems::replay::Answer;
 
 use super::files::{Files, Opened};
-use crate::causal::directory::Directory;
+use crate::causal::Directory;
 use crate::causal::error::StoreError;
 use crate::causal::recorder::{Found, Recorder};
 use crate::causal::replica::fresh_incarnation;

@@ -23,18 +23,18 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use concord_systems::causal::incarnation::Incarnations;
+use concord_systems::causal::process::layout::{
+    self, CHECKPOINT, CHECKPOINT_NEW, LIVES, LIVES_NEW, SPARE_BYTES,
+};
+use concord_systems::causal::process::reader::Scan;
+use concord_systems::causal::process::{Directory, Writer, checkpoint};
 use concord_systems::causal::{Disk, LogName, Profile, Settings, Write, framed};
 use serde::{Deserialize, Serialize};
 
 use super::scan::{LiveLog, Scanned, scan};
-use crate::causal::directory::Directory;
 use crate::causal::error::StoreError;
 use crate::causal::journal::{self, Item};
-use crate::causal::layout::{CHECKPOINT, CHECKPOINT_NEW, LIVES, LIVES_NEW, SPARE_BYTES};
-use crate::causal::reader::Scan;
 use crate::causal::recorder::{Mark, Since};
-use crate::causal::writer::Writer;
-use crate::causal::{checkpoint, layout};
 
 /// The contents of the file `incarnations`.
 #[derive(Debug, Serialize, Deserialize)]
@@ -60,7 +60,7 @@ pub(super) fn read_lives(
     let expected = format!("the incarnations of a node in a group of {members}");
     lives
         .map(Some)
-        .ok_or_else(|| scan.damaged(LIVES, 0, "invalid content", expected))
+        .ok_or_else(|| scan.damaged(LIVES, 0, "invalid content", expected).into())
 }
 
 /// The result of opening a node's files.
@@ -266,7 +266,7 @@ impl<D: Directory> Files<D> {
         let mut content =
             serde_json::to_vec(&lives).expect("structs of integers and booleans have a JSON form");
         content.push(b'\n');
-        self.writer.replace(LIVES, LIVES_NEW, &content)
+        Ok(self.writer.replace(LIVES, LIVES_NEW, &content)?)
     }
 
     /// Replaces the node's whole disk image atomically. The records of the new receive log must be numbered from 0
@@ -500,7 +500,7 @@ impl<D: Directory> Files<D> {
             LogName::Send => self.unsynced.send = true,
             LogName::Receive => self.unsynced.receive = true,
         }
-        self.writer.cut(&name, self.end(log))
+        Ok(self.writer.cut(&name, self.end(log))?)
     }
 
     /// Returns the offset after a log's last whole record.

@@ -6,4 +6,4 @@ pub(super) mod durable;
 pub(super) mod files;
 mod scan;
 
-pub(super) use scan::inspect;
+pub(super) use scan::recover;

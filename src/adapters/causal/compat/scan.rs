@@ -1,19 +1,20 @@
 //! Reads and validates the files of storage formats 1 and 2 without changing them.
 
 use std::ops::Range;
+use std::sync::Arc;
 
 use bytes::Bytes;
+use concord_systems::causal::process::checkpoint::{self, Checkpoint};
+use concord_systems::causal::process::layout::{self, CHECKPOINT, CLOCK};
+use concord_systems::causal::process::reader::{Scan, path};
+use concord_systems::causal::process::recovery::{self, Recovered, Source, TornTail};
+use concord_systems::causal::process::{Damage, Directory, Error, Parameters};
 use concord_systems::causal::replica::journal::Format;
 use concord_systems::causal::{Change, LogName, Record, Settings, clock_file, framed};
 
 use super::files::read_lives;
-use crate::causal::checkpoint::{self, Checkpoint};
-use crate::causal::directory::Directory;
-use crate::causal::encoding::message_in;
 use crate::causal::error::StoreError;
-use crate::causal::journal::{self, Item};
-use crate::causal::layout::{self, CHECKPOINT, CLOCK};
-use crate::causal::reader::{Scan, path};
+use crate::causal::journal::{self, Item, message_in};
 use crate::causal::recorder::{Mark, Since};
 
 /// The contents of a directory that has a checkpoint.
@@ -80,6 +81,7 @@ pub(super) fn scan(
         scan.check_unused()?;
         return Ok(None);
     };
+    let mut scan = LegacyScan(scan);
     let Checkpoint { generation, record } = scan.checkpoint(&file)?;
     let mark = mark.filter(|mark| mark.generation == generation);
     let journal = scan.journal(generation, record, mark)?;
@@ -107,38 +109,61 @@ pub(super) fn scan(
     }))
 }
 
-/// The summary of an intact directory.
-pub(in crate::causal) struct Inspection {
-    /// The number of records, counting the checkpoint with its journal as one.
-    pub(in crate::causal) records: u64,
-    /// The name, offset and bytes of each incomplete end of a file.
-    pub(in crate::causal) tails: Vec<(String, u64, Bytes)>,
+/// Reads a directory of any format, without changing it.
+///
+/// # Errors
+/// If a file cannot be accessed, or belongs to another node or a later release. Damage is no error.
+pub(in crate::causal) fn recover(
+    directory: &mut impl Directory,
+    settings: &Arc<Settings>,
+) -> Result<Recovered, StoreError> {
+    let mut found = recovery::recover(directory, settings, Parameters::NODE)?;
+    if found.source != Source::Legacy {
+        return Ok(found);
+    }
+    match inspect(directory, settings, &mut found) {
+        Err(StoreError::Damaged {
+            file,
+            offset,
+            found,
+            expected,
+        }) => {
+            let damage = Damage {
+                file,
+                bytes: offset..offset,
+                cause: format!("{found}, expected {expected}"),
+                records: "all messages, since storage formats 1 and 2 cannot be read in part"
+                    .to_owned(),
+            };
+            Ok(recovery::salvage_legacy(directory, settings, damage)?)
+        }
+        result => result.map(|()| found),
+    }
 }
 
-/// Validates a directory that has a checkpoint.
-pub(in crate::causal) fn inspect(
+/// Validates a directory of storage format 1 or 2, and adds its number of records and its torn tails to `recovered`.
+fn inspect(
     directory: &mut impl Directory,
     settings: &Settings,
-) -> Result<Inspection, StoreError> {
-    let mut inspection = Inspection {
-        records: 0,
-        tails: Vec::new(),
-    };
+    recovered: &mut Recovered,
+) -> Result<(), StoreError> {
     let Some(found) = scan(directory, settings, None)? else {
-        return Ok(inspection);
+        return Ok(());
     };
     read_lives(directory, settings)?;
-    inspection.records = 1 + (found.send.records.len() + found.receive.records.len()) as u64;
+    recovered.records = 1 + (found.send.records.len() + found.receive.records.len()) as u64;
     let ends = [found.send.end, found.receive.end, found.journal];
     for (name, end) in layout::generation(found.generation).into_iter().zip(ends) {
         let file = Scan::new(directory, settings).read_required(&name)?;
         if let Some(tail) = file.get(end as usize..).filter(|tail| !tail.is_empty()) {
-            inspection
-                .tails
-                .push((name, end, Bytes::copy_from_slice(tail)));
+            let bytes = Bytes::copy_from_slice(tail);
+            let records = "the last operation".to_owned();
+            recovered
+                .torn
+                .push(TornTail::new(path(directory, &name), end, bytes, records));
         }
     }
-    Ok(inspection)
+    Ok(())
 }
 
 /// Strips trailing zeros.
@@ -159,9 +184,12 @@ struct Journal {
     len: u64,
 }
 
-impl<D: Directory> Scan<'_, D> {
-    fn checkpoint(&self, file: &[u8]) -> Result<Checkpoint, StoreError> {
-        checkpoint::decode(file, self.settings).map_err(|unusable| self.unusable(unusable))
+/// A reader of the files of storage formats 1 and 2.
+struct LegacyScan<'a, D>(Scan<'a, D>);
+
+impl<D: Directory> LegacyScan<'_, D> {
+    fn checkpoint(&self, file: &[u8]) -> Result<Checkpoint, Error> {
+        checkpoint::decode(file, self.0.settings).map_err(|unusable| self.0.unusable(unusable))
     }
 
     fn journal(
@@ -169,9 +197,9 @@ impl<D: Directory> Scan<'_, D> {
         generation: u64,
         record: Record,
         mark: Option<Mark>,
-    ) -> Result<Journal, StoreError> {
+    ) -> Result<Journal, Error> {
         let name = layout::journal(generation);
-        let bytes = self.read_required(&name)?;
+        let bytes = self.0.read_required(&name)?;
         let mut journal = Journal {
             record,
             purged: Vec::new(),
@@ -183,19 +211,25 @@ impl<D: Directory> Scan<'_, D> {
         let contents = Format::Plain.scan(&bytes);
         if let Some(gap) = contents.gaps.iter().find(|gap| !gap.is_torn) {
             let expected = "only the last entry to be torn";
-            return Err(self.damaged(&name, gap.bytes.start as u64, "an invalid entry", expected));
+            return Err(self.0.damaged(
+                &name,
+                gap.bytes.start as u64,
+                "an invalid entry",
+                expected,
+            ));
         }
         for body in contents.bodies {
             let end = body.end as u64;
             let body = &bytes[body];
-            let items = journal::decode(body, &self.settings.group);
-            let items = items.map_err(|flaw| self.flawed(&name, end - body.len() as u64, flaw))?;
+            let items = journal::decode(body, &self.0.settings.group);
+            let items =
+                items.map_err(|flaw| self.0.flawed(&name, end - body.len() as u64, flaw))?;
             let is_later = mark.is_some_and(|mark| journal.end >= mark.journal);
             for item in &items {
                 if is_later {
                     journal.since.count(item);
                 }
-                journal.take(item, self.settings);
+                journal.take(item, self.0.settings);
             }
             journal.end = end;
         }
@@ -204,12 +238,8 @@ impl<D: Directory> Scan<'_, D> {
     }
 
     /// Reads a log without the `removed` ranges. Also returns the sequence numbers of the remaining messages.
-    fn log(
-        &mut self,
-        name: String,
-        removed: &[(u64, u64)],
-    ) -> Result<(LiveLog, Vec<u64>), StoreError> {
-        let file = Bytes::from(self.read_required(&name)?);
+    fn log(&mut self, name: String, removed: &[(u64, u64)]) -> Result<(LiveLog, Vec<u64>), Error> {
+        let file = Bytes::from(self.0.read_required(&name)?);
         let mut removed = removed.iter().filter(|(start, end)| start < end).peekable();
         let (mut records, mut seqs, mut kept) = (Vec::new(), Vec::new(), Vec::new());
         let mut end = 0;
@@ -229,14 +259,16 @@ impl<D: Directory> Scan<'_, D> {
                     let expected = format!(
                         "the journal's removal of bytes {start} to {stop} to cover whole records"
                     );
-                    return Err(self.damaged(&name, range.start, found, expected));
+                    return Err(self.0.damaged(&name, range.start, found, expected));
                 }
             }
             end = at;
         }
         if let Some((_, stop)) = removed.find(|(_, stop)| *stop > end as u64) {
             let expected = format!("complete records up to byte {stop}, according to the journal");
-            return Err(self.damaged(&name, end as u64, "no complete record", expected));
+            return Err(self
+                .0
+                .damaged(&name, end as u64, "no complete record", expected));
         }
         let tail = &file[end..];
         // Trailing zeros were never written, unless the process was killed in the middle of a write.
@@ -263,7 +295,7 @@ impl<D: Directory> Scan<'_, D> {
         name: &str,
         file: &Bytes,
         start: usize,
-    ) -> Result<Option<(usize, u64)>, StoreError> {
+    ) -> Result<Option<(usize, u64)>, Error> {
         // Checking the first byte avoids scanning the whole tail for each record.
         let may_be_zeros = file.get(start).is_none_or(|byte| *byte == 0);
         if may_be_zeros && without_zeros(&file[start..]).is_empty() {
@@ -273,31 +305,28 @@ impl<D: Directory> Scan<'_, D> {
             Ok(found) => found,
             Err(error) if error.code() == "truncated_frame" => return Ok(None),
             Err(error) => {
-                return Err(self.damaged(name, start as u64, error.to_string(), "a frame"));
+                return Err(self
+                    .0
+                    .damaged(name, start as u64, error.to_string(), "a frame"));
             }
         };
         let body = file.slice(start + body.start..start + body.end);
-        match message_in(&body, &self.settings.group) {
+        match message_in(&body, &self.0.settings.group) {
             Some(message) => Ok(Some((start + len, message.seq()))),
             // A power failure left the file extended, but the record only partly written.
             None if start + len == file.len() && body.ends_with(&[0]) => Ok(None),
             None => {
                 let found = "an invalid frame";
                 let expected = "a message of this group";
-                Err(self.damaged(name, start as u64, found, expected))
+                Err(self.0.damaged(name, start as u64, found, expected))
             }
         }
     }
 
     /// Checks that the send log holds every message that some peer has not confirmed (spec 6.1).
-    fn check_send_log(
-        &self,
-        generation: u64,
-        record: &Record,
-        seqs: &[u64],
-    ) -> Result<(), StoreError> {
-        let me = self.settings.me;
-        let peers = self.settings.group.peers(me);
+    fn check_send_log(&self, generation: u64, record: &Record, seqs: &[u64]) -> Result<(), Error> {
+        let me = self.0.settings.me;
+        let peers = self.0.settings.group.peers(me);
         let confirmed = peers.map(|peer| record.cursors.get(peer)).min();
         let confirmed = confirmed.expect("`Group::new` requires two members, so there is a peer");
         let own = record.clock.get(me);
@@ -317,29 +346,32 @@ impl<D: Directory> Scan<'_, D> {
         };
         let expected = format!("all own messages from {} to {own}", confirmed + 1);
         let name = layout::log(LogName::Send, generation);
-        Err(self.damaged(&name, 0, found, expected))
+        Err(self.0.damaged(&name, 0, found, expected))
     }
 
     /// Checks that the state is not older than the clock file.
     fn check_clock(&mut self, record: &Record, last: Option<u64>) -> Result<(), StoreError> {
-        let Some(file) = self.read(CLOCK)? else {
+        let Some(file) = self.0.read(CLOCK)? else {
             return Ok(());
         };
-        let clock = clock_file::parse(&file, self.settings.profile)
-            .map_err(|error| self.damaged(CLOCK, 0, error.to_string(), "a clock file"))?;
+        let clock = clock_file::parse(&file, self.0.settings.profile)
+            .map_err(|error| self.0.damaged(CLOCK, 0, error.to_string(), "a clock file"))?;
         for (name, reached) in clock {
-            let Some(node) = self.settings.group.node(&name) else {
+            let Some(node) = self.0.settings.group.node(&name) else {
                 let expected = "members of the group only";
-                return Err(self.damaged(CLOCK, 0, format!("the node {name:?}"), expected));
+                return Err(self
+                    .0
+                    .damaged(CLOCK, 0, format!("the node {name:?}"), expected)
+                    .into());
             };
             let mut found = record.clock.get(node);
-            if node == self.settings.me {
+            if node == self.0.settings.me {
                 found = found.max(last.unwrap_or_default());
             }
             let reached = u64::try_from(reached).unwrap_or_default();
             if found < reached {
                 return Err(StoreError::RolledBack {
-                    file: path(self.directory, CLOCK),
+                    file: path(self.0.directory, CLOCK),
                     node: name.into(),
                     reached,
                     found,
@@ -349,8 +381,8 @@ impl<D: Directory> Scan<'_, D> {
         Ok(())
     }
 
-    fn leftovers(&mut self, generation: u64) -> Result<Vec<String>, StoreError> {
-        let mut names = self.files()?;
+    fn leftovers(&mut self, generation: u64) -> Result<Vec<String>, Error> {
+        let mut names = self.0.files()?;
         names.retain(|name| layout::generation_of(name).is_some_and(|other| other != generation));
         names.sort_unstable();
         Ok(names)

@@ -1,10 +1,9 @@
 //! The thread that owns the replica and its files. Other threads send it closures.
 
 use std::collections::BTreeMap;
-use std::mem;
 use std::time::{Duration, Instant};
 
-use concord_systems::causal::replica::transfer::{Packet, Transfers};
+use concord_systems::causal::replica::transfer::Packet;
 use concord_systems::causal::replica::{Commit, MessageId, Replica, UpdateError};
 use concord_systems::causal::shell::{self, Unanswered};
 use concord_systems::causal::{FramedRequest, Name, Node as Member, SubmitError, Submitted};
@@ -30,7 +29,6 @@ pub(super) type Job = Box<dyn FnOnce(&mut OwnerState, &Shared) -> Result<(), Sto
 
 pub(super) struct OwnerState {
     pub(super) durable: DurableReplica<Folder>,
-    pub(super) transfers: Transfers,
     /// The result of the latest exchange with each member, indexed by member.
     pub(super) contacts: Vec<Contact>,
     /// The recently heard incarnations of each member.
@@ -112,7 +110,6 @@ pub(super) fn own(
     let mut owned = OwnerState {
         was_empty: durable.replica().store().heads().is_empty(),
         durable,
-        transfers: Transfers::default(),
         contacts: vec![Contact::None; shared.settings.group.size()],
         incarnations: vec![Incarnations::default(); shared.settings.group.size()],
         recovery: Recovery::NotNeeded,
@@ -123,7 +120,7 @@ pub(super) fn own(
         job(&mut owned, shared)?;
         // No timer is needed, because every heartbeat and every failed dial is a job.
         if last_expiry.elapsed() >= TRANSFER_TIMEOUT {
-            owned.transfers.expire();
+            owned.durable.transfers().expire();
             last_expiry = Instant::now();
         }
         for peer in owned.durable.take_late() {
@@ -147,8 +144,7 @@ impl OwnerState {
         request: &FramedRequest,
     ) -> Result<Result<Submitted, SubmitError>, StoreError> {
         let result = self.durable.submit(request)?;
-        if let Ok(submitted) = &result {
-            self.transfers.submitted(self.durable.replica(), submitted);
+        if result.is_ok() {
             shared.wake_senders();
         }
         Ok(result)
@@ -163,35 +159,30 @@ impl OwnerState {
         window: usize,
     ) -> Result<Result<Option<Packet>, UpdateError>, StoreError> {
         let incarnation = packet.update().incarnation();
-        let mut transfers = mem::take(&mut self.transfers);
+        let own_before = self.own_count();
+        let (commit, answer) = match self.durable.receive(packet, window)? {
+            Ok(received) => received,
+            Err(error) => return Ok(Err(error)),
+        };
         // Peers keep messages until this node confirms them, so an empty directory that needs a snapshot was lost.
-        let answer = self.merge(shared, self.was_empty, |replica| {
-            transfers.receive(replica, packet, window)
-        })?;
-        self.transfers = transfers;
-        if answer.is_ok() {
-            self.contacts[peer.index()] = Contact::Heard(Instant::now());
-            if self.incarnations[peer.index()].hear(incarnation) {
-                let peer = shared.settings.group.name(peer);
-                (shared.tell)(Event::Duplicate { peer });
-            }
+        let is_lost = self.was_empty && commit.is_some_and(|commit| commit.update.has_snapshot());
+        self.report_loss(shared, own_before, is_lost);
+        self.contacts[peer.index()] = Contact::Heard(Instant::now());
+        if self.incarnations[peer.index()].hear(incarnation) {
+            let peer = shared.settings.group.name(peer);
+            (shared.tell)(Event::Duplicate { peer });
         }
-        Ok(answer)
+        Ok(Ok(answer))
     }
 
     /// Ends a pending repair once the node has all messages that its peers have reported since the start.
     fn continue_repair(&mut self, shared: &Shared) -> Result<(), StoreError> {
-        let store = self.replica().store();
-        let is_fetched =
-            |peer: Member| self.contacts[peer.index()] != Contact::None && !store.is_behind(peer);
-        let mut peers = shared.settings.group.peers(shared.settings.me);
-        if !self.durable.is_repairing() || !peers.all(is_fetched) {
-            return Ok(());
-        }
-        match self.durable.finish_repair()? {
-            0 => (shared.tell)(Event::Store(integrity::Event::Repaired)),
-            _ if self.is_loss_reported => {}
-            messages => {
+        let is_heard = |peer: Member| self.contacts[peer.index()] != Contact::None;
+        match self.durable.continue_repair(is_heard)? {
+            None => {}
+            Some(0) => (shared.tell)(Event::Store(integrity::Event::Repaired)),
+            Some(_) if self.is_loss_reported => {}
+            Some(messages) => {
                 self.is_loss_reported = true;
                 (shared.tell)(Event::Unrepairable { messages });
             }
@@ -203,22 +194,25 @@ impl OwnerState {
     pub(super) fn merge<T, E>(
         &mut self,
         shared: &Shared,
-        snapshot_reveals_loss: bool,
         step: impl FnOnce(&mut Replica) -> Result<(Option<Commit>, T), E>,
     ) -> Result<Result<T, E>, StoreError> {
-        let me = shared.settings.me;
-        let before = self.replica().store().clock().get(me);
-        let mut is_lost = false;
-        let result = self.durable.step(|replica| {
-            let (commit, result) = step(replica)?;
-            if let Some(commit) = &commit {
-                is_lost = snapshot_reveals_loss && commit.update.has_snapshot();
-            }
-            Ok((commit, result))
-        })?;
-        if result.is_err() {
-            return Ok(result);
+        let own_before = self.own_count();
+        let result = self.durable.step(step)?;
+        if result.is_ok() {
+            self.report_loss(shared, own_before, false);
         }
+        Ok(result)
+    }
+
+    /// Returns the number of this member's messages that are delivered.
+    fn own_count(&self) -> u64 {
+        let replica = self.replica();
+        replica.store().clock().get(replica.settings().me)
+    }
+
+    /// Reports the stages of a recovery after a merge, before which `own_before` own messages were delivered.
+    fn report_loss(&mut self, shared: &Shared, own_before: u64, is_lost: bool) {
+        let me = shared.settings.me;
         let store = self.durable.replica().store();
         let mut heads = shared
             .settings
@@ -226,7 +220,7 @@ impl OwnerState {
             .peers(me)
             .flat_map(|peer| store.heads_of(peer));
         let is_behind = heads.any(|head| head.member == me && !store.contains(*head));
-        let has_gained = store.clock().get(me) > before;
+        let has_gained = self.own_count() > own_before;
         if self.recovery == Recovery::NotNeeded && (is_lost || is_behind || has_gained) {
             self.recovery = Recovery::Behind;
             (shared.tell)(Event::Behind);
@@ -235,7 +229,6 @@ impl OwnerState {
             self.recovery = Recovery::CaughtUp;
             (shared.tell)(Event::CaughtUp { submitted: 0 });
         }
-        Ok(result)
     }
 
     pub(super) fn status(&self, shared: &Shared) -> Status {

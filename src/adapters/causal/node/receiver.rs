@@ -127,7 +127,7 @@ impl Session<'_> {
             ..Greeting::default()
         });
         match (self.shared)
-            .ask(move |owned, shared| owned.merge(shared, false, |it| it.greeted(&greeting)))?
+            .ask(move |owned, shared| owned.merge(shared, |it| it.greeted(&greeting)))?
         {
             Ok(welcome) => Ok(self.incoming.welcome(&welcome)?),
             Err(error) => self.refuse(&error),

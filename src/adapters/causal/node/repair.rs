@@ -8,12 +8,12 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use concord_systems::causal::Node as Member;
+use concord_systems::causal::process::recovery::Recovered;
 use concord_systems::causal::replica::transfer::{Connection, MIN_WINDOW, Transfers};
 use concord_systems::causal::replica::{Replica, journal};
 
-use super::super::error::StoreError;
-use super::super::recovery::Recovered;
-use super::super::replica::fresh_incarnation;
+use super::super::error::{StoreError, described};
+use super::super::replica::{cluster_of, fresh_incarnation};
 use super::super::tls::{bound, malformed};
 use super::Config;
 use super::sender::{LinkError, Progress, round_trip};
@@ -34,12 +34,13 @@ pub(super) fn fetch(config: &Config, found: &mut Recovered) -> Result<bool, Stor
     let store = found.store.clone();
     let mut replica = Replica::new(Arc::clone(settings), store, fresh_incarnation()?);
     let unrepaired = |reason| StoreError::Unrepaired {
-        damages: found.damages.clone(),
+        damages: found.damages.iter().map(described).collect(),
         reason,
     };
+    let cluster = cluster_of(found);
+    let cluster = cluster.as_ref();
     let start = Instant::now();
     let is_complete = loop {
-        let cluster = found.header.cluster.as_ref();
         let peers = settings.group.peers(settings.me);
         let results = Vec::from_iter(peers.map(|peer| pull(config, cluster, &mut replica, peer)));
         if results.iter().any(Result::is_ok) {

@@ -100,7 +100,7 @@ pub(super) fn send(shared: &Arc<Shared>, number: usize, peer: Member) {
                 Err(error) => {
                     // If the node is stopping, the next attempt or pause ends this thread.
                     let _ = shared.shell.post(Box::new(move |owned, _| {
-                        owned.transfers.disconnected(peer);
+                        owned.durable.transfers().disconnected(peer);
                         Ok(())
                     }));
                     let progress = mem::take(&mut link.progress);
@@ -172,10 +172,7 @@ impl Link<'_> {
         let shared = self.shared;
         let peer = self.peer;
         let state = connection.state;
-        let mut next =
-            Some(shared.ask(move |owned, _| {
-                Ok(owned.transfers.request(owned.durable.replica(), &state))
-            })?);
+        let mut next = Some(shared.ask(move |owned, _| Ok(owned.durable.request(&state)))?);
         while let Some(request) = next {
             let reply = round_trip(
                 &shared.settings,
@@ -258,7 +255,7 @@ impl Link<'_> {
             (welcome.as_ref()).is_some_and(|it| it.empty_handed || (it.behind && !greeting.asks));
         let mut copy = bridge.clone();
         let welcomed = self.shared.ask(move |owned, shared| {
-            owned.merge(shared, false, |it| {
+            owned.merge(shared, |it| {
                 Ok((copy.welcomed(it, &greeting, welcome.as_ref())?, copy))
             })
         })?;

@@ -1,38 +1,41 @@
 //! Reads a directory's files without changing them, and locates damage.
 
-use concord_systems::causal::Settings;
-
 use super::checkpoint::CheckpointError;
 use super::directory::Directory;
 use super::encoding::DecodeError;
-use super::error::StoreError;
-use super::journal;
+use super::error::Error;
 use super::layout::{self, CHECKPOINT, CLOCK};
+use super::recovery::has_updates;
+use crate::Settings;
 
 /// Returns a file's path for error messages.
-pub(super) fn path(directory: &impl Directory, file: &str) -> String {
+pub fn path(directory: &impl Directory, file: &str) -> String {
     format!("{}/{file}", directory.name())
 }
 
-pub(super) struct Scan<'a, D> {
-    pub(super) directory: &'a mut D,
-    pub(super) settings: &'a Settings,
+/// A reader of a node's directory.
+pub struct Scan<'a, D> {
+    pub directory: &'a mut D,
+    pub settings: &'a Settings,
 }
 
 impl<'a, D: Directory> Scan<'a, D> {
-    pub(super) const fn new(directory: &'a mut D, settings: &'a Settings) -> Self {
+    /// Returns a reader for the node with these settings.
+    pub const fn new(directory: &'a mut D, settings: &'a Settings) -> Self {
         Self {
             directory,
             settings,
         }
     }
 
-    pub(super) fn read(&mut self, file: &str) -> Result<Option<Vec<u8>>, StoreError> {
+    /// Returns the content of a file, or `None` if it does not exist.
+    pub fn read(&mut self, file: &str) -> Result<Option<Vec<u8>>, Error> {
         let read = self.directory.read(file);
-        read.map_err(|source| StoreError::unchanged(path(self.directory, file), "read", source))
+        read.map_err(|source| Error::unchanged(path(self.directory, file), "read", source))
     }
 
-    pub(super) fn read_required(&mut self, file: &str) -> Result<Vec<u8>, StoreError> {
+    /// Returns the content of a file that must exist.
+    pub fn read_required(&mut self, file: &str) -> Result<Vec<u8>, Error> {
         let content = self.read(file)?;
         content.ok_or_else(|| {
             self.damaged(
@@ -44,14 +47,15 @@ impl<'a, D: Directory> Scan<'a, D> {
         })
     }
 
-    pub(super) fn damaged(
+    /// Returns the error for a damaged file.
+    pub fn damaged(
         &self,
         file: &str,
         offset: u64,
         found: impl Into<String>,
         expected: impl Into<String>,
-    ) -> StoreError {
-        StoreError::Damaged {
+    ) -> Error {
+        Error::Damaged {
             file: path(self.directory, file),
             offset,
             found: found.into(),
@@ -59,18 +63,18 @@ impl<'a, D: Directory> Scan<'a, D> {
         }
     }
 
-    pub(super) fn files(&mut self) -> Result<Vec<String>, StoreError> {
+    /// Returns the names of all files.
+    pub fn files(&mut self) -> Result<Vec<String>, Error> {
         let names = self.directory.files();
-        names.map_err(|source| StoreError::unchanged(self.directory.name(), "listed", source))
+        names.map_err(|source| Error::unchanged(self.directory.name(), "listed", source))
     }
 
     /// Checks that a directory without a checkpoint holds at most the leftovers of an interrupted first checkpoint.
-    pub(super) fn check_unused(&mut self) -> Result<(), StoreError> {
+    pub fn check_unused(&mut self) -> Result<(), Error> {
         for name in self.files()? {
             let is_first = match layout::generation_of(&name) {
                 Some(1) => self.read(&name)?.is_none_or(|content| {
-                    !journal::has_updates(&content)
-                        && (content.is_empty() || name == layout::journal(1))
+                    !has_updates(&content) && (content.is_empty() || name == layout::journal(1))
                 }),
                 Some(_) => false,
                 None => name != CLOCK,
@@ -88,13 +92,14 @@ impl<'a, D: Directory> Scan<'a, D> {
         Ok(())
     }
 
-    pub(super) fn unusable(&self, unusable: CheckpointError) -> StoreError {
+    /// Returns the error for a checkpoint that cannot be used.
+    pub fn unusable(&self, unusable: CheckpointError) -> Error {
         match unusable {
             CheckpointError::Damaged(flaw) => self.flawed(CHECKPOINT, 0, flaw),
-            CheckpointError::Later => StoreError::LaterRelease {
+            CheckpointError::Later => Error::LaterRelease {
                 file: path(self.directory, CHECKPOINT),
             },
-            CheckpointError::Other(found, expected) => StoreError::OtherNode {
+            CheckpointError::Other(found, expected) => Error::OtherNode {
                 file: path(self.directory, CHECKPOINT),
                 found,
                 expected,
@@ -102,7 +107,8 @@ impl<'a, D: Directory> Scan<'a, D> {
         }
     }
 
-    pub(super) fn flawed(&self, file: &str, start: u64, flaw: DecodeError) -> StoreError {
+    /// Returns the error for a part of a file that begins at `start` and cannot be decoded.
+    pub fn flawed(&self, file: &str, start: u64, flaw: DecodeError) -> Error {
         self.damaged(file, start + flaw.offset as u64, flaw.found, flaw.expected)
     }
 }

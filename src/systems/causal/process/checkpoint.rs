@@ -9,15 +9,14 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use concord_systems::causal::replica::Store;
-use concord_systems::causal::replica::journal::Format;
-use concord_systems::causal::{
+
+use super::encoding::{DecodeError, Reader, listed, put, put_clock};
+use crate::replica::Store;
+use crate::replica::journal::Format;
+use crate::{
     Clock, Contents, Dot, Group, Name, Node, Pair, Profile, Record, Set, Settings, Strategies,
     UserSets,
 };
-
-use super::encoding::{DecodeError, Reader, listed, put, put_clock};
-use crate::ClusterName;
 
 /// The start of every checkpoint. The version follows as one digit and a line feed.
 const MAGIC: &[u8] = b"concord causal checkpoint ";
@@ -26,18 +25,18 @@ const VERSION: u8 = 3;
 
 /// The fields of a replica's checkpoint other than its store. The journal's label is a second copy.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Header {
+pub struct Header {
     /// The generation of the journal that follows the checkpoint.
-    pub(super) generation: u64,
-    pub(super) journal: Format,
-    pub(super) cluster: Option<ClusterName>,
+    pub generation: u64,
+    pub journal: Format,
+    pub cluster: Option<String>,
     /// While a repair is pending, a lower bound on the clock before the damage.
-    pub(super) repair: Option<Clock>,
+    pub repair: Option<Clock>,
 }
 
 impl Header {
     /// The header of a directory before its first checkpoint.
-    pub(super) const UNUSED: Self = Self {
+    pub const UNUSED: Self = Self {
         generation: 0,
         journal: Format::Plain,
         cluster: None,
@@ -47,15 +46,15 @@ impl Header {
 
 /// A decoded checkpoint of version 1.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Checkpoint {
+pub struct Checkpoint {
     /// The generation of the logs and journal that follow the checkpoint.
-    pub(super) generation: u64,
-    pub(super) record: Record,
+    pub generation: u64,
+    pub record: Record,
 }
 
 /// Why a checkpoint cannot be used.
 #[derive(Debug)]
-pub(super) enum CheckpointError {
+pub enum CheckpointError {
     Damaged(DecodeError),
     /// The checkpoint belongs to another node. Holds descriptions of the actual and the expected node.
     Other(String, String),
@@ -69,7 +68,8 @@ impl From<DecodeError> for CheckpointError {
     }
 }
 
-fn header(version: u8, generation: u64, settings: &Settings) -> Vec<u8> {
+/// Encodes the fields that all versions share.
+pub fn header(version: u8, generation: u64, settings: &Settings) -> Vec<u8> {
     let mut out = [MAGIC, &[b'0' + version, b'\n']].concat();
     out.extend(generation.to_be_bytes());
     out.extend(settings.me.0.to_be_bytes());
@@ -97,7 +97,7 @@ fn version(bytes: &[u8]) -> Option<u8> {
 }
 
 /// Returns whether a file begins like a checkpoint.
-pub(super) fn has_magic(file: &[u8]) -> bool {
+pub fn has_magic(file: &[u8]) -> bool {
     file.starts_with(MAGIC)
 }
 
@@ -107,7 +107,7 @@ pub(super) fn is_legacy(file: &[u8]) -> bool {
 }
 
 /// Returns whether a file is an intact checkpoint of a later release.
-pub(super) fn is_later_version(file: &[u8]) -> bool {
+pub fn is_later_version(file: &[u8]) -> bool {
     version(file) > Some(VERSION) && verified(file).is_ok()
 }
 
@@ -139,15 +139,15 @@ fn open(bytes: &[u8]) -> Result<(u8, u64, Settings, Reader<'_>), CheckpointError
 }
 
 /// Returns the settings of the node that wrote a verified checkpoint or label.
-pub(super) fn settings_in(bytes: &[u8]) -> Option<Settings> {
+pub fn settings_in(bytes: &[u8]) -> Option<Settings> {
     open(bytes).ok().map(|(_, _, settings, _)| settings)
 }
 
 /// Encodes the label of the journal `id`, with which a checkpoint of version 3 also begins.
-pub(super) fn encode_label(id: u64, fields: &Header, settings: &Settings) -> Vec<u8> {
+pub fn encode_label(id: u64, fields: &Header, settings: &Settings) -> Vec<u8> {
     let mut out = header(VERSION, fields.generation, settings);
     out.extend(id.to_be_bytes());
-    let cluster = fields.cluster.as_ref().map_or("", ClusterName::as_str);
+    let cluster = fields.cluster.as_deref().unwrap_or_default();
     put(cluster.as_bytes(), &mut out);
     out.push(fields.repair.is_some().into());
     fields
@@ -175,8 +175,7 @@ fn decode_header<'a>(
     if version == VERSION {
         header.journal = Format::Sealed(reader.u64("a journal id")?);
         let name = reader.string("a cluster name")?;
-        let cluster = (!name.is_empty()).then(|| name.parse()).transpose();
-        header.cluster = cluster.map_err(|_| reader.flaw(format!("{name:?}"), "a cluster name"))?;
+        header.cluster = (!name.is_empty()).then(|| name.to_owned());
         if reader.u8("a repair flag")? != 0 {
             header.repair = Some(reader.clock(settings.group.size(), "a clock")?);
         }
@@ -185,16 +184,13 @@ fn decode_header<'a>(
 }
 
 /// Encodes a checkpoint of version 3.
-pub(super) fn encode_store(mut label: Vec<u8>, store: &Store, settings: &Settings) -> Vec<u8> {
+pub fn encode_store(mut label: Vec<u8>, store: &Store, settings: &Settings) -> Vec<u8> {
     put(&store.to_bytes(settings), &mut label);
     with_checksum(label)
 }
 
 /// Decodes a checkpoint of version 2 or 3.
-pub(super) fn decode_store(
-    file: &Bytes,
-    settings: &Settings,
-) -> Result<(Header, Store), CheckpointError> {
+pub fn decode_store(file: &Bytes, settings: &Settings) -> Result<(Header, Store), CheckpointError> {
     let (header, mut reader) = decode_header(verified(file)?, settings)?;
     let store = Store::from_bytes(settings, &file.slice_ref(reader.part("a store")?));
     let store =
@@ -203,7 +199,7 @@ pub(super) fn decode_store(
 }
 
 /// Encodes a checkpoint of version 1. O(size of the state).
-pub(super) fn encode(generation: u64, record: &Record, settings: &Settings) -> Vec<u8> {
+pub fn encode(generation: u64, record: &Record, settings: &Settings) -> Vec<u8> {
     let mut out = header(1, generation, settings);
     put_clock(&record.clock, &mut out);
     put_clock(&record.cursors, &mut out);
@@ -236,7 +232,7 @@ fn put_set(set: &Set, out: &mut Vec<u8>) {
 }
 
 /// Decodes a checkpoint of version 1. Allocates at most a small multiple of the file's length.
-pub(super) fn decode(file: &[u8], settings: &Settings) -> Result<Checkpoint, CheckpointError> {
+pub fn decode(file: &[u8], settings: &Settings) -> Result<Checkpoint, CheckpointError> {
     if !is_legacy(file) {
         let found = match version(file) {
             Some(version @ 2..=VERSION) => {
@@ -275,7 +271,7 @@ pub(super) fn decode(file: &[u8], settings: &Settings) -> Result<Checkpoint, Che
 }
 
 /// Verifies the checksum, and returns the file without it.
-pub(super) fn verified(file: &[u8]) -> Result<&[u8], DecodeError> {
+pub fn verified(file: &[u8]) -> Result<&[u8], DecodeError> {
     let flaw = |offset, found: String, expected| DecodeError {
         offset,
         found,
@@ -355,7 +351,7 @@ fn contents(reader: &mut Reader<'_>) -> Result<Contents, DecodeError> {
 
 #[cfg(test)]
 mod tests {
-    use concord_systems::causal::Sets;
+    use crate::Sets;
     use proptest::prelude::*;
 
     use super::*;

@@ -2,10 +2,10 @@
 
 use std::io;
 
-use concord_systems::causal::{Clock, Group};
+use crate::{Clock, Group};
 
 use super::directory::Directory;
-use super::error::StoreError;
+use super::error::Error;
 use super::layout::{CHECKPOINT, CHECKPOINT_NEW, CLOCK, CLOCK_NEW};
 use super::reader::path;
 
@@ -18,14 +18,15 @@ pub(super) fn clock_text(group: &Group, clock: &Clock) -> String {
 }
 
 /// A writer of a directory's files. A failed operation counts as a crash, so all later operations are refused.
-#[derive(Debug)]
-pub(super) struct Writer<D> {
-    pub(super) directory: D,
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Writer<D> {
+    pub directory: D,
     has_failed: bool,
 }
 
 impl<D: Directory> Writer<D> {
-    pub(super) const fn new(directory: D) -> Self {
+    /// Returns a writer that has not failed.
+    pub const fn new(directory: D) -> Self {
         Self {
             directory,
             has_failed: false,
@@ -33,13 +34,14 @@ impl<D: Directory> Writer<D> {
     }
 
     /// Refuses all later operations.
-    pub(super) const fn stop(&mut self) {
+    pub const fn stop(&mut self) {
         self.has_failed = true;
     }
 
-    pub(super) fn check_running(&self) -> Result<(), StoreError> {
+    /// Returns an error if an earlier operation has failed.
+    pub fn check_running(&self) -> Result<(), Error> {
         match self.has_failed {
-            true => Err(StoreError::Stopped {
+            true => Err(Error::Stopped {
                 directory: self.directory.name(),
             }),
             false => Ok(()),
@@ -47,36 +49,33 @@ impl<D: Directory> Writer<D> {
     }
 
     /// Appends to a file of length `end`.
-    pub(super) fn append(&mut self, file: &str, end: u64, bytes: &[u8]) -> Result<(), StoreError> {
+    pub fn append(&mut self, file: &str, end: u64, bytes: &[u8]) -> Result<(), Error> {
         self.run(file, "written", end, |it| it.append(file, bytes))
     }
 
     /// Syncs a file. An error reports `end` as its length.
-    pub(super) fn sync(&mut self, file: &str, end: u64) -> Result<(), StoreError> {
+    pub fn sync(&mut self, file: &str, end: u64) -> Result<(), Error> {
         self.run(file, "synced", end, |it| it.sync(file))
     }
 
-    pub(super) fn cut(&mut self, file: &str, len: u64) -> Result<(), StoreError> {
+    /// Truncates a file.
+    pub fn cut(&mut self, file: &str, len: u64) -> Result<(), Error> {
         self.run(file, "truncated", len, |it| it.cut(file, len))
     }
 
-    pub(super) fn remove(&mut self, file: &str) -> Result<(), StoreError> {
+    /// Removes a file.
+    pub fn remove(&mut self, file: &str) -> Result<(), Error> {
         self.run(file, "removed", 0, |it| it.remove(file))
     }
 
     /// Creates a file and syncs its content, but not its name.
-    pub(super) fn create(&mut self, file: &str, content: &[u8]) -> Result<(), StoreError> {
+    pub fn create(&mut self, file: &str, content: &[u8]) -> Result<(), Error> {
         self.run(file, "created", 0, |it| it.create(file, content))?;
         self.sync(file, 0)
     }
 
     /// Replaces a file atomically and durably, through the temporary file `new`.
-    pub(super) fn replace(
-        &mut self,
-        file: &str,
-        new: &str,
-        content: &[u8],
-    ) -> Result<(), StoreError> {
+    pub fn replace(&mut self, file: &str, new: &str, content: &[u8]) -> Result<(), Error> {
         self.create(new, content)?;
         self.run(file, "replaced", 0, |it| it.rename(new, file))?;
         self.run(file, "replaced", 0, Directory::sync_names)
@@ -84,12 +83,12 @@ impl<D: Directory> Writer<D> {
 
     /// Replaces the checkpoint file, and then the clock file (spec 5). The files of the checkpoint's generation must
     /// already exist.
-    pub(super) fn checkpoint(
+    pub fn checkpoint(
         &mut self,
         content: &[u8],
         group: &Group,
         clock: &Clock,
-    ) -> Result<(), StoreError> {
+    ) -> Result<(), Error> {
         self.run(CHECKPOINT, "prepared", 0, Directory::sync_names)?;
         self.replace(CHECKPOINT, CHECKPOINT_NEW, content)?;
         let text = clock_text(group, clock);
@@ -97,17 +96,17 @@ impl<D: Directory> Writer<D> {
     }
 
     /// Runs a file operation, and stops the writer if it fails. `file`, `task` and `offset` describe it in the error.
-    pub(super) fn run<T>(
+    pub fn run<T>(
         &mut self,
         file: &str,
         task: &'static str,
         offset: u64,
         operation: impl FnOnce(&mut D) -> io::Result<T>,
-    ) -> Result<T, StoreError> {
+    ) -> Result<T, Error> {
         self.check_running()?;
         operation(&mut self.directory).map_err(|source| {
             self.stop();
-            StoreError::Write {
+            Error::Write {
                 file: path(&self.directory, file),
                 task,
                 offset,

@@ -1,28 +1,28 @@
 //! Reads a replica's directory without changing it: verifies every file, and salvages what is intact (spec 6.11).
 
 use std::ops::Range;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use concord_systems::causal::replica::Store;
-use concord_systems::causal::replica::journal::{self, Format};
-use concord_systems::causal::{Clock, Disk, LogName, Settings, State, clock_file};
 
+use super::Parameters;
 use super::checkpoint::{self, CheckpointError, Header};
-use super::compat;
 use super::directory::Directory;
-use super::error::StoreError;
+use super::error::{Damage, Error, is_media_error};
 use super::layout::{self, CHECKPOINT, CLOCK};
 use super::reader::{Scan, path};
-use super::writer::clock_text;
-use crate::integrity::{Damage, is_media_error};
+use super::writer::{Writer, clock_text};
+use crate::replica::Store;
+use crate::replica::journal::{self, Contents, Format};
+use crate::{Clock, Disk, LogName, Settings, State, clock_file};
 
 /// The origin of a recovered store.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Source {
+pub enum Source {
     /// No node has used the directory.
     Unused,
-    /// The directory is intact and has storage format 1 or 2. The store is not read yet.
+    /// The checkpoint is intact and has storage format 1 or 2. The other files are not read yet.
     Legacy,
     /// The store was read from a checkpoint and a journal, or from their intact parts.
     Files,
@@ -30,68 +30,96 @@ pub(super) enum Source {
 
 /// The bytes of a write that a crash interrupted.
 #[derive(Debug)]
-pub(super) struct TornTail {
-    pub(super) location: Damage,
-    pub(super) bytes: Bytes,
+pub struct TornTail {
+    pub location: Damage,
+    pub bytes: Bytes,
 }
 
 /// The contents of a directory.
 #[derive(Debug)]
-pub(super) struct Recovered {
-    pub(super) source: Source,
-    pub(super) store: Store,
+pub struct Recovered {
+    pub source: Source,
+    pub store: Store,
     /// The checkpoint's header. After damage, it has the pending repair and a generation above that of every file.
-    pub(super) header: Header,
-    /// The length of the journal up to its last valid entry.
-    pub(super) journal_bytes: u64,
-    pub(super) checkpoint_bytes: u64,
+    pub header: Header,
+    /// The generation and the contents of each journal that was read, in ascending order.
+    pub journals: Vec<(u64, Contents)>,
+    pub checkpoint_bytes: u64,
     /// The number of intact checkpoints, journal entries and log records.
-    pub(super) records: u64,
+    pub records: u64,
     /// Whether the files can be used as they are. A journal's updates may not be durable after a kill or a failed sync.
-    pub(super) is_clean: bool,
-    pub(super) damages: Vec<Damage>,
+    pub is_clean: bool,
+    pub damages: Vec<Damage>,
     /// Whether the damage may have destroyed messages.
-    pub(super) has_loss: bool,
-    pub(super) torn: Vec<TornTail>,
+    pub has_loss: bool,
+    pub torn: Vec<TornTail>,
+    pub(super) parameters: Parameters,
 }
 
-/// Reads a directory of any format.
+impl TornTail {
+    /// Describes the bytes from `offset` to the end of a torn write. `file` is a path.
+    pub fn new(file: String, offset: u64, bytes: Bytes, records: String) -> Self {
+        let cause = if bytes.is_empty() {
+            "the end of the file is missing"
+        } else {
+            "incomplete entry"
+        };
+        let location = Damage {
+            file,
+            bytes: offset..offset + bytes.len() as u64,
+            cause: cause.to_owned(),
+            records,
+        };
+        Self { location, bytes }
+    }
+}
+
+impl Recovered {
+    /// Keeps the torn bytes, and a copy of a damaged directory, whose location it returns. Call it before a start
+    /// replaces the files.
+    pub fn preserve<D: Directory>(&self, writer: &mut Writer<D>) -> Result<Option<PathBuf>, Error> {
+        for tail in self.torn.iter().filter(|tail| !tail.bytes.is_empty()) {
+            let names = writer.run(".", "listed", 0, Directory::files)?;
+            writer.create(&layout::unused_name(&names, "discarded"), &tail.bytes)?;
+            writer.run(".", "synced", 0, Directory::sync_names)?;
+        }
+        let keep = || writer.run(".", "copied", 0, Directory::keep_evidence);
+        (!self.damages.is_empty()).then(keep).transpose()
+    }
+}
+
+/// Reads a directory. Of storage formats 1 and 2, it reads only the checkpoint.
 ///
 /// # Errors
 /// If a file cannot be accessed, or belongs to another node or a later release. Damage is no error.
-pub(super) fn recover(
+pub fn recover(
     directory: &mut impl Directory,
     settings: &Arc<Settings>,
-) -> Result<Recovered, StoreError> {
-    let store = initial_store(directory, settings)?;
-    let mut scan = Scan::new(directory, settings);
-    let mut recovery = Recovery {
-        names: scan.files()?,
-        scan,
-        found: Recovered {
-            source: Source::Files,
-            store,
-            header: Header::UNUSED,
-            journal_bytes: 0,
-            checkpoint_bytes: 0,
-            records: 0,
-            is_clean: false,
-            damages: Vec::new(),
-            has_loss: false,
-            torn: Vec::new(),
-        },
-    };
+    parameters: Parameters,
+) -> Result<Recovered, Error> {
+    let mut recovery = Recovery::new(directory, settings, parameters)?;
     recovery.run()?;
     Ok(recovery.found)
 }
 
-/// Returns the store of a new node. The group's initial clock counts as messages of an earlier release.
-fn initial_store(
+/// Reads a directory of storage format 1 or 2 in which the caller found `damage`. It counts as having lost all its
+/// messages.
+pub fn salvage_legacy(
     directory: &mut impl Directory,
     settings: &Arc<Settings>,
-) -> Result<Store, StoreError> {
+    damage: Damage,
+) -> Result<Recovered, Error> {
+    let mut recovery = Recovery::new(directory, settings, Parameters::NODE)?;
+    recovery.found.has_loss = true;
+    recovery.found.damages.push(damage);
+    recovery.salvage()?;
+    Ok(recovery.found)
+}
+
+/// Returns the store of a new node. The group's initial clock counts as messages of an earlier release.
+fn initial_store(directory: &mut impl Directory, settings: &Arc<Settings>) -> Result<Store, Error> {
     let initial = State::recover(Arc::clone(settings), Disk::new(settings), &mut Vec::new());
-    let (state, _) = initial.map_err(|source| StoreError::Unrecoverable {
+    let (state, _) = initial.map_err(|source| Error::Unrecoverable {
         directory: directory.name(),
         source,
     })?;
@@ -99,11 +127,11 @@ fn initial_store(
 }
 
 /// Converts a node state of storage format 1 or 2 to a replica's store.
-pub(super) fn migrated(
+pub fn migrated(
     directory: &mut impl Directory,
     state: &State,
     met: &[u64],
-) -> Result<Store, StoreError> {
+) -> Result<Store, Error> {
     Store::migrate(state, met).map_err(|error| {
         let expected = "a state that can be migrated";
         Scan::new(directory, state.settings()).damaged(CHECKPOINT, 0, error.to_string(), expected)
@@ -111,8 +139,13 @@ pub(super) fn migrated(
 }
 
 /// Returns the label of a journal, which is a copy of its checkpoint's header.
-pub(super) fn label(journal: &[u8]) -> Option<&[u8]> {
+pub fn label(journal: &[u8]) -> Option<&[u8]> {
     Some(&journal[Format::detect(journal).body(journal, 0)?])
+}
+
+/// Returns whether a journal of any format holds more than a new one does.
+pub(super) fn has_updates(journal: &[u8]) -> bool {
+    !Format::detect(journal).scan(journal).bodies.is_empty()
 }
 
 struct Recovery<'a, D> {
@@ -122,10 +155,36 @@ struct Recovery<'a, D> {
 }
 
 /// The description of the records in a checkpoint.
-pub(super) const CHECKPOINT_RECORDS: &str = "all messages up to the last checkpoint";
+pub const CHECKPOINT_RECORDS: &str = "all messages up to the last checkpoint";
 
-impl<D: Directory> Recovery<'_, D> {
-    fn run(&mut self) -> Result<(), StoreError> {
+impl<'a, D: Directory> Recovery<'a, D> {
+    fn new(
+        directory: &'a mut D,
+        settings: &'a Arc<Settings>,
+        parameters: Parameters,
+    ) -> Result<Self, Error> {
+        let store = initial_store(directory, settings)?.with_backlog(parameters.backlog);
+        let mut scan = Scan::new(directory, settings);
+        Ok(Self {
+            names: scan.files()?,
+            scan,
+            found: Recovered {
+                source: Source::Files,
+                store,
+                header: Header::UNUSED,
+                journals: Vec::new(),
+                checkpoint_bytes: 0,
+                records: 0,
+                is_clean: false,
+                damages: Vec::new(),
+                has_loss: false,
+                torn: Vec::new(),
+                parameters,
+            },
+        })
+    }
+
+    fn run(&mut self) -> Result<(), Error> {
         let file = match self.read(CHECKPOINT)? {
             Ok(file) => file,
             Err(_) if !self.has(CHECKPOINT) && self.scan.check_unused().is_ok() => {
@@ -142,25 +201,28 @@ impl<D: Directory> Recovery<'_, D> {
         };
         match decoded {
             Ok(Some((header, store))) => self.resume(header, store),
-            Ok(None) => self.inspect_legacy(),
+            Ok(None) => {
+                self.found.source = Source::Legacy;
+                Ok(())
+            }
             Err(CheckpointError::Damaged(flaw)) => self.lose_checkpoint(file.len(), flaw.found),
             Err(error) => Err(self.scan.unusable(error)),
         }
     }
 
     /// Continues from an intact checkpoint.
-    fn resume(&mut self, header: Header, store: Store) -> Result<(), StoreError> {
+    fn resume(&mut self, header: Header, store: Store) -> Result<(), Error> {
         let generation = header.generation;
         let format = header.journal;
         self.found.header = header;
-        self.found.store = store;
+        self.found.store = store.with_backlog(self.found.parameters.backlog);
         self.found.records = 1;
         self.check_clock()?;
         self.replay(generation, Some(format))?;
         for later in self.journals().into_iter().filter(|it| *it > generation) {
             // An interrupted checkpoint leaves a later journal, but one without updates.
             let name = layout::journal(later);
-            if (self.read(&name)?).is_ok_and(|bytes| super::journal::has_updates(&bytes)) {
+            if (self.read(&name)?).is_ok_and(|bytes| has_updates(&bytes)) {
                 let len = self.found.checkpoint_bytes;
                 self.lose(
                     CHECKPOINT,
@@ -188,12 +250,12 @@ impl<D: Directory> Recovery<'_, D> {
     }
 
     /// Continues without a checkpoint, from the journals and the clock file.
-    fn lose_checkpoint(&mut self, len: usize, cause: String) -> Result<(), StoreError> {
+    fn lose_checkpoint(&mut self, len: usize, cause: String) -> Result<(), Error> {
         self.lose(CHECKPOINT, 0..len as u64, cause, CHECKPOINT_RECORDS);
         self.salvage()
     }
 
-    fn salvage(&mut self) -> Result<(), StoreError> {
+    fn salvage(&mut self) -> Result<(), Error> {
         for generation in self.journals() {
             // A journal of storage format 1 or 2 holds no updates.
             if !self.has(&layout::log(LogName::Send, generation)) {
@@ -213,37 +275,8 @@ impl<D: Directory> Recovery<'_, D> {
         Ok(())
     }
 
-    fn inspect_legacy(&mut self) -> Result<(), StoreError> {
-        let (file, offset, cause) = match compat::inspect(self.scan.directory, self.scan.settings) {
-            Ok(inspection) => {
-                self.found.source = Source::Legacy;
-                self.found.records = inspection.records;
-                for (name, offset, bytes) in inspection.tails {
-                    self.tear(&name, offset, bytes, "the last operation".to_owned());
-                }
-                return Ok(());
-            }
-            Err(StoreError::Damaged {
-                file,
-                offset,
-                found,
-                expected,
-            }) => (file, offset, format!("{found}, expected {expected}")),
-            Err(error) => return Err(error),
-        };
-        self.found.has_loss = true;
-        self.found.damages.push(Damage {
-            file,
-            bytes: offset..offset,
-            cause,
-            records: "all messages, since storage formats 1 and 2 cannot be read in part"
-                .to_owned(),
-        });
-        self.salvage()
-    }
-
     /// Applies the valid entries of a journal. Without a `format`, the journal's checkpoint is lost.
-    fn replay(&mut self, generation: u64, format: Option<Format>) -> Result<(), StoreError> {
+    fn replay(&mut self, generation: u64, format: Option<Format>) -> Result<(), Error> {
         let name = layout::journal(generation);
         let bytes = match self.read(&name)? {
             Ok(bytes) => bytes,
@@ -266,25 +299,30 @@ impl<D: Directory> Recovery<'_, D> {
             }
         }
         let format = format.unwrap_or_else(|| Format::detect(&bytes));
-        let contents = format.replay(&bytes, &mut self.found.store, settings, None);
+        let defect = self.found.parameters.defect;
+        let contents = format.replay(&bytes, &mut self.found.store, settings, defect);
         self.found.records += contents.bodies.len() as u64;
-        self.found.journal_bytes = contents.end as u64;
-        for gap in contents.gaps {
+        for gap in &contents.gaps {
             let before = gap.preceding;
             let after = contents.bodies.len().saturating_sub(before);
             let records = format!("the updates between {before} earlier and {after} later ones");
             let range = gap.bytes.start as u64..gap.bytes.end as u64;
             if gap.is_torn {
-                self.tear(&name, range.start, bytes.slice(gap.bytes), records);
+                let file = path(self.scan.directory, &name);
+                let torn = bytes.slice(gap.bytes.clone());
+                self.found
+                    .torn
+                    .push(TornTail::new(file, range.start, torn, records));
             } else {
                 self.lose(&name, range, "no valid entry".to_owned(), &records);
             }
         }
+        self.found.journals.push((generation, contents));
         Ok(())
     }
 
     /// Compares the clock file with the checkpoint, from which it is derived.
-    fn check_clock(&mut self) -> Result<(), StoreError> {
+    fn check_clock(&mut self) -> Result<(), Error> {
         let generation = self.found.header.generation;
         let expected = clock_text(&self.scan.settings.group, self.found.store.clock());
         // A checkpoint replaces the clock file before it removes the files of the previous generation.
@@ -323,12 +361,12 @@ impl<D: Directory> Recovery<'_, D> {
     }
 
     /// Reads a file. The inner error says why its content is lost.
-    fn read(&mut self, name: &str) -> Result<Result<Bytes, String>, StoreError> {
+    fn read(&mut self, name: &str) -> Result<Result<Bytes, String>, Error> {
         match self.scan.read(name) {
             Ok(file) => Ok(file
                 .map(Bytes::from)
                 .ok_or_else(|| "no such file".to_owned())),
-            Err(StoreError::Unchanged { source, .. }) if is_media_error(&source) => {
+            Err(Error::Unchanged { source, .. }) if is_media_error(&source) => {
                 Ok(Err(source.to_string()))
             }
             Err(error) => Err(error),
@@ -362,16 +400,5 @@ impl<D: Directory> Recovery<'_, D> {
         let damage = self.locate(name, bytes, cause, records);
         self.found.damages.push(damage);
         self.found.has_loss = true;
-    }
-
-    fn tear(&mut self, name: &str, offset: u64, bytes: Bytes, records: String) {
-        let range = offset..offset + bytes.len() as u64;
-        let cause = if bytes.is_empty() {
-            "the end of the file is missing"
-        } else {
-            "incomplete entry"
-        };
-        let location = self.locate(name, range, cause.to_owned(), &records);
-        self.found.torn.push(TornTail { location, bytes });
     }
 }

@@ -1,30 +1,37 @@
 //! Names of the files of a node.
 
-use concord_systems::causal::LogName;
+use crate::LogName;
 
-pub(super) const CHECKPOINT: &str = "checkpoint";
-pub(super) const CHECKPOINT_NEW: &str = "checkpoint.new";
-pub(super) const LIVES: &str = "incarnations";
-pub(super) const LIVES_NEW: &str = "incarnations.new";
-pub(super) const CLOCK: &str = "clock";
+/// The checkpoint.
+pub const CHECKPOINT: &str = "checkpoint";
+/// A checkpoint before its rename.
+pub const CHECKPOINT_NEW: &str = "checkpoint.new";
+/// The incarnations that a node of storage format 2 has met.
+pub const LIVES: &str = "incarnations";
+/// The next version of [`LIVES`] before its rename.
+pub const LIVES_NEW: &str = "incarnations.new";
+/// The clock at the checkpoint.
+pub const CLOCK: &str = "clock";
 pub(super) const CLOCK_NEW: &str = "clock.new";
 
 /// The amount of garbage (journal and removed log records), in bytes, up to which no checkpoint is due.
-pub(super) const SPARE_BYTES: u64 = 1 << 20;
+pub const SPARE_BYTES: u64 = 1 << 20;
 
-pub(super) fn log(log: LogName, generation: u64) -> String {
+/// Returns the name of a log of storage formats 1 and 2.
+pub fn log(log: LogName, generation: u64) -> String {
     match log {
         LogName::Send => format!("send.{generation}.log"),
         LogName::Receive => format!("receive.{generation}.log"),
     }
 }
 
-pub(super) fn journal(generation: u64) -> String {
+/// Returns the name of a generation's journal.
+pub fn journal(generation: u64) -> String {
     format!("journal.{generation}")
 }
 
 /// Returns the names of a generation's send log, receive log and journal.
-pub(super) fn generation(generation: u64) -> [String; 3] {
+pub fn generation(generation: u64) -> [String; 3] {
     [
         log(LogName::Send, generation),
         log(LogName::Receive, generation),
@@ -33,7 +40,7 @@ pub(super) fn generation(generation: u64) -> [String; 3] {
 }
 
 /// Returns the generation to which a file name belongs, if any.
-pub(super) fn generation_of(name: &str) -> Option<u64> {
+pub fn generation_of(name: &str) -> Option<u64> {
     let number = name
         .strip_prefix("send.")
         .or_else(|| name.strip_prefix("receive."))
@@ -59,6 +66,6 @@ pub(super) fn leftovers(mut names: Vec<String>, generation: u64) -> Vec<String> 
 }
 
 /// Returns whether a file holds a part of the node's state.
-pub(super) fn is_data(name: &str) -> bool {
+pub fn is_data(name: &str) -> bool {
     [CHECKPOINT, CLOCK, LIVES].contains(&name) || generation_of(name).is_some()
 }

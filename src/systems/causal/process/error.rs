@@ -1,0 +1,67 @@
+//! Why a directory cannot be opened or written.
+
+use std::io;
+use std::ops::Range;
+
+use crate::RecoverError;
+
+/// A failure of a directory. Each variant becomes the adapter's `StoreError` of the same name, which has its message.
+#[derive(Debug)]
+pub enum Error {
+    Unchanged {
+        file: String,
+        task: &'static str,
+        source: io::Error,
+    },
+    Damaged {
+        file: String,
+        offset: u64,
+        found: String,
+        expected: String,
+    },
+    OtherNode {
+        file: String,
+        found: String,
+        expected: String,
+    },
+    Unrecoverable {
+        directory: String,
+        source: RecoverError,
+    },
+    Write {
+        file: String,
+        task: &'static str,
+        offset: u64,
+        source: io::Error,
+    },
+    Stopped {
+        directory: String,
+    },
+    LaterRelease {
+        file: String,
+    },
+}
+
+impl Error {
+    pub(super) fn unchanged(file: String, task: &'static str, source: io::Error) -> Self {
+        Self::Unchanged { file, task, source }
+    }
+}
+
+/// A part of a file that failed verification.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Damage {
+    pub file: String,
+    pub bytes: Range<u64>,
+    /// The check that failed.
+    pub cause: String,
+    /// A description of the records that were stored there.
+    pub records: String,
+}
+
+/// Returns whether a read failed because data is lost: the file is too short, or the disk cannot read a sector.
+pub fn is_media_error(error: &io::Error) -> bool {
+    const EIO: i32 = 5;
+    error.kind() == io::ErrorKind::UnexpectedEof
+        || (cfg!(unix) && error.raw_os_error() == Some(EIO))
+}
