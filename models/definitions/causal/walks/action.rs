@@ -23,18 +23,24 @@ pub(super) const KINDS: &[(&str, u32)] = &[
     ("exchange", 120),
     ("request", 120),
     ("deliver", 260),
+    ("deliver_late", 8),
     ("deliver_stray", 25),
     ("malformed", 2),
     ("disconnect", 12),
     ("duplicate", 12),
     ("cut", 8),
     ("heal", 4),
-    ("checkpoint", 8),
-    ("crash", 16),
+    ("expire", 2),
+    ("checkpoint", 4),
+    ("interrupt_checkpoint", 5),
+    ("close", 4),
+    ("crash", 12),
     ("restart", 20),
     ("fork", 12),
-    ("fail_sync", 14),
+    ("fail_sync", 10),
+    ("fail_operation", 8),
     ("start", 160),
+    ("lose_power", 60),
     ("tear", 100),
     ("scan_copies", 20),
     ("damage", 70),
@@ -66,14 +72,23 @@ pub(super) enum HostStep {
     Call(Operation),
     OldGreeting,
     OldMessage,
+    /// Discards the transfers of silent peers.
+    Expire,
     Checkpoint,
+    /// Begins a checkpoint that fails after this number of operations on files.
+    InterruptCheckpoint(u8),
+    Close,
     Crash,
     /// A crash, a start and a call. Such shortcuts make histories with many incarnations common.
     Restart,
     /// A restart from the backup, or else from an empty disk.
     Fork,
     FailSync,
+    /// Lets an operation on files fail after this number of others.
+    FailAfter(u8),
     Start,
+    /// Undoes the unsynced changes that the bits select.
+    LosePower(u8),
     /// Tears the journal entry that has this number of later ones.
     Tear(usize, Tear),
     /// Damages the journal entry that has this number of later ones.
@@ -96,6 +111,8 @@ pub(super) enum LinkStep {
     Request,
     DeliverRequest,
     DeliverReply,
+    /// Delivers a reply so late that the window shrinks.
+    DeliverLateReply,
     DeliverStray,
     Malformed,
     Duplicate,
@@ -120,6 +137,11 @@ impl Action {
                 HostStep::Call(operation) => operation.name(),
                 HostStep::OldGreeting | HostStep::OldMessage => "old_member",
                 HostStep::Checkpoint => "checkpoint",
+                HostStep::Expire => "expire",
+                HostStep::InterruptCheckpoint(_) => "interrupt_checkpoint",
+                HostStep::Close => "close",
+                HostStep::FailAfter(_) => "fail_operation",
+                HostStep::LosePower(_) => "lose_power",
                 HostStep::Crash => "crash",
                 HostStep::FailSync => "fail_sync",
                 HostStep::Start => "start",
@@ -140,6 +162,7 @@ impl Action {
                 LinkStep::Exchange => "exchange",
                 LinkStep::Request => "request",
                 LinkStep::DeliverRequest | LinkStep::DeliverReply => "deliver",
+                LinkStep::DeliverLateReply => "deliver_late",
                 LinkStep::DeliverStray => "deliver_stray",
                 LinkStep::Malformed => "malformed",
                 LinkStep::Duplicate => "duplicate",
@@ -164,7 +187,7 @@ impl Action {
             Self::Link(dialer, listener, LinkStep::DeliverRequest) => {
                 return Some(message(dialer, listener, "request"));
             }
-            Self::Link(dialer, listener, LinkStep::DeliverReply) => {
+            Self::Link(dialer, listener, LinkStep::DeliverReply | LinkStep::DeliverLateReply) => {
                 return Some(message(listener, dialer, "reply"));
             }
             Self::Host(host, HostStep::Start) => (MarkKind::Start, host),
@@ -191,6 +214,9 @@ impl Display for Action {
                     }
                     LinkStep::DeliverReply => {
                         write!(f, "{dialer} receives the reply of {listener}")
+                    }
+                    LinkStep::DeliverLateReply => {
+                        write!(f, "{dialer} receives the reply of {listener} late")
                     }
                     LinkStep::DeliverStray => {
                         write!(f, "the stray update on {dialer}->{listener} arrives")
@@ -224,6 +250,20 @@ impl Display for HostStep {
                     age + 1
                 );
             }
+            Self::InterruptCheckpoint(count) => {
+                return write!(
+                    f,
+                    "writes a checkpoint, which fails after {count} operations"
+                );
+            }
+            Self::FailAfter(count) => {
+                return write!(f, "will fail after {count} operations on files");
+            }
+            Self::LosePower(mask) => {
+                return write!(f, "loses power, and the unsynced changes {mask:08b}");
+            }
+            Self::Expire => "discards the transfers of silent peers",
+            Self::Close => "shuts down",
             Self::OldGreeting => "is greeted by the old member",
             Self::OldMessage => "receives a new message of the old member",
             Self::Checkpoint => "writes a checkpoint",
@@ -238,7 +278,7 @@ impl Display for HostStep {
             Self::Backup => "is backed up",
             Self::Restore => "is restored from its backup",
             Self::Clone => "is copied to a second host",
-            Self::AcceptLoss => "ends its repair by accepting the loss",
+            Self::AcceptLoss => "restarts, and ends its repair by accepting the loss",
             Self::Die => "stays down forever",
         })
     }

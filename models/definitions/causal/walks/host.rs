@@ -1,19 +1,20 @@
-//! A machine that persists, recovers and repairs its replica as `adapters::causal::DurableReplica` does.
+//! A machine that runs the core's process on a simulated disk.
 
-use std::collections::BTreeMap;
-use std::hash::{Hash, Hasher};
+use std::mem;
 use std::sync::Arc;
 
-use concord_systems::causal::replica::journal::{self, Format};
-use concord_systems::causal::replica::{Defect, Replica, Store};
-use concord_systems::causal::{Clock, Settings, clock_file};
+use concord_systems::causal::process::layout::CHECKPOINT;
+use concord_systems::causal::process::{Parameters, Writer};
+use concord_systems::causal::replica::{Store, journal};
+use concord_systems::causal::{Clock, Node, Settings};
 use serde_json::Value;
 
-use super::expected::{Change, Expected, Trim};
-use super::journal::Journal;
+use super::disk::Disk;
+use super::expected::{Change, Expected};
 use super::ledger::{Ledger, ids_text};
-use super::process::{Outcome, Process};
-use super::properties::{CODEC_ROUND_TRIP, DETECTS_DAMAGE};
+use super::process::{Driver, Outcome, Process};
+use super::properties::DETECTS_DAMAGE;
+use super::recovery::{check_recovered, former_clock, recover};
 use crate::readable::parts;
 use crate::sampled::{Violation, Witnessed, require};
 use crate::shared::Shared;
@@ -22,41 +23,16 @@ use crate::violation::braced;
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct Host {
     pub(super) settings: Arc<Settings>,
-    pub(super) backlog: usize,
-    /// Whether the host writes the journals of storage format 3.
+    pub(super) parameters: Parameters,
+    /// The window with which the host begins a connection.
+    pub(super) min_window: usize,
+    /// Whether the host stands for the release with storage format 3, which knows no transfers.
     pub(super) has_plain_journal: bool,
     pub(super) process: Option<Shared<Process>>,
-    pub(super) disk: Option<Shared<Disk>>,
+    /// The disk while no process has it.
+    pub(super) idle_disk: Shared<Disk>,
     pub(super) backup: Option<Shared<Disk>>,
-    /// Whether the process crashes after its next append, before the sync and the answer.
-    pub(super) is_failing: bool,
     pub(super) is_dead: bool,
-}
-
-#[derive(Clone, PartialEq, Eq)]
-pub(super) struct Disk {
-    /// The store as decoded from the checkpoint file, and its expected state.
-    checkpoint: Arc<(Store, Expected)>,
-    pub(super) is_checkpoint_lost: bool,
-    pub(super) journal: Journal,
-    /// The clock that a pending repair must reach.
-    pub(super) floor: Option<Clock>,
-    generation: u64,
-}
-
-// Hashing the files would take most of a step's time.
-impl Hash for Disk {
-    fn hash<H: Hasher>(&self, hasher: &mut H) {
-        let journal = &self.journal;
-        (self.generation, self.is_checkpoint_lost, &self.floor).hash(hasher);
-        (
-            journal.format,
-            journal.len(),
-            journal.is_intact(),
-            &journal.damages,
-        )
-            .hash(hasher);
-    }
 }
 
 impl Host {
@@ -64,110 +40,74 @@ impl Host {
         self.process.as_mut().expect("the action needs a process")
     }
 
-    pub(super) fn files(&mut self) -> &mut Disk {
-        self.disk.as_mut().expect("the action needs a disk")
+    pub(super) fn disk(&self) -> &Disk {
+        match &self.process {
+            Some(process) => &process.driver.writer.directory,
+            None => &self.idle_disk,
+        }
+    }
+
+    pub(super) fn disk_mut(&mut self) -> &mut Disk {
+        match &mut self.process {
+            Some(process) => process.disk(),
+            None => &mut self.idle_disk,
+        }
     }
 
     pub(super) fn floor(&self) -> Option<&Clock> {
-        self.disk.as_ref()?.floor.as_ref()
+        self.process.as_ref()?.driver.floor()
     }
 
-    /// Checks a step, and journals its change.
+    /// Checks a step that the process has taken, and lets it do the work that a node does after each step.
     pub(super) fn commit(
         &mut self,
         ledger: &Ledger,
         outcome: &Outcome,
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
-        let backlog = self.backlog;
-        self.running().check(ledger, outcome, backlog, witnessed)?;
-        let Some(commit) = &outcome.commit else {
+        let process = self.running();
+        process.check(ledger, outcome, witnessed)?;
+        if let Some(commit) = &outcome.commit {
+            let mut change = outcome.change;
+            if !commit.needs_sync {
+                // Duplicates are not journaled, so they cannot replace a damaged entry.
+                change = Change {
+                    report: change.report,
+                    ..Change::default()
+                };
+            }
+            process.disk().describe_entry(change);
+            check_floor_without_checkpoint(ledger, process)?;
+        }
+        if process.has_failed {
             return Ok(());
-        };
-        if let Some(process) = &self.process
-            && process.expected.waiting != 0
-        {
-            // Few repairs begin with waiting messages, so the floor is also checked for a checkpoint that is lost now.
-            let empty = (Store::new(&self.settings), Expected::default());
-            checked_floor(
-                ledger,
-                &self.settings,
-                &empty,
-                process.replica.store(),
-                &process.expected,
-            )?;
         }
-        let mut change = outcome.change;
-        if !commit.needs_sync {
-            // Duplicates are not journaled, so they cannot replace a damaged entry.
-            change = Change {
-                report: change.report,
-                ..Change::default()
-            };
-        }
-        self.files()
-            .journal
-            .append(&commit.update.to_bytes(), Some(change));
-        if commit.needs_sync && !self.is_failing {
-            self.files().journal.sync();
+        self.confirm(ledger)?;
+        let process = self.running();
+        continue_repair(ledger, process, witnessed)?;
+        if !process.has_failed {
+            let generation = process.driver.position().generation;
+            process.maintain(ledger, &|driver, environment| driver.tidy(environment))?;
+            witnessed.record(
+                "journal_outgrown",
+                process.driver.position().generation > generation,
+            );
         }
         Ok(())
     }
 
-    /// Replaces the files by a checkpoint and an empty journal.
-    pub(super) fn checkpoint(
-        &mut self,
-        ledger: &Ledger,
-        floor: Option<Clock>,
-    ) -> Result<(), Violation> {
-        let Process {
-            replica,
-            expected,
-            log,
-            ..
-        } = &**self.process.as_ref().expect("only a process writes");
-        let store = Store::from_bytes(
-            &self.settings,
-            &replica.store().to_bytes(&self.settings).into(),
-        );
-        let store = store
-            .map_err(|error| Violation::new(&CODEC_ROUND_TRIP, error))?
-            .with_backlog(self.backlog);
-        let after = ledger.identify(*log, &mut store.logged())?;
-        if after == *log {
-            require!(
-                CODEC_ROUND_TRIP,
-                store == *replica.store(),
-                "{:?} is read as {store:?}",
-                replica.store()
-            );
-        } else {
-            // Reading trims the log again, which drops the messages that an overflow has made useless.
-            expected.check_log(
-                ledger,
-                &self.settings,
-                &Trim {
-                    before: *log,
-                    after,
-                    backlog: usize::MAX,
-                    late: &[],
-                },
-            )?;
+    /// Records that clients and peers can now see the process's messages, and checks that these survive a power loss.
+    fn confirm(&mut self, ledger: &Ledger) -> Result<(), Violation> {
+        let process = self.running();
+        let known = process.expected.delivered | process.expected.waiting;
+        let disk = process.disk();
+        let has_grown = known != disk.confirmed;
+        disk.confirmed = known;
+        if has_grown && disk.has_unsynced_data() {
+            let mut copy = disk.copy();
+            copy.lose_power(u8::MAX);
+            recover(ledger, &mut copy, &self.settings, self.parameters)?;
         }
-        let generation = self.disk.as_ref().map_or(1, |disk| disk.generation + 1);
-        // Like a random id, this one has no run of zeros.
-        let id = !((replica.incarnation() << 32) + generation);
-        self.disk = Some(Shared::new(Disk {
-            checkpoint: Arc::new((store, *expected)),
-            is_checkpoint_lost: false,
-            journal: Journal::new(if self.has_plain_journal {
-                Format::Plain
-            } else {
-                Format::Sealed(id)
-            }),
-            floor,
-            generation,
-        }));
         Ok(())
     }
 
@@ -176,114 +116,90 @@ impl Host {
         &mut self,
         ledger: &Ledger,
         incarnation: u64,
-        defect: Option<Defect>,
+        ends_repair: bool,
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
         let settings = &self.settings;
-        let empty = (
-            Store::new(settings).with_backlog(self.backlog),
-            Expected::default(),
-        );
-        let readable = self.disk.as_ref().filter(|disk| !disk.is_checkpoint_lost);
-        let base = readable.map_or(&empty, |disk| &disk.checkpoint);
-        let (mut store, mut expected) = base.clone();
-        let mut floor = self.floor().cloned();
-        let mut is_clean = false;
-        if let Some(disk) = &self.disk {
-            let file = disk.journal.read();
-            let format = if disk.is_checkpoint_lost {
-                Format::detect(&file)
-            } else {
-                disk.journal.format
-            };
-            let contents = format.replay(&file, &mut store, settings, defect);
-            for change in disk.journal.check_updates(&contents)? {
-                expected.apply(ledger, &change);
-            }
-            expected.check_messages(ledger, &store)?;
-            if disk.is_checkpoint_lost {
-                check_clock_file(settings, disk.checkpoint.0.clock())?;
-                raise(&mut floor, disk.checkpoint.0.clock())?;
-            } else {
-                disk.journal.check_gaps(&contents)?;
-                is_clean = contents.bodies.is_empty() && disk.journal.is_intact();
-            }
-            let damage = contents.gaps.iter().find(|gap| !gap.is_torn);
-            if disk.is_checkpoint_lost || damage.is_some() {
-                let found = checked_floor(ledger, settings, base, &store, &expected)?;
-                raise(&mut floor, &found)?;
-            }
-            witnessed.record("torn_write", contents.gaps.iter().any(|gap| gap.is_torn));
-            witnessed.record(
-                "entry_salvaged",
-                damage.is_some_and(|gap| gap.preceding < contents.bodies.len()),
+        let mut disk = Disk::clone(&self.idle_disk);
+        let found = recover(ledger, &mut disk, settings, self.parameters)?;
+        let expected = check_recovered(ledger, &disk, settings, &found, witnessed)?;
+        let log = ledger.identify(expected.delivered, &mut found.store.logged())?;
+        for peer in settings.group.peers(settings.me) {
+            expected.check_peer(ledger, settings, &found.store, log, peer)?;
+        }
+        witnessed.record("clean_start", found.is_clean);
+        witnessed.record("checkpoint_interrupted", disk.journals().count() > 1);
+
+        let mut writer = Writer::new(disk);
+        // A failure stops the writer, so the start reports it below.
+        if found.preserve(&mut writer).is_ok() {
+            let disk = &writer.directory;
+            let torn = found.torn.iter().map(|tail| &tail.bytes);
+            let damaged = disk.file(CHECKPOINT).filter(|_| !found.damages.is_empty());
+            let mut evidence = torn.chain(damaged.map(|file| &file.bytes));
+            require!(
+                DETECTS_DAMAGE,
+                evidence.all(|bytes| bytes.is_empty() || disk.has_evidence(bytes)),
+                "the start keeps no copy of torn bytes or of a damaged directory"
             );
         }
-        let log = ledger.identify(expected.delivered, &mut store.logged())?;
-        for peer in settings.group.peers(settings.me) {
-            expected.check_peer(ledger, settings, &store, log, peer)?;
-        }
-        let replica = Replica::new(Arc::clone(settings), store, incarnation).with_defect(defect);
-        self.process = Some(Shared::new(Process {
-            replica,
+        let floor = found.header.repair.clone().filter(|_| !ends_repair);
+        let mut process = Process {
+            driver: Driver::new(
+                writer,
+                Arc::clone(settings),
+                found,
+                incarnation,
+                ends_repair,
+            ),
             expected,
             log,
             heard: 0,
-        }));
-        if is_clean {
-            Ok(())
-        } else {
-            self.checkpoint(ledger, floor)
+            backlog: self.parameters.backlog,
+            has_failed: false,
+        };
+        process.write(ledger, floor, &|driver, environment| {
+            driver.start(environment)
+        })?;
+        let has_failed = process.has_failed;
+        self.process = Some(Shared::new(process));
+        self.idle_disk = Shared::default();
+        if has_failed {
+            return Ok(());
         }
+        self.disk_mut().resume();
+        self.confirm(ledger)
     }
 
-    /// Ends a pending repair once the replica has reached its floor, and has the messages of all peers.
-    pub(super) fn continue_repair(
-        &mut self,
-        ledger: &Ledger,
-        witnessed: &mut Witnessed,
-    ) -> Result<(), Violation> {
-        let (Some(floor), Some(process)) = (self.floor(), &self.process) else {
-            return Ok(());
-        };
-        let store = process.replica.store();
-        let counts = floor
-            .entries()
-            .iter()
-            .zip(ledger.clock(process.expected.delivered));
-        let missing: u64 = counts
-            .map(|(floor, count)| floor.saturating_sub(count))
-            .sum();
-        let found = journal::shortfall(store, floor);
-        require!(
-            DETECTS_DAMAGE,
-            found == missing,
-            "the repair waits for {found} messages, expected {missing}"
-        );
-        let mut peers = self.settings.group.peers(self.settings.me);
-        if missing == 0
-            && peers.all(|peer| process.heard & (1 << peer.0) != 0 && !store.is_behind(peer))
-        {
-            witnessed.record("repaired", true);
-            self.checkpoint(ledger, None)?;
+    /// Ends the process. Its unsynced writes stay readable until the power fails.
+    pub(super) fn kill(&mut self) {
+        let mut disk = mem::take(self.disk_mut());
+        disk.fault = None;
+        if self.has_plain_journal {
+            disk.downgrade(&self.settings);
         }
-        Ok(())
+        self.process = None;
+        self.idle_disk = Shared::new(disk);
     }
 
     pub(super) fn displayed(&self, ledger: &Ledger) -> Value {
         let state = match &self.process {
             None if self.is_dead => "dead",
             None => "down",
-            Some(_) if self.is_failing => "about to crash",
+            Some(_) if self.disk().fault.is_some() => "about to crash",
             Some(_) if self.floor().is_some() => "repairing",
             Some(_) => "running",
         };
         let mut fields = vec![("state", state.to_owned())];
-        for (name, disk) in [("disk", &self.disk), ("backup", &self.backup)] {
-            fields.extend(disk.as_ref().map(|disk| (name, disk.text(ledger))));
+        for (name, disk) in [
+            ("disk", Some(self.disk())),
+            ("backup", self.backup.as_deref()),
+        ] {
+            let disk = disk.filter(|disk| !disk.is_empty());
+            fields.extend(disk.map(|disk| (name, disk.text(ledger))));
         }
         if let Some(process) = &self.process {
-            let store = process.replica.store();
+            let store = process.replica().store();
             let mut elements = Vec::new();
             for (user, set) in store.sets().iter() {
                 elements.extend(
@@ -305,77 +221,47 @@ impl Host {
     }
 }
 
-impl Disk {
-    fn text(&self, ledger: &Ledger) -> String {
-        let checkpoint = if self.is_checkpoint_lost {
-            "lost".to_owned()
-        } else {
-            ledger.text(self.checkpoint.1.delivered)
-        };
-        let fault = if self.journal.is_intact() {
-            ""
-        } else {
-            ", torn or damaged"
-        };
-        format!(
-            "checkpoint {checkpoint}, journal of {}{fault}",
-            self.journal.len()
-        )
-    }
+/// Checks that a pending repair ends exactly when the replica has reached its floor, and has the messages of all peers.
+fn continue_repair(
+    ledger: &Ledger,
+    process: &mut Process,
+    witnessed: &mut Witnessed,
+) -> Result<(), Violation> {
+    let Some(floor) = process.driver.floor() else {
+        return Ok(());
+    };
+    let heard = process.heard;
+    let is_heard = |peer: Node| heard & (1 << peer.0) != 0;
+    let settings = process.replica().settings();
+    let mut peers = settings.group.peers(settings.me);
+    let mut counts = floor
+        .entries()
+        .iter()
+        .zip(ledger.clock(process.expected.delivered));
+    let may_end = counts.all(|(floor, count)| *floor <= count)
+        && peers.all(|peer| is_heard(peer) && !process.expected.is_behind(peer));
+    let floor = (!may_end).then(|| floor.clone());
+    process.write(ledger, floor, &|driver, environment| {
+        driver.continue_repair(is_heard, environment).map(drop)
+    })?;
+    witnessed.record("repaired", may_end && !process.has_failed);
+    Ok(())
 }
 
-/// Returns the clock that a repair must reach, if `store` was salvaged from the checkpoint `base` and its journal.
-fn checked_floor(
-    ledger: &Ledger,
-    settings: &Settings,
-    base: &(Store, Expected),
-    store: &Store,
-    expected: &Expected,
-) -> Result<Clock, Violation> {
-    let me = settings.me.index();
-    let mut former = ledger.clock(expected.delivered);
-    for own in ledger.each(expected.waiting & !base.1.waiting & ledger.by_member[me]) {
-        former[me] = former[me].max(own.id.seq);
+/// Checks the floor that a repair would have if the checkpoint were lost now, since few repairs begin with waiting
+/// messages.
+fn check_floor_without_checkpoint(ledger: &Ledger, process: &Process) -> Result<(), Violation> {
+    if process.expected.waiting == 0 {
+        return Ok(());
     }
-    let found = journal::clock_before_damage(settings, &base.0, store);
+    let replica = process.replica();
+    let settings = replica.settings();
+    let former = former_clock(ledger, settings, &Expected::default(), &process.expected);
+    let found = journal::clock_before_damage(settings, &Store::new(settings), replica.store());
     require!(
         DETECTS_DAMAGE,
         former.starts_with(found.entries()),
         "the floor is {found:?}, expected {former:?}"
-    );
-    Ok(found)
-}
-
-/// Raises the floor of a repair, or begins one.
-fn raise(floor: &mut Option<Clock>, other: &Clock) -> Result<(), Violation> {
-    let floor = floor.get_or_insert_with(|| other.clone());
-    let maximum = Vec::from_iter(
-        floor
-            .entries()
-            .iter()
-            .zip(other.entries())
-            .map(|(one, other)| *one.max(other)),
-    );
-    floor.merge(other);
-    require!(
-        DETECTS_DAMAGE,
-        floor.entries() == maximum,
-        "the merged floor is {floor:?}, expected {maximum:?}"
-    );
-    Ok(())
-}
-
-fn check_clock_file(settings: &Settings, clock: &Clock) -> Result<(), Violation> {
-    let mut entries = BTreeMap::new();
-    for (name, count) in settings.group.names().iter().zip(clock.entries()) {
-        entries.insert(name.clone(), *count as i64);
-    }
-    let read = clock_file::format(&entries)
-        .and_then(|file| clock_file::parse(file.as_bytes(), settings.profile));
-    require!(
-        CODEC_ROUND_TRIP,
-        read == Ok(entries),
-        "the file of {clock:?} is read as {read:?}"
     );
     Ok(())
 }

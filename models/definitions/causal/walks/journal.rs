@@ -1,4 +1,4 @@
-//! A journal file with its faults, and the oracle for reading it (spec 6.11).
+//! The entries of a journal with their faults, and the oracle for reading them (spec 6.11).
 
 use std::ops::Range;
 
@@ -78,10 +78,10 @@ struct Entry {
 
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct Journal {
-    pub(super) format: Format,
-    written: Vec<u8>,
+    format: Format,
+    written: Bytes,
     entries: Vec<Entry>,
-    synced: usize,
+    pub(super) synced: usize,
     /// The file after its faults, if it had any.
     altered: Option<Vec<u8>>,
     has_torn: bool,
@@ -89,21 +89,27 @@ pub(super) struct Journal {
 }
 
 impl Journal {
-    pub(super) fn new(format: Format) -> Self {
-        let mut journal = Self {
+    fn empty(format: Format) -> Self {
+        Self {
             format,
-            written: Vec::new(),
+            written: Bytes::new(),
             entries: Vec::new(),
             synced: 0,
             altered: None,
             has_torn: false,
             damages: Vec::new(),
-        };
-        if format != Format::Plain {
-            journal.append(b"label", None);
-            journal.sync();
         }
+    }
+
+    /// Returns the journal of a new file, which holds its label.
+    pub(super) fn labeled(file: Bytes) -> Self {
+        let mut journal = Self::empty(Format::detect(&file));
+        journal.record(file, None);
         journal
+    }
+
+    fn header_len(&self) -> usize {
+        if self.format == Format::Plain { 12 } else { 32 }
     }
 
     fn end(&self) -> usize {
@@ -126,26 +132,71 @@ impl Journal {
         self.altered.is_none()
     }
 
-    pub(super) fn append(&mut self, body: &[u8], change: Option<Change>) {
+    /// Appends an entry to a journal that no process writes.
+    fn append(&mut self, body: &[u8], change: Option<Change>) {
         let start = self.end();
-        self.written.truncate(start);
-        let (end, synced) = if let Format::Sealed(id) = self.format {
-            self.written
-                .extend(seal(id, start as u64, self.synced as u64, body));
-            (self.written.len() - 1, self.synced)
+        let entry = if let Format::Sealed(id) = self.format {
+            seal(id, start as u64, self.synced as u64, body)
         } else {
             // A plain header has only the length and the checksum of a sealed one.
             let sealed = seal(0, 0, 0, body);
-            self.written
-                .extend([&sealed[..8], &sealed[24..28], body].concat());
-            (self.written.len(), start)
+            [&sealed[..8], &sealed[24..28], body].concat()
         };
+        self.record([&self.written[..start], &entry].concat().into(), change);
+    }
+
+    /// Records that the file has grown by one entry.
+    pub(super) fn record(&mut self, file: Bytes, change: Option<Change>) {
+        let start = self.end();
+        let (end, synced) = match self.format {
+            Format::Plain => (file.len(), start),
+            _ => (file.len() - 1, self.synced),
+        };
+        self.written = file;
         self.entries.push(Entry {
             bytes: start..end,
-            body: end - body.len()..end,
+            body: start + self.header_len()..end,
             synced,
             change,
         });
+    }
+
+    pub(super) fn describe_last(&mut self, change: Change) {
+        self.entries
+            .last_mut()
+            .expect("an entry was just recorded")
+            .change = Some(change);
+    }
+
+    /// Records that a crash has left only `file`.
+    pub(super) fn interrupt(&mut self, file: &[u8]) {
+        self.altered = Some(file.to_vec());
+        self.has_torn = true;
+    }
+
+    /// Forgets the entries that a crash has removed without a trace, since a process goes on appending.
+    pub(super) fn resume(&mut self) {
+        let mut resumed = Self::empty(self.format);
+        resumed.entries.extend(self.intact_entries().cloned());
+        resumed.written = self.read();
+        resumed.sync();
+        *self = resumed;
+    }
+
+    pub(super) fn has_label(&self) -> bool {
+        self.intact_entries().any(|entry| entry.change.is_none())
+    }
+
+    /// Returns a journal of storage format 3 with the same updates.
+    pub(super) fn to_plain(&self) -> Self {
+        let mut plain = Self::empty(Format::Plain);
+        for entry in self.entries.iter().filter(|entry| entry.change.is_some()) {
+            plain.append(&self.written[entry.body.clone()], entry.change);
+            if entry.bytes.end <= self.synced {
+                plain.sync();
+            }
+        }
+        plain
     }
 
     pub(super) fn sync(&mut self) {
@@ -155,7 +206,7 @@ impl Journal {
     /// Tears the unsynced entry that has `age` later ones.
     pub(super) fn tear(&mut self, age: usize, tear: Tear) {
         let Entry { bytes, body, .. } = &self.entries[self.len() - 1 - age];
-        let file = self.altered.insert(self.written.clone());
+        let file = self.altered.insert(self.written.to_vec());
         self.has_torn = true;
         match tear {
             Tear::CutInHeader => {
@@ -188,7 +239,7 @@ impl Journal {
             synced,
             change,
         } = self.entries[self.len() - 1 - age].clone();
-        let file = self.altered.get_or_insert_with(|| self.written.clone());
+        let file = self.altered.get_or_insert_with(|| self.written.to_vec());
         if file.len() < bytes.end {
             return;
         }
@@ -220,7 +271,7 @@ impl Journal {
     }
 
     fn file(&self) -> &[u8] {
-        self.altered.as_ref().unwrap_or(&self.written)
+        self.altered.as_deref().unwrap_or(&self.written)
     }
 
     pub(super) fn read(&self) -> Bytes {
@@ -253,8 +304,13 @@ impl Journal {
     pub(super) fn check_copies(&self) -> Result<(), Violation> {
         let tail = &self.entries[self.len() - 2..];
         let distance = [0, 1, 5, 8, 20, 40][self.end() % 6];
-        for (format, header) in [(Format::Plain, 12), (Format::Sealed(!1), 32)] {
-            let mut copy = Self::new(format);
+        for format in [Format::Plain, Format::Sealed(!1)] {
+            let mut copy = Self::empty(format);
+            let header = copy.header_len();
+            if format != Format::Plain {
+                copy.append(b"label", None);
+                copy.sync();
+            }
             let used =
                 copy.end() + header + distance + self.len() % 2 * (header + tail[0].body.len());
             copy.append(&vec![1; SECTOR - used % SECTOR], Some(Change::default()));

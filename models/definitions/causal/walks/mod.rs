@@ -1,10 +1,12 @@
 //! `causal/walks`: replicas take every kind of call under all faults of the network and their disks.
 //!
-//! `host` and `transition` drive the core as a node does. `ledger` records happens-before, from which `expected` derives
-//! the state of each replica, and `process` compares the two after every step.
+//! Each `host` runs the nodes' own `Process`, with its transfers, on a simulated `disk`. `ledger` records happens-before,
+//! from which `expected` derives the state of each replica. `process` compares the two after every step, and `recovery`
+//! after every start.
 
 mod action;
 mod calls;
+mod disk;
 mod expected;
 mod host;
 mod journal;
@@ -13,9 +15,12 @@ mod limits;
 mod network;
 mod process;
 mod properties;
+mod recovery;
 mod transition;
 
+use concord_systems::causal::process::Parameters;
 use concord_systems::causal::replica::Defect;
+use concord_systems::causal::replica::transfer::MIN_WINDOW;
 use concord_systems::causal::{BACKLOG, Node, Profile};
 use serde_json::Value;
 
@@ -32,6 +37,12 @@ use ledger::{Ledger, MAX_MEMBERS, Messages, ids_text};
 use network::Link;
 use process::Process;
 use properties::{EVENTUAL_DELIVERY, LOG_DRAINS, NO_LOSS, SENDS_MISSING};
+
+/// A window that holds about one small message.
+const SMALL_WINDOW: usize = 128;
+
+/// A length of the journal that a few updates exceed.
+const SMALL_JOURNAL: u64 = 2000;
 
 /// Returns the sampled model of the current core.
 pub fn model() -> Sample<impl Checkable> {
@@ -51,14 +62,13 @@ struct Cluster {
     /// The member that runs an earlier release. It has no host.
     old_member: Option<Node>,
     max_messages: usize,
-    defect: Option<Defect>,
 }
 
 /// The releases that the members of a group run.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Releases {
     Current,
-    /// The first member has storage format 3.
+    /// The first member leaves its files in storage format 3, and sends only whole updates.
     PlainJournal,
     /// The last member has storage format 2.
     OldMember,
@@ -107,7 +117,7 @@ impl World for Cluster {
         ),
     ];
     const RESTRICTIONS: &'static [&'static str] = &[
-        "a checkpoint replaces the files in one step, and the clock file and a repair's floor are never damaged",
+        "reads never fail, and the clock file is never damaged",
         "a damaged node starts before it fetches from its peers",
         "a damaged entry with valid checksums is the only fault of its disk",
         "at most one member runs twice",
@@ -186,7 +196,7 @@ impl World for Cluster {
         let first = self.hosts[0]
             .as_ref()
             .expect("the first member is a replica");
-        let mut setup = format!("backlog of {} bytes", first.backlog);
+        let mut setup = format!("backlog of {} bytes", first.parameters.backlog);
         if first.has_plain_journal {
             setup += ", a has a plain journal";
         }
@@ -232,21 +242,35 @@ impl Cluster {
             element: Element { mailbox: 0, tag: 1 },
             old_member: old_member.map(|settings| settings.me),
             max_messages: setup.size("messages"),
+        };
+        let mut parameters = Parameters {
+            backlog,
             defect: setup.variant.map(|name| match name {
                 "no_relay" => Defect::NoRelay,
                 _ => Defect::DamageAsTornTail,
             }),
+            ..Parameters::NODE
+        };
+        if backlog < BACKLOG {
+            parameters.spare_bytes = SMALL_JOURNAL;
+        }
+        // Some groups have all the limits of nodes, and some transfer long backlogs through small windows.
+        let has_node_limits = backlog == BACKLOG && members.is_multiple_of(2);
+        let min_window = if has_node_limits {
+            MIN_WINDOW
+        } else {
+            SMALL_WINDOW
         };
         let replicas = settings.len();
         for (number, settings) in settings.into_iter().enumerate() {
             cluster.hosts[number] = Some(Shared::new(Host {
                 settings,
-                backlog,
+                parameters,
+                min_window,
                 has_plain_journal: number == 0 && releases == Releases::PlainJournal,
                 process: None,
-                disk: None,
+                idle_disk: Shared::default(),
                 backup: None,
-                is_failing: false,
                 is_dead: false,
             }));
         }
@@ -289,7 +313,7 @@ impl Cluster {
             let Some(ends) = self.connected(link) else {
                 continue;
             };
-            let [one, other] = ends.map(|process| process.replica.store());
+            let [one, other] = ends.map(|process| process.replica().store());
             if link.in_flight.is_some()
                 || one.heads() != other.heads()
                 || one.sets() != other.sets()

@@ -1,8 +1,10 @@
-//! The connections between hosts, and the updates on them.
+//! The connections between hosts, and the packets on them.
+
+use std::hash::{Hash, Hasher};
 
 use bytes::Bytes;
-use concord_systems::causal::framed;
-use concord_systems::causal::replica::Update;
+use concord_systems::causal::replica::transfer::{self, Connection};
+use concord_systems::causal::{Node, framed};
 
 use super::expected::Change;
 use super::ledger::Ledger;
@@ -19,18 +21,29 @@ pub(super) enum Kind {
     IncompleteReply,
 }
 
-/// An encoded update with its meaning.
-#[derive(Clone, PartialEq, Eq, Hash)]
+/// A packet with its encoding, and the meaning of its update.
+#[derive(Clone, PartialEq, Eq)]
 pub(super) struct Packet {
+    pub(super) sent: transfer::Packet,
     pub(super) wire: Bytes,
     pub(super) kind: Kind,
     pub(super) change: Change,
 }
 
+impl Hash for Packet {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.wire.hash(hasher);
+    }
+}
+
 impl Packet {
-    /// Encodes an update, and checks that its fragments survive the transport's envelopes.
-    pub(super) fn new(update: &Update, kind: Kind, change: Change) -> Result<Self, Violation> {
-        let wire = update.to_bytes();
+    /// Encodes a packet, and checks that its fragments survive the transport's envelopes.
+    pub(super) fn new(
+        sent: transfer::Packet,
+        kind: Kind,
+        change: Change,
+    ) -> Result<Self, Violation> {
+        let wire = sent.to_bytes();
         for (index, fragment) in wire.chunks(FRAGMENT_BYTES).enumerate() {
             let is_last = (index + 1) * FRAGMENT_BYTES >= wire.len();
             let frame = framed::frame(&framed::encode_fragment(fragment, is_last));
@@ -42,11 +55,21 @@ impl Packet {
                 "fragment {index} is read as {read:?}"
             );
         }
-        Ok(Self { wire, kind, change })
+        Ok(Self {
+            sent,
+            wire,
+            kind,
+            change,
+        })
+    }
+
+    pub(super) fn sender(&self) -> Node {
+        self.change.report.expect("every packet has a report").0
     }
 
     pub(super) fn text(&self, ledger: &Ledger) -> String {
         match self.change.snapshot {
+            0 if self.sent.has_piece() => format!("{:?} with a piece", self.kind),
             0 => format!("{:?} with {}", self.kind, ledger.text(self.change.messages)),
             all => format!("{:?} with a snapshot of {}", self.kind, ledger.text(all)),
         }
@@ -61,14 +84,21 @@ pub(super) struct Link {
     pub(super) in_flight: Option<Shared<Packet>>,
     /// A duplicate, or an update of a broken connection. It may arrive at any time, but its answer is lost.
     pub(super) stray: Option<Shared<Packet>>,
-    /// Whether the listener has answered on this connection.
-    pub(super) is_open: bool,
+    /// The latest request of a running exchange.
+    pub(super) request: Option<Shared<Packet>>,
+    /// The dialer's state, while the connection is open.
+    pub(super) connection: Option<Connection>,
     pub(super) is_cut: bool,
     /// Whether neither host has changed since the last exchange began, so that a heartbeat would only repeat it.
     pub(super) is_current: bool,
 }
 
 impl Link {
+    /// Returns the member that is dialed.
+    pub(super) fn peer(&self) -> Node {
+        Node(self.listener as u16)
+    }
+
     pub(super) fn joins(&self, host: usize) -> bool {
         self.dialer == host || self.listener == host
     }
@@ -85,7 +115,8 @@ impl Link {
         if let Some(packet) = self.in_flight.take() {
             self.stray = Some(packet);
         }
-        self.is_open = false;
+        self.request = None;
+        self.connection = None;
         self.is_current = false;
     }
 }

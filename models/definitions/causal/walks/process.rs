@@ -1,45 +1,87 @@
-//! A running replica, whose every step is compared with the expected one.
+//! A running process, whose every step is compared with the expected one.
 
 use std::hash::{Hash, Hasher};
+use std::mem;
 
-use concord_systems::causal::Node;
 use concord_systems::causal::framed::{self, Msg};
 use concord_systems::causal::incarnation::Greeting;
-use concord_systems::causal::replica::{Commit, MessageId, Replica, Update, UpdateError};
+use concord_systems::causal::process::layout::CHECKPOINT;
+use concord_systems::causal::process::{self, Append, Error, Position, Stepped, checkpoint};
+use concord_systems::causal::replica::transfer::{self, Connection};
+use concord_systems::causal::replica::{Commit, MessageId, Replica, Store, Update, UpdateError};
+use concord_systems::causal::{Clock, Node};
 
 use super::calls::{Call, Element, Operation};
+use super::disk::Disk;
 use super::expected::{Change, Expected, Missing, Report, Trim};
 use super::ledger::{Ledger, Messages, is_subset, last};
 use super::network::{Kind, Packet};
 use super::properties::{
-    CODEC_ROUND_TRIP, KEEPS_MISSING, MATCHES_OR_SET, NO_LOSS, NO_POISON, SENDS_MISSING,
-    STAMP_UNIQUE,
+    CAUSAL_DELIVERY, CODEC_ROUND_TRIP, DETECTS_DAMAGE, KEEPS_MISSING, MATCHES_OR_SET, NO_LOSS,
+    NO_POISON, SENDS_MISSING, STAMP_UNIQUE, TRACKS_PEERS,
 };
 use crate::causal::text::name;
 use crate::sampled::{Violation, Witnessed, require};
 
+pub(super) type Driver = process::Process<Disk>;
+
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Process {
-    pub(super) replica: Replica,
+    pub(super) driver: Driver,
     pub(super) expected: Expected,
     /// The messages in the replica's log.
     pub(super) log: Messages,
     /// One bit for each member that the process has heard from.
     pub(super) heard: u8,
+    /// The maximum size of the log.
+    pub(super) backlog: usize,
+    /// Whether a write has failed, so that the process ends with this step.
+    pub(super) has_failed: bool,
 }
 
 // The store is checked against the other fields, which are much faster to hash.
 impl Hash for Process {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         (
-            self.replica.incarnation(),
+            self.replica().incarnation(),
             &self.expected,
             self.log,
             self.heard,
+            self.driver.floor(),
+            &self.driver.transfers,
+            &self.driver.writer.directory,
         )
             .hash(hasher);
     }
 }
+
+/// The environment of one operation of a process.
+pub(super) struct Environment {
+    journal_id: u64,
+    may_fail: bool,
+    /// The commit of an append that may fail, which the process would then not return.
+    commit: Option<Commit>,
+}
+
+impl process::Environment for Environment {
+    type Error = Error;
+
+    fn journal_id(&mut self) -> Result<u64, Error> {
+        Ok(self.journal_id)
+    }
+
+    fn before_append(&mut self, append: &Append<'_>) -> Result<(), Error> {
+        self.commit = self.may_fail.then(|| append.commit.clone());
+        Ok(())
+    }
+
+    fn before_checkpoint(&mut self, _: Position) -> Result<(), Error> {
+        Ok(())
+    }
+}
+
+/// An operation that may write a checkpoint, and leaves the replica unchanged.
+type Maintenance<'a> = &'a dyn Fn(&mut Driver, &mut Environment) -> Result<(), Error>;
 
 /// The core's result of a step, with the meaning of the step's input.
 #[derive(Default)]
@@ -53,17 +95,137 @@ pub(super) fn rejected(error: UpdateError) -> Violation {
 }
 
 impl Process {
+    pub(super) const fn replica(&self) -> &Replica {
+        self.driver.replica()
+    }
+
+    pub(super) const fn disk(&mut self) -> &mut Disk {
+        &mut self.driver.writer.directory
+    }
+
+    fn environment(&self) -> Environment {
+        Environment {
+            // Like a random id, this one has no run of zeros.
+            journal_id: !((self.replica().incarnation() << 32) + self.driver.position().generation),
+            may_fail: self.driver.writer.directory.fault.is_some(),
+            commit: None,
+        }
+    }
+
+    /// Checks that an operation fails only by a fault of the disk, and that the process then refuses all steps.
+    fn check_failure(&mut self, error: Option<&Error>) -> Result<(), Violation> {
+        let had_fault = mem::take(&mut self.disk().has_failed);
+        let Some(error) = error else {
+            return Ok(());
+        };
+        self.has_failed = true;
+        require!(
+            NO_LOSS,
+            had_fault,
+            "the process fails on a sound disk: {error:?}"
+        );
+        let mut environment = self.environment();
+        let next = self
+            .driver
+            .step(|_| Stepped::<(), ()>::Ok((None, ())), &mut environment);
+        require!(
+            NO_LOSS,
+            next.is_err(),
+            "the process goes on after {error:?}"
+        );
+        Ok(())
+    }
+
+    /// Runs a step of the replica. Its result is `None` if the write has failed.
+    fn step<T, E>(
+        &mut self,
+        step: impl FnOnce(&mut Driver, &mut Environment) -> Result<Stepped<T, E>, Error>,
+    ) -> Result<Stepped<Option<T>, E>, Violation> {
+        let mut environment = self.environment();
+        let result = step(&mut self.driver, &mut environment);
+        self.check_failure(result.as_ref().err())?;
+        Ok(match result {
+            Ok(stepped) => stepped.map(|(commit, result)| (commit, Some(result))),
+            Err(_) => Ok((environment.commit, None)),
+        })
+    }
+
+    /// Runs an operation that must leave a pending repair as it is.
+    pub(super) fn maintain(
+        &mut self,
+        ledger: &Ledger,
+        operation: Maintenance<'_>,
+    ) -> Result<(), Violation> {
+        self.write(ledger, self.driver.floor().cloned(), operation)
+    }
+
+    /// Runs an operation after which the pending repair must have this `floor`, and checks its checkpoint.
+    pub(super) fn write(
+        &mut self,
+        ledger: &Ledger,
+        floor: Option<Clock>,
+        operation: Maintenance<'_>,
+    ) -> Result<(), Violation> {
+        let mut environment = self.environment();
+        let result = operation(&mut self.driver, &mut environment);
+        self.check_failure(result.as_ref().err())?;
+        let disk = &mut self.driver.writer.directory;
+        let has_written = disk.describe_files(&self.expected, floor.as_ref());
+        if self.has_failed {
+            return Ok(());
+        }
+        let actual = self.driver.floor();
+        require!(
+            DETECTS_DAMAGE,
+            actual == floor.as_ref(),
+            "the floor is {actual:?}, expected {floor:?}"
+        );
+        if has_written {
+            self.check_checkpoint(ledger)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Checks that the checkpoint on the disk has the replica's store.
+    fn check_checkpoint(&self, ledger: &Ledger) -> Result<(), Violation> {
+        let settings = self.replica().settings();
+        let file = self.driver.writer.directory.file(CHECKPOINT);
+        let bytes = file.map(|file| file.bytes.clone()).unwrap_or_default();
+        let (_, store) = checkpoint::decode_store(&bytes, settings)
+            .map_err(|error| Violation::new(&CODEC_ROUND_TRIP, format!("{error:?}")))?;
+        let after = ledger.identify(self.log, &mut store.logged())?;
+        if after != self.log {
+            // Reading trims the log again, which drops the messages that an overflow has made useless.
+            let trim = Trim {
+                before: self.log,
+                after,
+                backlog: usize::MAX,
+                late: &[],
+            };
+            return self.expected.check_log(ledger, settings, &trim);
+        }
+        let written = self.replica().store();
+        let store = store.with_backlog(self.backlog);
+        require!(
+            CODEC_ROUND_TRIP,
+            store == *written,
+            "{written:?} is read as {store:?}"
+        );
+        Ok(())
+    }
+
     pub(super) fn submit(
         &mut self,
         ledger: &mut Ledger,
         operation: Operation,
         element: Element,
     ) -> Result<Outcome, Violation> {
-        let me = self.replica.settings().me;
-        let incarnation = self.replica.incarnation();
+        let me = self.replica().settings().me;
+        let incarnation = self.replica().incarnation();
         let past = self.expected.delivered;
         let mut call = call_after(ledger, past, operation, element);
-        let result = self.replica.submit(&call.request);
+        let result = self.step(|driver, environment| driver.submit(&call.request, environment))?;
         let error = result.as_ref().err();
         require!(
             MATCHES_OR_SET,
@@ -71,17 +233,10 @@ impl Process {
             "the call's error is {error:?}, expected {:?}",
             call.error
         );
-        let Ok((submitted, commit)) = result else {
+        let Ok((Some(commit), submitted)) = result else {
             return Ok(Outcome::default());
         };
         let stamp = ledger.next_stamp(me, incarnation, past);
-        require!(
-            STAMP_UNIQUE,
-            submitted.seq == stamp[me.index()] && stamp.starts_with(submitted.clock.entries()),
-            "message {} has {:?}, expected {stamp:?}",
-            submitted.seq,
-            submitted.clock
-        );
         self.stamp(&mut call.payload, me, &stamp);
         let record = commit
             .update
@@ -89,16 +244,25 @@ impl Process {
             .first()
             .cloned()
             .unwrap_or_default();
-        require!(
-            CODEC_ROUND_TRIP,
-            Msg::decode(&record).as_ref() == Ok(&call.payload)
-                && framed::unframe(&submitted.wire).is_ok_and(|bodies| bodies == [&record]),
-            "{:?} does not encode {:?}",
-            submitted.wire,
-            call.payload
-        );
+        if let Some(submitted) = submitted {
+            require!(
+                STAMP_UNIQUE,
+                submitted.seq == stamp[me.index()] && stamp.starts_with(submitted.clock.entries()),
+                "message {} has {:?}, expected {stamp:?}",
+                submitted.seq,
+                submitted.clock
+            );
+            require!(
+                CODEC_ROUND_TRIP,
+                Msg::decode(&record).as_ref() == Ok(&call.payload)
+                    && framed::unframe(&submitted.wire).is_ok_and(|bodies| bodies == [&record]),
+                "{:?} does not encode {:?}",
+                submitted.wire,
+                call.payload
+            );
+        }
         let messages = ledger.push(
-            self.find_id(me, incarnation, submitted.seq)?,
+            self.find_id(me, incarnation, stamp[me.index()])?,
             record,
             past,
             call,
@@ -120,8 +284,9 @@ impl Process {
             ..Greeting::default()
         };
         let (commit, _) = self
-            .replica
-            .greeted(&greeting)
+            .step(|driver, environment| {
+                driver.step(|replica| replica.greeted(&greeting), environment)
+            })?
             .map_err(|error| Violation::new(&NO_POISON, error))?;
         let report = Some((
             sender,
@@ -152,9 +317,14 @@ impl Process {
         let stamp = ledger.next_stamp(sender, 0, past);
         self.stamp(&mut call.payload, sender, &stamp);
         let record = call.payload.encode();
-        let commit = self
-            .replica
-            .receive_bulk(&framed::frame(&record))
+        let frames = framed::frame(&record);
+        let (commit, _) = self
+            .step(|driver, environment| {
+                driver.step(
+                    |replica| Ok((replica.receive_bulk(&frames)?, ())),
+                    environment,
+                )
+            })?
             .map_err(rejected)?;
         let messages = ledger.push(
             self.find_id(sender, 0, stamp[sender.index()])?,
@@ -172,7 +342,7 @@ impl Process {
     }
 
     fn stamp(&self, payload: &mut Msg, sender: Node, stamp: &[u64]) {
-        let names = self.replica.settings().group.names();
+        let names = self.replica().settings().group.names();
         payload.replica = names[sender.index()].clone();
         payload.vclock.clear();
         for (name, seq) in names.iter().zip(stamp) {
@@ -182,7 +352,7 @@ impl Process {
 
     /// Returns the identity of a new message, which only the core can construct.
     fn find_id(&self, member: Node, incarnation: u64, seq: u64) -> Result<MessageId, Violation> {
-        let store = self.replica.store();
+        let store = self.replica().store();
         let mut ids = store.heads().iter().copied().chain(store.waiting());
         ids.find(|id| (id.member, id.incarnation, id.seq) == (member, incarnation, seq))
             .ok_or_else(|| {
@@ -201,29 +371,33 @@ impl Process {
         &mut self,
         ledger: &Ledger,
         Outcome { commit, change }: &Outcome,
-        backlog: usize,
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
         let before = self.expected;
         self.expected.apply(ledger, change);
-        let settings = self.replica.settings();
-        let store = self.replica.store();
+        let settings = self.driver.replica().settings();
+        let store = self.driver.replica().store();
         let after = &self.expected;
         let has_new_messages =
             (after.delivered, after.waiting) != (before.delivered, before.waiting);
-        if has_new_messages || commit.as_ref().is_some_and(|commit| commit.needs_sync) {
+        let count: u64 = store.clock().entries().iter().sum();
+        if has_new_messages
+            || count != u64::from(after.delivered.count_ones())
+            || commit.as_ref().is_some_and(|commit| commit.needs_sync)
+        {
             after.check_messages(ledger, store)?;
         }
         let Some(commit) = commit else {
+            require!(NO_LOSS, !has_new_messages, "new messages are not journaled");
             require!(
-                NO_LOSS,
+                TRACKS_PEERS,
                 *after == before,
-                "new messages or a new report are not journaled"
+                "a new report is not journaled"
             );
             return Ok(());
         };
         require!(
-            NO_LOSS,
+            TRACKS_PEERS,
             *after != before,
             "a stale or repeated update is journaled"
         );
@@ -246,7 +420,7 @@ impl Process {
             &Trim {
                 before: available,
                 after: self.log,
-                backlog,
+                backlog: self.backlog,
                 late: &commit.late,
             },
         )?;
@@ -276,41 +450,91 @@ impl Process {
 
     /// Returns the first request of an exchange. On a new connection, it carries no messages.
     pub(super) fn request(
-        &self,
+        &mut self,
         ledger: &Ledger,
-        peer: Node,
-        is_open: bool,
+        connection: &Connection,
+        has_transfers: bool,
     ) -> Result<Packet, Violation> {
-        let (update, scope) = if is_open {
-            (
-                self.replica.offer(peer),
-                ledger.by_member[self.replica.settings().me.index()],
-            )
+        let peer = connection.peer();
+        let request = if has_transfers {
+            self.driver.request(connection)
+        } else if connection.has_answered() {
+            whole(&self.replica().offer(peer))?
         } else {
-            (self.replica.probe(peer), 0)
+            whole(&self.replica().probe(peer))?
         };
-        self.packet(ledger, peer, &update, Kind::Request, scope, false)
+        let own = ledger.by_member[self.replica().settings().me.index()];
+        let scope = if connection.has_answered() { own } else { 0 };
+        self.packet(ledger, peer, request, Kind::Request, scope, None)
     }
 
-    /// Checks the replica's answer to an update of the kind `received`.
+    /// Receives a packet. Returns the step with its meaning, and the answer.
+    pub(super) fn receive(
+        &mut self,
+        ledger: &Ledger,
+        packet: &Packet,
+        window: usize,
+        has_transfers: bool,
+        witnessed: &mut Witnessed,
+    ) -> Result<(Outcome, Option<transfer::Packet>), Violation> {
+        let mut decoded = transfer::Packet::from_bytes(&packet.wire).map_err(rejected)?;
+        if !has_transfers {
+            decoded = whole(decoded.update())?;
+        }
+        let (commit, answer) = self
+            .step(|driver, environment| driver.receive(decoded, window, environment))?
+            .map_err(rejected)?;
+        self.heard |= 1 << packet.sender().0;
+        let mut change = packet.change;
+        // The last piece of a part adds the part's contents to the update.
+        if let (true, Some(Commit { update, .. })) = (packet.sent.has_piece(), &commit) {
+            change.messages |= ledger.identify(Messages::MAX, &mut update.messages().iter())?;
+            if update.has_snapshot() {
+                change.snapshot = self.snapshot_in(ledger, update)?;
+            }
+            witnessed.record("messages_transferred", change.messages != 0);
+            witnessed.record("snapshot_transferred", change.snapshot != 0);
+        }
+        Ok((Outcome { commit, change }, answer.flatten()))
+    }
+
+    /// Returns the messages of an update's snapshot, which must include all their causes.
+    fn snapshot_in(&self, ledger: &Ledger, update: &Update) -> Result<Messages, Violation> {
+        let settings = self.replica().settings();
+        let mut store = Store::new(settings);
+        store.apply(settings, update).map_err(rejected)?;
+        let messages = ledger.filter(Messages::MAX, |message| store.contains(message.id));
+        require!(
+            CAUSAL_DELIVERY,
+            is_subset(ledger.union(messages, |message| message.past), messages),
+            "the snapshot of {} lacks a cause",
+            ledger.text(messages)
+        );
+        Ok(messages)
+    }
+
+    /// Checks the answer to a packet.
     pub(super) fn answer(
         &self,
         ledger: &Ledger,
-        peer: Node,
-        received: Kind,
-        answer: Option<Update>,
+        received: &Packet,
+        answer: Option<transfer::Packet>,
     ) -> Result<Option<Packet>, Violation> {
+        let peer = received.sender();
+        let is_behind = self.expected.is_behind(peer);
+        let needs_answer = received.kind != Kind::Reply || (received.sent.has_piece() && is_behind);
         require!(
             SENDS_MISSING,
-            answer.is_some() == (received != Kind::Reply),
-            "the {received:?} gets {} answer",
+            answer.is_some() == needs_answer,
+            "the {:?} gets {} answer",
+            received.kind,
             if answer.is_some() { "an" } else { "no" }
         );
-        let Some(update) = answer else {
+        let Some(answer) = answer else {
             return Ok(None);
         };
-        let kind = match received {
-            Kind::Request if self.expected.is_behind(peer) => Kind::IncompleteReply,
+        let kind = match received.kind {
+            Kind::Request if is_behind => Kind::IncompleteReply,
             Kind::Request => Kind::Reply,
             _ => Kind::Request,
         };
@@ -318,27 +542,28 @@ impl Process {
             self.expected.reports[peer.index()].heads,
             ledger.widened(self.expected.delivered),
         );
-        let scope = if kind == Kind::Request || knows_heads {
-            Messages::MAX
-        } else {
-            0
+        let scope = match received.kind {
+            Kind::IncompleteReply => Messages::MAX,
+            Kind::Request if knows_heads => Messages::MAX,
+            _ => 0,
         };
-        self.packet(ledger, peer, &update, kind, scope, true)
+        self.packet(ledger, peer, answer, kind, scope, Some(received))
             .map(Some)
     }
 
-    /// Checks that an update carries the messages of `scope` that `peer` lacks, and encodes it.
+    /// Checks that a packet carries the messages of `scope` that `peer` lacks, or leaves them to a transfer.
     fn packet(
         &self,
         ledger: &Ledger,
         peer: Node,
-        update: &Update,
+        sent: transfer::Packet,
         kind: Kind,
         scope: Messages,
-        is_answer: bool,
+        received: Option<&Packet>,
     ) -> Result<Packet, Violation> {
-        let settings = self.replica.settings();
-        let incarnation = self.replica.incarnation();
+        let settings = self.replica().settings();
+        let incarnation = self.replica().incarnation();
+        let update = sent.update();
         require!(
             SENDS_MISSING,
             update.is_request() == (kind == Kind::Request)
@@ -351,11 +576,16 @@ impl Process {
         let is_complete =
             is_subset(least, messages) && is_subset(messages, most) && !update.has_snapshot();
         // Only an answer falls back to a snapshot, because only then is the peer's report fresh.
-        let is_fallback =
-            !is_subset(most, self.log) && messages == 0 && update.has_snapshot() == is_answer;
+        let is_fallback = !is_subset(most, self.log)
+            && messages == 0
+            && update.has_snapshot() == received.is_some();
+        // Messages wait for a transfer in either direction, and the peer may have acknowledged the part that has them.
+        let is_transferring = self.driver.transfers.is_sending(peer)
+            || received.is_some_and(|it| it.sent.has_piece() || it.sent.has_acknowledgment());
+        let is_deferred = is_transferring && messages == 0 && !update.has_snapshot();
         require!(
             SENDS_MISSING,
-            is_complete || is_fallback,
+            is_complete || is_fallback || is_deferred,
             "{} lacks {}, but {} sends {} and {} snapshot",
             name(peer),
             ledger.text(least),
@@ -372,8 +602,13 @@ impl Process {
                 0
             },
         };
-        Packet::new(update, kind, change)
+        Packet::new(sent, kind, change)
     }
+}
+
+/// Returns an update as a release without transfers sends and reads it.
+fn whole(update: &Update) -> Result<transfer::Packet, Violation> {
+    transfer::Packet::from_bytes(&update.to_bytes()).map_err(rejected)
 }
 
 /// Returns a call at a member that has delivered `past`.

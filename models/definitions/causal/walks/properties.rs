@@ -27,8 +27,8 @@ pub(super) const MATCHES_OR_SET: Requirement = Requirement {
 pub(super) const NO_LOSS: Requirement = Requirement {
     name: "no_loss",
     ids: "no_loss ack_honest clock_monotone",
-    statement: "Exactly the changes are journaled, new messages are synced before any answer, and recovery applies \
-                every intact entry.",
+    statement: "A confirmed message survives every crash and power loss, neither of them passes for damage, and \
+                recovery applies every intact entry.",
 };
 pub(super) const TRACKS_PEERS: Requirement = Requirement {
     name: "tracks_peers",
@@ -67,6 +67,11 @@ pub(super) const CODEC_ROUND_TRIP: Requirement = Requirement {
     ids: "codec_round_trip",
     statement: "Messages, updates, checkpoints and clock files are read as they were written.",
 };
+pub(super) const EXCHANGE_ENDS: Requirement = Requirement {
+    name: "exchange_ends",
+    ids: "progress",
+    statement: "An exchange that nothing disturbs ends after a bounded number of packets.",
+};
 pub(super) const EVENTUAL_DELIVERY: Requirement = Requirement {
     name: "eventual_delivery",
     ids: "eventual_delivery convergence progress",
@@ -90,6 +95,7 @@ pub(super) const INVARIANTS: &[Requirement] = &[
     DETECTS_DAMAGE,
     NO_POISON,
     CODEC_ROUND_TRIP,
+    EXCHANGE_ENDS,
 ];
 
 pub(super) const WITNESSES: &[(&str, &str)] = &[
@@ -112,6 +118,23 @@ pub(super) const WITNESSES: &[(&str, &str)] = &[
     (
         "backlog_overflowed",
         "The log dropped a message that a peer lacks.",
+    ),
+    (
+        "messages_transferred",
+        "Messages that exceeded the window arrived in pieces.",
+    ),
+    ("snapshot_transferred", "A snapshot arrived in pieces."),
+    (
+        "journal_outgrown",
+        "A journal grew until a checkpoint was due.",
+    ),
+    (
+        "clean_start",
+        "A process started without replacing the files.",
+    ),
+    (
+        "checkpoint_interrupted",
+        "A process started from the files of two generations.",
     ),
     ("torn_write", "Recovery found a torn write."),
     (

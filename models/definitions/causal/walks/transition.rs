@@ -1,17 +1,26 @@
 //! The enabled actions of a cluster, and their effects.
 
-use concord_systems::causal::replica::Update;
+use concord_systems::causal::process::layout::CHECKPOINT;
+use concord_systems::causal::replica::transfer::{Connection, MAX_WINDOW};
 
 use super::Cluster;
 use super::action::{Action, CLONE, HostStep, LinkStep};
 use super::calls::Operation;
-use super::host::{Disk, Host};
+use super::disk::Fault;
+use super::host::Host;
 use super::journal::{Damage, Tear};
 use super::limits;
 use super::network::{Kind, Link, Packet};
-use super::process::{Outcome, rejected};
-use crate::sampled::{Violation, Witnessed};
+use super::process::Outcome;
+use super::properties::EXCHANGE_ENDS;
+use crate::sampled::{Violation, Witnessed, require};
 use crate::shared::Shared;
+
+/// The number of operations on files that a checkpoint takes.
+const CHECKPOINT_OPERATIONS: u8 = 12;
+
+/// The number of packets after which an undisturbed exchange counts as endless. The largest state needs about a tenth.
+const MAX_PACKETS: usize = 1000;
 
 impl Cluster {
     pub(super) fn host_actions(&self, number: usize, host: &Host, actions: &mut Vec<Action>) {
@@ -22,7 +31,12 @@ impl Cluster {
         };
         // A vector clock cannot name the branches of a fork, so spec 6.10 gives a mixed group no such guarantee.
         let may_fork = self.old_member.is_none();
-        offer(HostStep::Backup, may_fork && host.disk.is_some());
+        let disk = host.disk();
+        offer(HostStep::Backup, may_fork && !disk.is_empty());
+        // A start also keeps evidence before its checkpoint.
+        for count in 0..CHECKPOINT_OPERATIONS + 6 {
+            offer(HostStep::FailAfter(count), disk.fault.is_none());
+        }
         if host.process.is_some() {
             let may_submit =
                 self.ledger.messages.len() < self.max_messages && host.floor().is_none();
@@ -35,10 +49,15 @@ impl Cluster {
                 self.old_member.is_some() && may_submit,
             );
             offer(HostStep::Checkpoint, true);
+            for count in 0..CHECKPOINT_OPERATIONS {
+                offer(HostStep::InterruptCheckpoint(count), true);
+            }
+            offer(HostStep::Close, true);
+            offer(HostStep::Expire, true);
             offer(HostStep::Restart, may_submit);
             offer(HostStep::Fork, may_submit && may_fork);
             offer(HostStep::Crash, true);
-            offer(HostStep::FailSync, !host.is_failing);
+            offer(HostStep::FailSync, disk.fault.is_none());
             offer(HostStep::Clone, may_fork && self.hosts[CLONE].is_none());
             offer(HostStep::AcceptLoss, host.floor().is_some());
             return;
@@ -49,12 +68,12 @@ impl Cluster {
             self.each_host().filter(|(_, host)| !host.is_dead).count() > 2,
         );
         offer(HostStep::Restore, host.backup.is_some());
-        let Some(Disk {
-            journal,
-            is_checkpoint_lost,
-            ..
-        }) = host.disk.as_deref()
-        else {
+        if !disk.is_durable() {
+            for mask in [0xff, 0x55, 0xaa, 0x33, 0xcc] {
+                offer(HostStep::LosePower(mask), true);
+            }
+        }
+        let Some((_, journal)) = disk.journal() else {
             return;
         };
         for age in 0..journal.unsynced().min(3) {
@@ -64,9 +83,11 @@ impl Cluster {
         }
         offer(HostStep::ScanCopies, journal.len() > 2);
         offer(HostStep::LoseDisk, may_fork);
-        if may_fork && !journal.damages.iter().any(|damage| damage.is_well_formed()) {
-            offer(HostStep::LoseCheckpoint, !is_checkpoint_lost);
-            let is_intact = journal.is_intact() && !is_checkpoint_lost;
+        let mut damages = disk.journals().flat_map(|(.., journal)| &journal.damages);
+        if may_fork && !damages.any(|damage| damage.is_well_formed()) {
+            let has_checkpoint = disk.saved(CHECKPOINT).is_some();
+            offer(HostStep::LoseCheckpoint, has_checkpoint);
+            let is_intact = journal.is_intact() && has_checkpoint;
             // The entries at both ends are the special cases, so a few of the others suffice.
             for age in (0..journal.len())
                 .filter(|age| *age < 3 || age % 5 == 0 || age + 1 == journal.len())
@@ -91,6 +112,9 @@ impl Cluster {
             } else {
                 LinkStep::DeliverReply
             });
+            if packet.kind != Kind::Request {
+                offer(LinkStep::DeliverLateReply);
+            }
             for fault in [
                 LinkStep::Malformed,
                 LinkStep::Duplicate,
@@ -140,38 +164,66 @@ impl Cluster {
                 };
                 self.commit(number, &outcome, witnessed)?;
             }
-            HostStep::Start => {
-                let starts = &mut self.starts[host.settings.me.index()];
-                // Like random incarnations, these are distinct but not ascending.
-                let incarnation = (*starts ^ 0b101) + 1;
-                *starts += 1;
-                host.start(&self.ledger, incarnation, self.defect, witnessed)?;
+            HostStep::Start => self.start(number, false, witnessed)?,
+            HostStep::Checkpoint | HostStep::InterruptCheckpoint(_) => {
+                if let HostStep::InterruptCheckpoint(count) = step {
+                    host.disk_mut().fault = Some(Fault::After(count));
+                }
+                host.running()
+                    .maintain(&self.ledger, &|driver, environment| {
+                        driver.checkpoint(environment)
+                    })?;
+                self.crash_if_failed(number);
             }
-            HostStep::Checkpoint => host.checkpoint(&self.ledger, host.floor().cloned())?,
-            HostStep::AcceptLoss => host.checkpoint(&self.ledger, None)?,
+            HostStep::Close | HostStep::AcceptLoss => {
+                host.running()
+                    .maintain(&self.ledger, &|driver, environment| {
+                        driver.close(environment)
+                    })?;
+                self.crash(number);
+                if step == HostStep::AcceptLoss {
+                    self.start(number, true, witnessed)?;
+                }
+            }
+            HostStep::Expire => host.running().driver.transfers.expire(),
             HostStep::Crash => self.crash(number),
             HostStep::Restart | HostStep::Fork => {
-                if step == HostStep::Fork {
-                    host.disk = host.backup.clone();
-                }
                 self.crash(number);
-                self.host_step(number, HostStep::Start, witnessed)?;
-                if self.host(number).floor().is_none() {
+                if step == HostStep::Fork {
+                    self.host_step(number, HostStep::Restore, witnessed)?;
+                }
+                self.start(number, false, witnessed)?;
+                if self
+                    .process(number)
+                    .is_some_and(|process| process.driver.floor().is_none())
+                {
                     self.host_step(number, HostStep::Call(Operation::Send), witnessed)?;
                 }
             }
-            HostStep::FailSync => host.is_failing = true,
-            HostStep::Tear(age, tear) => host.files().journal.tear(age, tear),
-            HostStep::Damage(age, damage) => host.files().journal.damage(age, damage),
-            HostStep::LoseCheckpoint => host.files().is_checkpoint_lost = true,
-            HostStep::ScanCopies => host.files().journal.check_copies()?,
-            HostStep::LoseDisk => host.disk = None,
-            HostStep::Backup => host.backup = host.disk.clone(),
-            HostStep::Restore => host.disk = host.backup.clone(),
+            HostStep::FailSync => host.disk_mut().fault = Some(Fault::AfterAppend),
+            HostStep::FailAfter(count) => host.disk_mut().fault = Some(Fault::After(count)),
+            HostStep::LosePower(mask) => host.disk_mut().lose_power(mask),
+            HostStep::Tear(age, tear) => host
+                .disk_mut()
+                .alter_journal(&|journal| journal.tear(age, tear)),
+            HostStep::Damage(age, damage) => {
+                host.disk_mut()
+                    .alter_journal(&|journal| journal.damage(age, damage));
+                host.disk_mut().record_damage();
+            }
+            HostStep::LoseCheckpoint => host.disk_mut().lose_checkpoint(),
+            HostStep::ScanCopies => {
+                let (_, journal) = host.disk().journal().expect("the action needs a journal");
+                journal.check_copies()?;
+            }
+            HostStep::LoseDisk => host.idle_disk = Shared::default(),
+            HostStep::Backup => host.backup = Some(Shared::new(host.disk().copy())),
+            HostStep::Restore => host.idle_disk = host.backup.clone().unwrap_or_default(),
             HostStep::Die => host.is_dead = true,
             HostStep::Clone => {
                 self.hosts[CLONE] = Some(Shared::new(Host {
                     process: None,
+                    idle_disk: Shared::new(host.disk().copy()),
                     ..host.clone()
                 }));
                 // The peers know only the address of the original.
@@ -191,48 +243,99 @@ impl Cluster {
         let in_flight = || link.in_flight.as_deref().expect("an update is in flight");
         match step {
             LinkStep::Request => {
-                let [dialer, listener] = self.connected(&link).expect("both hosts run");
-                let request =
-                    dialer.request(&self.ledger, listener.replica.settings().me, link.is_open)?;
+                let host = self.hosts[link.dialer].as_mut().expect("the host exists");
+                let new = Connection::new(link.peer(), host.min_window);
+                let connection = self.links[index].connection.get_or_insert(new);
+                let has_transfers = !host.has_plain_journal;
+                let request = host
+                    .running()
+                    .request(&self.ledger, connection, has_transfers)?;
                 self.links[index].in_flight = Some(Shared::new(request));
+                self.links[index].request = self.links[index].in_flight.clone();
                 self.links[index].is_current = true;
             }
             LinkStep::Exchange => {
                 self.link_step(index, LinkStep::Request, witnessed)?;
-                // An undisturbed exchange has at most two round trips. A longer one goes on in single steps.
-                for _ in 0..4 {
-                    self.advance(index, witnessed)?;
+                let mut packets = 0;
+                while self.links[index].in_flight.is_some() {
+                    require!(
+                        EXCHANGE_ENDS,
+                        packets < MAX_PACKETS,
+                        "the exchange goes on after {packets} packets"
+                    );
+                    self.advance(index, false, witnessed)?;
+                    packets += 1;
                 }
             }
-            LinkStep::DeliverRequest | LinkStep::DeliverReply => self.advance(index, witnessed)?,
+            LinkStep::DeliverRequest | LinkStep::DeliverReply | LinkStep::DeliverLateReply => {
+                self.advance(index, step == LinkStep::DeliverLateReply, witnessed)?;
+            }
             LinkStep::DeliverStray => {
                 self.links[index].stray = None;
                 let packet = link.stray.as_ref().expect("an update has strayed");
-                self.deliver(link.receiver(packet), packet, witnessed)?;
+                self.deliver(&link, packet, witnessed)?;
+                if packet.kind != Kind::Request {
+                    // The dialer's next request is lost with its connection.
+                    self.report_disconnection(&link);
+                }
             }
             LinkStep::Malformed => {
                 let host = self.host(link.receiver(in_flight()));
-                limits::check_malformed(&host.running().replica, &in_flight().wire)?;
+                limits::check_malformed(host.running().replica(), &in_flight().wire)?;
                 limits::check_overflow(&host.settings)?;
             }
             LinkStep::Duplicate => self.links[index].stray = link.in_flight,
             LinkStep::Disconnect | LinkStep::Cut | LinkStep::Heal => {
-                self.links[index].disconnect();
+                self.disconnect(index);
                 self.links[index].is_cut = step == LinkStep::Cut;
             }
         }
         Ok(())
     }
 
-    /// Replaces the update in flight on a link, if there is one, by its answer.
-    fn advance(&mut self, index: usize, witnessed: &mut Witnessed) -> Result<(), Violation> {
+    /// Replaces the packet in flight on a link by its answer. A round trip that `is_slow` shrinks the window.
+    fn advance(
+        &mut self,
+        index: usize,
+        is_slow: bool,
+        witnessed: &mut Witnessed,
+    ) -> Result<(), Violation> {
         let link = &mut self.links[index];
-        if let Some(packet) = link.in_flight.take() {
-            link.is_open |= packet.kind != Kind::Request;
-            let receiver = link.receiver(&packet);
-            self.links[index].in_flight =
-                self.deliver(receiver, &packet, witnessed)?.map(Shared::new);
+        let packet = link.in_flight.take().expect("a packet is in flight");
+        if let (Some(connection), Some(request)) = (&mut link.connection, &link.request)
+            && packet.kind != Kind::Request
+        {
+            connection.record(&request.sent, &packet.sent, is_slow);
         }
+        let link = link.clone();
+        let answer = self.deliver(&link, &packet, witnessed)?.map(Shared::new);
+        // Messages may have waited for a transfer on the other connection, so the next heartbeat can still matter.
+        let is_unfinished = answer.is_none()
+            && self.connected(&link).is_some_and(|[dialer, listener]| {
+                dialer.expected.delivered != listener.expected.delivered
+            });
+        let link = &mut self.links[index];
+        link.is_current &= !is_unfinished;
+        if packet.kind != Kind::Request {
+            link.request.clone_from(&answer);
+        }
+        link.in_flight = answer;
+        Ok(())
+    }
+
+    fn start(
+        &mut self,
+        number: usize,
+        ends_repair: bool,
+        witnessed: &mut Witnessed,
+    ) -> Result<(), Violation> {
+        let host = self.hosts[number].as_mut().expect("the host exists");
+        let starts = &mut self.starts[host.settings.me.index()];
+        // Like random incarnations, these are distinct but not ascending.
+        let incarnation = (*starts ^ 0b101) + 1;
+        *starts += 1;
+        host.start(&self.ledger, incarnation, ends_repair, witnessed)?;
+        self.crash_if_failed(number);
         Ok(())
     }
 
@@ -243,25 +346,25 @@ impl Cluster {
     /// Hands a packet to its receiver, and returns the answer.
     fn deliver(
         &mut self,
-        receiver: usize,
+        link: &Link,
         packet: &Packet,
         witnessed: &mut Witnessed,
     ) -> Result<Option<Packet>, Violation> {
-        let (peer, _) = packet.change.report.expect("every packet has a report");
-        let process = self.host(receiver).running();
-        let update = Update::from_bytes(&packet.wire).map_err(rejected)?;
-        let (commit, answer) = process.replica.receive(update).map_err(rejected)?;
-        process.heard |= 1 << peer.0;
-        self.commit(
-            receiver,
-            &Outcome {
-                commit,
-                change: packet.change,
-            },
-            witnessed,
-        )?;
+        let receiver = link.receiver(packet);
+        let host = self.hosts[receiver].as_mut().expect("the host exists");
+        let window = match packet.kind {
+            Kind::Request => MAX_WINDOW,
+            _ => link
+                .connection
+                .map_or(host.min_window, |connection| connection.window()),
+        };
+        let has_transfers = !host.has_plain_journal;
+        let (outcome, answer) =
+            host.running()
+                .receive(&self.ledger, packet, window, has_transfers, witnessed)?;
+        self.commit(receiver, &outcome, witnessed)?;
         match self.process(receiver) {
-            Some(process) => process.answer(&self.ledger, peer, packet.kind, answer),
+            Some(process) => process.answer(&self.ledger, packet, answer),
             None => Ok(None),
         }
     }
@@ -274,14 +377,10 @@ impl Cluster {
     ) -> Result<(), Violation> {
         let host = self.hosts[number].as_mut().expect("the host exists");
         host.commit(&self.ledger, outcome, witnessed)?;
+        self.crash_if_failed(number);
         let Some(commit) = &outcome.commit else {
-            return host.continue_repair(&self.ledger, witnessed);
-        };
-        if host.is_failing {
-            self.crash(number);
             return Ok(());
-        }
-        host.continue_repair(&self.ledger, witnessed)?;
+        };
         // New messages concern every peer, but a report only the processes of its sender.
         let sender = outcome.change.report.map(|(peer, _)| peer.index());
         for link in self.links.iter_mut().filter(|link| link.joins(number)) {
@@ -295,11 +394,35 @@ impl Cluster {
         Ok(())
     }
 
+    fn crash_if_failed(&mut self, number: usize) {
+        if self
+            .process(number)
+            .is_some_and(|process| process.has_failed)
+        {
+            self.crash(number);
+        }
+    }
+
     fn crash(&mut self, number: usize) {
-        let host = self.host(number);
-        (host.process, host.is_failing) = (None, false);
-        for link in self.links.iter_mut().filter(|link| link.joins(number)) {
-            link.disconnect();
+        self.host(number).kill();
+        for index in 0..self.links.len() {
+            if self.links[index].joins(number) {
+                self.disconnect(index);
+            }
+        }
+    }
+
+    fn disconnect(&mut self, index: usize) {
+        if self.links[index].request.is_some() {
+            self.report_disconnection(&self.links[index].clone());
+        }
+        self.links[index].disconnect();
+    }
+
+    /// Lets the dialer of a link know that its connection has ended.
+    fn report_disconnection(&mut self, link: &Link) {
+        if let Some(process) = &mut self.host(link.dialer).process {
+            process.driver.transfers.disconnected(link.peer());
         }
     }
 }

@@ -8,7 +8,7 @@
 //! Assumption: two parts with the same 64-bit digest are equal. Nothing here is durable, and safety depends on none of
 //! it, because a replica accepts any of its peer's messages and snapshots at any time.
 //!
-//! Model: `causal/transfers`.
+//! Models: `causal/transfers`, `causal/walks`.
 
 mod connection;
 mod inbox;
@@ -119,6 +119,12 @@ impl Transfers {
         for channel in &mut self.channels {
             channel.is_pushing &= channel.peer != peer;
         }
+    }
+
+    /// Returns whether a transfer to `peer` is unfinished.
+    pub fn is_sending(&self, peer: Node) -> bool {
+        let mut channels = self.channels.iter();
+        channels.any(|channel| channel.peer == peer && !channel.outbox.is_empty())
     }
 
     /// Discards the transfers of the processes that were not heard since the previous call.

@@ -50,6 +50,16 @@ impl Packet {
         &self.update
     }
 
+    /// Returns whether the packet carries a piece of a transfer.
+    pub const fn has_piece(&self) -> bool {
+        !self.trailer.piece.is_empty()
+    }
+
+    /// Returns whether the packet acknowledges bytes of a transfer.
+    pub const fn has_acknowledgment(&self) -> bool {
+        self.trailer.received > 0
+    }
+
     /// Encodes the packet.
     pub fn to_bytes(&self) -> Bytes {
         let mut bytes = Vec::from(self.update.to_bytes());

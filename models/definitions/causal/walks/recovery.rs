@@ -1,0 +1,134 @@
+//! The oracle for the recovery of a disk (spec 6.9 and 6.11).
+
+use std::sync::Arc;
+
+use concord_systems::causal::process::Parameters;
+use concord_systems::causal::process::layout::{CHECKPOINT, CLOCK};
+use concord_systems::causal::process::recovery::{self, Recovered, Source};
+use concord_systems::causal::replica::journal::Contents;
+use concord_systems::causal::{Clock, Settings};
+
+use super::disk::Disk;
+use super::expected::Expected;
+use super::ledger::{Ledger, MAX_MEMBERS};
+use super::properties::{DETECTS_DAMAGE, NO_LOSS};
+use crate::sampled::{Violation, Witnessed, require};
+
+/// Recovers a disk, and checks that no crash has destroyed a confirmed message or passes for damage.
+pub(super) fn recover(
+    ledger: &Ledger,
+    disk: &mut Disk,
+    settings: &Arc<Settings>,
+    parameters: Parameters,
+) -> Result<Recovered, Violation> {
+    let found = recovery::recover(disk, settings, parameters)
+        .map_err(|error| Violation::new(&NO_LOSS, format!("recovery fails: {error:?}")))?;
+    let store = &found.store;
+    let lost = ledger.filter(disk.confirmed, |message| {
+        !store.contains(message.id) && store.waiting().all(|id| id != message.id)
+    });
+    require!(
+        NO_LOSS,
+        lost == 0,
+        "a crash or a power loss destroys {}, although they were confirmed",
+        ledger.text(lost)
+    );
+    require!(
+        NO_LOSS,
+        disk.is_damaged || found.damages.is_empty(),
+        "a crash or a power loss leaves damage: {:?}",
+        found.damages
+    );
+    Ok(found)
+}
+
+/// Checks that recovery found exactly the intact parts of a disk, and returns their state.
+pub(super) fn check_recovered(
+    ledger: &Ledger,
+    disk: &Disk,
+    settings: &Settings,
+    found: &Recovered,
+    witnessed: &mut Witnessed,
+) -> Result<Expected, Violation> {
+    let checkpoint = disk.saved(CHECKPOINT);
+    let base = checkpoint.map_or_else(Expected::default, |saved| saved.expected);
+    let mut expected = base;
+    let mut floor = checkpoint
+        .and_then(|saved| saved.floor.as_ref())
+        .map(counts);
+    let mut has_loss =
+        checkpoint.is_none() && (found.source != Source::Unused || disk.file(CLOCK).is_some());
+    let mut journals = Vec::from_iter(disk.journals());
+    journals
+        .retain(|(generation, ..)| checkpoint.is_none_or(|saved| saved.generation == *generation));
+    journals.sort_unstable_by_key(|(generation, ..)| *generation);
+    let unread = Contents::default();
+    for &(generation, file, journal) in &journals {
+        let read = found
+            .journals
+            .iter()
+            .find(|(other, _)| *other == generation);
+        let contents = read.map_or(&unread, |(_, contents)| contents);
+        for change in journal.check_updates(contents)? {
+            expected.apply(ledger, &change);
+        }
+        if checkpoint.is_some() {
+            journal.check_gaps(contents)?;
+        } else if journal.has_label()
+            && let Some(pending) = file.saved.as_ref().and_then(|saved| saved.floor.as_ref())
+        {
+            raise(&mut floor, counts(pending));
+        }
+        let damage = contents.gaps.iter().find(|gap| !gap.is_torn);
+        has_loss |= damage.is_some();
+        witnessed.record("torn_write", contents.gaps.iter().any(|gap| gap.is_torn));
+        witnessed.record(
+            "entry_salvaged",
+            damage.is_some_and(|gap| gap.preceding < contents.bodies.len()),
+        );
+    }
+    expected.check_messages(ledger, &found.store)?;
+    if has_loss {
+        raise(&mut floor, former_clock(ledger, settings, &base, &expected));
+    }
+    if let (None, Some(clock)) = (checkpoint, disk.saved(CLOCK)) {
+        raise(&mut floor, ledger.clock(clock.expected.delivered));
+    }
+    let actual = found.header.repair.as_ref().map(counts);
+    // A power loss can bring back an earlier label of an unused journal, whose floor is not recorded.
+    if let (Some(actual), Some(_), true) = (actual, floor, journals.len() > 1) {
+        raise(&mut floor, actual);
+    }
+    require!(
+        DETECTS_DAMAGE,
+        actual == floor,
+        "the floor is {actual:?}, expected {floor:?}"
+    );
+    Ok(expected)
+}
+
+/// Returns the clock that a repair must reach, if `salvaged` came from the checkpoint `base` and a damaged journal.
+pub(super) fn former_clock(
+    ledger: &Ledger,
+    settings: &Settings,
+    base: &Expected,
+    salvaged: &Expected,
+) -> [u64; MAX_MEMBERS] {
+    let me = settings.me.index();
+    let mut former = ledger.clock(salvaged.delivered);
+    for own in ledger.each(salvaged.waiting & !base.waiting & ledger.by_member[me]) {
+        former[me] = former[me].max(own.id.seq);
+    }
+    former
+}
+
+fn counts(clock: &Clock) -> [u64; MAX_MEMBERS] {
+    std::array::from_fn(|member| clock.entries().get(member).copied().unwrap_or(0))
+}
+
+/// Raises the floor of a repair, or begins one.
+fn raise(floor: &mut Option<[u64; MAX_MEMBERS]>, other: [u64; MAX_MEMBERS]) {
+    for (count, other) in floor.get_or_insert_default().iter_mut().zip(other) {
+        *count = other.max(*count);
+    }
+}
