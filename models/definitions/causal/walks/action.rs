@@ -12,6 +12,7 @@ use crate::cluster::letter;
 /// The action kinds with their weights. The faults of a disk are enabled only while its host is down.
 pub(super) const KINDS: &[(&str, u32)] = &[
     ("select", 50),
+    ("aim", 12),
     ("create", 50),
     ("delete", 25),
     ("append", 40),
@@ -61,6 +62,9 @@ pub(super) const CLONE: usize = super::ledger::MAX_MEMBERS;
 pub(super) enum Action {
     /// Chooses the element of the following calls, so that concurrent calls often conflict.
     Select(Element),
+    /// Chooses the number of operations on files that precede the following failures. One choice for all hosts keeps
+    /// the list of actions short.
+    Aim(u8),
     Host(usize, HostStep),
     /// A step on the connection that the first host dials to the second.
     Link(usize, usize, LinkStep),
@@ -75,8 +79,8 @@ pub(super) enum HostStep {
     /// Discards the transfers of silent peers.
     Expire,
     Checkpoint,
-    /// Begins a checkpoint that fails after this number of operations on files.
-    InterruptCheckpoint(u8),
+    /// Begins a checkpoint that fails at the aimed operation.
+    InterruptCheckpoint,
     Close,
     Crash,
     /// A crash, a start and a call. Such shortcuts make histories with many incarnations common.
@@ -84,8 +88,8 @@ pub(super) enum HostStep {
     /// A restart from the backup, or else from an empty disk.
     Fork,
     FailSync,
-    /// Lets an operation on files fail after this number of others.
-    FailAfter(u8),
+    /// Lets the aimed operation fail, counted from now on.
+    FailOperation,
     Start,
     /// Undoes the unsynced changes that the bits select.
     LosePower(u8),
@@ -133,14 +137,15 @@ impl Action {
     pub(super) fn kind(self) -> &'static str {
         match self {
             Self::Select(_) => "select",
+            Self::Aim(_) => "aim",
             Self::Host(_, step) => match step {
                 HostStep::Call(operation) => operation.name(),
                 HostStep::OldGreeting | HostStep::OldMessage => "old_member",
                 HostStep::Checkpoint => "checkpoint",
                 HostStep::Expire => "expire",
-                HostStep::InterruptCheckpoint(_) => "interrupt_checkpoint",
+                HostStep::InterruptCheckpoint => "interrupt_checkpoint",
                 HostStep::Close => "close",
-                HostStep::FailAfter(_) => "fail_operation",
+                HostStep::FailOperation => "fail_operation",
                 HostStep::LosePower(_) => "lose_power",
                 HostStep::Crash => "crash",
                 HostStep::FailSync => "fail_sync",
@@ -180,7 +185,7 @@ impl Action {
                 .saying(text)
         };
         let (kind, host) = match self {
-            Self::Select(_) => return None,
+            Self::Select(_) | Self::Aim(_) => return None,
             Self::Link(dialer, listener, LinkStep::Exchange) => {
                 return Some(message(dialer, listener, "exchange"));
             }
@@ -202,6 +207,7 @@ impl Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
             Self::Select(element) => write!(f, "the clients turn to {element}"),
+            Self::Aim(count) => write!(f, "the next disks fail after {count} operations"),
             Self::Host(host, step) => write!(f, "{} {step}", host_name(host)),
             Self::Link(dialer, listener, step) => {
                 let dialer = host_name(dialer);
@@ -250,15 +256,8 @@ impl Display for HostStep {
                     age + 1
                 );
             }
-            Self::InterruptCheckpoint(count) => {
-                return write!(
-                    f,
-                    "writes a checkpoint, which fails after {count} operations"
-                );
-            }
-            Self::FailAfter(count) => {
-                return write!(f, "will fail after {count} operations on files");
-            }
+            Self::InterruptCheckpoint => "writes a checkpoint on a failing disk",
+            Self::FailOperation => "has a failing disk",
             Self::LosePower(mask) => {
                 return write!(f, "loses power, and the unsynced changes {mask:08b}");
             }

@@ -14,6 +14,9 @@ use super::expected::{Change, Expected};
 use super::journal::Journal;
 use super::ledger::{Ledger, Messages};
 
+/// The masks of [`Disk::lose_power`]. They separate any two changes that are at most three apart.
+pub(super) const POWER_LOSSES: [u8; 5] = [0xff, 0x55, 0xaa, 0x33, 0xcc];
+
 /// A failure that ends the process.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Fault {
@@ -129,6 +132,15 @@ impl Disk {
     pub(super) fn has_unsynced_data(&self) -> bool {
         let mut files = self.files.iter();
         files.any(|(name, file)| file.bytes != file.durable || self.is_displaced(name))
+    }
+
+    /// Returns whether a power loss can undo the names of the state's files in another order than they changed.
+    pub(super) fn may_reorder_names(&self) -> bool {
+        let names = self.files.iter().map(|(name, _)| name);
+        names
+            .filter(|name| layout::is_data(name) && self.is_displaced(name))
+            .count()
+            > 1
     }
 
     pub(super) fn is_durable(&self) -> bool {

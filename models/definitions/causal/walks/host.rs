@@ -14,7 +14,7 @@ use super::expected::{Change, Expected};
 use super::ledger::{Ledger, ids_text};
 use super::process::{Driver, Outcome, Process};
 use super::properties::DETECTS_DAMAGE;
-use super::recovery::{check_recovered, former_clock, recover};
+use super::recovery::{check_power_loss, check_recovered, former_clock, recover};
 use crate::readable::parts;
 use crate::sampled::{Violation, Witnessed, require};
 use crate::shared::Shared;
@@ -77,6 +77,9 @@ impl Host {
                 };
             }
             process.disk().describe_entry(change);
+            if let Some((_, journal)) = process.disk().journal() {
+                journal.check_synced_length()?;
+            }
             check_floor_without_checkpoint(ledger, process)?;
         }
         if process.has_failed {
@@ -104,9 +107,7 @@ impl Host {
         let has_grown = known != disk.confirmed;
         disk.confirmed = known;
         if has_grown && disk.has_unsynced_data() {
-            let mut copy = disk.copy();
-            copy.lose_power(u8::MAX);
-            recover(ledger, &mut copy, &self.settings, self.parameters)?;
+            check_power_loss(ledger, &process.driver, u8::MAX)?;
         }
         Ok(())
     }

@@ -284,6 +284,22 @@ impl Journal {
         })
     }
 
+    /// Checks that the last entry of a sealed journal calls no unsynced byte durable. Few power losses would show it.
+    pub(super) fn check_synced_length(&self) -> Result<(), Violation> {
+        let Some(entry) = self.entries.last() else {
+            return Ok(());
+        };
+        let field = self.written[entry.bytes.start + 16..].first_chunk();
+        let claimed = field.copied().map_or(0, u64::from_be_bytes);
+        require!(
+            NO_LOSS,
+            claimed <= entry.synced as u64,
+            "an entry calls {claimed} bytes durable, but a power loss can tear all after {}",
+            entry.synced
+        );
+        Ok(())
+    }
+
     /// Checks that recovery applied exactly the intact updates, and returns them.
     pub(super) fn check_updates(&self, contents: &Contents) -> Result<Vec<Change>, Violation> {
         let updates = self

@@ -59,6 +59,8 @@ struct Cluster {
     starts: [u64; MAX_MEMBERS],
     /// The element of the next calls.
     element: Element,
+    /// The number of operations on files that precede the next failure.
+    aim: u8,
     /// The member that runs an earlier release. It has no host.
     old_member: Option<Node>,
     max_messages: usize,
@@ -152,6 +154,7 @@ impl World for Cluster {
             (other.mailbox == self.element.mailbox) != (other.tag == self.element.tag)
         });
         actions.extend(near.map(Action::Select));
+        actions.extend((0..transition::AIMED_OPERATIONS).map(Action::Aim));
         for (number, host) in self.each_host().filter(|(_, host)| !host.is_dead) {
             self.host_actions(number, host, actions);
         }
@@ -179,6 +182,10 @@ impl World for Cluster {
         match action {
             Action::Select(element) => {
                 self.element = element;
+                Ok(())
+            }
+            Action::Aim(count) => {
+                self.aim = count;
                 Ok(())
             }
             Action::Host(host, step) => self.host_step(host, step, witnessed),
@@ -240,6 +247,7 @@ impl Cluster {
             ledger: Shared::default(),
             starts: [0; MAX_MEMBERS],
             element: Element { mailbox: 0, tag: 1 },
+            aim: 0,
             old_member: old_member.map(|settings| settings.me),
             max_messages: setup.size("messages"),
         };

@@ -1,7 +1,7 @@
 //! A running process, whose every step is compared with the expected one.
 
 use std::hash::{Hash, Hasher};
-use std::mem;
+use std::{iter, mem};
 
 use concord_systems::causal::framed::{self, Msg};
 use concord_systems::causal::incarnation::Greeting;
@@ -12,7 +12,7 @@ use concord_systems::causal::replica::{Commit, MessageId, Replica, Store, Update
 use concord_systems::causal::{Clock, Node};
 
 use super::calls::{Call, Element, Operation};
-use super::disk::Disk;
+use super::disk::{Disk, POWER_LOSSES};
 use super::expected::{Change, Expected, Missing, Report, Trim};
 use super::ledger::{Ledger, Messages, is_subset, last};
 use super::network::{Kind, Packet};
@@ -20,6 +20,7 @@ use super::properties::{
     CAUSAL_DELIVERY, CODEC_ROUND_TRIP, DETECTS_DAMAGE, KEEPS_MISSING, MATCHES_OR_SET, NO_LOSS,
     NO_POISON, SENDS_MISSING, STAMP_UNIQUE, TRACKS_PEERS,
 };
+use super::recovery::check_power_loss;
 use crate::causal::text::name;
 use crate::sampled::{Violation, Witnessed, require};
 
@@ -172,6 +173,12 @@ impl Process {
         let disk = &mut self.driver.writer.directory;
         let has_written = disk.describe_files(&self.expected, floor.as_ref());
         if self.has_failed {
+            // A random power loss would rarely follow the one failure at which the order matters.
+            if disk.may_reorder_names() {
+                for mask in POWER_LOSSES {
+                    check_power_loss(ledger, &self.driver, mask)?;
+                }
+            }
             return Ok(());
         }
         let actual = self.driver.floor();
@@ -488,7 +495,10 @@ impl Process {
         let mut change = packet.change;
         // The last piece of a part adds the part's contents to the update.
         if let (true, Some(Commit { update, .. })) = (packet.sent.has_piece(), &commit) {
-            change.messages |= ledger.identify(Messages::MAX, &mut update.messages().iter())?;
+            // A message that reaches the sender twice is queued twice behind a snapshot.
+            for record in update.messages() {
+                change.messages |= ledger.identify(Messages::MAX, &mut iter::once(record))?;
+            }
             if update.has_snapshot() {
                 change.snapshot = self.snapshot_in(ledger, update)?;
             }

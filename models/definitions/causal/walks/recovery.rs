@@ -11,6 +11,7 @@ use concord_systems::causal::{Clock, Settings};
 use super::disk::Disk;
 use super::expected::Expected;
 use super::ledger::{Ledger, MAX_MEMBERS};
+use super::process::Driver;
 use super::properties::{DETECTS_DAMAGE, NO_LOSS};
 use crate::sampled::{Violation, Witnessed, require};
 
@@ -40,6 +41,18 @@ pub(super) fn recover(
         found.damages
     );
     Ok(found)
+}
+
+/// Checks the recovery of a copy of the process's disk, after the power loss `mask`.
+pub(super) fn check_power_loss(
+    ledger: &Ledger,
+    driver: &Driver,
+    mask: u8,
+) -> Result<(), Violation> {
+    let mut copy = driver.writer.directory.copy();
+    copy.lose_power(mask);
+    let settings = Arc::new(driver.replica().settings().clone());
+    recover(ledger, &mut copy, &settings, Parameters::NODE).map(drop)
 }
 
 /// Checks that recovery found exactly the intact parts of a disk, and returns their state.

@@ -6,7 +6,7 @@ use concord_systems::causal::replica::transfer::{Connection, MAX_WINDOW};
 use super::Cluster;
 use super::action::{Action, CLONE, HostStep, LinkStep};
 use super::calls::Operation;
-use super::disk::Fault;
+use super::disk::{Fault, POWER_LOSSES};
 use super::host::Host;
 use super::journal::{Damage, Tear};
 use super::limits;
@@ -18,6 +18,9 @@ use crate::shared::Shared;
 
 /// The number of operations on files that a checkpoint takes.
 const CHECKPOINT_OPERATIONS: u8 = 12;
+
+/// The number of operations that a failure can be aimed at. A start also keeps evidence before its checkpoint.
+pub(super) const AIMED_OPERATIONS: u8 = CHECKPOINT_OPERATIONS + 6;
 
 /// The number of packets after which an undisturbed exchange counts as endless. The largest state needs about a tenth.
 const MAX_PACKETS: usize = 1000;
@@ -33,10 +36,7 @@ impl Cluster {
         let may_fork = self.old_member.is_none();
         let disk = host.disk();
         offer(HostStep::Backup, may_fork && !disk.is_empty());
-        // A start also keeps evidence before its checkpoint.
-        for count in 0..CHECKPOINT_OPERATIONS + 6 {
-            offer(HostStep::FailAfter(count), disk.fault.is_none());
-        }
+        offer(HostStep::FailOperation, disk.fault.is_none());
         if host.process.is_some() {
             let may_submit =
                 self.ledger.messages.len() < self.max_messages && host.floor().is_none();
@@ -49,9 +49,7 @@ impl Cluster {
                 self.old_member.is_some() && may_submit,
             );
             offer(HostStep::Checkpoint, true);
-            for count in 0..CHECKPOINT_OPERATIONS {
-                offer(HostStep::InterruptCheckpoint(count), true);
-            }
+            offer(HostStep::InterruptCheckpoint, true);
             offer(HostStep::Close, true);
             offer(HostStep::Expire, true);
             offer(HostStep::Restart, may_submit);
@@ -69,7 +67,7 @@ impl Cluster {
         );
         offer(HostStep::Restore, host.backup.is_some());
         if !disk.is_durable() {
-            for mask in [0xff, 0x55, 0xaa, 0x33, 0xcc] {
+            for mask in POWER_LOSSES {
                 offer(HostStep::LosePower(mask), true);
             }
         }
@@ -165,8 +163,9 @@ impl Cluster {
                 self.commit(number, &outcome, witnessed)?;
             }
             HostStep::Start => self.start(number, false, witnessed)?,
-            HostStep::Checkpoint | HostStep::InterruptCheckpoint(_) => {
-                if let HostStep::InterruptCheckpoint(count) = step {
+            HostStep::Checkpoint | HostStep::InterruptCheckpoint => {
+                if step == HostStep::InterruptCheckpoint {
+                    let count = self.aim % CHECKPOINT_OPERATIONS;
                     host.disk_mut().fault = Some(Fault::After(count));
                 }
                 host.running()
@@ -201,7 +200,7 @@ impl Cluster {
                 }
             }
             HostStep::FailSync => host.disk_mut().fault = Some(Fault::AfterAppend),
-            HostStep::FailAfter(count) => host.disk_mut().fault = Some(Fault::After(count)),
+            HostStep::FailOperation => host.disk_mut().fault = Some(Fault::After(self.aim)),
             HostStep::LosePower(mask) => host.disk_mut().lose_power(mask),
             HostStep::Tear(age, tear) => host
                 .disk_mut()
