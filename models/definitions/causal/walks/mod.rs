@@ -80,7 +80,7 @@ impl World for Cluster {
     type Action = Action;
 
     const NAME: &'static str = "causal/walks";
-    const WALKS: u64 = 500;
+    const WALKS: u64 = 380;
     const DEPTH: usize = 250;
     const SIZES: &'static [Size] = &[
         Size {
