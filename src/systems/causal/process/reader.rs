@@ -71,11 +71,18 @@ impl<'a, D: Directory> Scan<'a, D> {
 
     /// Checks that a directory without a checkpoint holds at most the leftovers of an interrupted first checkpoint.
     pub fn check_unused(&mut self) -> Result<(), Error> {
-        for name in self.files()? {
+        let names = self.files()?;
+        // After a failed sync of the names, a power loss can undo the first checkpoint and keep the next one's journal.
+        // The first journal is removed only once a later checkpoint is durable.
+        let has_first_journal = names.contains(&layout::journal(1));
+        for name in names {
             let is_first = match layout::generation_of(&name) {
                 Some(1) => self.read(&name)?.is_none_or(|content| {
                     !has_updates(&content) && (content.is_empty() || name == layout::journal(1))
                 }),
+                Some(later) if has_first_journal && name == layout::journal(later) => self
+                    .read(&name)?
+                    .is_none_or(|content| !has_updates(&content)),
                 Some(_) => false,
                 None => name != CLOCK,
             };
