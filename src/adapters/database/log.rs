@@ -6,7 +6,7 @@
 use std::io;
 use std::thread::JoinHandle;
 
-use concord_systems::counter::wal::{Checkpoint, Recovered};
+use concord_systems::counter::wal::{Checkpoint, Host, Note, Recovered};
 use redb::{Durability, ReadTransaction, WriteTransaction};
 
 use super::file::{Kind, begin, commit};
@@ -52,6 +52,56 @@ impl Drop for Log {
     }
 }
 
+/// The steps of a [`Host`] on a file.
+struct Steps<'a, E> {
+    file: &'a LoggedFile,
+    failure: &'a Failure,
+    has_local: bool,
+    /// Returns the transaction for a note. For a fold, it has the entries already.
+    begin: &'a mut dyn FnMut(Note) -> Result<WriteTransaction, E>,
+}
+
+impl<E: From<redb::Error>> Host for Steps<'_, E> {
+    type Error = E;
+
+    fn has_log(&self) -> bool {
+        self.file.has_log()
+    }
+
+    fn has_local_data(&self) -> bool {
+        self.has_local
+    }
+
+    fn new_log_id(&mut self) -> Result<u64, E> {
+        let failed = |error: getrandom::Error| io::Error::other(error.to_string());
+        Ok(getrandom::u64().map_err(failed).map_err(redb::Error::Io)?)
+    }
+
+    fn commit(&mut self, note: Note) -> Result<(), E> {
+        let transaction = (self.begin)(note)?;
+        write_note(&transaction, note)?;
+        commit(transaction, self.failure)?;
+        match note {
+            Note::HasLocalData => self.has_local = true,
+            Note::Removed => self.has_local = false,
+            Note::Created(_) | Note::Folded(_) => {}
+        }
+        Ok(())
+    }
+
+    fn create_area(&mut self, id: u64) -> Result<(), E> {
+        Ok(self.file.create_log(id).map_err(redb::Error::Io)?)
+    }
+
+    fn free_records(&mut self) {
+        self.file.end_fold();
+    }
+
+    fn remove_area(&mut self) -> Result<(), E> {
+        Ok(self.file.remove_log().map_err(redb::Error::Io)?)
+    }
+}
+
 impl<S: Schema> Database<S> {
     /// Appends a record for [`Schema::replay`], and returns once it is durable. `has_local` says that no peer could
     /// restore it.
@@ -71,7 +121,8 @@ impl<S: Schema> Database<S> {
     ) -> Result<(), Error> {
         self.refuse_if_stopped()?;
         self.opened = None;
-        let changed = self.prepare_log(has_local).and_then(|()| {
+        let prepared = self.on_host(&|host| host.prepare_append(has_local));
+        let changed = prepared.and_then(|()| {
             let failure = &self.image.failure;
             failure.check()?;
             Ok(change(&self.log.file).inspect_err(|error| failure.set(error))?)
@@ -91,27 +142,20 @@ impl<S: Schema> Database<S> {
         self.stop(&error.into())
     }
 
-    /// Creates the log if there is none, and records `has_local`. Both are durable before the next record is appended.
-    fn prepare_log(&mut self, has_local: bool) -> Result<(), redb::Error> {
-        if !self.log.file.has_log() {
-            let id = getrandom::u64().map_err(|error| io::Error::other(error.to_string()))?;
-            // The checkpoint and the format's suffix come first, so that no earlier release accepts a file with a log.
-            // A crash in between leaves a checkpoint without records, which the next open removes.
-            self.transact(Durability::Immediate, |to| {
-                note_log(to)?;
-                write_checkpoint(to, Checkpoint { id, folded: 0 })
-            })?;
-            self.log.file.create_log(id)?;
-        }
-        // If damage destroys the record, only this flag tells a rebuild that the peers cannot restore it.
-        if has_local && !self.log.has_local {
-            self.transact(Durability::Immediate, |to| {
-                to.open_table(META)?.insert(HAS_LOCAL, &[][..])?;
-                Ok(())
-            })?;
-            self.log.has_local = true;
-        }
-        Ok(())
+    /// Runs steps that fold nothing.
+    fn on_host(
+        &mut self,
+        run: &dyn Fn(&mut Steps<'_, redb::Error>) -> Result<(), redb::Error>,
+    ) -> Result<(), redb::Error> {
+        let mut steps = Steps {
+            file: &self.log.file,
+            failure: &self.image.failure,
+            has_local: self.log.has_local,
+            begin: &mut |_| begin(&self.redb, Durability::Immediate),
+        };
+        let result = run(&mut steps);
+        self.log.has_local = steps.has_local;
+        result
     }
 
     /// Returns the size of the records that were appended since the last checkpoint began.
@@ -143,14 +187,14 @@ impl<S: Schema> Database<S> {
         let spawned = begin(&self.redb, Durability::Immediate).and_then(|transaction| {
             Ok(spawn("fold", move || {
                 apply(&transaction)?;
-                let Some(checkpoint) = checkpoint else {
-                    return commit(transaction, &failure);
+                let mut transaction = Some(transaction);
+                let mut steps = Steps {
+                    file: &file,
+                    failure: &failure,
+                    has_local: false,
+                    begin: &mut |_| Ok(transaction.take().expect("a fold commits once")),
                 };
-                write_checkpoint(&transaction, checkpoint)?;
-                commit(transaction, &failure)?;
-                // The space of the records may be reused only now that the checkpoint is durable.
-                file.end_fold();
-                Ok(())
+                steps.fold(checkpoint)
             })?)
         });
         self.log.fold = Some(spawned.map_err(|error| self.stop(&error))?);
@@ -171,8 +215,7 @@ impl<S: Schema> Database<S> {
     pub(crate) fn remove_log(&mut self) -> Result<(), Error> {
         self.refuse_if_stopped()?;
         if self.log.file.has_log() {
-            self.log.has_local = false;
-            let removed = remove(&self.redb, &self.log.file, &self.image.failure);
+            let removed = self.on_host(&|host| host.remove_folded_log());
             removed.map_err(|error| self.stop(&error))?;
         }
         Ok(())
@@ -186,27 +229,41 @@ pub(super) fn fold_recovered<K: Kind>(
     recovered: &Recovered,
     kind: &K,
 ) -> Result<(), Flaw> {
-    let failure = kind.failure().unwrap_or_default();
-    let transaction = begin(redb, Durability::Immediate)?;
-    // The records and the checkpoint share a transaction, so a crash during recovery applies no record twice.
-    kind.replay(&transaction, &mut recovered.unfolded())?;
-    write_checkpoint(&transaction, recovered.checkpoint())?;
-    commit(transaction, &failure)?;
-    Ok(remove(redb, file, &failure)?)
+    let mut steps = Steps {
+        file,
+        failure: &kind.failure().unwrap_or_default(),
+        has_local: false,
+        begin: &mut |note| {
+            let transaction = begin(redb, Durability::Immediate)?;
+            if let Note::Folded(_) = note {
+                kind.replay(&transaction, &mut recovered.unfolded())?;
+            }
+            Ok(transaction)
+        },
+    };
+    steps.fold_recovered(recovered)
 }
 
-/// Removes a log whose records are all folded, and then the database's records of it.
-fn remove(redb: &redb::Database, file: &LoggedFile, failure: &Failure) -> Result<(), redb::Error> {
-    // A crash after this step leaves a checkpoint that covers every record, so the next open folds nothing and repeats
-    // the removal. In the other order, it would find a log without a checkpoint, and take its records for unfolded.
-    file.remove_log()?;
-    let transaction = begin(redb, Durability::Immediate)?;
-    let mut meta = transaction.open_table(META)?;
-    meta.remove(CHECKPOINT)?;
-    meta.remove(HAS_LOCAL)?;
-    drop(meta);
-    note_no_log(&transaction)?;
-    commit(transaction, failure)
+fn write_note(to: &WriteTransaction, note: Note) -> Result<(), redb::Error> {
+    match note {
+        Note::Created(checkpoint) => {
+            note_log(to)?;
+            write_checkpoint(to, checkpoint)
+        }
+        Note::HasLocalData => {
+            to.open_table(META)?.insert(HAS_LOCAL, &[][..])?;
+            Ok(())
+        }
+        Note::Folded(Some(checkpoint)) => write_checkpoint(to, checkpoint),
+        Note::Folded(None) => Ok(()),
+        Note::Removed => {
+            let mut meta = to.open_table(META)?;
+            meta.remove(CHECKPOINT)?;
+            meta.remove(HAS_LOCAL)?;
+            drop(meta);
+            note_no_log(to)
+        }
+    }
 }
 
 fn write_checkpoint(to: &WriteTransaction, checkpoint: Checkpoint) -> Result<(), redb::Error> {

@@ -114,10 +114,8 @@ impl World for Cluster {
     )];
     const RESTRICTIONS: &'static [&'static str] = &[
         "the database is a value with atomic commits",
-        "messages are not encoded",
+        "messages are not encoded, so the pieces of a frame arrive together",
         "damage is found at a start",
-        "the order in which a store creates, recovers, rebuilds and removes its log is retyped",
-        "messages are too small to be merged in slices or sent in pieces",
         "the completeness depth is the number of nodes",
         "at most one block peer, whose node keeps its blocks in memory and gets no other node's store",
     ];
@@ -268,12 +266,15 @@ impl World for Cluster {
                 Traffic::Idle | Traffic::Lost => "idle".to_owned(),
                 Traffic::Reply(reply) => format!("reply {reply:?}"),
                 Traffic::Merged(..) => "sync before the reply".to_owned(),
-                Traffic::Message(message, _) => match &**message {
-                    Message::Merge { entries, depth } => {
+                Traffic::Message(incoming) => match incoming.next_slice() {
+                    None => "reply".to_owned(),
+                    Some(Message::Merge { entries, depth }) => {
                         format!("merge {}, depth {depth:?}", Versions::of(entries))
                     }
-                    _ if sessions::report(message).is_some() => "report the sources".to_owned(),
-                    Message::Compare(ranges) => format!("compare {} ranges", ranges.len()),
+                    Some(message) if sessions::report(message).is_some() => {
+                        "report the sources".to_owned()
+                    }
+                    Some(Message::Compare(ranges)) => format!("compare {} ranges", ranges.len()),
                 },
             };
             show(

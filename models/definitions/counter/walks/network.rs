@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use concord_systems::counter::process::{Received, Store as _};
+use concord_systems::counter::process::{Incoming, Store as _};
 use concord_systems::counter::transfer::{Incarnation, Message, RangeDigest, Reply, Sweep};
 
 use super::Cluster;
@@ -36,6 +36,8 @@ pub(super) struct Connection {
     /// Whether no reply arrives any more. Each end notices that in a step of its own.
     pub(super) is_broken: bool,
     pub(super) traffic: Traffic,
+    /// The message whose reply the sender awaits, and the sender's state, against which its delivery is checked.
+    in_flight: Option<(Arc<Message>, Arc<Snapshot>)>,
     /// The sweep that publishes the commits from before the connection.
     sweep: Sweep,
     /// The sender's entries when the connection began.
@@ -61,10 +63,10 @@ enum Sender {
 pub(super) enum Traffic {
     #[default]
     Idle,
-    /// A message, and the state of its sender against which its delivery is checked.
-    Message(Arc<Message>, Arc<Snapshot>),
-    /// The reply to a merge of these entries, which waits for a sync.
-    Merged(Reply, Versions),
+    /// The slices of the message in flight that the receiver has not yet handled.
+    Message(Shared<Incoming>),
+    /// A reply that waits for a sync.
+    Merged(Reply),
     Reply(Reply),
     Lost,
 }
@@ -74,12 +76,23 @@ pub(super) enum Traffic {
 pub(super) struct Snapshot {
     table: Versions,
     sources: Writers,
+    /// Whether the digests of the message may be those of an earlier table. The queue then has the changes since.
+    has_old_digests: bool,
 }
 
 impl Connection {
     /// Returns whether the outage after this connection outlasts the timers of both ends. Every other one does.
     fn has_long_outage(&self) -> bool {
         self.number.is_multiple_of(2)
+    }
+
+    /// Returns whether this link is too slow for its last message, which then stays in flight (CTR-45).
+    fn keeps_message(&self) -> bool {
+        self.number % 4 == 1
+    }
+
+    fn in_flight(&self) -> (Arc<Message>, Arc<Snapshot>) {
+        self.in_flight.clone().expect("a message is in flight")
     }
 }
 
@@ -241,10 +254,19 @@ impl Cluster {
                 self.is_steady = false;
                 if lane.open().sender == Sender::Active {
                     let receiver = lane.open().receiver;
-                    if lane.open().has_long_outage() {
-                        self.nodes[from].replica.stop_sending(receiver);
+                    let (node, connection) = (&mut *self.nodes[from], lane.open());
+                    node.kept.retain(|(peer, _)| *peer != receiver);
+                    if connection.keeps_message()
+                        && let Some((lost, sender)) = &connection.in_flight
+                    {
+                        node.replica.keep_if_oversized(receiver, lost, usize::MAX);
+                        node.kept.push((receiver, Arc::clone(sender)));
+                    }
+                    if connection.has_long_outage() {
+                        node.replica.stop_sending(receiver);
+                        node.overtaken.retain(|peer| *peer != receiver);
                     } else {
-                        self.nodes[from].suspend_sending(to, receiver);
+                        node.suspend_sending(to, receiver);
                     }
                 }
                 self.nodes[from].close_session(lane.open().number, to);
@@ -334,10 +356,17 @@ impl Cluster {
             "{route} must start exactly if no other connection sends"
         );
         lane.is_awake = has_started;
-        if has_started {
-            lane.open().sender = Sender::Active;
+        if !has_started {
+            return Ok(());
         }
-        Ok(())
+        lane.open().sender = Sender::Active;
+        let Some(message) = node.replica.take_kept_message(receiver) else {
+            return Ok(());
+        };
+        lane.open().last_report = report(&message);
+        let kept = node.kept.iter().find(|(peer, _)| *peer == receiver);
+        let sender = kept.map(|(_, sender)| Arc::clone(sender));
+        self.transmit(index, message, sender.unwrap_or_default())
     }
 
     fn send(&mut self, index: usize) -> Outcome {
@@ -349,19 +378,30 @@ impl Cluster {
         }
         let peer = connection.receiver;
         let node = &mut *self.nodes[route.from];
+        let mut is_prepared = false;
         if let Traffic::Reply(reply) = std::mem::take(&mut connection.traffic) {
+            connection.in_flight = None;
             node.replica.replied(peer, &reply);
+            // A deadline can end this preparation after any slice.
+            for _ in 0..connection.number % 3 {
+                node.prepare_message(peer)?;
+                is_prepared = true;
+            }
         }
         let was_drained = node.replica.is_drained();
         let message = node.next_message(peer)?;
         let now = Arc::new(Snapshot {
             table: node.published.clone(),
             sources: node.sources_of(peer),
+            has_old_digests: node.overtaken.contains(&peer),
         });
         let depth = node.depth();
         connection.depths |= 1 << depth;
         let new_report = message.as_ref().and_then(report);
         let is_report = new_report.is_some();
+        if is_prepared && is_report && !node.overtaken.contains(&peer) {
+            node.overtaken.push(peer);
+        }
         connection.last_report = new_report.or(connection.last_report.take());
         if let Some(report) = &connection.last_report {
             ensure!(
@@ -441,26 +481,48 @@ impl Cluster {
             connection.earlier = Arc::clone(&snapshot);
             self.is_steady = false;
         }
-        // Any steps can come between the receiver's reads and its merge.
-        if connection.has_receiver && message.entry_count() > 0 {
-            self.nodes[route.to].prefetch(connection.number, &message)?;
+        self.transmit(index, message, snapshot)
+    }
+
+    fn transmit(&mut self, index: usize, message: Message, sender: Arc<Snapshot>) -> Outcome {
+        let connection = self.lanes[index].open();
+        // Every third connection has messages of one slice.
+        let slice_len = self.deployment.scale * [1, 2, 100][connection.number as usize % 3];
+        let incoming = Incoming::with_slices_of(message.clone(), slice_len);
+        connection.in_flight = Some((Arc::new(message), sender));
+        self.prefetch(index, incoming)
+    }
+
+    /// Lets the receiver look up the entries of the next slice. Any steps can come between that and the merge.
+    fn prefetch(&mut self, index: usize, incoming: Incoming) -> Outcome {
+        let route = self.lanes[index].route;
+        let connection = self.lanes[index].open();
+        let slice = incoming.next_slice();
+        if let Some(slice) =
+            slice.filter(|slice| connection.has_receiver && slice.entry_count() > 0)
+        {
+            self.nodes[route.to].prefetch(connection.number, slice)?;
         }
-        connection.traffic = Traffic::Message(Arc::new(message), snapshot);
+        connection.traffic = Traffic::Message(Shared::new(incoming));
         Ok(())
     }
 
     fn deliver(&mut self, index: usize) -> Outcome {
         let route = self.lanes[index].route;
         let connection = self.lanes[index].open();
-        let (message, sender) = match std::mem::replace(&mut connection.traffic, Traffic::Lost) {
-            Traffic::Message(message, sender) => (message, sender),
-            Traffic::Merged(reply, entries) => {
+        let (_, sender) = connection.in_flight();
+        let mut incoming = match std::mem::replace(&mut connection.traffic, Traffic::Lost) {
+            Traffic::Message(incoming) => Incoming::clone(&incoming),
+            Traffic::Merged(reply) => {
                 self.nodes[route.to].storage.store.sync_log()?;
-                return self.reply(index, reply, &entries);
+                return self.reply(index, reply);
             }
             _ => unreachable!("a message is in flight"),
         };
-        if let Message::Merge { entries, .. } = &*message {
+        let Some(message) = incoming.next_slice().cloned() else {
+            return self.reply(index, incoming.reply);
+        };
+        if let Message::Merge { entries, .. } = &message {
             let [from, to] = [route.from, route.to].map(|node| &self.nodes[node]);
             let is_first_copy = |(key, version): (&str, _)| {
                 key.ends_with(&*from.writer) && to.published.lacks(key, version)
@@ -475,11 +537,11 @@ impl Cluster {
         let node = &mut *self.nodes[route.to];
         // After it has answered, the receiver may publish for a checkpoint.
         let compared = node.published.clone();
-        let Received {
-            reply, needs_sync, ..
-        } = node.handle(connection.number, &message)?;
-        match &*message {
-            Message::Compare(ranges) if report(&message).is_none() => {
+        let answered = incoming.reply.len();
+        node.handle(connection.number, &message, &mut incoming)?;
+        let reply = &incoming.reply[answered..];
+        match &message {
+            Message::Compare(ranges) if report(&message).is_none() && !sender.has_old_digests => {
                 let expected =
                     Vec::from_iter(ranges.iter().map(|range| sender.differs(range, &compared)));
                 ensure!(
@@ -499,23 +561,23 @@ impl Cluster {
             }
             _ => {}
         }
-        let entries = match &*message {
-            Message::Merge { entries, .. } => Versions::of(entries),
-            Message::Compare(_) => Versions::default(),
-        };
-        // The sync holds no lock, so any steps can come before it.
-        if needs_sync && !node.storage.store.is_synced() {
-            connection.traffic = Traffic::Merged(reply, entries);
+        if incoming.next_slice().is_some() {
+            self.prefetch(index, incoming)?;
+        } else if incoming.needs_sync && !node.storage.store.is_synced() {
+            // The sync holds no lock, so any steps can come before it.
+            connection.traffic = Traffic::Merged(incoming.reply);
         } else {
-            self.reply(index, reply, &entries)?;
+            self.reply(index, incoming.reply)?;
         }
         self.note_change(route.to)
     }
 
-    /// Sends the reply to a message, which tells the sender that these entries are durable (CTR-22).
-    fn reply(&mut self, index: usize, reply: Reply, entries: &Versions) -> Outcome {
+    /// Sends the reply to the message in flight, which tells the sender that its entries are durable (CTR-22).
+    fn reply(&mut self, index: usize, reply: Reply) -> Outcome {
         let lane = &mut self.lanes[index];
-        self.nodes[lane.route.to].check_durable(entries)?;
+        if let Message::Merge { entries, .. } = &*lane.open().in_flight().0 {
+            self.nodes[lane.route.to].check_durable(&Versions::of(entries))?;
+        }
         if !lane.open().is_broken {
             lane.open().traffic = Traffic::Reply(reply);
         }

@@ -4,13 +4,14 @@ use std::ops::{ControlFlow, Deref, DerefMut};
 use std::sync::Arc;
 
 use concord_systems::counter::process::{
-    Options, Process, Received, Staging, Store as _, SyncPolicy,
+    Incoming, Options, Process, Staging, Store as _, SyncPolicy,
 };
 use concord_systems::counter::shell::{Counted, Live};
 use concord_systems::counter::transfer::{Cache, Entries, Incarnation, Message, Sweep, Table as _};
 use concord_systems::counter::{CounterDelta, DataKey, Direction, Generation, PnCounters, process};
 
 use super::deployment::{Deployment, Feature, NAMES, path};
+use super::network::Snapshot;
 use super::properties::{Outcome, ensure};
 use super::reference::{Versions, store_key};
 use super::sessions::Session;
@@ -35,6 +36,10 @@ pub(super) struct Node {
     pub(super) bypassed: Vec<Incarnation>,
     /// The processes whose transfer was suspended, and that were sent no depth since (CTR-43).
     pub(super) interrupted: Vec<Incarnation>,
+    /// The processes for which a report has overtaken a prepared message.
+    pub(super) overtaken: Vec<Incarnation>,
+    /// The state in which a message that stays in flight was sent, for each receiver (CTR-45).
+    pub(super) kept: Vec<(Incarnation, Arc<Snapshot>)>,
     /// Whether the block peer has connected since the last export.
     pub(super) owes_export: bool,
     pub(super) has_failed_fetch: bool,
@@ -110,6 +115,8 @@ impl Node {
             sessions: Shared::default(),
             bypassed: Vec::new(),
             interrupted: Vec::new(),
+            overtaken: Vec::new(),
+            kept: Vec::new(),
             owes_export: false,
             has_failed_fetch: false,
             height: 0,
@@ -418,8 +425,13 @@ impl Node {
         Ok(Some(Versions::of(&self.entries()?)))
     }
 
-    /// Makes the calls of a connection that has read a message.
-    pub(super) fn handle(&mut self, connection: u64, message: &Message) -> Outcome<Received> {
+    /// Makes the calls of a connection that has read a message, for its next slice. That is `message`.
+    pub(super) fn handle(
+        &mut self,
+        connection: u64,
+        message: &Message,
+        incoming: &mut Incoming,
+    ) -> Outcome {
         let mut newer = Versions::default();
         if let Message::Merge { entries, .. } = message
             && !entries.is_empty()
@@ -449,11 +461,11 @@ impl Node {
         }
         let session = self.note_message(connection, message);
         let origin = (NAMES[session.peer], connection, session.origin);
-        let received = self.receive(origin, message.clone())?;
-        self.observe_merge(&received.changed, &newer)?;
+        let changed = self.receive(origin, incoming)?;
+        self.observe_merge(&changed, &newer)?;
         self.note_omissions(&newer, origin.2);
-        self.try_ending_repair()?;
-        Ok(received)
+        // Another connection can do this between two slices, and before the sync.
+        self.try_ending_repair()
     }
 
     /// Checks a merge, which must have changed exactly the `expected` entries.

@@ -1,7 +1,7 @@
 //! Opens a store after a stop, and compares the recovered records with those that were appended.
 
 use concord_systems::counter::transfer::{KeyRange, Rebuild, Replay};
-use concord_systems::counter::wal::{Recovered, Wal};
+use concord_systems::counter::wal::{Host as _, Recovered, Wal};
 
 use super::properties::{Outcome, ensure};
 use super::reference::Versions;
@@ -228,10 +228,10 @@ impl Store {
                 *count = end.min(*count);
             }
             self.resize(DATABASE_LENS[end % DATABASE_LENS.len()])?;
-            self.transaction()?.entries.join(&entries);
-            self.end_checkpoint(recovered.checkpoint())?;
+            self.folded = entries.beyond(&self.database.entries);
+            self.fold_recovered(&recovered)?;
         }
-        self.delete_log()
+        Ok(())
     }
 
     fn rebuild(&mut self, recovered: Option<&Recovered>) -> Outcome {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use concord_systems::counter::Generation;
 use concord_systems::counter::process::{self, Action, Applied, Fold};
 use concord_systems::counter::transfer::{BlockHash, Record, Table, Ticket, Version, Visitor};
-use concord_systems::counter::wal::{Checkpoint, Wal};
+use concord_systems::counter::wal::{Checkpoint, Host, Wal};
 use concord_systems::merkle::{self, Write};
 
 use super::properties::{Halt, Outcome, ensure};
@@ -78,16 +78,8 @@ impl Store {
             actions.eq(&fold.actions),
             "a fold applies other actions than those in the records of its checkpoint"
         );
-        let database = self.transaction()?;
-        // The database does not join: a later fold replaces an entry.
-        for (key, version) in fold.entries.iter_from("") {
-            database.entries.0.insert(key.into(), version);
-        }
-        if let Some(checkpoint) = fold.checkpoint {
-            self.end_checkpoint(checkpoint)?;
-            self.wal.iter_mut().for_each(Wal::end_fold);
-        }
-        Ok(())
+        self.folded = Versions::of(&fold.entries.iter_from("").collect());
+        self.fold(fold.checkpoint)
     }
 
     /// Returns the entries that a power failure could lose.
@@ -102,11 +94,11 @@ impl Store {
         rest
     }
 
-    fn ensure_folded(&self, operation: &str) -> Outcome {
+    pub(super) fn ensure_folded(&self, operation: &str) -> Outcome {
         let folded = self.database.checkpoint.map_or(0, |end| end.folded);
         ensure!(
             RECORDS_SURVIVE,
-            folded == self.history.written as u64,
+            folded >= self.history.written as u64,
             "a process {operation} after it has folded {folded} of {} records",
             self.history.written
         );
@@ -165,12 +157,7 @@ impl process::Store for Store {
     }
 
     fn append(&mut self, record: Record, has_actions: bool, syncs: bool) -> Outcome {
-        let appended = self.append_record(record, syncs)?;
-        ensure!(
-            RECORDS_SURVIVE,
-            appended.actions.is_empty() || (has_actions && syncs),
-            "a process logs an action, which no peer can restore, without syncing it or saying so"
-        );
+        let appended = self.append_record(record, has_actions, syncs)?;
         self.running.logged.join(&appended.entries);
         self.count_actions(&appended.actions)
     }
@@ -233,8 +220,10 @@ impl process::Store for Store {
     }
 
     fn remove_log(&mut self) -> Outcome {
-        self.ensure_folded("removes its log")?;
-        self.delete_log()
+        match self.wal {
+            Some(_) => self.remove_folded_log(),
+            None => Ok(()),
+        }
     }
 
     fn write(

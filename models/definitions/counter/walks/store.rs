@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use concord_systems::counter::process::Action;
 use concord_systems::counter::transfer::{KeyRange, Record, Replay, Ticket};
-use concord_systems::counter::wal::{Checkpoint, Config, File as _, Wal};
+use concord_systems::counter::wal::{Checkpoint, Config, File as _, Host, Note, Wal};
 use concord_systems::merkle;
 
 use super::properties::{Halt, Outcome, ensure};
@@ -55,6 +55,7 @@ pub(super) struct Database {
     pub(super) entries: Versions,
     pub(super) blocks: Shared<merkle::Disk<Ids>>,
     pub(super) checkpoint: Option<Checkpoint>,
+    has_local_data: bool,
     pub(super) ticket: Option<Ticket>,
     pub(super) lost: Vec<KeyRange>,
     pub(super) has_damaged_ranges: bool,
@@ -99,6 +100,8 @@ pub(super) struct Store {
     /// The entries that damage has destroyed since the last repair ended. Only the oracle knows them.
     pub(super) destroyed: Versions,
     pub(super) running: Running,
+    /// The entries that the next transaction of a fold or a recovery writes.
+    pub(super) folded: Versions,
 }
 
 impl Store {
@@ -118,6 +121,7 @@ impl Store {
             history: History::default(),
             destroyed: Versions::default(),
             running: Running::default(),
+            folded: Versions::default(),
         }
     }
 
@@ -136,17 +140,22 @@ impl Store {
     }
 
     /// Appends a record, and returns its contents.
-    pub(super) fn append_record(&mut self, record: Record, syncs: bool) -> Outcome<Arc<Appended>> {
-        if self.wal.is_none() {
-            self.logs += 1;
-            let id = 0xa1a2_a3a4_a5a6_0000 + self.logs;
-            self.transaction()?.checkpoint = Some(Checkpoint { id, folded: 0 });
-            self.wal = Some(self.file.run(|file| Wal::create(file, LAYOUT, id))?);
-        }
+    pub(super) fn append_record(
+        &mut self,
+        record: Record,
+        has_actions: bool,
+        syncs: bool,
+    ) -> Outcome<Arc<Appended>> {
+        self.prepare_append(has_actions)?;
         let wal = self.wal.as_mut().expect("the log was created");
         let history = &mut self.history;
         // The node compares these contents with its counts, and so notices a record that cannot be decoded.
         let decoded = Replay::decode([record.bytes()].into_iter()).unwrap_or_default();
+        ensure!(
+            RECORDS_SURVIVE,
+            decoded.local.is_empty() || (self.database.has_local_data && syncs),
+            "a process logs an action, which no peer can restore, without syncing it or saying so"
+        );
         let follows_synced = history.synced == history.written;
         let appended = Arc::new(Appended {
             record,
@@ -206,7 +215,7 @@ impl Store {
     }
 
     /// Stores a checkpoint, as part of the transaction that has written its entries.
-    pub(super) fn end_checkpoint(&mut self, end: Checkpoint) -> Outcome {
+    fn end_checkpoint(&mut self, end: Checkpoint) -> Outcome {
         for record in self.passed_by(end) {
             let missing = record.entries.beyond(&self.database.entries);
             ensure!(
@@ -237,17 +246,6 @@ impl Store {
             "the database grows by stale bytes"
         );
         self.lens[0] = len;
-        Ok(())
-    }
-
-    pub(super) fn delete_log(&mut self) -> Outcome {
-        if let Some(wal) = self.wal.take() {
-            self.file.run(|file| wal.remove(file))?;
-        }
-        if self.database.checkpoint.is_some() {
-            self.transaction()?.checkpoint = None;
-        }
-        self.history = History::default();
         Ok(())
     }
 
@@ -291,5 +289,72 @@ impl Store {
             .0
             .remove(key(index).expect("the entry exists"));
         self.destroyed.join(&before.beyond(&self.database.entries));
+    }
+}
+
+impl Host for Store {
+    type Error = Halt;
+
+    fn has_log(&self) -> bool {
+        self.wal.is_some()
+    }
+
+    fn has_local_data(&self) -> bool {
+        self.database.has_local_data
+    }
+
+    fn new_log_id(&mut self) -> Outcome<u64> {
+        self.logs += 1;
+        Ok(0xa1a2_a3a4_a5a6_0000 + self.logs)
+    }
+
+    fn commit(&mut self, note: Note) -> Outcome {
+        self.transaction()?;
+        match note {
+            Note::Created(checkpoint) => self.database.checkpoint = Some(checkpoint),
+            Note::HasLocalData => self.database.has_local_data = true,
+            Note::Folded(checkpoint) => {
+                // The database does not join: a later fold replaces an entry.
+                for (key, version) in std::mem::take(&mut self.folded).iter_from("") {
+                    self.database.entries.0.insert(key.into(), version);
+                }
+                if let Some(checkpoint) = checkpoint {
+                    self.end_checkpoint(checkpoint)?;
+                }
+            }
+            Note::Removed => {
+                ensure!(
+                    DATABASE_IS_SEPARATE,
+                    self.wal.is_none(),
+                    "the database forgets a log that its file still has"
+                );
+                self.database.checkpoint = None;
+                self.database.has_local_data = false;
+                self.history = History::default();
+            }
+        }
+        Ok(())
+    }
+
+    fn create_area(&mut self, id: u64) -> Outcome {
+        ensure!(
+            DATABASE_IS_SEPARATE,
+            self.database.checkpoint.is_some_and(|end| end.id == id),
+            "a file gets a log of which its database does not know"
+        );
+        self.wal = Some(self.file.run(|file| Wal::create(file, LAYOUT, id))?);
+        Ok(())
+    }
+
+    fn free_records(&mut self) {
+        self.wal.iter_mut().for_each(Wal::end_fold);
+    }
+
+    fn remove_area(&mut self) -> Outcome {
+        self.ensure_folded("removes its log")?;
+        match self.wal.take() {
+            Some(wal) => self.file.run(|file| wal.remove(file)),
+            None => Ok(()),
+        }
     }
 }

@@ -130,7 +130,9 @@ impl Node {
             entries: [(key, version(total))].into_iter().collect(),
             depth: None,
         };
-        self.receive(("", 0, Incarnation::MAX), message).map(drop)
+        let mut incoming = process::Incoming::new(message);
+        self.receive(("", 0, Incarnation::MAX), &mut incoming)
+            .map(drop)
     }
 
     /// Lists the counters in pages, as a client's scan does.

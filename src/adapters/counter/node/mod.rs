@@ -668,6 +668,7 @@ mod tests {
     use std::sync::mpsc::Receiver;
 
     use concord_systems::counter::Direction;
+    use concord_systems::counter::process::Incoming;
     use concord_systems::counter::transfer::{Message, Version};
     use concord_systems::stats::Op;
 
@@ -740,7 +741,7 @@ mod tests {
             assert!(
                 node.counter()
                     .locked()
-                    .receive(("b", 0, 0), message(1))
+                    .receive(("b", 0, 0), &mut Incoming::new(message(1)))
                     .is_ok()
             );
             assert_eq!(is_synced(), durability == Durability::EachIncrement);
@@ -775,7 +776,11 @@ mod tests {
             .store
             .disk
             .fail(&io::Error::other("no space"));
-        assert!(engine.receive(("b", 0, 0), message).is_err());
+        assert!(
+            engine
+                .receive(("b", 0, 0), &mut Incoming::new(message))
+                .is_err()
+        );
         drop(engine);
         let cause = counter.failure().expect("the merge has failed").to_string();
         let refusal = requests

@@ -10,6 +10,7 @@ use std::sync::{Arc, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use concord_systems::counter::process::Incoming;
 use concord_systems::counter::transfer::{Incarnation, Lag, Message, Reply};
 
 use super::namesakes::Process;
@@ -361,41 +362,36 @@ impl Shared {
             traffic.heard.fetch_add(1, Relaxed);
         }
         let origin = (session.peer, session.number, peer);
-        let mut reply = Reply::new();
-        let mut merged = 0_u64;
-        let mut needs_sync = false;
-        for slice in message.into_slices() {
+        let mut incoming = Incoming::new(message);
+        while let Some(slice) = incoming.next_slice() {
             self.counter.signals.yield_to_waiters();
             if slice.entry_count() > 0 {
-                self.prefetch(session, &slice)?;
-                self.prepare_merge(&slice)?;
+                self.prefetch(session, slice)?;
+                self.prepare_merge(slice)?;
             }
             let receive = || {
-                let mut received = self.counter.locked().receive(origin, slice)?;
+                let changed = self.counter.locked().receive(origin, &mut incoming)?;
                 // A replay expects every recorded merge to survive a crash.
-                if self.trace.is_some() && !received.changed.is_empty() {
+                if self.trace.is_some() && !changed.is_empty() {
                     self.counter.sync_log()?;
                 }
-                Ok::<_, CallError>((std::mem::take(&mut received.changed), received))
+                Ok::<_, CallError>((changed, ()))
             };
             let _between_transactions = self.counter.signals.exclude_transactions();
-            let received = Recorder::merge(self.trace.as_deref(), receive)?;
-            reply.extend(received.reply);
-            merged = merged.saturating_add(received.merged);
-            needs_sync |= received.needs_sync;
+            Recorder::merge(self.trace.as_deref(), receive)?;
         }
-        if needs_sync {
+        if incoming.needs_sync {
             self.counter.sync_log()?;
         }
         self.end_repair();
         let differing = range_lens
             .iter()
-            .zip(&reply)
+            .zip(&incoming.reply)
             .filter(|(_, differs)| **differs);
         let lag = differing.fold(0_u64, |sum, (len, _)| sum.saturating_add(*len));
         locked(&traffic.behind).insert(session.peer.to_owned(), lag);
-        traffic.merged.fetch_add(merged, Relaxed);
-        Ok(reply)
+        traffic.merged.fetch_add(incoming.merged, Relaxed);
+        Ok(incoming.reply)
     }
 
     /// Waits for room in the memtable, and publishes the counts that a message brings back (CTR-38). The merge itself

@@ -26,7 +26,7 @@ pub use error::{Applied, Error};
 use foldhash::fast::FixedState;
 use hashbrown::HashMap;
 pub use listing::{Cursor, Page};
-pub use peers::Received;
+pub use peers::Incoming;
 pub use staging::Staging;
 pub use storage::Storage;
 pub use store::{Action, Fold, Store, Write};

@@ -1,20 +1,45 @@
 //! The transfers between a process and its peers, and the repair that they complete (spec section 12).
 
+use std::collections::VecDeque;
+
 use super::alerts::LARGE_TOTAL;
 use super::{Applied, Error, Process, Result, Store};
-use crate::transfer::{Changes, Entries, Incarnation, KeyRange, Message, Reply, Sweep, Update};
+use crate::transfer::{
+    Changes, Entries, Incarnation, KeyRange, Message, Reply, SLICE_LEN, Sweep, Update,
+};
 
-/// The result of a peer's message.
-#[derive(Debug)]
-pub struct Received {
-    /// The reply to the peer.
+/// A peer's message, which a process [receives](Process::receive) in slices so that requests need not wait for all of it.
+#[derive(Clone, Debug)]
+pub struct Incoming {
+    slices: VecDeque<Message>,
+    /// The reply to the slices so far.
     pub reply: Reply,
-    /// The entries that have changed.
-    pub changed: Entries,
-    /// The number of remote commits that these stand for.
+    /// The number of remote commits that their changes stand for.
     pub merged: u64,
     /// Whether the log must be synced before the reply, after which the peer relies on its entries (CTR-22).
     pub needs_sync: bool,
+}
+
+impl Incoming {
+    /// Splits a message into slices of the size that nodes use.
+    pub fn new(message: Message) -> Self {
+        Self::with_slices_of(message, SLICE_LEN)
+    }
+
+    /// Splits a message into slices of about `len` entries.
+    pub fn with_slices_of(message: Message, len: usize) -> Self {
+        Self {
+            slices: message.into_slices_of(len).into(),
+            reply: Reply::new(),
+            merged: 0,
+            needs_sync: false,
+        }
+    }
+
+    /// Returns the slice that is received next, unless none is left.
+    pub fn next_slice(&self) -> Option<&Message> {
+        self.slices.front()
+    }
 }
 
 impl<S: Store> Process<S> {
@@ -141,13 +166,16 @@ impl<S: Store> Process<S> {
         self.check(message)
     }
 
-    /// Handles a peer's message. Merge a large one in [slices](Message::into_slices).
+    /// Handles the next slice of a peer's message, and returns the entries that have changed.
     pub fn receive(
         &mut self,
         origin: (&str, u64, Incarnation),
-        message: Message,
-    ) -> Result<Received, S> {
+        incoming: &mut Incoming,
+    ) -> Result<Entries, S> {
         self.ensure_running()?;
+        let Some(message) = incoming.slices.pop_front() else {
+            return Ok(Entries::default());
+        };
         let has_entries = message.entry_count() > 0;
         if has_entries {
             self.prepare_write()?;
@@ -159,13 +187,11 @@ impl<S: Store> Process<S> {
             .replica
             .receive(origin, message, &self.storage, S::HASH);
         let (update, reply) = self.check(received)?;
-        Ok(Received {
-            reply,
-            merged: update.merged,
-            changed: self.apply_merge(update)?,
-            // Even an entry that is no news may still be unsynced, from an earlier merge or commit.
-            needs_sync: has_entries,
-        })
+        incoming.reply.extend(reply);
+        incoming.merged = incoming.merged.saturating_add(update.merged);
+        // Even an entry that is no news may still be unsynced, from an earlier merge or commit.
+        incoming.needs_sync |= has_entries;
+        self.apply_merge(update)
     }
 
     /// Returns whether a message brings back unpublished counts, from a copy of the store (CTR-38).

@@ -37,6 +37,11 @@ impl Message {
     /// has the effect of the message, and their concatenated replies are its reply.
     #[doc(hidden)]
     pub fn into_slices(self) -> Vec<Self> {
+        self.into_slices_of(SLICE_LEN)
+    }
+
+    /// Like [`Message::into_slices`], with at most `max_len` entries in each slice of a merge.
+    pub(crate) fn into_slices_of(self, max_len: usize) -> Vec<Self> {
         let mut slices = Vec::new();
         match self {
             Self::Compare(ranges) => {
@@ -45,7 +50,7 @@ impl Message {
                 // The ranges of a report have the length 0, so they stay together.
                 for range in ranges {
                     len = len.saturating_add(range.len);
-                    if len > SLICE_LEN as u64 && !slice.is_empty() {
+                    if len > max_len as u64 && !slice.is_empty() {
                         slices.push(Self::Compare(std::mem::take(&mut slice)));
                         len = range.len;
                     }
@@ -53,9 +58,9 @@ impl Message {
                 }
                 slices.push(Self::Compare(slice));
             }
-            Self::Merge { entries, depth } if entries.len() > SLICE_LEN => {
-                for start in (0..entries.len()).step_by(SLICE_LEN) {
-                    let end = entries.len().min(start + SLICE_LEN);
+            Self::Merge { entries, depth } if entries.len() > max_len => {
+                for start in (0..entries.len()).step_by(max_len) {
+                    let end = entries.len().min(start + max_len);
                     let mut slice = Entries::default();
                     for (key, version) in (start..end).map(|index| entries.get(index)) {
                         slice.push(key, version);

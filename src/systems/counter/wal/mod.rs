@@ -13,12 +13,15 @@
 mod anchor;
 mod defect;
 mod faulty;
+mod order;
 mod recovery;
 
 use std::ops::Range;
 
 use anchor::{Anchor, Mark};
 pub use defect::Defect;
+#[doc(hidden)]
+pub use order::{Host, Note};
 pub use recovery::Recovered;
 use serde::Serialize;
 
