@@ -417,12 +417,11 @@ impl Journal {
             if gap.is_torn {
                 // A flipped bit can zero a length, which may be the entry's whole share of a sector.
                 let may_look_torn = may_look_torn || file[gap.bytes.start..].starts_with(&[0; 8]);
-                require!(
-                    DETECTS_DAMAGE,
-                    may_look_torn && gap.bytes.start >= durable,
-                    "the damaged bytes {:?} count as torn",
-                    gap.bytes
-                );
+                let is_right = may_look_torn && gap.bytes.start >= durable;
+                let text = format_args!("the damaged bytes {:?} count as torn", gap.bytes);
+                require!(DETECTS_DAMAGE, is_right, "{text}");
+                // No protocol may drop confirmed messages unnoticed, so this also holds without the comparisons.
+                require!(NO_LOSS, is_right, "{text}");
             } else {
                 require!(
                     DETECTS_DAMAGE,
