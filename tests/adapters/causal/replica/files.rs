@@ -82,6 +82,26 @@ fn a_new_directory_survives_every_crash() {
     assert!(matches!(open(&directory), Err(StoreError::Damaged { .. })));
 }
 
+/// After a failed sync of the names, a power loss can undo the first checkpoint and keep the journal of the second.
+#[test]
+fn two_empty_journals_without_a_checkpoint_are_a_new_directory() {
+    let used = Sim::default();
+    let mut node = open(&used).unwrap();
+    let first = used.content("journal.1").unwrap();
+    node.submit(&create("M")).unwrap().unwrap();
+    node.close().unwrap();
+    let second = used.content("journal.2").unwrap();
+    for has_first in [true, false] {
+        let directory = Sim::default();
+        directory.put("journal.2", &second);
+        // Without the first journal, a later checkpoint was durable, and is lost.
+        if has_first {
+            directory.put("journal.1", &first);
+        }
+        assert_eq!(open(&directory).is_ok(), has_first);
+    }
+}
+
 /// Each sync of the first start fails in turn, and then each of a start after the directory was lost.
 #[test]
 fn the_trace_of_an_interrupted_first_start_conforms() {
