@@ -523,6 +523,9 @@ impl Check {
                     let elapsed = started.elapsed();
                     self.waive(registry, &mut outcome, &mut assurance, elapsed, console);
                 }
+                if self.no_comparisons && !self.strict {
+                    waiver::of_coverage(&mut outcome.run, assurance.as_mut());
+                }
                 for warning in assurance.iter().flat_map(|it| &it.warnings) {
                     console.warning(format_args!("{}: {warning}", outcome.run.name()));
                 }
@@ -690,6 +693,10 @@ impl Check {
         match (self.faults, self.no_faults) {
             (true, _) => Which::FaultsOnly,
             (_, true) => Which::CorrectOnly,
+            // A variant measures the check on the built-in protocol, and a valid change can make it harmless.
+            _ if self.no_comparisons && !self.names.iter().any(|name| name.contains('@')) => {
+                Which::CorrectOnly
+            }
             (false, false) => Which::All,
         }
     }

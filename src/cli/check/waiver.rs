@@ -1,11 +1,11 @@
-//! Waives the `sometimes` properties and actions that `--bound` rules out.
+//! Waives the `sometimes` properties and actions that `--bound` rules out, or that a changed protocol has no use for.
 //!
 //! A bound rules out only what the model reaches without it. A second search, under the default bounds, decides that.
 
 use std::time::Instant;
 
 use concord_checker::checker::{
-    Bounds, Diagnosis, Limits, Observer, Outcome, Progress, Run, Stop, Verdict,
+    Assurance, Bounds, Diagnosis, Limits, Observer, Outcome, Progress, Run, Stop, Verdict,
 };
 use concord_checker::crdt::COMPARED;
 use concord_checker::registry::{Budget, CheckOptions, Reduction, Subject};
@@ -137,6 +137,26 @@ pub(super) fn apply(
         requirement.waive(run);
     }
     waiver
+}
+
+/// Turns the unmet requirements of a run under `--no-comparisons` into a warning, unless the run has taken no step.
+pub(super) fn of_coverage(run: &mut Run, assurance: Option<&mut Assurance>) {
+    let unmet = Requirement::unmet(run);
+    let Some(assurance) = assurance.filter(|_| !unmet.is_empty() && run.transitions > 0) else {
+        return;
+    };
+    unmet.iter().for_each(|requirement| requirement.waive(run));
+    let names = Vec::from_iter(unmet.iter().map(Requirement::name)).join(", ");
+    // The search has already warned of every action that is never taken.
+    for requirement in &unmet {
+        if let Requirement::Property(name) = requirement {
+            assurance
+                .warnings
+                .push(format!("`{name}` is never reached"));
+        }
+    }
+    let restriction = format!("--no-comparisons waives {names}");
+    assurance.restrictions.push(restriction);
 }
 
 /// Searches a model until it has decided every requirement, or reaches a limit.

@@ -54,20 +54,32 @@ fn runs_that_only_comparisons_decide_are_skipped() {
             .variant("overflows", &["matches", "small"], guarded(5)),
     ];
     assert_contains(&command(&models, "check", 0), "4 runs");
-    let text = command(&models, "check --no-comparisons", 0);
+    let text = command(&models, "check *@* --no-comparisons", 0);
     assert_contains(
         &text,
         "skipped 2 runs that only comparisons decide: only, both@differs",
     );
     assert_contains(&text, "2 runs, 1 holds, 1 caught");
 
-    let json = command(&models, "check --no-comparisons --format json", 0);
+    let json = command(&models, "check *@* --no-comparisons --format json", 0);
     let report: Value = serde_json::from_str(&json).unwrap();
     assert_eq!(report["skipped_comparisons"][1], "both@differs");
     assert_contains(
         &command(&models, "check only --no-comparisons", 2),
         "nothing is selected",
     );
+}
+
+#[test]
+fn escaped_variant_and_unreached_witness_are_no_failure() {
+    let changed = guarded(2).sometimes("long", |_, offered| *offered == 4);
+    let models = [model("q", changed).variant("harmless", &["small"], guarded(2))];
+    command(&models, "check q@correct", 1);
+    let text = command(&models, "check --no-comparisons", 0);
+    assert_contains(&text, "--no-comparisons waives long");
+    assert_contains(&text, "1 run, 1 holds");
+    command(&models, "check --no-comparisons --strict", 1);
+    command(&models, "check --no-comparisons --faults", 1);
 }
 
 #[test]
