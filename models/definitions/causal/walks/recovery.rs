@@ -117,6 +117,11 @@ pub(super) fn check_recovered(
         actual == floor,
         "the floor is {actual:?}, expected {floor:?}"
     );
+    require!(
+        NO_LOSS,
+        actual.is_some() || !has_loss,
+        "recovery drops damaged data, and begins no repair"
+    );
     Ok(expected)
 }
 

@@ -24,6 +24,8 @@ pub(super) struct Running {
     /// The fold in progress, and the number of times that the process will still find it so.
     pub(super) fold: Option<(Fold, u8)>,
     folds: usize,
+    /// The stored checkpoint at the moment at which the last fold freed records.
+    pub(super) freed_at: Option<Option<Checkpoint>>,
     /// The end of the log at a sync that has not yet been reported to it.
     pub(super) syncing: Option<Checkpoint>,
     /// The ticket whose secret this process has created, and not destroyed.
@@ -79,7 +81,15 @@ impl Store {
             "a fold applies other actions than those in the records of its checkpoint"
         );
         self.folded = Versions::of(&fold.entries.iter_from("").collect());
-        self.fold(fold.checkpoint)
+        self.fold(fold.checkpoint)?;
+        // Other threads append during a fold, and reuse freed space at once.
+        let freed_at = self.running.freed_at.take();
+        ensure!(
+            RECORDS_SURVIVE,
+            freed_at.is_none_or(|stored| stored == self.database.checkpoint),
+            "a fold frees its records before its checkpoint is durable"
+        );
+        Ok(())
     }
 
     /// Returns the entries that a power failure could lose.

@@ -347,6 +347,7 @@ impl Host for Store {
     }
 
     fn free_records(&mut self) {
+        self.running.freed_at = Some(self.database.checkpoint);
         self.wal.iter_mut().for_each(Wal::end_fold);
     }
 

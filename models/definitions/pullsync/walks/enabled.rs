@@ -110,7 +110,11 @@ impl Cluster {
         list(Action::Restart(node, Restore), host.backup.is_some());
         list(
             Action::Restart(node, AcceptBatch),
-            host.store.accepted_batches == FOREIGN_BATCH,
+            !host.store.accepts_batch(FOREIGN_BATCH),
+        );
+        list(
+            Action::Restart(node, SwapBatch),
+            host.store.accepted_batches.count_ones() == 2,
         );
         // These matter only to a store that has lost chunks before.
         for restart in [AcceptLoss, Salvage(Loss::Format), Salvage(Loss::LostTable)] {

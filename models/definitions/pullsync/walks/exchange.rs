@@ -79,7 +79,7 @@ impl Outgoing {
                     .filter(|address| self.outstanding.contains(address))
                 {
                     None => self.due = Some(Ending::Fatal),
-                    Some(_) if delivery.stamp >= store.accepted_batches => {}
+                    Some(_) if !store.accepts_batch(delivery.stamp) => {}
                     Some(_) if !delivery.data => self.due = Some(Ending::BadPage),
                     Some(address) => self.kept.push(Chunk {
                         address,

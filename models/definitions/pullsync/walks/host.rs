@@ -12,7 +12,7 @@ use super::network::{Connection, other_end};
 use super::properties::{MATCHES_STORE, ONLY_VALID_STORED};
 use super::pulling::{Cursors, Pulling};
 use super::serving::{PENDING_CANCELS, Serving};
-use super::space::{BINS, FOREIGN_BATCH, Names, batches};
+use super::space::{BINS, FOREIGN_BATCH, Names, USUAL_BATCHES, batches};
 use super::store::{Access, Store, Write};
 use super::streams::Streams;
 use super::tables::Contents;
@@ -79,7 +79,7 @@ impl Observed<'_> {
 impl Host {
     pub(super) fn new(node: u8, max_page: usize, release: Release) -> Self {
         Host {
-            core: core(node, max_page, batches(FOREIGN_BATCH)),
+            core: core(node, max_page, batches(USUAL_BATCHES)),
             topology: Topology::new(node, 0),
             unsearched: Unsearched::default(),
             store: Store {
@@ -88,7 +88,7 @@ impl Host {
                 synced: None,
                 damage: None,
                 keeps_epochs: release != Release::WithoutEpochs,
-                accepted_batches: FOREIGN_BATCH,
+                accepted_batches: USUAL_BATCHES,
             },
             streams: Streams::default(),
             backup: None,

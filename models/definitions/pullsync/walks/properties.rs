@@ -188,7 +188,7 @@ impl Cluster {
                     own.is_indexed(address)
                         || own.history.deleted.contains(&address)
                         || (theirs.chunk(address))
-                            .is_some_and(|chunk| chunk.stamp >= puller.store.accepted_batches),
+                            .is_some_and(|chunk| !puller.store.accepts_batch(chunk.stamp)),
                     "{} lacks chunk {address}, but has sealed its ID {id} in bin {bin} of {}",
                     letter(node),
                     letter(peer)

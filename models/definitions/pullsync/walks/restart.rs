@@ -10,7 +10,7 @@ use super::Cluster;
 use super::action::{Loss, Restart};
 use super::host::{Host, Release, core};
 use super::properties::{CHUNKS_SURVIVE, MATCHES_STORE};
-use super::space::batches;
+use super::space::{FOREIGN_BATCH, batches};
 use super::store::Store;
 use super::tables::{Contents, Damaged};
 use crate::sampled::{Violation, require};
@@ -66,7 +66,10 @@ impl Host {
     fn stop(&mut self, restart: Restart) -> Result<(), Violation> {
         use Restart::*;
         let store = &mut self.store;
-        if matches!(restart, Clean | Backup | AcceptBatch | AcceptLoss | Often) {
+        if matches!(
+            restart,
+            Clean | Backup | AcceptBatch | SwapBatch | AcceptLoss | Often
+        ) {
             store.close();
         }
         match restart {
@@ -78,7 +81,8 @@ impl Host {
             }
             Upgrade => (self.release, store.keeps_epochs) = (Release::Current, true),
             Backup => self.backup = Some(store.contents.clone()),
-            AcceptBatch => store.accepted_batches += 1,
+            AcceptBatch => store.accepted_batches |= 1 << FOREIGN_BATCH,
+            SwapBatch => store.accepted_batches ^= 0b110,
             Restore => store.replace(self.backup.clone().expect("a backup was made")),
             LoseStore => store.replace(Shared::default()),
             Rebuild => store.rebuild(Loss::OldestChunk)?,

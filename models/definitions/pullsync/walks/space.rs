@@ -17,9 +17,11 @@ pub(super) const BINS: u8 = 4;
 const OVERLAYS: [u8; 5] = [0x00, 0x20, 0x10, 0x40, 0x30];
 /// The first bytes of consecutive chunks. They are uneven, so that one bin fills several pages.
 const PREFIXES: [u8; 8] = [0x00, 0x40, 0x60, 0x20, 0x40, 0x00, 0x60, 0x80];
-/// A stamp of each batch. Every node accepts the first two batches.
+/// A stamp of each batch.
 static STAMPS: [[u8; STAMP_SIZE]; 3] = [[0; STAMP_SIZE], [1; STAMP_SIZE], [2; STAMP_SIZE]];
 pub(super) const FOREIGN_BATCH: u8 = 2;
+/// One bit for each batch that a node accepts at first.
+pub(super) const USUAL_BATCHES: u8 = 0b011;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize)]
 pub(super) struct Names;
@@ -64,11 +66,10 @@ fn stamp(batch: u8) -> Bytes {
     Bytes::from_static(&STAMPS[usize::from(batch)])
 }
 
-/// Returns the verifier that accepts the first `count` batches.
-pub(super) fn batches(count: u8) -> Batches {
-    Batches(Arc::new(
-        (0..count).map(|batch| [batch; HASH_SIZE]).collect(),
-    ))
+/// Returns the verifier that accepts the batches whose bits are set.
+pub(super) fn batches(bits: u8) -> Batches {
+    let accepted = (0..=FOREIGN_BATCH).filter(|batch| bits >> batch & 1 == 1);
+    Batches(Arc::new(accepted.map(|batch| [batch; HASH_SIZE]).collect()))
 }
 
 /// Returns a chunk's bin at a node, without calling the core.

@@ -23,7 +23,7 @@ pub(super) struct Store {
     /// The chunk that is offered, but cannot be read intact.
     pub(super) damage: Option<(u8, Damage)>,
     pub(super) keeps_epochs: bool,
-    /// The number of batches that the node accepts.
+    /// One bit for each batch that the node accepts.
     pub(super) accepted_batches: u8,
 }
 
@@ -63,7 +63,11 @@ impl Store {
     }
 
     pub(super) fn admits(&self, chunk: &Chunk<Names>) -> bool {
-        chunk.data && chunk.stamp < self.accepted_batches
+        chunk.data && self.accepts_batch(chunk.stamp)
+    }
+
+    pub(super) fn accepts_batch(&self, batch: u8) -> bool {
+        self.accepted_batches >> batch & 1 == 1
     }
 
     /// Checks the pull index, given the contents before the latest transaction.
