@@ -488,7 +488,7 @@ impl Cluster {
         let connection = self.lanes[index].open();
         // Every third connection has messages of one slice.
         let slice_len = self.deployment.scale * [1, 2, 100][connection.number as usize % 3];
-        let incoming = Incoming::with_slices_of(message.clone(), slice_len);
+        let incoming = Incoming::new(message.clone().into_slices_of(slice_len));
         connection.in_flight = Some((Arc::new(message), sender));
         self.prefetch(index, incoming)
     }

@@ -150,7 +150,7 @@ impl Store {
         let wal = self.wal.as_mut().expect("the log was created");
         let history = &mut self.history;
         // The node compares these contents with its counts, and so notices a record that cannot be decoded.
-        let decoded = Replay::decode([record.bytes()].into_iter()).unwrap_or_default();
+        let decoded = Replay::decode([record.bytes()]).unwrap_or_default();
         ensure!(
             RECORDS_SURVIVE,
             decoded.local.is_empty() || (self.database.has_local_data && syncs),

@@ -130,7 +130,7 @@ impl Node {
             entries: [(key, version(total))].into_iter().collect(),
             depth: None,
         };
-        let mut incoming = process::Incoming::new(message);
+        let mut incoming = process::Incoming::new(vec![message]);
         self.receive(("", 0, Incarnation::MAX), &mut incoming)
             .map(drop)
     }

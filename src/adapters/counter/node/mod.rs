@@ -741,7 +741,7 @@ mod tests {
             assert!(
                 node.counter()
                     .locked()
-                    .receive(("b", 0, 0), &mut Incoming::new(message(1)))
+                    .receive(("b", 0, 0), &mut Incoming::new(vec![message(1)]))
                     .is_ok()
             );
             assert_eq!(is_synced(), durability == Durability::EachIncrement);
@@ -778,7 +778,7 @@ mod tests {
             .fail(&io::Error::other("no space"));
         assert!(
             engine
-                .receive(("b", 0, 0), &mut Incoming::new(message))
+                .receive(("b", 0, 0), &mut Incoming::new(vec![message]))
                 .is_err()
         );
         drop(engine);

@@ -362,7 +362,7 @@ impl Shared {
             traffic.heard.fetch_add(1, Relaxed);
         }
         let origin = (session.peer, session.number, peer);
-        let mut incoming = Incoming::new(message);
+        let mut incoming = Incoming::new(message.into_slices());
         while let Some(slice) = incoming.next_slice() {
             self.counter.signals.yield_to_waiters();
             if slice.entry_count() > 0 {

@@ -4,9 +4,7 @@ use std::collections::VecDeque;
 
 use super::alerts::LARGE_TOTAL;
 use super::{Applied, Error, Process, Result, Store};
-use crate::transfer::{
-    Changes, Entries, Incarnation, KeyRange, Message, Reply, SLICE_LEN, Sweep, Update,
-};
+use crate::transfer::{Changes, Entries, Incarnation, KeyRange, Message, Reply, Sweep, Update};
 
 /// A peer's message, which a process [receives](Process::receive) in slices so that requests need not wait for all of it.
 #[derive(Clone, Debug)]
@@ -21,15 +19,10 @@ pub struct Incoming {
 }
 
 impl Incoming {
-    /// Splits a message into slices of the size that nodes use.
-    pub fn new(message: Message) -> Self {
-        Self::with_slices_of(message, SLICE_LEN)
-    }
-
-    /// Splits a message into slices of about `len` entries.
-    pub fn with_slices_of(message: Message, len: usize) -> Self {
+    /// Takes the [slices](Message::into_slices) of a message.
+    pub fn new(slices: Vec<Message>) -> Self {
         Self {
-            slices: message.into_slices_of(len).into(),
+            slices: slices.into(),
             reply: Reply::new(),
             merged: 0,
             needs_sync: false,

@@ -41,7 +41,8 @@ impl Message {
     }
 
     /// Like [`Message::into_slices`], with at most `max_len` entries in each slice of a merge.
-    pub(crate) fn into_slices_of(self, max_len: usize) -> Vec<Self> {
+    #[doc(hidden)]
+    pub fn into_slices_of(self, max_len: usize) -> Vec<Self> {
         let mut slices = Vec::new();
         match self {
             Self::Compare(ranges) => {

@@ -59,4 +59,4 @@ pub use {
 };
 
 /// The number of entries after which a step of a transfer ends, because a node's clients wait for each step.
-pub(crate) const SLICE_LEN: usize = 2048;
+const SLICE_LEN: usize = 2048;
