@@ -25,6 +25,14 @@ mod traces;
 #[path = "../../../models/definitions/causal/oracle.rs"]
 #[allow(dead_code, unreachable_pub, reason = "the tests use only a part")]
 mod oracle;
+#[path = "../../../models/definitions/rounds.rs"]
+#[allow(dead_code, reason = "the tests use only a part")]
+mod rounds;
 #[path = "../../../models/definitions/causal/workload.rs"]
 #[allow(dead_code, unreachable_pub, reason = "the tests use only a part")]
 mod workload;
+
+/// Stands for the checker in `rounds`. Without it, an endless loop is an ordinary panic.
+mod checker {
+    pub(crate) const ENDLESS: &str = "";
+}
