@@ -270,7 +270,7 @@ impl Display for HostStep {
             Self::FailSync => "will crash after its next append",
             Self::Start => "starts",
             Self::LoseCheckpoint => "loses its checkpoint",
-            Self::ScanCopies => "scans torn and damaged copies of its journal",
+            Self::ScanCopies => "recovers torn and damaged copies of its files",
             Self::Restart => "restarts and gets the call `send`",
             Self::Fork => "restarts from its backup or an empty disk, and gets the call `send`",
             Self::LoseDisk => "loses its disk",

@@ -26,6 +26,16 @@ pub(super) enum Fault {
     After(u8),
 }
 
+/// A fault that strikes a whole file while the machine is off.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Loss {
+    Missing,
+    Unreadable,
+    Emptied,
+    /// The checkpoint is the one before it, as after a partial restore.
+    Outdated,
+}
+
 /// The state of a process when it wrote a checkpoint.
 #[derive(PartialEq, Eq)]
 pub(super) struct Saved {
@@ -56,6 +66,9 @@ pub(super) struct Disk {
     are_names_forgotten: bool,
     /// The generation of the journal that was created last.
     generation: u64,
+    /// The checkpoint that the current one has replaced.
+    previous_checkpoint: Option<File>,
+    unreadable: Option<Name>,
     /// The journal whose last entry has no meaning yet.
     appended: Option<Name>,
     pub(super) fault: Option<Fault>,
@@ -264,6 +277,21 @@ impl Disk {
         self.record_damage();
     }
 
+    /// Returns a copy in which a file has suffered a loss, unless that cannot happen to it.
+    pub(super) fn after_loss(&self, name: &str, loss: Loss) -> Option<Self> {
+        let mut copy = self.copy();
+        let file = copy.file_mut(name).ok()?;
+        match loss {
+            Loss::Missing => copy.files.retain(|(other, _)| other != name),
+            Loss::Unreadable => copy.unreadable = Some(name.into()),
+            Loss::Emptied => file.bytes.clear(),
+            Loss::Outdated if name == CHECKPOINT => *file = self.previous_checkpoint.clone()?,
+            Loss::Outdated => return None,
+        }
+        copy.is_damaged = true;
+        Some(copy)
+    }
+
     pub(super) fn record_damage(&mut self) {
         self.is_damaged = true;
         self.confirmed = 0;
@@ -378,6 +406,9 @@ impl Directory for Disk {
     }
 
     fn read(&mut self, file: &str) -> io::Result<Option<Vec<u8>>> {
+        if self.unreadable.as_deref() == Some(file) {
+            return Err(ErrorKind::UnexpectedEof.into());
+        }
         Ok(self.file(file).map(|file| file.bytes.to_vec()))
     }
 
@@ -444,7 +475,10 @@ impl Directory for Disk {
     fn rename(&mut self, from: &str, to: &str) -> io::Result<()> {
         self.operate()?;
         let file = self.rebind(from, None).ok_or(ErrorKind::NotFound)?;
-        self.rebind(to, Some(file));
+        let replaced = self.rebind(to, Some(file));
+        if to == CHECKPOINT {
+            self.previous_checkpoint = replaced;
+        }
         Ok(())
     }
 

@@ -119,7 +119,7 @@ impl World for Cluster {
         ),
     ];
     const RESTRICTIONS: &'static [&'static str] = &[
-        "reads never fail, and the clock file is never damaged",
+        "a lost journal or clock file, an outdated checkpoint and a failed read are tried on a copy, as its only damage",
         "a damaged node starts before it fetches from its peers",
         "a damaged entry with valid checksums is the only fault of its disk",
         "at most one member runs twice",

@@ -20,7 +20,7 @@ use super::properties::{
     CAUSAL_DELIVERY, CODEC_ROUND_TRIP, DETECTS_DAMAGE, KEEPS_MISSING, MATCHES_OR_SET, NO_LOSS,
     NO_POISON, SENDS_MISSING, STAMP_UNIQUE, TRACKS_PEERS,
 };
-use super::recovery::check_power_loss;
+use super::recovery::{check_floor_is_reached, check_power_loss};
 use crate::causal::text::name;
 use crate::sampled::{Violation, Witnessed, require};
 
@@ -187,6 +187,9 @@ impl Process {
             actual == floor.as_ref(),
             "the floor is {actual:?}, expected {floor:?}"
         );
+        if let (None, Some(floor)) = (actual, &floor) {
+            check_floor_is_reached(floor.entries(), ledger.clock(self.expected.delivered))?;
+        }
         if has_written {
             self.check_checkpoint(ledger)
         } else {

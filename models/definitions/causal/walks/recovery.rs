@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use concord_systems::causal::process::Parameters;
-use concord_systems::causal::process::layout::{CHECKPOINT, CLOCK};
+use concord_systems::causal::process::layout::{self, CHECKPOINT, CLOCK};
 use concord_systems::causal::process::recovery::{self, Recovered, Source};
 use concord_systems::causal::replica::journal::Contents;
 use concord_systems::causal::{Clock, Settings};
 
-use super::disk::Disk;
+use super::disk::{Disk, Loss};
 use super::expected::Expected;
-use super::ledger::{Ledger, MAX_MEMBERS};
+use super::ledger::{Ledger, MAX_MEMBERS, Messages};
 use super::process::Driver;
 use super::properties::{DETECTS_DAMAGE, NO_LOSS};
 use crate::sampled::{Violation, Witnessed, require};
@@ -24,10 +24,7 @@ pub(super) fn recover(
 ) -> Result<Recovered, Violation> {
     let found = recovery::recover(disk, settings, parameters)
         .map_err(|error| Violation::new(&NO_LOSS, format!("recovery fails: {error:?}")))?;
-    let store = &found.store;
-    let lost = ledger.filter(disk.confirmed, |message| {
-        !store.contains(message.id) && store.waiting().all(|id| id != message.id)
-    });
+    let lost = lost_messages(ledger, disk, &found);
     require!(
         NO_LOSS,
         lost == 0,
@@ -41,6 +38,78 @@ pub(super) fn recover(
         found.damages
     );
     Ok(found)
+}
+
+fn lost_messages(ledger: &Ledger, disk: &Disk, found: &Recovered) -> Messages {
+    let store = &found.store;
+    ledger.filter(disk.confirmed, |message| {
+        !store.contains(message.id) && store.waiting().all(|id| id != message.id)
+    })
+}
+
+/// Checks the recovery of copies of an undamaged disk, each of which has lost a whole file.
+pub(super) fn check_lost_files(
+    ledger: &Ledger,
+    disk: &Disk,
+    settings: &Arc<Settings>,
+) -> Result<(), Violation> {
+    let Some((generation, journal)) = disk.journal() else {
+        return Ok(());
+    };
+    if disk.is_damaged || !journal.is_intact() {
+        return Ok(());
+    }
+    let own_journal = layout::journal(generation);
+    for name in [CHECKPOINT, CLOCK, &own_journal] {
+        for loss in [
+            Loss::Missing,
+            Loss::Unreadable,
+            Loss::Emptied,
+            Loss::Outdated,
+        ] {
+            // An empty journal of storage format 3 is valid.
+            if matches!(loss, Loss::Emptied) && name == own_journal && !journal.has_label() {
+                continue;
+            }
+            let Some(mut copy) = disk.after_loss(name, loss) else {
+                continue;
+            };
+            let fault = format_args!("if {name} is {loss:?}");
+            let found =
+                recovery::recover(&mut copy, settings, Parameters::NODE).map_err(|error| {
+                    Violation::new(&NO_LOSS, format!("{fault}, recovery fails: {error:?}"))
+                })?;
+            let lost = lost_messages(ledger, disk, &found);
+            require!(
+                NO_LOSS,
+                lost == 0 || (found.header.repair.is_some() && !found.damages.is_empty()),
+                "{fault}, recovery drops {} without a repair",
+                ledger.text(lost)
+            );
+            if name != own_journal {
+                let mut read = found.journals.iter();
+                let read = read.find(|(other, _)| *other == generation);
+                journal.check_updates(read.map_or(&Contents::default(), |(_, it)| it))?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Checks that a repair has not ended below its floor.
+pub(super) fn check_floor_is_reached(
+    floor: &[u64],
+    clock: [u64; MAX_MEMBERS],
+) -> Result<(), Violation> {
+    require!(
+        NO_LOSS,
+        floor
+            .iter()
+            .zip(clock)
+            .all(|(floor, count)| *floor <= count),
+        "a repair up to {floor:?} ends at {clock:?}"
+    );
+    Ok(())
 }
 
 /// Checks the recovery of a copy of the process's disk, after the power loss `mask`.
@@ -122,6 +191,9 @@ pub(super) fn check_recovered(
         actual.is_some() || !has_loss,
         "recovery drops damaged data, and begins no repair"
     );
+    if let (None, Some(floor)) = (actual, floor) {
+        check_floor_is_reached(&floor, ledger.clock(expected.delivered))?;
+    }
     Ok(expected)
 }
 

@@ -13,6 +13,7 @@ use super::limits;
 use super::network::{Kind, Link, Packet};
 use super::process::Outcome;
 use super::properties::EXCHANGE_ENDS;
+use super::recovery::check_lost_files;
 use crate::sampled::{Violation, Witnessed, require};
 use crate::shared::Shared;
 
@@ -214,6 +215,7 @@ impl Cluster {
             HostStep::ScanCopies => {
                 let (_, journal) = host.disk().journal().expect("the action needs a journal");
                 journal.check_copies()?;
+                check_lost_files(&self.ledger, host.disk(), &host.settings)?;
             }
             HostStep::LoseDisk => host.idle_disk = Shared::default(),
             HostStep::Backup => host.backup = Some(Shared::new(host.disk().copy())),

@@ -110,6 +110,14 @@ impl Store {
             mode == Mode::Cache || chunks.iter().all(is_entered),
             "one of {chunks:?} gets no ID"
         );
+        if let (Mode::Upload, Some(last)) = (mode, chunks.last()) {
+            let stored = self.contents.chunk(last.address);
+            require!(
+                IDS_UNIQUE,
+                stored.is_some_and(|stored| stored.stamp == last.stamp),
+                "the upload of {last:?} is acknowledged, but the store keeps {stored:?}"
+            );
+        }
         let mut reference = Records::of(before);
         let place = |chunk| reference.place(self.overlay, mode, chunk);
         let expected = Vec::from_iter(chunks.iter().map(place));
