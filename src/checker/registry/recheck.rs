@@ -3,7 +3,7 @@
 use concord_counterexample::format::{CORRECT, Counterexample};
 use concord_counterexample::walk::explain_found;
 use concord_search::limits::Limits;
-use concord_search::model::{Description, NO_DEADLOCK, Verdict};
+use concord_search::model::{Description, NO_COMPARISONS, NO_DEADLOCK, Verdict};
 
 use super::Budget;
 use super::named::Named;
@@ -70,6 +70,12 @@ impl Named {
         };
         let search = Search::new(self.job(None), &limits, &());
         let outcome = sample::check(self.simulation(search, walks), model);
+        let has_passed = if suspects[0].recorded.bounds.contains_key(NO_COMPARISONS) {
+            // As in its check, a changed protocol need not reach every witness.
+            outcome.run.complete && outcome.counterexamples.is_empty()
+        } else {
+            outcome.run.judgement() == Judgement::Pass
+        };
         for (result, suspect) in results.iter_mut().zip(suspects) {
             if outcome
                 .counterexamples
@@ -77,9 +83,7 @@ impl Named {
                 .any(|it| it.property == suspect.recorded.property)
             {
                 *result = Recheck::Violated;
-            } else if result.verdict() == Verdict::Holds
-                && outcome.run.judgement() != Judgement::Pass
-            {
+            } else if result.verdict() == Verdict::Holds && !has_passed {
                 // A sample that misses a witness or an action may have missed the bug too.
                 *result = Recheck::Inconclusive("the model's sample does not pass".to_owned());
             }
