@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use clap::{Args, ValueEnum};
+use concord_checker::checker::watch::Working;
 use concord_checker::checker::{
     Abbreviations, Explanation, Limits, Recheck, Reproduction, RerunVerdict, Saved, Suspect,
     catch_mistake, run_name,
@@ -21,6 +22,7 @@ use crate::console::printable;
 use crate::options::{Format, StateFilter, StatesShown, cores, parse_seconds};
 use crate::registry::Registry;
 use crate::text::{BOLD, GREEN, Layout, RED, YELLOW, counted, explained};
+use crate::watchdog::Watchdog;
 use crate::{Console, exit, files};
 
 /// The name that release 0.1.2 gave the subfolder [`REPLACED`].
@@ -78,6 +80,9 @@ enum Expected {
 
 impl Rerun {
     pub(crate) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
+        // A node's process has a timeout of its own.
+        let _watchdog =
+            (!registry.has_node()).then(|| Watchdog::start(self.timeout, None, None, console));
         let is_json = |file: &Path| file.extension() == Some("json".as_ref());
         let files = files::expand(&self.paths(console), "counterexamples", is_json)?;
         let is_requested = self.states.is_some() || !self.filter.is_empty();
@@ -203,6 +208,7 @@ impl Rerun {
         let bar = Bar::start(console);
         bar.0.set_message("confirming a fix");
         for (subject, members) in models.into_values() {
+            let _working = Working::on(subject.name());
             bar.0.set_prefix(printable(subject.name()));
             let limits = Limits {
                 threads: cores(),
@@ -341,6 +347,7 @@ impl Loaded {
 
     fn reproduce(&self, registry: &Registry) -> Result<Reproduction> {
         let recorded = &self.saved.counterexample;
+        let _working = self.subject.as_ref().map(|it| Working::on(it.name()));
         let Some(subject) = &self.subject else {
             let hint = match &*recorded.system {
                 "node" => Some("pass the --node and --scenario that it was found with"),

@@ -126,7 +126,7 @@ impl RandomWalks {
         console.catch_signals()?;
         // A node's process has a timeout of its own.
         let _watchdog = (!registry.has_node())
-            .then(|| Watchdog::start(self.timeout, self.format, None, console));
+            .then(|| Watchdog::start(self.timeout, Some(self.format), None, console));
         let mut selected = self.select(registry)?;
         let skipped = self
             .no_comparisons

@@ -49,10 +49,10 @@ pub(crate) struct Watchdog {
 }
 
 impl Watchdog {
-    /// Starts watching, unless the process belongs to a caller.
+    /// Starts watching, unless the process belongs to a caller. Without a `format`, the command has no report of runs.
     pub(crate) fn start(
         timeout: Option<Duration>,
-        format: Format,
+        format: Option<Format>,
         junit: Option<PathBuf>,
         console: &Console<'_>,
     ) -> Self {
@@ -77,7 +77,7 @@ impl Watchdog {
 struct Watched {
     started: Instant,
     timeout: Option<Duration>,
-    format: Format,
+    format: Option<Format>,
     junit: Option<PathBuf>,
 }
 
@@ -119,21 +119,22 @@ impl Watched {
         };
         let why = format!("ended by {limit} inside a step or the set-up, which did not return");
         let warning = format!("{names}: {why}");
-        if let Some(file) = &self.junit {
-            junit::abandon(file, &warning);
-        }
         let runs = finished().take().unwrap_or_default();
+        if let Some(file) = &self.junit {
+            junit::abandon(file, &runs, has_signal, &warning);
+        }
         let mut report = Report::new(runs, self.started.elapsed().as_secs_f64());
         if report.verdict == Judgement::Pass {
             report.verdict = Judgement::Inconclusive;
         }
         match self.format {
-            Format::Json => {
+            None => console.warning(warning),
+            Some(Format::Json) => {
                 let mut document = serde_json::to_value(&report)?;
                 document["warnings"] = vec![warning].into();
                 console.print_document(&document)?;
             }
-            Format::Human => {
+            Some(Format::Human) => {
                 for run in report
                     .runs
                     .iter()

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Result;
-use concord_checker::checker::{self, Judgement, States};
+use concord_checker::checker::{self, Judgement, Run, States};
 use concord_checker::readable::visible_lines;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite, XmlString};
 
@@ -132,10 +132,28 @@ pub(crate) fn finish(file: &Path, code: u8, error: Option<&str>) {
     }
 }
 
-/// Reports why a command is ended in the middle of its work.
-pub(crate) fn abandon(file: &Path, why: &str) {
+/// Reports the finished runs of a command that is ended in the middle of its work, and why it is.
+pub(crate) fn abandon(file: &Path, runs: &[Run], is_interrupted: bool, why: &str) {
+    let mut report = Report::new(COMMAND);
+    for runs in runs.chunk_by(|a, b| a.model == b.model) {
+        let mut suite = TestSuite::new(xml(&runs[0].model));
+        for run in runs {
+            let status = match run.judgement() {
+                Judgement::Pass => TestCaseStatus::success(),
+                Judgement::Fail => failed(NonSuccessKind::Failure, &run.failures().join("; "), ""),
+                Judgement::Inconclusive => failed(NonSuccessKind::Error, "inconclusive", ""),
+            };
+            suite.add_test_case(case_of(run, status));
+        }
+        report.add_test_suite(suite);
+    }
+    let kind = if is_interrupted {
+        "interrupted"
+    } else {
+        "unfinished"
+    };
     // The exit code already reports a failure, which may be this very file.
-    let _ = write_error(file, Report::new(COMMAND), "unfinished", why);
+    let _ = write_error(file, report, kind, why);
 }
 
 /// Writes a report with a further suite, whose only case is an error of the command itself.
@@ -190,13 +208,18 @@ fn case(check: &Check, done: &Finished) -> TestCase {
             &reproduce(),
         ),
     };
-    let mut case = TestCase::new(xml(&run.variant), status);
-    case.set_classname(xml(&run.model));
-    case.set_time(Duration::from_secs_f64(run.seconds));
+    let mut case = case_of(run, status);
     let caveats = caveats(run, done.assurance.as_ref());
     if !caveats.is_empty() {
         case.set_system_out(xml(&caveats.join("\n")));
     }
+    case
+}
+
+fn case_of(run: &Run, status: TestCaseStatus) -> TestCase {
+    let mut case = TestCase::new(xml(&run.variant), status);
+    case.set_classname(xml(&run.model));
+    case.set_time(Duration::from_secs_f64(run.seconds));
     case
 }
 

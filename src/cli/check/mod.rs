@@ -350,7 +350,7 @@ impl Check {
         // A node's process and a solver have timeouts of their own.
         let is_watched = !self.has_node && self.prove_flags.is_none();
         let _watchdog = is_watched
-            .then(|| Watchdog::start(self.timeout, self.format, self.junit.clone(), console));
+            .then(|| Watchdog::start(self.timeout, Some(self.format), self.junit.clone(), console));
         let mut registry = registry.clone();
         if self.may_stop {
             registry.named = registry.named.into_iter().map(Named::may_stop).collect();

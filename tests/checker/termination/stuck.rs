@@ -2,7 +2,7 @@
 
 use std::io::{self, BufRead as _, BufReader, Read as _};
 use std::process::{self, Child, Command, Stdio};
-use std::{env, thread};
+use std::{env, fs, thread};
 
 use concord_checker::checker::ENDLESS;
 use concord_checker::{Check, Verdict, model};
@@ -63,6 +63,14 @@ fn serve() {
         ),
         model("step", counter(|| (), hang)),
         model("setup", counter(hang, || ())),
+        // The bug is found by `check`, and its supposed fix hangs.
+        model(
+            "fixed",
+            match arguments.contains("rerun") {
+                true => counter(|| (), hang).always("zero", |_, _| true),
+                false => counter(|| (), || ()).always("zero", |_, count| *count < 3),
+            },
+        ),
     ];
     let mut console = Console {
         input: &mut io::empty(),
@@ -124,14 +132,21 @@ fn expect(mut child: Child, code: i32, parts: &[&str]) -> String {
 #[ignore = "long"]
 fn timeout_ends_a_step_or_a_setup_that_never_returns() {
     serve();
+    let folder = tempfile::tempdir().unwrap();
+    let junit = folder.path().join("junit.xml");
     let [step, setup, walk, both, json] = [
         "check step --threads 2",
         "check setup",
         "simulate step",
-        "check wrong step --threads 1",
+        &format!("check wrong step --threads 1 --junit {}", junit.display()),
         "check step --format json",
     ]
-    .map(|arguments| start("stuck::timeout_ends", &format!("{arguments} --timeout 2")));
+    .map(|arguments| {
+        start(
+            "stuck::timeout_ends_a_step",
+            &format!("{arguments} --timeout 2"),
+        )
+    });
     let why = "ended by --timeout inside a step";
     expect(step, 3, &["inconclusive step\n", why, "INCONCLUSIVE"]);
     expect(setup, 3, &["inconclusive setup\n", why]);
@@ -140,6 +155,11 @@ fn timeout_ends_a_step_or_a_setup_that_never_returns() {
         both,
         1,
         &["zero is violated", "inconclusive step\n", "FAIL"],
+    );
+    let junit = fs::read_to_string(junit).unwrap();
+    assert!(
+        junit.contains("zero is violated") && junit.contains("unfinished"),
+        "{junit}"
     );
     let text = expect(json, 3, &["step: ended by --timeout"]);
     let report: Value = serde_json::from_str(&text[text.find('{').unwrap()..]).unwrap();
@@ -163,6 +183,21 @@ fn long_step_prints_a_notice_until_one_signal_ends_it() {
         &["inconclusive setup\n", "ended by an interrupt"],
     );
     expect(step, 130, &["inconclusive step\n", "INCONCLUSIVE"]);
+}
+
+#[test]
+#[ignore = "long"]
+fn timeout_ends_a_rerun_that_never_returns() {
+    serve();
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path().display();
+    let run = |arguments: String| start("stuck::timeout_ends_a_rerun", &arguments);
+    expect(run(format!("check fixed --out {folder}")), 1, &[]);
+    let rerun = run(format!("rerun {folder} --expect holds --timeout 1"));
+    let output = rerun.wait_with_output().unwrap();
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(3), "{errors}");
+    assert!(errors.contains("fixed: ended by --timeout"), "{errors}");
 }
 
 #[test]
