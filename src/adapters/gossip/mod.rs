@@ -7,8 +7,10 @@
 //! A slow subscriber applies backpressure to its publisher, so queues stay bounded on both sides. While connections
 //! hold, only the broadcaster drops messages, and it counts them.
 //!
-//! No peer can block a node forever. A subscriber that reads nothing for [`STALL`] is disconnected. A publisher that is
-//! silent for three times [`HEARTBEAT`] is disconnected, and subscribed to again once it answers.
+//! One bad peer does not stop the others. A subscriber is disconnected if it reads nothing for [`STALL`], or if it keeps
+//! other subscribers waiting for that long in total before it has caught up. A publisher that is silent for three times
+//! [`HEARTBEAT`] is disconnected. A publisher that is down, at the start or later, is subscribed to once it answers.
+//! Messages that a subscriber misses without a connection are neither repeated nor counted.
 //!
 //! Peers are trusted: they are not authenticated, and a message may have any size.
 //!
@@ -45,6 +47,7 @@
 //! # }
 //! ```
 
+mod start;
 mod subscribers;
 mod zmtp;
 
@@ -62,12 +65,14 @@ use zeromq::ZmqError;
 use crate::net::listener::{Listener, Service};
 use crate::net::sockets::{Permit, Sockets};
 use crate::threads::{Stop, join_all, locked, spawn};
+use start::Start;
 use subscribers::{Subscribers, prepare};
 
 /// The interval between heartbeats to the subscribers that ask for them.
 pub const HEARTBEAT: Duration = Duration::from_secs(2);
 
-/// The maximum time that a subscriber may read nothing before it is disconnected.
+/// The maximum time that a subscriber may read nothing, keep other subscribers waiting, or delay [`Gossip::close`]. It is
+/// then disconnected.
 pub const STALL: Duration = Duration::from_secs(5);
 
 /// The heartbeat topic. Other ZeroMQ publishers do not use it, and may stay silent indefinitely.
@@ -86,7 +91,7 @@ pub enum GossipError {
         address: String,
         source: Box<ZmqError>,
     },
-    /// A peer was not reached in time, or refused the connection.
+    /// No peer was reached in time. The error names the first one.
     #[error("{peer}: could not subscribe to {topic}: {source}; nothing was subscribed to")]
     Subscribe {
         peer: SocketAddr,
@@ -136,7 +141,8 @@ impl fmt::Debug for Gossip {
 }
 
 impl Gossip {
-    /// Accepts subscribers on `listener`. This node's subscriptions go to `peers`, and wait up to `patience` for each.
+    /// Accepts subscribers on `listener`. This node's subscriptions go to `peers`, and fail if none of them answers
+    /// within `patience`.
     ///
     /// # Errors
     /// If the listener cannot be served.
@@ -187,13 +193,14 @@ impl Gossip {
     }
 
     /// Ends all subscriptions, connections and blocked publications. On return, no handler is running, and all
-    /// published messages have been sent, unless a subscriber read nothing for [`STALL`]. Idempotent.
+    /// published messages have been sent, except to subscribers that did not take them within [`STALL`]. Idempotent.
     pub fn close(&self) {
         let shared = &self.shared;
         shared.stop.set();
-        shared.subscribers.close();
         shared.outgoing.close();
-        // Subscribers are not disconnected, so that their queues can drain.
+        shared.subscribers.close();
+        // The remaining connections are too slow, or have not finished their greeting.
+        self.listener.disconnect();
         self.listener.join();
         join_all(&self.threads);
     }
@@ -208,43 +215,47 @@ impl Drop for Gossip {
 impl PubSub<Vec<u8>> for Gossip {
     type Error = GossipError;
 
-    /// Subscribes at every peer, waiting for each, and resubscribes after a reconnect. `handler` blocks its peer's
-    /// connection, so it must return immediately and must not call this transport.
+    /// Subscribes at all peers at once, and keeps retrying those that are down or disconnect. Returns once one peer has
+    /// answered, and waits at most a second for the others. Fails if there are peers, but none answers in time.
+    ///
+    /// `handler` blocks its peer's connection, so it must return immediately and must not call this transport.
     fn subscribe(&self, topic: &str, handler: Box<Handler>) -> Result<(), GossipError> {
         let shared = &self.shared;
-        let mut reached = Vec::new();
-        for &peer in &shared.peers {
-            let subscribed = shared.reach(peer, topic, self.patience);
-            reached.push(subscribed.map_err(|source| match shared.stop.is_set() {
-                true => closed(topic),
-                false => GossipError::Subscribe {
-                    peer,
-                    topic: topic.to_owned(),
-                    source: Box::new(source.into()),
-                },
-            })?);
-        }
         if shared.stop.is_set() {
             return Err(closed(topic));
         }
-        let handler: Arc<Handler> = handler.into();
-        for (&peer, first) in shared.peers.iter().zip(reached) {
-            let (shared, handler) = (Arc::clone(shared), Arc::clone(&handler));
-            let listening = topic.to_owned();
-            let listener = spawn("subscription", move || {
-                shared.listen(peer, &listening, first, &*handler);
-            });
-            let listener = listener.map_err(|source| GossipError::Subscribe {
+        let Some(&first) = shared.peers.first() else {
+            return Ok(());
+        };
+        let failed = |peer, source: io::Error| match shared.stop.is_set() {
+            true => closed(topic),
+            false => GossipError::Subscribe {
                 peer,
                 topic: topic.to_owned(),
                 source: Box::new(source.into()),
-            })?;
-            locked(&self.threads).push(listener);
+            },
+        };
+        let start = Arc::new(Start::new(shared.peers.len(), self.patience));
+        let handler: Arc<Handler> = handler.into();
+        {
+            // No thread may call the handler before all have started, and before `close` can join them.
+            let (mut threads, mut progress) = (locked(&self.threads), start.progress());
+            for (index, &peer) in shared.peers.iter().enumerate() {
+                let (shared, start) = (Arc::clone(shared), Arc::clone(&start));
+                let (topic, handler) = (topic.to_owned(), Arc::clone(&handler));
+                let thread = spawn("subscription", move || {
+                    shared.listen(index, &topic, &start, &*handler);
+                });
+                progress.has_failed = thread.is_err();
+                threads.push(thread.map_err(|source| failed(peer, source))?);
+            }
         }
-        Ok(())
+        let started = start.wait(&shared.stop);
+        started.map_err(|source| failed(first, source))
     }
 
-    /// Queues a message for all current subscribers, if any. Blocks while one of their queues is full.
+    /// Queues a message for all current subscribers, if any. Blocks while one of their queues is full, which delays
+    /// the other subscribers by at most [`STALL`].
     fn publish(&self, topic: &str, message: Vec<u8>) -> Result<(), GossipError> {
         match self.shared.subscribers.publish(topic, &message) {
             true => Ok(()),
@@ -289,22 +300,6 @@ impl Service for Shared {
 }
 
 impl Shared {
-    /// Subscribes at a peer, retrying for up to `patience`.
-    fn reach(&self, peer: SocketAddr, topic: &str, patience: Duration) -> io::Result<Publisher> {
-        let deadline = Instant::now() + patience;
-        let [mut pause, longest] = PAUSES;
-        loop {
-            let left = deadline.saturating_duration_since(Instant::now());
-            let left = left.max(Duration::from_millis(1));
-            match self.subscribe(peer, topic, left) {
-                Ok(publisher) => return Ok(publisher),
-                Err(error) if Instant::now() + pause >= deadline => return Err(error),
-                Err(error) if !self.stop.pause(pause) => return Err(error),
-                Err(_) => pause = (2 * pause).min(longest),
-            }
-        }
-    }
-
     fn subscribe(&self, peer: SocketAddr, topic: &str, left: Duration) -> io::Result<Publisher> {
         let mut socket = TcpStream::connect_timeout(&peer, left)?;
         prepare(&socket, left)?;
@@ -318,19 +313,24 @@ impl Shared {
         Ok((socket, permit))
     }
 
-    /// Passes messages to `handler`, reconnecting as needed, until the transport is closed.
-    fn listen(&self, peer: SocketAddr, topic: &str, first: Publisher, handler: &Handler) {
-        let mut publisher = Some(first);
-        while !self.stop.is_set() {
-            if let Some((socket, _permit)) = publisher.take() {
+    /// Passes the messages of the peer with this index to `handler`, and dials it as often as needed. Ends if the start
+    /// fails or the transport is closed.
+    fn listen(&self, index: usize, topic: &str, start: &Start, handler: &Handler) {
+        let [shortest, longest] = PAUSES;
+        let mut pause = shortest;
+        while let Some(timeout) = start.next_timeout() {
+            let attempt = self.subscribe(self.peers[index], topic, timeout);
+            if let Some((socket, _permit)) = start.record(index, attempt) {
                 // Any error only means that the connection has ended.
                 let _ = pass_on(&socket, topic, handler);
+                pause = shortest;
             }
-            let Ok(next) = self.reach(peer, topic, STALL) else {
-                continue;
-            };
-            publisher = Some(next);
+            if !self.stop.pause(pause) {
+                break;
+            }
+            pause = (2 * pause).min(longest);
         }
+        start.wake();
     }
 }
 

@@ -13,14 +13,14 @@ use concord_systems::broadcast::PubSub as _;
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Frame flags.
-const LAST: u8 = 0;
+pub(super) const LAST: u8 = 0;
 const MORE: u8 = 1;
 const COMMAND: u8 = 4;
 
-struct Peer(TcpStream);
+pub(super) struct Peer(pub(super) TcpStream);
 
 impl Peer {
-    fn greet(mut socket: TcpStream, socket_type: &[u8; 3]) -> Self {
+    pub(super) fn greet(mut socket: TcpStream, socket_type: &[u8; 3]) -> Self {
         socket.set_read_timeout(Some(TIMEOUT)).unwrap();
         let mut greeting = b"\xff\0\0\0\0\0\0\0\x01\x7f\x03\x01NULL".to_vec();
         greeting.resize(64, 0);
@@ -33,7 +33,7 @@ impl Peer {
         peer
     }
 
-    fn send(&mut self, flags: u8, body: &[u8]) {
+    pub(super) fn send(&mut self, flags: u8, body: &[u8]) {
         let frame = [&[flags, body.len() as u8], body].concat();
         self.0.write_all(&frame).unwrap();
     }
