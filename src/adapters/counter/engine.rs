@@ -88,5 +88,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N> Drop for Engine<B, N> {
     fn drop(&mut self) {
         // A failure loses nothing.
         let _ = self.process.close();
+        // A writer that outlives the engine must fail, because nothing would commit its counts (CTR-15).
+        self.staging.alerts.stop();
     }
 }

@@ -41,8 +41,10 @@ pub enum CallError<E: std::error::Error = Error> {
         /// The database error.
         source: E,
     },
-    /// The database failed in an earlier call.
-    #[error("not applied: the counter was stopped by an earlier failure of its database")]
+    /// The database failed in an earlier call, or the counter is closed.
+    #[error(
+        "not applied: the counter was stopped by an earlier failure of its database, or closed"
+    )]
     Stopped,
     /// Another process wrote under the generation that this counter resumed, for example because the whole machine was
     /// restored with its memory.

@@ -477,7 +477,7 @@ where
 
 impl<N> SharedCounter<Database<MerkleTables<Ids>>, N> {
     /// Commits pending counts and releases the file (CTR-15). A [`SharedWriter`] that waits for commits keeps the file
-    /// open, and still commits. Later counts of other writers and handles are never committed.
+    /// open, and still commits. Other writers fail once this has returned, and later counts of handles are never committed.
     ///
     /// # Errors
     /// If the last counts could not be committed.

@@ -1,4 +1,4 @@
-//! A counter acknowledges nothing after its first failed commit.
+//! A counter acknowledges nothing after its first failed commit, and no count that a close would lose.
 
 #![allow(clippy::unwrap_used, reason = "a test may fail there")]
 
@@ -44,6 +44,26 @@ impl Backend<Disk<Ids>, Write<Ids>> for FailingOnce {
 
     fn wipe(&mut self) -> io::Result<()> {
         Ok(())
+    }
+}
+
+#[test]
+fn writer_that_outlives_its_counter_commits_or_fails() {
+    let every = Durability::Every(Duration::from_millis(1));
+    for durability in [Durability::EachIncrement, every, Durability::OnDemand] {
+        let folder = tempfile::tempdir().unwrap();
+        let open = || SharedCounter::open(folder.path().join("a"), "a", Offline, durability);
+        let counter = open().unwrap();
+        let mut writer = counter.writer();
+        writer.increment("k").unwrap();
+        counter.close().unwrap();
+        let late = writer.increment("k").map_err(|error| error.is_counted());
+        drop(writer);
+        let expected = match durability {
+            Durability::EachIncrement => (Ok(()), 2),
+            _ => (Err(false), 1),
+        };
+        assert_eq!((late, open().unwrap().read("k")), expected);
     }
 }
 
