@@ -41,7 +41,7 @@ const NOT_EXPRESSIBLE: &[NotExpressible] = &[
     ),
     kept(
         "H3",
-        "Allowed behavior, shown by `hot_key_stayed` in catalog/engine.",
+        "Corrected in revision 2, and caught as `first_key_split_off` in catalog/walks.",
     ),
     kept(
         "H4",
@@ -49,7 +49,7 @@ const NOT_EXPRESSIBLE: &[NotExpressible] = &[
     ),
     kept(
         "H5",
-        "Allowed behavior, shown by `empty_node_seeds` in catalog/bootstraps.",
+        "Corrected in revision 2, and caught as `empty_table_seeded` in catalog/walks.",
     ),
     kept(
         "H6",
@@ -57,11 +57,11 @@ const NOT_EXPRESSIBLE: &[NotExpressible] = &[
     ),
     kept(
         "H7",
-        "Allowed behavior, shown by `saved_then_stale` in catalog/rollbacks.",
+        "Corrected in revision 2. Revision 1 shows it by `saved_then_stale` in catalog/rollbacks.",
     ),
     kept(
         "H8",
-        "Allowed behavior, shown by `same_version_other_table` in catalog/rollbacks.",
+        "Corrected in revision 2, and caught as `restore_ignored` in catalog/walks.",
     ),
     kept(
         "H10",
@@ -101,11 +101,11 @@ const NOT_EXPRESSIBLE: &[NotExpressible] = &[
     ),
     kept(
         "H20",
-        "Allowed behavior, shown by `engine_ahead_of_the_catalog` in catalog/delta_rollbacks.",
+        "Corrected in revision 2, and caught as `restore_ignored` in catalog/walks.",
     ),
     kept(
         "H21",
-        "Allowed behavior, shown by `hole_in_the_log` in catalog/foreign_deltas.",
+        "Corrected in revision 2. Revision 1 shows it by `hole_in_the_log` in catalog/foreign_deltas.",
     ),
     kept(
         "C1",

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use concord_systems::catalog::codec::encode_route;
 use concord_systems::catalog::store::summary::TableId;
-use concord_systems::catalog::strategy::Children;
+use concord_systems::catalog::strategy::{Children, Fixes};
 use concord_systems::catalog::{
     CommitAt, Engine, Error, Level, Memory, Mutation, Op, Route, Settings, Split, SplitPlan,
     Store as _, Strategies, durable, keys,
@@ -158,7 +158,7 @@ impl World {
         batch.push(Mutation::put(keys::route(1), record(&route)?));
         let mut store = Memory::default();
         ok(store.apply(&batch, 0, CommitAt::After(0)))?;
-        let engine = Engine::new(settings, false, 0);
+        let engine = Engine::new(settings, false, 0).with_fixes(Fixes::NONE);
         let mut world = Self {
             settings,
             store,
@@ -200,7 +200,7 @@ impl World {
         self.splits
             .take_if(|splits| splits.len() > REMEMBERED.into());
         let routes = [&[left.clone(), right.clone()], &table.routes[1..]].concat();
-        let mut remote = Engine::new(*settings, false, 0);
+        let mut remote = Engine::new(*settings, false, 0).with_fixes(Fixes::NONE);
         let engine = if is_local {
             &mut self.engine
         } else {

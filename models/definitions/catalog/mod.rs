@@ -1,4 +1,7 @@
 //! Models of the catalog: nodes on one store, the delta log, rollback, and single components.
+//!
+//! The searched models follow revision 1 of the specification, so that saved counterexamples keep their results. `walks`
+//! follows revision 2, as users' engines do.
 
 pub mod commits;
 mod display;

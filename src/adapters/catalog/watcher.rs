@@ -5,10 +5,10 @@ use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use concord_systems::catalog::durable::{Follower, Syncing};
+use concord_systems::catalog::durable::Syncing;
 use concord_systems::catalog::limits::DEFAULT_INTERVAL;
 use concord_systems::catalog::shell::SharedEngine;
-use concord_systems::catalog::{Delta, Error, Route, Settings, Store};
+use concord_systems::catalog::{Error, Settings, Store};
 
 /// The settings of a [`Watcher`].
 #[derive(Clone, Copy, Debug)]
@@ -43,7 +43,7 @@ impl Watcher {
     /// If no thread can be started.
     pub fn start<S: Store + Send + 'static>(
         store: S,
-        engine: SharedEngine,
+        mut engine: SharedEngine,
         settings: Settings,
         options: Options,
         failed: impl Fn(&Error) + Send + 'static,
@@ -53,7 +53,6 @@ impl Watcher {
             Duration::ZERO => DEFAULT_INTERVAL,
             interval => interval,
         };
-        let mut engine = Shared(engine);
         let watch = move || {
             loop {
                 let sync = Syncing::begin(options.batch);
@@ -81,21 +80,5 @@ impl Drop for Watcher {
             // A panic in `failed` was already printed by its thread.
             let _ = thread.join();
         }
-    }
-}
-
-struct Shared(SharedEngine);
-
-impl Follower for Shared {
-    fn version(&self) -> u64 {
-        self.0.version()
-    }
-
-    fn apply_snapshot(&mut self, version: u64, routes: &[Route]) -> Result<(), Error> {
-        self.0.apply_snapshot(version, routes)
-    }
-
-    fn apply_delta(&mut self, delta: &Delta) -> Result<(), Error> {
-        self.0.apply_delta(delta)
     }
 }

@@ -19,7 +19,8 @@
 //!
 //! Guarantees (spec section 12): no save or split is lost, every snapshot comes from one commit, ids are never reused,
 //! and once saves stop, every synced engine reaches the durable version. This assumes that each store operation is
-//! atomic, that acknowledged writes survive, and that only saves and splits write the reserved keys.
+//! atomic, that acknowledged writes survive, and that only saves and splits write the reserved keys. If the
+//! store is restored from a backup, a sync reloads each engine that has a lost table (spec 14.4).
 //!
 //! The spec is `docs/spec/catalog.md`; ids such as D1, C4 and H10 refer to its entries. Models: `catalog/*`.
 

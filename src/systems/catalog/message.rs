@@ -40,7 +40,7 @@ pub enum Input {
     },
     /// An external client writes to the store.
     Store(StoreCall),
-    /// A node adds a route to its own engine, but not to the catalog (spec 8). Ignored if the node is down.
+    /// A node assigns a range in its own engine, but not in the catalog (spec 8). Ignored if the node is down.
     UpdateRoute {
         node: u8,
         /// The first key of the range.

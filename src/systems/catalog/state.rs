@@ -10,7 +10,7 @@ use super::engine::Engine;
 use super::message::{Input, Output};
 use super::step::StateLayout;
 use super::store::Memory;
-use super::strategy::Settings;
+use super::strategy::{Fixes, Settings};
 use super::task::Task;
 
 /// An in-memory store, its nodes and their operations in progress. A step shares unchanged parts with the previous
@@ -22,6 +22,8 @@ pub struct State {
     checkpoint: Option<Arc<Memory>>,
     /// The nodes; `None` while a node is down.
     nodes: Vec<Option<Arc<Node>>>,
+    #[serde(skip)]
+    fixes: Fixes,
 }
 
 /// A running node.
@@ -41,7 +43,15 @@ impl State {
             store: Arc::new(Memory::new(settings.strategies)),
             checkpoint: None,
             nodes: vec![None; usize::from(nodes)],
+            fixes: Fixes::ALL,
         }
+    }
+
+    /// Returns a state whose nodes start with only these corrections.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_fixes(self, fixes: Fixes) -> Self {
+        Self { fixes, ..self }
     }
 
     /// Returns the store.
@@ -68,6 +78,10 @@ impl State {
 impl StateLayout for State {
     fn settings(&self) -> &Settings {
         &self.settings
+    }
+
+    fn fixes(&self) -> Fixes {
+        self.fixes
     }
 
     fn store_mut(&mut self) -> &mut Arc<Memory> {

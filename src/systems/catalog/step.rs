@@ -10,13 +10,19 @@ use super::error::Error;
 use super::message::{Input, Output, StoreCall};
 use super::state::Node;
 use super::store::{CommitAt, Memory, Store, faulty};
-use super::strategy::Settings;
+use super::strategy::{Fixes, Settings};
 use super::task::Task;
 
 /// Access to the fields of a [`State`](super::State), so that a model can store each one separately.
 pub trait StateLayout: Sized {
     /// Returns the settings of the store and the nodes.
     fn settings(&self) -> &Settings;
+
+    /// Returns the corrections with which engines start.
+    #[doc(hidden)]
+    fn fixes(&self) -> Fixes {
+        Fixes::ALL
+    }
 
     /// Returns the store.
     fn store_mut(&mut self) -> &mut Arc<Memory>;
@@ -35,10 +41,11 @@ pub trait StateLayout: Sized {
                 default_route,
                 threshold,
             } => {
-                let settings = *self.settings();
+                let engine = Engine::new(*self.settings(), default_route, threshold);
+                let engine = engine.with_fixes(self.fixes());
                 if let Some(node @ None) = self.node_mut(node) {
                     *node = Some(Arc::new(Node {
-                        engine: Arc::new(Engine::new(settings, default_route, threshold)),
+                        engine: Arc::new(engine),
                         tasks: SortedMap::new(),
                     }));
                 }

@@ -50,6 +50,37 @@ impl Settings {
     }
 }
 
+/// The corrections that revision 2 of the specification makes to an engine (spec 14.4). Only earlier traces, models of
+/// revision 1 and seeded bugs turn any off.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[non_exhaustive]
+pub struct Fixes {
+    /// Whether the engine is compared with the store, and reloaded if it differs.
+    pub reloads: bool,
+    /// Whether `update_route` replaces the routes within its range, instead of adding one beside them.
+    pub replaces_ranges: bool,
+    /// Whether a hot route is split at an accessed key, instead of after its first key.
+    pub splits_at_access: bool,
+    /// Whether a bootstrap without routes leaves an unwritten catalog to other nodes.
+    pub skips_empty_seed: bool,
+}
+
+impl Fixes {
+    /// Revision 2, which `Engine::new` follows.
+    pub const ALL: Self = Self::uniform(true);
+    /// Revision 1, which keeps upstream's hazards.
+    pub const NONE: Self = Self::uniform(false);
+
+    const fn uniform(is_fixed: bool) -> Self {
+        Self {
+            reloads: is_fixed,
+            replaces_ranges: is_fixed,
+            splits_at_access: is_fixed,
+            skips_empty_seed: is_fixed,
+        }
+    }
+}
+
 strategies! {
     /// The choice between correct and defective behaviour, for each defect. [`Strategies::CORRECT`] follows the spec.
     pub struct Strategies {

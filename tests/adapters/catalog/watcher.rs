@@ -1,10 +1,12 @@
 //! Tests the watcher thread on the database store.
 
+use std::fs;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use concord_adapters::catalog::{MvccStore, Options, Watcher};
+use concord_systems::catalog::durable::Syncing;
 use concord_systems::catalog::shell::SharedEngine;
 use concord_systems::catalog::{Level, Route, SavePlan, Settings, Store, keys};
 
@@ -51,6 +53,33 @@ fn an_engine_follows_the_catalog_until_the_watcher_is_dropped() {
         drop(watcher);
         save(&mut store, &settings, 3, 1);
         assert_eq!(engine.version(), 3);
+    }
+}
+
+#[test]
+fn engine_follows_a_file_that_is_restored_and_saved_again() {
+    for level in [Level::One, Level::Two] {
+        let settings = Settings::strict(level);
+        let folder = tempfile::tempdir().unwrap();
+        let [file, backup] = ["catalog", "backup"].map(|name| folder.path().join(name));
+        let mut engine = SharedEngine::new(settings, false, 0, 1);
+        let mut serve = |expected, group| {
+            let mut store = MvccStore::open(&file, CACHE).unwrap();
+            save(&mut store, &settings, expected, group);
+            // The second sync finds the engine up to date, and remembers that.
+            for _ in 0..2 {
+                Syncing::begin(0)
+                    .finish(&store, &mut engine, &settings)
+                    .unwrap();
+                assert_eq!(engine.lookup(b"k").map(|found| found.group()), Some(group));
+            }
+            store.close().unwrap();
+        };
+        serve(0, 1);
+        fs::copy(&file, &backup).unwrap();
+        serve(1, 2);
+        fs::copy(&backup, &file).unwrap();
+        serve(1, 3);
     }
 }
 

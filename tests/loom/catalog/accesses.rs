@@ -105,7 +105,7 @@ fn rejected_split_subtracts_each_access_once() {
     reach("catalog: refused split", 5_000, Some(3), || {
         let engine = sound(2, 2);
         install(&engine, 1, None).expect("it is the first");
-        let others = [accesses(&engine, b"b", 2), accesses(&engine, b"c", 1)];
+        let others = [accesses(&engine, b"a", 2), accesses(&engine, b"a", 1)];
         let found = engine.lookup(b"b").expect("it has no end");
         let seen = found.load();
         others.into_iter().for_each(joined);
@@ -116,13 +116,13 @@ fn rejected_split_subtracts_each_access_once() {
     });
 }
 
-/// Counts three accesses to an unsplittable route with threshold 2, concurrently with a reader. Returns whether the
+/// Counts three accesses to the start of a route with threshold 2, concurrently with a reader. Returns whether the
 /// reader saw the load both before and after it was reset.
 fn looked_at(stripes: usize, collect: Collect) -> bool {
     let how = shell::Strategies { collect, ..SHELL };
     let engine = engine(2, stripes, CORE, how);
     install(&engine, 1, None).expect("it is the first");
-    let other = accesses(&engine, b"b", 3);
+    let other = accesses(&engine, b"a", 3);
     let found = engine.lookup(b"b").expect("it has no end");
     let seen = [found.load(), found.load()];
     joined(other);

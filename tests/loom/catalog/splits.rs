@@ -16,7 +16,7 @@ fn accessors(threads: usize, threshold: u64, second_look: SecondLook) -> (usize,
     let engine = engine(threshold, threads - 1, strategies, SHELL);
     install(&engine, 1, Some("c")).expect("it is the first");
     let mut mine = engine.accessor();
-    let others: Vec<_> = (1..threads).map(|_| accesses(&engine, b"b", 1)).collect();
+    let others: Vec<_> = (1..threads).map(|_| accesses(&engine, b"bb", 1)).collect();
     mine.record(b"b");
     others.into_iter().for_each(joined);
     let loads = loads(&engine);

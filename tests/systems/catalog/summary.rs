@@ -211,7 +211,7 @@ fn access_task_splits_a_route_in_a_second_step_only_if_it_is_hot() {
     } = Node::new();
     let access = || {
         Task::new(Call::Access {
-            key: vec![1].into(),
+            key: vec![1, 1].into(),
         })
     };
     let mut advance = |task: Task| task.advance(&mut store, &mut engine, &SETTINGS);

@@ -73,3 +73,21 @@ fn an_unknown_argument_makes_each_line_unusable() {
         assert_eq!(verdict(&surplus), format!("unusable {line} args.surplus"));
     }
 }
+
+#[test]
+fn header_selects_the_revision_of_the_engines() {
+    let trace = |revision: &str| {
+        format!(
+            r#"{{"trace":"concord/1","system":"catalog","config":{{"admission":"strict","level":1,"nodes":["a"]{revision}}}}}
+{{"op":"start","args":{{"node":"a","default_route":true,"threshold":0}},"returns":null}}
+{{"op":"update_route","args":{{"node":"a","start":"6d","end":"6e","group_id":2}},"returns":null}}
+{{"op":"get_route","args":{{"node":"a","key":"70"}},"returns":{{"end":null,"group_id":1,"load":0,"route_id":0,"start":"6e","state":0}}}}
+"#
+        )
+    };
+    assert_eq!(verdict(&trace(r#","revision":2"#)), "conforms 3");
+    for earlier in ["", r#","revision":1"#] {
+        assert!(verdict(&trace(earlier)).starts_with("diverges"));
+    }
+    assert!(verdict(&trace(r#","revision":3"#)).starts_with("unusable 1"));
+}

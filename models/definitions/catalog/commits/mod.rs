@@ -5,6 +5,7 @@ mod oracle;
 mod properties;
 
 use bytes::Bytes;
+use concord_systems::catalog::strategy::Fixes;
 use concord_systems::catalog::{Delta, Engine, Error, Route, Settings};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
@@ -174,7 +175,7 @@ impl Commits {
     fn restart(&self, process: &mut Process, node: u8) -> Option<()> {
         process.restarts = process.restarts.checked_sub(1)?;
         let version = process.moves.version();
-        let mut engine = Engine::new(self.settings, false, 0);
+        let mut engine = Engine::new(self.settings, false, 0).with_fixes(Fixes::NONE);
         engine
             .apply_snapshot(version, &table(&process.moves, version))
             .ok()?;
@@ -361,7 +362,7 @@ impl Model for Commits {
 
     fn init_states(&self) -> Vec<Process> {
         let node = Node {
-            engine: Engine::new(self.settings, true, 0),
+            engine: Engine::new(self.settings, true, 0).with_fixes(Fixes::NONE),
             had: 1,
         };
         vec![Process {

@@ -7,6 +7,7 @@ pub mod registrations;
 
 use bytes::Bytes;
 use concord_systems::catalog::engine::Prepared;
+use concord_systems::catalog::strategy::Fixes;
 use concord_systems::catalog::{Engine, EngineRoute, Error, Route, Settings};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
@@ -292,7 +293,7 @@ impl Model for Engines {
 
     fn init_states(&self) -> Vec<Process> {
         vec![Process {
-            engine: Engine::new(self.settings, false, THRESHOLD),
+            engine: Engine::new(self.settings, false, THRESHOLD).with_fixes(Fixes::NONE),
             waiting: Vec::new(),
             prepared: Vec::new(),
             accesses: self.accesses,

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use concord_systems::catalog::strategy::Fixes;
 use concord_systems::catalog::{Memory, Node, Settings, StateLayout};
 use serde::Serialize;
 
@@ -50,6 +51,10 @@ impl State {
 impl StateLayout for State {
     fn settings(&self) -> &Settings {
         &self.settings
+    }
+
+    fn fixes(&self) -> Fixes {
+        Fixes::NONE
     }
 
     fn store_mut(&mut self) -> &mut Arc<Memory> {

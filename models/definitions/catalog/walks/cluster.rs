@@ -1,7 +1,8 @@
 //! The core beside its reference, with the actions that they take together.
 
+use concord_systems::catalog::strategy::Fixes;
 use concord_systems::catalog::{
-    Admission, Call, Engine, Input, Level, Output, Route, Settings, Snapshot, State,
+    Admission, Call, Engine, EngineRoute, Input, Level, Output, Route, Settings, Snapshot, State,
 };
 use concord_systems::machine::Machine as _;
 use serde_json::Value;
@@ -27,9 +28,24 @@ pub(super) struct Config {
     pub(super) nodes: u8,
     /// The maximum number of concurrent tasks of a node.
     pub(super) tasks: u8,
-    /// Whether the hazards of spec 14.2 occur: rollbacks, foreign writes to reserved keys, and late registrations.
-    /// They void most guarantees, but the reference still determines each result.
-    pub(super) has_hazards: bool,
+    pub(super) hazards: Hazards,
+    /// The corrections of the core and of the reference alike, so that only an invariant can miss one.
+    pub(super) fixes: Fixes,
+}
+
+/// The hazards of spec 14.2 that occur. They void most guarantees, but the reference still determines each result.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) enum Hazards {
+    None,
+    Restores,
+    /// Restores, foreign writes to reserved keys, and late registrations.
+    All,
+}
+
+impl Config {
+    pub(super) fn has_hazards(&self) -> bool {
+        self.hazards != Hazards::None
+    }
 }
 
 /// The reference of a node.
@@ -38,7 +54,8 @@ pub(super) struct PlainNode {
     pub(super) is_running: bool,
     pub(super) engine: PlainEngine,
     pub(super) tasks: Vec<Option<Stage>>,
-    /// Whether a sync has had no effect since the store last changed. The watcher then rests, so that walks end.
+    /// Whether a sync has had no effect since the store or the table last changed. The watcher then rests, so
+    /// that walks end.
     pub(super) is_synced: bool,
 }
 
@@ -73,7 +90,7 @@ impl Cluster {
         Cluster {
             config,
             reads_core,
-            core: State::new(config.settings, config.nodes),
+            core: State::new(config.settings, config.nodes).with_fixes(config.fixes),
             catalog: PlainCatalog {
                 store: PlainStore::default(),
                 level: if config.settings.level == Level::One {
@@ -106,7 +123,7 @@ impl Cluster {
     pub(super) fn actions(&self, actions: &mut Vec<Action>) {
         use Edit::{Change, Divide, Invalidate, Merge, Overlap, Remove, Resize};
         use Event::{Access, Bootstrap, Burst, Crash, Offer, Query, Save, Snapshot, Split, Sync};
-        let has_hazards = self.config.has_hazards;
+        let has_all_hazards = self.config.hazards == Hazards::All;
         for (at, node) in (0..).zip(&self.nodes) {
             let mut offer = |is_enabled: bool, events: &[Event]| {
                 if is_enabled {
@@ -126,7 +143,10 @@ impl Cluster {
             );
             offer(true, &[Crash, Burst, Query, Offer]);
             offer(!node.is_synced, &[Event::Tick]);
-            offer(has_hazards || node.engine.version == 0, &[Event::Register]);
+            offer(
+                has_all_hazards || node.engine.version == 0,
+                &[Event::Register],
+            );
         }
         actions.extend((0..8).map(Action::Reseed));
         actions.extend([Action::Read, Action::Index, Action::Write, Action::Compact]);
@@ -141,8 +161,10 @@ impl Cluster {
         }
         if self.original.is_some() {
             actions.push(Action::Repair);
-        } else if has_hazards {
+        } else if has_all_hazards {
             actions.extend([Action::Damage, Action::Checkpoint, Action::SkipVersions]);
+        } else if self.config.has_hazards() {
+            actions.push(Action::Checkpoint);
         }
         if self.backup.is_some() {
             actions.push(Action::RollBack);
@@ -256,7 +278,12 @@ impl Cluster {
         });
         self.nodes[usize::from(node)] = PlainNode {
             is_running: true,
-            engine: PlainEngine::new(self.catalog.level, default_route, threshold),
+            engine: PlainEngine::new(
+                self.catalog.level,
+                default_route,
+                threshold,
+                self.config.fixes,
+            ),
             tasks: Vec::from_iter((0..self.config.tasks).map(|_| None)),
             is_synced: false,
         };
@@ -292,15 +319,17 @@ impl Cluster {
             Some([&start[..], b"m"].concat().into())
         };
         let group = random.below(9) as u64;
-        self.nodes[usize::from(node)]
-            .engine
-            .register(start.clone(), end.clone(), group);
+        let before = self.engines(node).0.clone();
+        let plain = &mut self.nodes[usize::from(node)];
+        plain.engine.register(start.clone(), end.clone(), group);
+        plain.is_synced = false;
         self.feed(Input::UpdateRoute {
             node,
-            start,
-            end,
+            start: start.clone(),
+            end: end.clone(),
             group,
         });
+        self.check_update(node, &before, &EngineRoute::registered(start, end, group))?;
         self.check_engine(node)
     }
 
@@ -326,7 +355,7 @@ impl Cluster {
                 .is_none_or(|node| node.engine.version() != durable)
         };
         match (0..self.config.nodes).find(lags) {
-            Some(node) if !self.config.has_hazards => {
+            Some(node) if !self.config.has_hazards() => {
                 Err(format!("{} never reaches version {durable}", letter(node)))
             }
             _ => Ok(()),
@@ -339,10 +368,14 @@ impl Cluster {
             level,
             is_strict,
         } = &self.catalog;
+        let hazards = match self.config.hazards {
+            Hazards::Restores => "restores".into(),
+            _ => self.config.has_hazards().into(),
+        };
         let mut state = readable::parts([
             ("level", (*level).into()),
             ("strict", (*is_strict).into()),
-            ("hazards", self.config.has_hazards.into()),
+            ("hazards", hazards),
             ("seed", self.seed.into()),
             ("drafted edits", self.draft.len().into()),
             ("last call", self.last_call.as_ref().map(call_text).into()),

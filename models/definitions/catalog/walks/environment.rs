@@ -72,7 +72,7 @@ impl Cluster {
 
     pub(super) fn write_user_keys(&mut self, random: &mut Generator) -> Checked {
         let next = self.next_ts();
-        let is_last = self.config.has_hazards && random.one_in(80);
+        let is_last = self.config.has_hazards() && random.one_in(80);
         let ts = if is_last {
             u64::MAX - 1
         } else {
@@ -108,7 +108,7 @@ impl Cluster {
 
     pub(super) fn compact(&mut self, random: &mut Generator) -> Checked {
         // A compaction past the newest commit stops the catalog until a client writes (H12).
-        let is_excessive = self.config.has_hazards && random.one_in(4);
+        let is_excessive = self.config.has_hazards() && random.one_in(4);
         let store = &mut self.catalog.store;
         let mut min_ts = random.near(&[store.last_ts, store.last_ts / 2]);
         if !is_excessive {

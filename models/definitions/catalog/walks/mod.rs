@@ -5,6 +5,7 @@ mod cluster;
 mod environment;
 mod faulty_store;
 mod generator;
+mod guarantees;
 mod plans;
 mod properties;
 mod queries;
@@ -15,7 +16,7 @@ mod tasks;
 use std::hash::{Hash, Hasher};
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 
-use concord_systems::catalog::strategy::Neighbours;
+use concord_systems::catalog::strategy::{Fixes, Neighbours};
 use concord_systems::catalog::{Admission, Level, Settings};
 use serde_json::Value;
 
@@ -27,10 +28,11 @@ use crate::sampled::{
     self, Condition, PathHash, Requirement, Sample, Setup, Size, Witnessed, World,
 };
 use action::{Action, Event};
-use cluster::{Cluster, Config};
+use cluster::{Cluster, Config, Hazards};
 use properties::{
-    CALLS_MATCH, Checked, ENGINE_MATCHES, ENGINE_MIRRORS, HISTORY_MATCHES, STORE_MATCHES,
-    VALID_COMMITS, WATCHER_CONVERGES,
+    CALLS_MATCH, Checked, ENGINE_FOLLOWS, ENGINE_MATCHES, ENGINE_MIRRORS, HISTORY_MATCHES,
+    SEED_HAS_ROUTES, SPLIT_DIVIDES_LOAD, STORE_MATCHES, UPDATE_IS_LOCAL, VALID_COMMITS,
+    WATCHER_CONVERGES,
 };
 
 /// Returns the sampled model of the catalog.
@@ -157,39 +159,85 @@ impl World for Execution {
         HISTORY_MATCHES,
         VALID_COMMITS,
         ENGINE_MIRRORS,
+        ENGINE_FOLLOWS,
+        UPDATE_IS_LOCAL,
+        SPLIT_DIVIDES_LOAD,
+        SEED_HAS_ROUTES,
     ];
     const GOALS: &'static [(Requirement, Condition<Self>)] = &[(WATCHER_CONVERGES, |execution| {
         execution.inspect(Cluster::has_converged)
     })];
     const WITNESSES: &'static [(&'static str, &'static str)] = properties::WITNESSES;
-    const VARIANTS: &'static [Variant] = &[Variant::mutant(
-        "overlap_saved",
-        &[CALLS_MATCH.name],
-        "A save accepts overlapping routes.",
-    )];
+    const VARIANTS: &'static [Variant] = &[
+        Variant::mutant(
+            "overlap_saved",
+            &[CALLS_MATCH.name],
+            "A save accepts overlapping routes.",
+        ),
+        Variant::mutant(
+            "restore_ignored",
+            &[ENGINE_FOLLOWS.name],
+            "A sync compares only versions, so an engine keeps a table that a restore has lost (H8, H20).",
+        ),
+        Variant::mutant(
+            "route_hides_host",
+            &[UPDATE_IS_LOCAL.name],
+            "A registered route hides the rest of a wider one (H1).",
+        ),
+        Variant::mutant(
+            "first_key_split_off",
+            &[SPLIT_DIVIDES_LOAD.name],
+            "A hot route is split after its first key, wherever its load is (H3).",
+        ),
+        Variant::mutant(
+            "empty_table_seeded",
+            &[SEED_HAS_ROUTES.name],
+            "A node without routes saves the first table, which all others adopt (H5).",
+        ),
+    ];
     const RESTRICTIONS: &'static [&'static str] = &[
         "the store is in memory, and each of its calls is atomic",
         "the delta log outgrows its window only by skipped versions",
     ];
 
     fn initial(setup: &Setup) -> Vec<Self> {
+        let mut fixes = Fixes::ALL;
+        let mut neighbours = Neighbours::Checked;
+        let mut environments = &[
+            (Admission::Strict, Hazards::None),
+            (Admission::Strict, Hazards::All),
+            (Admission::Permissive, Hazards::All),
+            (Admission::Strict, Hazards::Restores),
+        ][..];
+        match setup.variant {
+            None => {}
+            // Earlier releases have saved counterexamples of this variant, which must keep their steps.
+            Some("overlap_saved") => {
+                neighbours = Neighbours::Unchecked;
+                fixes = Fixes::NONE;
+                environments = &environments[..3];
+            }
+            Some("restore_ignored") => {
+                fixes.reloads = false;
+                environments = &environments[3..];
+            }
+            Some("route_hides_host") => fixes.replaces_ranges = false,
+            Some("first_key_split_off") => fixes.splits_at_access = false,
+            Some("empty_table_seeded") => fixes.skips_empty_seed = false,
+            Some(other) => unreachable!("`{other}` is not declared"),
+        }
         let mut all = Vec::new();
         for nodes in 2..=setup.size("nodes") {
-            for (admission, has_hazards) in [
-                (Admission::Strict, false),
-                (Admission::Strict, true),
-                (Admission::Permissive, true),
-            ] {
+            for &(admission, hazards) in environments {
                 for level in [Level::One, Level::Two] {
                     let mut settings = Settings::correct(level, admission);
-                    if setup.variant.is_some() {
-                        settings.strategies.neighbours = Neighbours::Unchecked;
-                    }
+                    settings.strategies.neighbours = neighbours;
                     let config = Config {
                         settings,
                         nodes,
                         tasks: setup.size("tasks"),
-                        has_hazards,
+                        hazards,
+                        fixes,
                     };
                     all.push(Execution {
                         config,

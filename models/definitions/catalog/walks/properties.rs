@@ -45,6 +45,28 @@ pub(super) const ENGINE_MIRRORS: Requirement = Requirement {
     statement: "An engine gives a key the group and the state that the durable table of its version does. Assumes \
                 strict admission and no hazard of the specification.",
 };
+pub(super) const ENGINE_FOLLOWS: Requirement = Requirement {
+    name: "engine_follows_store",
+    ids: "engine_follows_store",
+    statement: "If a whole sync leaves an engine unchanged, the engine has the store's version and owners, also after a \
+                restore. The sync may fail instead only if the catalog is unwritten, unreadable or overlapping.",
+};
+pub(super) const UPDATE_IS_LOCAL: Requirement = Requirement {
+    name: "update_is_local",
+    ids: "update_is_local",
+    statement: "A registration gives its range to its group, whose former owner can no longer commit there, and leaves \
+                all other keys alone.",
+};
+pub(super) const SPLIT_DIVIDES_LOAD: Requirement = Requirement {
+    name: "split_divides_load",
+    ids: "split_divides_load",
+    statement: "A hot route is split only at an accessed key, so the table grows by at most one route for each such key.",
+};
+pub(super) const SEED_HAS_ROUTES: Requirement = Requirement {
+    name: "seed_has_routes",
+    ids: "seed_has_routes",
+    statement: "A bootstrap never saves an empty table.",
+};
 pub(super) const WATCHER_CONVERGES: Requirement = Requirement {
     name: "watcher_converges",
     ids: "watcher_converges",
@@ -80,6 +102,18 @@ pub(super) const WITNESSES: &[(&str, &str)] = &[
     (
         "splits_summarized",
         "The store's summary listed several splits.",
+    ),
+    (
+        "restored_behind_engine",
+        "An engine followed a restored store to a lower version.",
+    ),
+    (
+        "restored_to_equal_version",
+        "An engine followed a restored store that had reached its version with another table.",
+    ),
+    (
+        "restored_past_engine",
+        "An engine followed a restored store that had passed its version, instead of applying deltas to a lost table.",
     ),
     ("history_full", "An engine with a full history was queried."),
 ];

@@ -99,7 +99,7 @@ impl Cluster {
     pub(super) fn check_commit(&mut self) -> Checked {
         let first_unused = self.next_id;
         self.check_store()?;
-        if self.config.has_hazards {
+        if self.config.has_hazards() {
             return Ok(());
         }
         let Snapshot {
@@ -250,7 +250,7 @@ impl Cluster {
                 found,
                 "the indexed route of {key:?}"
             );
-            if !self.config.has_hazards && engine.version() > 0 {
+            if !self.config.has_hazards() && engine.version() > 0 {
                 let table = self.committed.get(engine.version() as usize);
                 let durable = table.and_then(|table| owner_in(table, key));
                 compare!(
@@ -285,7 +285,7 @@ impl Cluster {
         let mut engine = engine.clone();
         let mut plain = PlainEngine {
             routes: plain.routes.clone(),
-            history: Default::default(),
+            history: plain.history.back().into_iter().cloned().collect(),
             ..*plain
         };
         let routes = self.drafted(random);

@@ -1,5 +1,6 @@
 //! Runs each step of a task in the core and in the reference, and compares its result and its effects.
 
+use std::cmp::Ordering;
 use std::sync::Arc;
 
 use concord_systems::catalog::durable::Step;
@@ -8,7 +9,7 @@ use concord_systems::catalog::{
 };
 
 use super::action::{Edit, Fault};
-use super::cluster::Cluster;
+use super::cluster::{Cluster, Hazards};
 use super::faulty_store::{Effect, FaultyStore};
 use super::generator::Generator;
 use super::properties::{CALLS_MATCH, Checked, STORE_MATCHES, compare};
@@ -17,7 +18,7 @@ use super::reference::engine::HISTORY;
 use super::reference::store::{Record, mutations};
 use super::reference::task::{Purpose, Stage};
 use crate::cluster::letter;
-use crate::sampled::require;
+use crate::sampled::{Violation, require};
 
 /// The result of a task, if it has ended.
 type Ending = Option<Result<Returned, Error>>;
@@ -59,6 +60,7 @@ impl Cluster {
             }
         }
         let last_ts = self.core_ts();
+        let route_count = self.engines(node).0.routes().len();
         let (actual, effect) = self.advance_core(node, task, &rival);
 
         if effect == Some(Effect::RivalFirst) {
@@ -68,6 +70,13 @@ impl Cluster {
         let stage = plain.tasks[usize::from(task)]
             .take()
             .expect("the task runs");
+        let is_seeding = matches!(stage, Stage::CommitSeed(_));
+        let hot_key = match &stage {
+            Stage::SplitHotRoute(key) => Some(key.clone()),
+            _ => None,
+        };
+        // A step that read the store before a restore can install a lost table.
+        plain.is_synced &= !stage.installs();
         let expected = match effect {
             Some(Effect::Failed) => Err("backend"),
             Some(Effect::FailedAfterCommit) => stage
@@ -80,7 +89,14 @@ impl Cluster {
         }
 
         self.record_witnesses(&expected, effect);
+        self.record_reload(node, &expected);
         self.check_step(node, actual, &expected, last_ts)?;
+        if is_seeding && effect.is_none() && self.core_ts() != last_ts {
+            self.check_seed(node)?;
+        }
+        if let Some(key) = hot_key {
+            self.check_hot_split(node, route_count, &key)?;
+        }
         if matches!(expected, Ok(Stage::Done(Returned::Split(_)))) && self.catalog.level == 2 {
             // A split rewrites earlier entries of the history.
             self.query(node, random)?;
@@ -163,6 +179,11 @@ impl Cluster {
 
     /// Runs all steps of a call without interleaving.
     fn run(&mut self, node: u8, call: Call) -> Checked {
+        self.run_for_error(node, call).map(drop)
+    }
+
+    /// Like [`Self::run`], and returns the call's error, if any.
+    fn run_for_error(&mut self, node: u8, call: Call) -> Result<Option<Error>, Violation> {
         let last_ts = self.core_ts();
         let mut running = self.slot(node).take().expect("the node runs");
         let engine = Arc::make_mut(&mut Arc::make_mut(&mut running).engine);
@@ -179,20 +200,27 @@ impl Cluster {
         loop {
             match expected {
                 Ok(Stage::Done(_)) | Err(_) => {
-                    return self.check_step(node, Some(actual), &expected, last_ts);
+                    let error = actual.as_ref().err().cloned();
+                    self.check_step(node, Some(actual), &expected, last_ts)?;
+                    return Ok(error);
                 }
                 Ok(stage) => {
                     expected =
-                        stage.advance(&mut self.catalog, &mut self.nodes[usize::from(node)].engine)
+                        stage.advance(&mut self.catalog, &mut self.nodes[usize::from(node)].engine);
+                    self.record_reload(node, &expected);
                 }
             }
         }
     }
 
     pub(super) fn tick(&mut self, node: u8) -> Checked {
-        let before = self.engines(node).0.version();
-        self.run(node, Call::Sync { batch: 0 })?;
-        self.nodes[usize::from(node)].is_synced = self.engines(node).0.version() == before;
+        let before = self.engines(node).0.clone();
+        let error = self.run_for_error(node, Call::Sync { batch: 0 })?;
+        let is_synced = *self.engines(node).0 == before;
+        self.nodes[usize::from(node)].is_synced = is_synced;
+        if is_synced {
+            self.check_follows(node, error)?;
+        }
         Ok(())
     }
 
@@ -240,7 +268,7 @@ impl Cluster {
                 },
             )?;
         }
-        if self.config.has_hazards && random.one_in(5) {
+        if self.config.hazards == Hazards::All && random.one_in(5) {
             self.register(node, random)?;
         }
         let tasks = &self.nodes[usize::from(node)].tasks;
@@ -304,12 +332,34 @@ impl Cluster {
         self.check_engine(node)
     }
 
+    fn record_reload(&mut self, node: u8, next: &Outcome<Stage>) {
+        let Ok(Stage::Reload { seen, table }) = next else {
+            return;
+        };
+        // Only a restore makes an engine without local routes differ.
+        let routes = &self.nodes[usize::from(node)].engine.routes;
+        let is_restored =
+            self.config.hazards == Hazards::Restores && routes.iter().all(|route| route.id != 0);
+        let witness = match table.version.cmp(seen) {
+            Ordering::Less => "restored_behind_engine",
+            Ordering::Equal => "restored_to_equal_version",
+            Ordering::Greater => "restored_past_engine",
+        };
+        self.witnessed.record(witness, is_restored && *seen > 0);
+    }
+
     fn record_witnesses(&mut self, next: &Outcome<Stage>, effect: Option<Effect>) {
         let witness = match (next, effect) {
             (Err("catalog_route_overlap"), _) => "overlap_refused",
             (Err("catalog_route_id_retired"), _) => "retired_id_refused",
             (Ok(Stage::ReadVersion(Purpose::LateBootstrap)), _) => "slower_bootstrap_adopts",
-            (Ok(Stage::Install(Purpose::Sync, _)), _) if self.catalog.level == 2 => {
+            (Ok(Stage::Install(Purpose::Sync, _) | Stage::Reload { .. }), _)
+                if self.catalog.level == 2
+                    && self
+                        .catalog
+                        .floor(self.catalog.store.last_ts)
+                        .is_ok_and(|floor| floor != 1) =>
+            {
                 "reset_to_a_snapshot"
             }
             (_, Some(Effect::FailedAfterCommit)) => "ambiguous_commit",

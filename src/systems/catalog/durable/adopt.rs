@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 
+use super::compare::reload_if_different;
 use super::read::table_info;
 use super::{Reading, Snapshot, Step};
 use crate::engine::{Engine, Next};
@@ -42,6 +43,11 @@ impl Adopting {
         engine: &mut Engine,
         settings: &Settings,
     ) -> Step<Self, ()> {
+        if matches!(self.0, Stage::Applying(_) | Stage::TakingOver(_))
+            && let Some(reloaded) = reload_if_different(store, engine, settings).transpose()
+        {
+            return Step::Done(reloaded.map(drop));
+        }
         let next = match self.0 {
             Stage::Begun(commit_ts) => Reading::begin_at(store, commit_ts).map(Stage::Reading),
             Stage::Reading(reading) => read(reading, store, engine, settings),

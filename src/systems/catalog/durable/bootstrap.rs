@@ -1,8 +1,9 @@
-//! Bootstrap: a starting node loads the catalog. If the catalog is empty, the node first *seeds* it with its own routes
-//! (spec 9).
+//! Bootstrap: a starting node loads the catalog. If the catalog is empty, the node first *seeds* it with its own routes,
+//! if it has any (spec 9).
 
 use serde::Serialize;
 
+use super::compare::reload_if_different;
 use super::{Reading, SavePlan, Saved, Snapshot, Step};
 use crate::engine::{Engine, EngineRoute};
 use crate::error::Error;
@@ -79,6 +80,10 @@ impl Bootstrapping {
             Stage::Begun => Reading::begin(store).map(Stage::Reading),
             Stage::Reading(reading) => reading.finish(store, settings).map(Stage::Found),
             Stage::Found(found) if Self::will_seed(&found) => {
+                // An empty first table would replace the routes of every node that starts later (H5).
+                if engine.routes().is_empty() && engine.fixes().skips_empty_seed {
+                    return Step::Done(Ok(found));
+                }
                 match SavePlan::prepare(store, settings, 0, seed(engine.routes())) {
                     Ok(plan) => Ok(Stage::Saving(plan)),
                     Err(error) => late(error, settings),
@@ -95,6 +100,9 @@ impl Bootstrapping {
                 found => found.map(Stage::Applying),
             },
             Stage::Found(snapshot) | Stage::Applying(snapshot) => {
+                if let Some(reloaded) = reload_if_different(store, engine, settings).transpose() {
+                    return Step::Done(reloaded);
+                }
                 let applied = engine.apply_snapshot(snapshot.version, &snapshot.routes);
                 return Step::Done(applied.map(|()| snapshot));
             }

@@ -83,7 +83,17 @@ pub fn changes_since<S: Store>(
     if limit == 0 {
         return Err(Error::DeltaLimitInvalid);
     }
-    let reading = Reading::begin(store)?;
+    changes_at(store, Reading::begin(store)?, cursor, limit, settings)
+}
+
+/// Like [`changes_since`], after the catalog's version was read.
+pub(super) fn changes_at<S: Store>(
+    store: &S,
+    reading: Reading,
+    cursor: u64,
+    limit: u64,
+    settings: &Settings,
+) -> Result<Changes, Error> {
     let (ts, durable) = (reading.read_ts, reading.version);
     if cursor > durable {
         return Err(Error::DeltaVersionFuture { cursor, durable });

@@ -5,6 +5,7 @@
 
 mod adopt;
 mod bootstrap;
+mod compare;
 mod deltas;
 mod faulty;
 mod read;

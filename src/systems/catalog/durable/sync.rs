@@ -4,17 +4,23 @@ use std::collections::VecDeque;
 
 use serde::Serialize;
 
-use super::{Changes, Reading, Snapshot, Step, changes_since, faulty};
+use super::compare::{Comparison, compare};
+use super::deltas::changes_at;
+use super::{Changes, Reading, Snapshot, Step, faulty};
 use crate::delta::Delta;
 use crate::engine::Engine;
 use crate::error::Error;
 use crate::limits::DEFAULT_BATCH;
 use crate::route::Route;
 use crate::store::Store;
+use crate::store::summary::TableId;
 use crate::strategy::{Level, Settings};
 
 /// A sync in progress. At level 1, its atomic steps read the version, read the routes at that timestamp if the version
 /// is newer, and update the engine. At level 2, they read the changes and apply one delta at a time.
+///
+/// An engine whose table the store does not have, as after a restore from a backup, reloads the catalog. Only then can
+/// its version fall (spec 14.4).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Syncing(Stage);
 
@@ -30,9 +36,13 @@ enum Stage {
     Applying(Snapshot),
     /// These deltas remain to be applied to the engine.
     Advancing(VecDeque<Delta>),
+    /// The engine differed from the catalog when it was at version `seen`, and remains to be reloaded.
+    Reloading { seen: u64, snapshot: Snapshot },
 }
 
-/// An engine that a sync can update: either single-threaded or shared between threads.
+/// An engine that a sync can update: [`Engine`] or [`SharedEngine`](crate::shell::SharedEngine).
+///
+/// A sync sees only the version of any other implementation, which therefore does not follow a restored store.
 pub trait Follower {
     /// Returns the catalog version of the current table.
     fn version(&self) -> u64;
@@ -48,6 +58,22 @@ pub trait Follower {
     /// # Errors
     /// The errors of [`Engine::apply_delta`].
     fn apply_delta(&mut self, delta: &Delta) -> Result<(), Error>;
+
+    /// Returns a copy of the engine, which a sync compares with the catalog.
+    #[doc(hidden)]
+    fn to_engine(&self) -> Option<Engine> {
+        None
+    }
+
+    /// Calls [`Engine::confirm`], unless the table has changed since [`Self::to_engine`] returned `seen`.
+    #[doc(hidden)]
+    fn confirm_table(&mut self, _seen: &Engine, _table: TableId) {}
+
+    /// Calls [`Engine::reload`].
+    #[doc(hidden)]
+    fn reload_table(&mut self, _seen: u64, snapshot: &Snapshot) -> Result<(), Error> {
+        self.apply_snapshot(snapshot.version, &snapshot.routes)
+    }
 }
 
 impl Follower for Engine {
@@ -61,6 +87,18 @@ impl Follower for Engine {
 
     fn apply_delta(&mut self, delta: &Delta) -> Result<(), Error> {
         self.apply_delta(delta)
+    }
+
+    fn to_engine(&self) -> Option<Engine> {
+        Some(self.clone())
+    }
+
+    fn confirm_table(&mut self, _: &Engine, table: TableId) {
+        self.confirm(table);
+    }
+
+    fn reload_table(&mut self, seen: u64, snapshot: &Snapshot) -> Result<(), Error> {
+        self.reload(seen, snapshot)
     }
 }
 
@@ -78,14 +116,16 @@ impl Syncing {
         Self(Stage::Begun { batch })
     }
 
-    /// Returns the catalog version that the sync has read, and whether it is newer than the engine's; `None` before the
+    /// Returns the catalog version that the sync has read, and whether the engine lacks its table; `None` before the
     /// read (spec 15.6, `watch_read`).
     pub fn read(&self) -> Option<(u64, bool)> {
         match &self.0 {
             Stage::Begun { .. } => None,
             Stage::UpToDate(version) => Some((*version, false)),
             Stage::Reading(reading) => Some((reading.version, true)),
-            Stage::Applying(snapshot) => Some((snapshot.version, true)),
+            Stage::Applying(snapshot) | Stage::Reloading { snapshot, .. } => {
+                Some((snapshot.version, true))
+            }
             Stage::Advancing(deltas) => deltas.back().map(|delta| (delta.version, true)),
         }
     }
@@ -93,6 +133,12 @@ impl Syncing {
     /// Returns whether the engine was found up to date, in which case the next step just ends the sync.
     pub const fn is_up_to_date(&self) -> bool {
         matches!(self.0, Stage::UpToDate(_))
+    }
+
+    /// Returns whether the next step reads the store.
+    #[cfg(feature = "trace")]
+    pub(crate) const fn will_read(&self) -> bool {
+        matches!(self.0, Stage::Begun { .. } | Stage::Reading(_))
     }
 
     /// Takes the next atomic step of the sync. If the engine is up to date, ending takes one extra step, so that
@@ -107,11 +153,7 @@ impl Syncing {
         settings: &Settings,
     ) -> SyncStep {
         let next = match self.0 {
-            Stage::Begun { batch } => match settings.level {
-                Level::One => Reading::begin(store).map(|reading| newer(reading, engine)),
-                Level::Two => changes_since(store, engine.version(), batch, settings)
-                    .map(|changes| missed(changes, engine)),
-            },
+            Stage::Begun { batch } => begin(store, engine, batch, settings),
             Stage::UpToDate(_) => return Step::Done(Ok(())),
             Stage::Reading(reading) => {
                 let reading = faulty::move_on(reading, store, settings);
@@ -122,6 +164,9 @@ impl Syncing {
             Stage::Applying(snapshot) => {
                 let applied = engine.apply_snapshot(snapshot.version, &snapshot.routes);
                 return Step::Done(swallow_stale(applied));
+            }
+            Stage::Reloading { seen, snapshot } => {
+                return Step::Done(swallow_stale(engine.reload_table(seen, &snapshot)));
             }
             Stage::Advancing(mut deltas) => {
                 let applied = deltas.pop_front().map(|delta| engine.apply_delta(&delta));
@@ -149,20 +194,38 @@ impl Syncing {
     }
 }
 
-fn newer(reading: Reading, engine: &impl Follower) -> Stage {
-    if reading.version > engine.version() {
-        Stage::Reading(reading)
-    } else {
-        Stage::UpToDate(reading.version)
+/// Reads the catalog's version, and returns the stage that brings the engine there.
+fn begin<S: Store>(
+    store: &S,
+    engine: &mut impl Follower,
+    batch: i64,
+    settings: &Settings,
+) -> Result<Stage, Error> {
+    // Read the engine first: it can then be ahead of the reading only if the store has lost versions.
+    let copy = engine.to_engine().filter(|copy| copy.fixes().reloads);
+    let seen = copy
+        .as_ref()
+        .map_or_else(|| engine.version(), Engine::version);
+    let reading = Reading::begin(store)?;
+    if let Some(copy) = copy {
+        match compare(store, reading, &copy, settings)? {
+            Comparison::Follows => {}
+            Comparison::Confirmed(table) => engine.confirm_table(&copy, table),
+            Comparison::Differs => {
+                let snapshot = reading.finish(store, settings)?;
+                return Ok(Stage::Reloading { seen, snapshot });
+            }
+        }
     }
-}
-
-fn missed(changes: Changes, engine: &impl Follower) -> Stage {
-    match changes {
-        Changes::Reset(snapshot) => Stage::Applying(snapshot),
-        Changes::Deltas(deltas) if deltas.is_empty() => Stage::UpToDate(engine.version()),
-        Changes::Deltas(deltas) => Stage::Advancing(deltas.into()),
-    }
+    Ok(match settings.level {
+        Level::One if reading.version > seen => Stage::Reading(reading),
+        Level::One => Stage::UpToDate(reading.version),
+        Level::Two => match changes_at(store, reading, seen, batch.unsigned_abs(), settings)? {
+            Changes::Reset(snapshot) => Stage::Applying(snapshot),
+            Changes::Deltas(deltas) if deltas.is_empty() => Stage::UpToDate(seen),
+            Changes::Deltas(deltas) => Stage::Advancing(deltas.into()),
+        },
+    })
 }
 
 /// Ignores the error that the engine already has a newer table.

@@ -1,6 +1,9 @@
 //! Counts accesses to routes, and splits a route whose count (its *load*) reaches a threshold (spec 8).
 //!
 //! Phase 1 of an access counts it; phase 2 splits the route if it is *hot*. Level 2 has neither (spec 13).
+//!
+//! The route is split at the accessed key. That key is a sample of the route's load, so it divides the load as a random
+//! pivot divides a list, and the engine needs no statistics of keys (spec 14.4).
 
 use std::sync::Arc;
 
@@ -9,6 +12,9 @@ use bytes::Bytes;
 use super::{Engine, EngineRoute, table};
 use crate::derived::Derived;
 use crate::strategy::{HalfLoads, Halves, Level, SecondLook, Strategies};
+
+/// The divisor of the threshold that gives the further accesses for which a hot route waits for a key to split at.
+const WAIT: u64 = 16;
 
 /// The result of counting an access to a route.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -35,23 +41,53 @@ impl Engine {
         Some(Access { load, hot })
     }
 
-    /// Completes an access (phase 2): looks `key` up again, and splits its route if the load is still at or above the
-    /// threshold. Returns whether it split. O(n).
+    /// Completes an access (phase 2): looks `key` up again, and splits its route at `key` if the load is still at or
+    /// above the threshold. Returns whether it split. O(n).
     pub fn access_finish(&mut self, key: &[u8]) -> bool {
         let found = table::owner(&self.routes, key);
-        found.is_some_and(|at| self.access_finish_at(at, self.routes[at].load))
+        found.is_some_and(|at| self.split_if_due(at, self.routes[at].load, key))
     }
 
     /// Like `access_finish`, for a caller that counts accesses itself. `at` is the current index of the key's route,
     /// and `load` its current access count.
     ///
+    /// Without the key, this only splits off the first key of a bounded route, which rarely divides its load. Prefer
+    /// [`Self::set_loads`] and [`Self::access_finish`].
+    ///
     /// # Panics
     ///
     /// If `at` is out of bounds.
     pub fn access_finish_at(&mut self, at: usize, load: u64) -> bool {
-        let is_due =
-            self.is_hot(load) || self.settings.strategies.second_look == SecondLook::Skipped;
-        is_due && self.split(at)
+        let is_due = self.is_hot(load) || self.skips_second_look();
+        is_due && self.split(at, second_key(&self.routes[at]))
+    }
+
+    /// Runs phase 2 of an access to `key`, whose route has the index `at` and this load. Returns whether it split.
+    #[doc(hidden)]
+    pub fn split_if_due(&mut self, at: usize, load: u64, key: &[u8]) -> bool {
+        if !self.fixes.splits_at_access {
+            return self.access_finish_at(at, load);
+        }
+        let is_due = self.is_due(at, load, key) || self.skips_second_look();
+        let is_inside = self.routes[at].start != key;
+        is_due && self.split(at, is_inside.then(|| Bytes::copy_from_slice(key)))
+    }
+
+    /// Returns whether an access to `key` splits the route at index `at`, or else resets its load.
+    #[doc(hidden)]
+    #[inline]
+    pub fn is_due(&self, at: usize, load: u64, key: &[u8]) -> bool {
+        if !self.is_hot(load) {
+            return false;
+        }
+        // No route can be split at its start. If the load were reset at once, periodic accesses could meet the
+        // threshold at the start every time.
+        let waits = self.fixes.splits_at_access && self.routes[at].start == key;
+        !waits || load - self.threshold >= self.threshold / WAIT
+    }
+
+    fn skips_second_look(&self) -> bool {
+        self.settings.strategies.second_look == SecondLook::Skipped
     }
 
     /// Counts an access to `key`, and splits its route if the load reaches the threshold.
@@ -76,11 +112,11 @@ impl Engine {
         }
     }
 
-    /// Splits the route at index `at` after its first key, and returns `true`. If it cannot be split, only resets its
-    /// load.
-    fn split(&mut self, at: usize) -> bool {
-        match halves(&self.routes[at], &self.settings.strategies) {
-            Some(halves) => {
+    /// Splits the route at index `at` at the key `middle`, and returns `true`. Without a key, only resets its load.
+    fn split(&mut self, at: usize, middle: Option<Bytes>) -> bool {
+        match middle {
+            Some(middle) => {
+                let halves = halves(&self.routes[at], middle, &self.settings.strategies);
                 self.origin = Derived::NONE;
                 Arc::make_mut(&mut self.routes).splice(at..=at, halves);
                 true
@@ -96,11 +132,15 @@ impl Engine {
     }
 }
 
-/// Returns the halves of a route, or `None` if it is unbounded or holds only one key.
-fn halves(route: &EngineRoute, how: &Strategies) -> Option<[EngineRoute; 2]> {
-    let middle: Bytes = [&route.start[..], &[0]].concat().into();
-    let end = route.end.clone().filter(|end| middle < *end)?;
-    let of = |start: &Bytes, end: Bytes| EngineRoute {
+/// Returns the key after a route's start, or `None` if the route is unbounded or holds only one key.
+fn second_key(route: &EngineRoute) -> Option<Bytes> {
+    let key: Bytes = [&route.start[..], &[0]].concat().into();
+    (key < *route.end.as_ref()?).then_some(key)
+}
+
+/// Returns the parts of a route below and from `middle`.
+fn halves(route: &EngineRoute, middle: Bytes, how: &Strategies) -> [EngineRoute; 2] {
+    let of = |start: Bytes, end: Option<Bytes>| EngineRoute {
         state: match how.halves {
             Halves::Inherit => route.state,
             Halves::Active => 0,
@@ -109,7 +149,8 @@ fn halves(route: &EngineRoute, how: &Strategies) -> Option<[EngineRoute; 2]> {
             HalfLoads::Zero => 0,
             HalfLoads::Kept => route.load,
         },
-        ..EngineRoute::registered(start.clone(), Some(end), route.group)
+        ..route.part(start, end)
     };
-    Some([of(&route.start, middle.clone()), of(&middle, end)])
+    let left = of(route.start.clone(), Some(middle.clone()));
+    [left, of(middle, route.end.clone())]
 }

@@ -23,10 +23,20 @@ impl Engine {
                 engine: self.version,
             });
         }
-        let mut routes = changed(&self.routes, delta);
+        let mut routes = changed(self.delta_base(), delta);
         table::arrange(&mut routes)?;
         self.replace(delta.version, Arc::new(routes));
         Ok(())
+    }
+
+    /// Returns the routes that the next delta changes. It names them by id, so it needs the table from before any
+    /// `update_route` (H19).
+    fn delta_base(&self) -> &[EngineRoute] {
+        let has_local_routes = || self.routes.iter().any(|route| route.id == 0);
+        match self.history_current() {
+            Some(table) if self.fixes.replaces_ranges && has_local_routes() => &table.routes,
+            _ => &self.routes,
+        }
     }
 }
 

@@ -1,6 +1,8 @@
 //! The commit guard, which checks that a group owns the keys that it writes (spec 13.7).
 
-use super::{Engine, Table};
+use std::sync::Arc;
+
+use super::{Engine, EngineRoute, table};
 use crate::error::Error;
 use crate::strategy::Guard;
 
@@ -20,24 +22,37 @@ impl Engine {
         let observed = observed.ok_or(Error::Composed1VersionGcd { version })?;
         let judges_by = self.settings.strategies.guard;
         if judges_by != Guard::Current {
-            verify(observed, group, keys)?;
+            verify(&observed.routes, version, group, keys)?;
         }
-        match self.history.groups_at(self.version) {
-            Some(current) if judges_by != Guard::Observed => verify(current, group, keys),
-            _ => Ok(()),
+        if judges_by == Guard::Observed {
+            return Ok(());
         }
+        let Some(current) = self.history.groups_at(self.version) else {
+            return Ok(());
+        };
+        verify(&current.routes, self.version, group, keys)?;
+        // After `update_route`, the engine routes by another table than its history has (H22).
+        if self.fixes.replaces_ranges && !Arc::ptr_eq(&current.routes, &self.routes) {
+            verify(&self.routes, self.version, group, keys)?;
+        }
+        Ok(())
     }
 }
 
-/// Checks that all keys belong to `group` in this table.
-fn verify<K: AsRef<[u8]>>(table: &Table, group: u64, keys: &[K]) -> Result<(), Error> {
+/// Checks that all keys belong to `group` in the table of this version.
+fn verify<K: AsRef<[u8]>>(
+    routes: &[EngineRoute],
+    version: u64,
+    group: u64,
+    keys: &[K],
+) -> Result<(), Error> {
     let mut keys = keys.iter().map(AsRef::as_ref).enumerate();
-    let is_foreign = |key: &[u8]| !key.is_empty() && table.group(key) != Some(group);
-    match keys.find(|(_, key)| is_foreign(key)) {
+    let owner = |key| table::owner(routes, key).map(|at| routes[at].group);
+    match keys.find(|&(_, key)| !key.is_empty() && owner(key) != Some(group)) {
         Some((index, _)) => Err(Error::Composed1Violation {
             index,
             group,
-            version: table.version,
+            version,
         }),
         None => Ok(()),
     }

@@ -6,10 +6,12 @@ mod access;
 mod deltas;
 mod guard;
 mod history;
+mod reload;
 mod snapshot;
 mod splits;
 pub mod table;
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::{fmt, mem};
 
@@ -23,7 +25,8 @@ use splits::Origin;
 pub use table::EngineRoute;
 
 use super::derived::Derived;
-use super::strategy::{Level, Ring, Settings};
+use super::store::summary::TableId;
+use super::strategy::{Fixes, Level, Ring, Settings};
 
 /// A node's routing table, for use by one thread. `shell` has the thread-safe version.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize)]
@@ -41,6 +44,12 @@ pub struct Engine {
     /// The durable table that `routes` equals, if known. Any change other than a durable split clears it.
     #[serde(skip)]
     origin: Derived<Origin>,
+    /// The durable table that a sync found equal to `routes`, which spares later syncs the comparison. Unlike `origin`,
+    /// it survives hotspot splits.
+    #[serde(skip)]
+    confirmed: Derived<TableId>,
+    #[serde(skip)]
+    fixes: Fixes,
 }
 
 impl fmt::Debug for Engine {
@@ -81,7 +90,20 @@ impl Engine {
             },
             history,
             origin: Derived::NONE,
+            confirmed: Derived::NONE,
+            fixes: Fixes::ALL,
         }
+    }
+
+    /// Returns a new engine with only these corrections.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_fixes(self, fixes: Fixes) -> Self {
+        Self { fixes, ..self }
+    }
+
+    pub(crate) const fn fixes(&self) -> Fixes {
+        self.fixes
     }
 
     /// Returns the engine's settings.
@@ -109,17 +131,28 @@ impl Engine {
         &self.routes
     }
 
-    /// Adds a route to this engine only, after any routes with an equal start. Neither validates it nor changes the
-    /// version (spec 8, H1). O(n).
+    /// Assigns a range to `group` in this engine only, until its next sync. All other keys keep their group and state.
+    ///
+    /// The new route and the remainders of the routes that it cuts have id 0 and load 0. An empty range changes nothing,
+    /// and the version stays (spec 14.4). O(n).
     pub fn update_route(&mut self, start: Bytes, end: Option<Bytes>, group: u64) {
-        self.origin = Derived::NONE;
-        let order = self.settings.strategies.equal_starts;
-        let routes = Arc::make_mut(&mut self.routes);
-        table::register(routes, EngineRoute::registered(start, end, group), order);
+        self.register(EngineRoute::registered(start, end, group));
     }
 
-    /// Returns the route that owns `key`: the last one that starts at or before it, if it extends past it (spec 8).
-    /// Wider routes further left are not considered. O(log n).
+    /// Does the work of [`Self::update_route`], and returns the former indices of the routes that it replaced.
+    #[doc(hidden)]
+    pub fn register(&mut self, route: EngineRoute) -> Range<usize> {
+        self.origin = Derived::NONE;
+        self.confirmed = Derived::NONE;
+        let routes = Arc::make_mut(&mut self.routes);
+        if self.fixes.replaces_ranges {
+            table::assign(routes, route)
+        } else {
+            table::register(routes, route, self.settings.strategies.equal_starts)
+        }
+    }
+
+    /// Returns the route that owns `key` (spec 8). O(log n).
     pub fn lookup(&self, key: &[u8]) -> Option<&EngineRoute> {
         table::owner(&self.routes, key).map(|at| &self.routes[at])
     }
@@ -144,6 +177,7 @@ impl Engine {
     fn replace(&mut self, version: u64, routes: Arc<Vec<EngineRoute>>) {
         let before = mem::replace(&mut self.routes, routes);
         self.origin = Derived::NONE;
+        self.confirmed = Derived::NONE;
         self.version = version;
         match (self.settings.level, self.settings.strategies.ring) {
             (Level::One, _) => {}

@@ -39,13 +39,19 @@ impl Engine {
         if !self.is_news(version)? {
             return Ok(None);
         }
+        let routes = self.validated(routes)?;
+        Ok(Some(Prepared { version, routes }))
+    }
+
+    /// Validates and sorts the routes of a snapshot (spec 8, steps 2 and 3).
+    pub(super) fn validated(&self, routes: &[Route]) -> Result<Vec<EngineRoute>, Error> {
         validate_each(routes, |route_id| Error::SnapshotDuplicateId { route_id })?;
         let mut routes: Vec<EngineRoute> = routes.iter().map(EngineRoute::from).collect();
         let arranged = table::arrange(&mut routes);
         if self.settings.strategies.overlapping == Overlapping::Refused {
             arranged?;
         }
-        Ok(Some(Prepared { version, routes }))
+        Ok(routes)
     }
 
     /// Installs a prepared table with all loads at 0, after checking its version again (spec 8, step 4). O(1), plus

@@ -1,5 +1,7 @@
 //! Operations on lists of routes that are sorted by start (spec 8).
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use serde::Serialize;
 
@@ -40,6 +42,14 @@ impl EngineRoute {
             group,
             state: 0,
             load: 0,
+        }
+    }
+
+    /// Returns a part of the route, which has its group and state, but no id and no load.
+    pub(super) fn part(&self, start: Bytes, end: Option<Bytes>) -> Self {
+        Self {
+            state: self.state,
+            ..Self::registered(start, end, self.group)
         }
     }
 
@@ -85,13 +95,40 @@ pub fn intersecting<'a>(
     before_the_end.filter(move |route| route.reaches_past(start))
 }
 
-/// Inserts a route where appending it and sorting by start would put it.
-pub(super) fn register(routes: &mut Vec<EngineRoute>, new: EngineRoute, order: EqualStarts) {
+/// Replaces the routes that overlap `new` by `new` and their parts outside it. Returns their former indices.
+pub(super) fn assign(routes: &mut Vec<EngineRoute>, new: EngineRoute) -> Range<usize> {
+    if !new.reaches_past(&new.start) {
+        return 0..0;
+    }
+    // The routes are disjoint, so their ends are sorted too.
+    let first = routes.partition_point(|route| !route.reaches_past(&new.start));
+    let behind = routes.partition_point(|route| new.reaches_past(&route.start));
+    let overlapped = &routes[first..behind];
+    let below = overlapped.first().filter(|route| route.start < new.start);
+    let below = below.map(|route| route.part(route.start.clone(), Some(new.start.clone())));
+    let above = match (overlapped.last(), &new.end) {
+        (Some(route), Some(end)) if route.reaches_past(end) => {
+            Some(route.part(end.clone(), route.end.clone()))
+        }
+        _ => None,
+    };
+    routes.splice(first..behind, below.into_iter().chain([new]).chain(above));
+    first..behind
+}
+
+/// Inserts a route where appending it and sorting by start would put it, and returns the empty range at that index.
+/// The route hides the rest of a wider one from lookups (H1).
+pub(super) fn register(
+    routes: &mut Vec<EngineRoute>,
+    new: EngineRoute,
+    order: EqualStarts,
+) -> Range<usize> {
     let at = match order {
         EqualStarts::Stable => routes.partition_point(|route| route.start <= new.start),
         EqualStarts::Reversed => routes.partition_point(|route| route.start < new.start),
     };
     routes.insert(at, new);
+    at..at
 }
 
 /// Replaces a route of the list with its halves.

@@ -29,16 +29,17 @@ impl Accessor {
         }
     }
 
-    /// Counts an access to the route that owns `key`, splits the route if its load reaches the threshold, and returns
+    /// Counts an access to the route that owns `key`, splits it at `key` if its load reaches the threshold, and returns
     /// the route from before the split (spec 8). Usually writes one uncontended counter, and never allocates.
     ///
     /// The access that reaches the threshold splits the route if only one thread counts, or if the threshold is below
     /// 16 per stripe (including the shared one). Otherwise the split can be late by less than an eighth of the
-    /// threshold, and the excess counts are lost with it.
+    /// threshold, and the excess counts are lost with it. A route cannot be split at its start: it then waits for
+    /// another key for a sixteenth of the threshold, and else begins to count anew.
     #[inline]
     pub fn record(&mut self, key: &[u8]) -> Option<Seen<'_>> {
         let found = self.reader.lookup(key)?;
-        if found.count(self.stripe) {
+        if found.count(self.stripe, key) {
             self.engine.access_finish(key);
         }
         Some(found)
@@ -56,7 +57,7 @@ impl Accessor {
         R: Deref<Target = Routing>,
     {
         assert!(found.is_of(self.engine.identity()), "found by its engine");
-        if found.count(self.stripe) {
+        if found.count(self.stripe, key) {
             self.engine.access_finish(key);
         }
     }

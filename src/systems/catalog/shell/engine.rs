@@ -10,10 +10,12 @@ use super::loads::Loads;
 use super::reader::Reader;
 use super::routing::{Layout, Routing};
 use super::stripes::{Strategies, Stripe};
+use crate::durable::Follower;
 use crate::engine::table;
+use crate::store::summary::TableId;
 use crate::strategy::{Level, Settings};
 use crate::sync::{Arc, Identity, Mutex, Published, SeqCstU64, lock};
-use crate::{Delta, Engine, EngineRoute, Error, Route, Table};
+use crate::{Delta, Engine, EngineRoute, Error, Route, Snapshot, Table};
 
 /// A thread-safe routing table of one node. Clones share it.
 ///
@@ -103,7 +105,7 @@ impl SharedEngine {
         routes.map(|at| routing.route(at)).collect()
     }
 
-    /// Returns the catalog version of the table. It never decreases.
+    /// Returns the catalog version of the table. It decreases only when a sync follows a restored store.
     pub fn version(&self) -> u64 {
         self.shared.routing.load().engine.version()
     }
@@ -123,7 +125,7 @@ impl SharedEngine {
         Accessor::new(self.clone())
     }
 
-    /// Adds a route to this engine only (spec 8); see [`Engine::update_route`]. Existing routes keep their loads.
+    /// Assigns a range to `group` in this engine only; see [`Engine::update_route`]. Routes outside it keep their loads.
     pub fn update_route(&self, start: Bytes, end: Option<Bytes>, group: u64) {
         self.change(|now| (Some(now.registered(start, end, group)), ()));
     }
@@ -160,10 +162,7 @@ impl SharedEngine {
     ///
     /// As [`Engine::apply_delta`].
     pub fn apply_delta(&self, delta: &Delta) -> Result<(), Error> {
-        self.change(|now| match now.changed(delta) {
-            Ok(next) => (next, Ok(())),
-            Err(error) => (None, Err(error)),
-        })
+        self.replace_table(|engine| engine.apply_delta(delta))
     }
 
     /// Returns the table of a version, if it is still in the history (spec 13.6). Neither copies routes nor locks.
@@ -219,6 +218,17 @@ impl SharedEngine {
         &self.shared
     }
 
+    /// Runs `replace` on a copy of the engine, and publishes its new table, if any, with all loads at 0.
+    fn replace_table(
+        &self,
+        replace: impl FnOnce(&mut Engine) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        self.change(|now| match now.changed(replace) {
+            Ok(next) => (next, Ok(())),
+            Err(error) => (None, Err(error)),
+        })
+    }
+
     /// Runs `change` on the current table under the writer lock, and publishes the new table, if any.
     fn change<T>(&self, change: impl FnOnce(&Routing) -> (Option<Routing>, T)) -> T {
         let _writer = lock(&self.shared.writer);
@@ -228,5 +238,31 @@ impl SharedEngine {
             self.shared.routing.store(next);
         }
         result
+    }
+}
+
+impl Follower for SharedEngine {
+    fn version(&self) -> u64 {
+        Self::version(self)
+    }
+
+    fn apply_snapshot(&mut self, version: u64, routes: &[Route]) -> Result<(), Error> {
+        Self::apply_snapshot(self, version, routes)
+    }
+
+    fn apply_delta(&mut self, delta: &Delta) -> Result<(), Error> {
+        Self::apply_delta(self, delta)
+    }
+
+    fn to_engine(&self) -> Option<Engine> {
+        Some(self.shared.routing.load().engine.clone())
+    }
+
+    fn confirm_table(&mut self, seen: &Engine, table: TableId) {
+        self.change(|now| (now.is_table_of(seen).then(|| now.confirmed(table)), ()));
+    }
+
+    fn reload_table(&mut self, seen: u64, snapshot: &Snapshot) -> Result<(), Error> {
+        self.replace_table(|engine| engine.reload(seen, snapshot))
     }
 }

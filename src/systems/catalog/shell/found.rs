@@ -72,13 +72,13 @@ impl<R: Deref<Target = Routing>> Found<R> {
         self.routing.loads.is_of(engine)
     }
 
-    /// Counts an access to the route in `stripe`, and returns whether its load was found to have reached the threshold.
+    /// Counts an access to `key` in `stripe`, and returns whether it must split the route or reset its load.
     #[inline]
-    pub(super) fn count(&self, stripe: Stripe) -> bool {
+    pub(super) fn count(&self, stripe: Stripe, key: &[u8]) -> bool {
         let Routing { engine, loads, .. } = &*self.routing;
         let threshold = Threshold(engine.threshold());
         let load = loads.count(stripe, self.at, threshold);
-        load.is_some_and(|load| engine.is_hot(load))
+        load.is_some_and(|load| engine.is_due(self.at, load, key))
     }
 
     /// Returns the route, without its load.

@@ -1,10 +1,10 @@
 //! A route table (engine) that many threads share: lookups take no lock, accesses are counted without contention, and
 //! one writer at a time replaces the table as a whole.
 //!
-//! Every answer comes from one table, whose version never decreases. An access to a route that stays in the table is
-//! counted exactly once. Of concurrent snapshots, the highest version wins. Crossing the threshold causes at most one
-//! split. See sections 8, 11 and 13.5 to 13.7 of `docs/spec/catalog.md`; its "lock, shared" is implemented as a read of
-//! an immutable table. The interleaving tests compile and check these same files.
+//! Every answer comes from one table, whose version decreases only if the store is restored. An access to a route that
+//! stays in the table is counted exactly once. Of concurrent snapshots, the highest version wins. Crossing the
+//! threshold causes at most one split. See sections 8, 11 and 13.5 to 13.7 of `docs/spec/catalog.md`; its "lock,
+//! shared" is implemented as a read of an immutable table. The interleaving tests compile and check these same files.
 //!
 //! A table consists of the core's [`Engine`](crate::Engine), an [`Index`](crate::index::Index) over
 //! its route starts, and its access counts. A change steps a copy of that engine.

@@ -6,7 +6,8 @@ use bytes::Bytes;
 
 use super::loads::Loads;
 use crate::index::RangeIndex;
-use crate::{Delta, Engine, EngineRoute, Error};
+use crate::store::summary::TableId;
+use crate::{Engine, EngineRoute, Error};
 
 /// A route table with its index and access counts. The loads in `engine` are 0; the real ones are in `loads`.
 #[derive(Debug)]
@@ -17,7 +18,7 @@ pub struct Routing {
 }
 
 /// The lookup structures built from a list of routes.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Layout {
     index: RangeIndex,
     /// The id and group of each route, which most lookups need. Whole routes are six times as large, and cache misses
@@ -93,18 +94,15 @@ impl Routing {
         }
     }
 
-    /// Returns the table after `update_route` (spec 8). Existing routes keep their counts.
+    /// Returns the table after `update_route` (spec 8). Routes outside its range keep their counts.
     pub(super) fn registered(&self, start: Bytes, end: Option<Bytes>, group: u64) -> Self {
         let mut engine = self.engine.clone();
-        engine.update_route(start, end, group);
-        let mut pairs = self.engine.routes().iter().zip(engine.routes());
-        // Equal routes are interchangeable, so the first difference is the insertion point.
-        let at = pairs.position(|(before, after)| before != after);
-        let at = at.unwrap_or(self.engine.routes().len());
+        let replaced = engine.register(EngineRoute::registered(start, end, group));
+        let added = engine.routes().len() + replaced.len() - self.engine.routes().len();
         Self {
             layout: Layout::new(engine.routes()),
             engine,
-            loads: self.loads.replace(at..at, 1),
+            loads: self.loads.replace(replaced, added),
         }
     }
 
@@ -114,8 +112,8 @@ impl Routing {
         let at = self.owner(key)?;
         let load = self.loads.load(at);
         let mut engine = self.engine.clone();
-        if !engine.access_finish_at(at, load) {
-            if engine.is_hot(load) {
+        if !engine.split_if_due(at, load, key) {
+            if engine.is_due(at, load, key) {
                 self.loads.take(at, load);
             }
             return None;
@@ -127,10 +125,24 @@ impl Routing {
         })
     }
 
-    /// Returns the table after a delta (spec 13.5), or `None` if it is unchanged.
-    pub(super) fn changed(&self, delta: &Delta) -> Result<Option<Self>, Error> {
+    /// Returns this table, with the note that it mirrors a durable one.
+    pub(super) fn confirmed(&self, table: TableId) -> Self {
         let mut engine = self.engine.clone();
-        engine.apply_delta(delta)?;
+        engine.confirm(table);
+        Self {
+            engine,
+            layout: self.layout.clone(),
+            loads: self.loads.clone(),
+        }
+    }
+
+    /// Returns the table after a delta or a reload, or `None` if it is unchanged.
+    pub(super) fn changed(
+        &self,
+        change: impl FnOnce(&mut Engine) -> Result<(), Error>,
+    ) -> Result<Option<Self>, Error> {
+        let mut engine = self.engine.clone();
+        change(&mut engine)?;
         if self.is_table_of(&engine) {
             return Ok(None);
         }

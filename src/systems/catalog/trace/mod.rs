@@ -22,7 +22,7 @@ use serde_json::Value;
 use smol_str::SmolStr;
 use store::Shared;
 
-use crate::strategy::{Admission, Level, Settings, Strategies};
+use crate::strategy::{Admission, Fixes, Level, Settings, Strategies};
 
 /// Replays a trace on the correct code. Memory grows with the store, its checkpoints, the engines and the pending
 /// operations, not with the length of the trace.
@@ -45,6 +45,7 @@ pub fn replay_on(source: impl BufRead + Seek, strategies: Strategies) -> io::Res
 struct TraceConfig {
     level: Level,
     admission: Admission,
+    fixes: Fixes,
     /// The index of each declared node.
     nodes: BTreeMap<SmolStr, usize>,
 }
@@ -82,10 +83,16 @@ impl Vocabulary for TraceConfig {
             1 => Level::One,
             _ => Level::Two,
         };
+        let revision = config.optional("revision", |args, name| args.integer(name, 1..=2_u8))?;
+        let fixes = match revision {
+            Some(2) => Fixes::ALL,
+            _ => Fixes::NONE,
+        };
         let nodes = read_nodes(config)?;
         Ok(Self {
             level,
             admission,
+            fixes,
             nodes,
         })
     }
@@ -148,7 +155,7 @@ impl Replay {
         Self {
             settings,
             shared: Shared::new(strategies),
-            nodes: Nodes::new(words.nodes.len()),
+            nodes: Nodes::new(words.nodes.len(), words.fixes),
         }
     }
 }

@@ -11,12 +11,17 @@ use smol_str::SmolStr;
 use super::code::{Code, NODE_DOWN, NODE_RUNNING, UNKNOWN_PLAN};
 use super::store::Shared;
 use super::{Fields, StepResult, deltas, durable, engine, watcher};
-use crate::strategy::{Level, Settings};
-use crate::{Bootstrapping, Engine, SavePlan, Snapshot, SplitPlan};
+use crate::durable::Syncing;
+use crate::strategy::{Fixes, Level, Settings};
+use crate::{Bootstrapping, Engine, SavePlan, SplitPlan};
 
-/// The nodes that the trace's header declares; `None` while a node is down.
+/// The nodes that the trace's header declares.
 #[derive(Debug)]
-pub(super) struct Nodes(Vec<Option<Node>>);
+pub(super) struct Nodes {
+    /// The nodes; `None` while a node is down.
+    slots: Vec<Option<Node>>,
+    fixes: Fixes,
+}
 
 /// A running node in a replay: its engine, and its half-finished operations by name.
 #[derive(Debug)]
@@ -33,8 +38,8 @@ pub(super) enum Plan {
     Bootstrap(Bootstrapping),
     /// A counted access to this key, whose route reached the split threshold.
     Access(Bytes),
-    /// The snapshot that a watcher read; `None` if the engine was up to date.
-    Watch(Option<Snapshot>),
+    /// A sync that has read the store.
+    Watch(Syncing),
 }
 
 /// A trace operation that runs on one node.
@@ -87,8 +92,9 @@ pub(super) fn plan(of: &mut Fields<'_, '_>) -> Result<SmolStr, Flaw> {
 
 impl Nodes {
     /// Creates `number` nodes, all down.
-    pub(super) fn new(number: usize) -> Self {
-        Self((0..number).map(|_| None).collect())
+    pub(super) fn new(number: usize, fixes: Fixes) -> Self {
+        let slots = (0..number).map(|_| None).collect();
+        Self { slots, fixes }
     }
 
     pub(super) fn call(
@@ -98,7 +104,7 @@ impl Nodes {
         shared: &mut Shared,
         settings: &Settings,
     ) -> StepResult {
-        let place = &mut self.0[node];
+        let place = &mut self.slots[node];
         match (call, place.as_mut()) {
             (Call::Start { .. }, Some(_)) => Err(NODE_RUNNING),
             (
@@ -108,7 +114,8 @@ impl Nodes {
                 },
                 None,
             ) => {
-                let engine = Engine::new(*settings, default_route, threshold);
+                let engine =
+                    Engine::new(*settings, default_route, threshold).with_fixes(self.fixes);
                 let plans = BTreeMap::new();
                 *place = Some(Node { engine, plans });
                 Ok(Value::Null)

@@ -8,9 +8,8 @@ use super::code::Code;
 use super::json::{count, int};
 use super::node::{Node, Plan, Read, call, plan};
 use super::store::Shared;
-use crate::durable::{Reading, Syncing};
+use crate::durable::{Step, Syncing};
 use crate::strategy::{Level, Settings};
-use crate::{Error, Snapshot};
 
 /// Returns the argument parser for `op`, if it is a watcher operation at this feature level.
 pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
@@ -43,24 +42,28 @@ pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
             let name = plan(of)?;
             call(move |node, shared, settings| {
                 shared.version_read()?;
-                let reading = Reading::begin(&shared.store)?;
-                let newer = reading.version > node.engine.version();
-                let finish = || reading.finish(&shared.store, settings);
-                let found = newer.then(finish).transpose()?;
-                node.keep(name, Plan::Watch(found));
-                Ok(json!({"newer": newer, "version": reading.version}))
+                let mut sync = Syncing::begin(0);
+                while sync.will_read() {
+                    match sync.advance(&shared.store, &mut node.engine, settings) {
+                        Step::Next(next) => sync = next,
+                        Step::Done(result) => {
+                            return Err(result
+                                .expect_err("only an error ends a sync at a read")
+                                .into());
+                        }
+                    }
+                }
+                let (version, newer) = sync.read().expect("the sync has read the version");
+                node.keep(name, Plan::Watch(sync));
+                Ok(json!({"newer": newer, "version": version}))
             })
         },
         ("watch_apply", Level::One) => |of, _| {
             let name = plan(of)?;
-            call(move |node, _, _| {
-                let Some(found) = node.take(name, Plan::watch)? else {
-                    return Ok(Value::Null);
-                };
-                match node.engine.apply_snapshot(found.version, &found.routes) {
-                    Ok(()) | Err(Error::SnapshotVersionStale { .. }) => Ok(Value::Null),
-                    Err(error) => Err(error.into()),
-                }
+            call(move |node, shared, settings| {
+                let sync = node.take(name, Plan::watch)?;
+                sync.finish(&shared.store, &mut node.engine, settings)?;
+                Ok(Value::Null)
             })
         },
         _ => return None,
@@ -84,9 +87,9 @@ impl Node {
 }
 
 impl Plan {
-    fn watch(self) -> Result<Option<Snapshot>, Self> {
+    fn watch(self) -> Result<Syncing, Self> {
         match self {
-            Self::Watch(found) => Ok(found),
+            Self::Watch(sync) => Ok(sync),
             other => Err(other),
         }
     }

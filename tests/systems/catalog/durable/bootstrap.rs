@@ -48,8 +48,8 @@ fn seeding_preserves_route_states_and_gaps() {
     assert_eq!(world.durable(), (1, "1:[a,c)->4*2 2:[x,~)->1".into()));
     assert_eq!(
         world.engine(A).1,
-        "7:[a,c)->4*2 9:[x,~)->1",
-        "equal versions are not compared"
+        "1:[a,c)->4*2 2:[x,~)->1",
+        "the engine takes the new ids"
     );
 }
 
@@ -150,7 +150,7 @@ fn bootstrap_returns_store_and_engine_errors() {
     };
     assert_eq!(world.bootstrap(A), Err(retired));
     // An error in the engine.
-    let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
+    let mut world = World::saved(level_1(|_| ()), "1:[,~)->1").in_revision_1();
     world.engines[A].apply_snapshot(5, &[]).unwrap();
     let stale = Error::SnapshotVersionStale {
         version: 1,

@@ -2,8 +2,8 @@
 
 use concord_systems::catalog::durable::{Reading, Step, snapshot};
 use concord_systems::catalog::strategy::{
-    Admission, Batch, CleanUp, ConflictCheck, EqualStarts, Halves, LateBootstrap, Neighbours,
-    Retired, ScanEnd, StaleAfterSplit, Timestamp, Truncation,
+    Admission, Batch, CleanUp, ConflictCheck, EqualStarts, Fixes, Halves, LateBootstrap,
+    Neighbours, Retired, ScanEnd, StaleAfterSplit, Timestamp, Truncation,
 };
 use concord_systems::catalog::task::{Call, Returned};
 use concord_systems::catalog::{
@@ -139,7 +139,7 @@ fn overlapping_engine_routes_are_not_saved_to_the_catalog() {
         (Neighbours::Unchecked, "engine_snapshot_route_overlap", 1),
     ] {
         let mut world = World::new(level_1(|how| how.neighbours = neighbours));
-        world.engines[A] = Engine::new(world.settings, false, 0);
+        world.engines[A] = Engine::new(world.settings, false, 0).with_fixes(Fixes::NONE);
         world.engines[A].update_route("a".into(), Some("z".into()), 1);
         world.engines[A].update_route("m".into(), None, 2);
         assert_eq!(code(world.bootstrap(A)), expected);
@@ -208,8 +208,8 @@ fn scan_excludes_its_end_key() {
 #[test]
 fn a_hotspot_split_keeps_the_state() {
     for (halves, expected) in [
-        (Halves::Inherit, "0:[a,a\0)->1*1 0:[a\0,c)->1*1"),
-        (Halves::Active, "0:[a,a\0)->1 0:[a\0,c)->1"),
+        (Halves::Inherit, "0:[a,b)->1*1 0:[b,c)->1*1"),
+        (Halves::Active, "0:[a,b)->1 0:[b,c)->1"),
     ] {
         let mut world = World::saved(level_1(|how| how.halves = halves), "1:[a,c)->1*1");
         world.engines[A] = Engine::new(world.settings, false, 2);
@@ -228,7 +228,8 @@ fn a_split_is_not_reported_as_failed_because_the_node_is_ahead() {
         (StaleAfterSplit::Ignored, true),
         (StaleAfterSplit::Reported, false),
     ] {
-        let mut world = World::saved(level_2(|how| how.stale_after_split = choice), "1:[,~)->1");
+        let mut world = World::saved(level_2(|how| how.stale_after_split = choice), "1:[,~)->1")
+            .in_revision_1();
         world.engines[A]
             .apply_snapshot(9, &routes("1:[,~)->1"))
             .unwrap();
@@ -246,7 +247,8 @@ fn a_split_is_not_reported_as_failed_because_the_node_is_ahead() {
 #[test]
 fn last_registered_route_wins_on_equal_starts() {
     for (choice, owner) in [(EqualStarts::Stable, 20), (EqualStarts::Reversed, 1)] {
-        let mut engine = Engine::new(level_1(|how| how.equal_starts = choice), false, 0);
+        let mut engine =
+            Engine::new(level_1(|how| how.equal_starts = choice), false, 0).with_fixes(Fixes::NONE);
         for group in 1..=20 {
             engine.update_route("a".into(), None, group);
         }

@@ -1,7 +1,8 @@
-//! Tests the upstream hazards that are deliberately kept (spec 14.2). H17 cannot be shown with one store.
+//! Tests the upstream hazards that revision 1 keeps (spec 14.2). H17 cannot be shown with one store.
 
 use concord_systems::catalog::codec::encode_route;
 use concord_systems::catalog::durable::next_route_id;
+use concord_systems::catalog::strategy::Fixes;
 use concord_systems::catalog::{Engine, Error, Store, keys};
 
 use super::world::{A, B, World, code, level_1, level_2, routes, stats};
@@ -9,7 +10,7 @@ use super::world::{A, B, World, code, level_1, level_2, routes, stats};
 /// Covers hazard H1 of the specification.
 #[test]
 fn a_registration_hides_a_wider_route_from_lookups_only() {
-    let mut engine = Engine::new(level_1(|_| ()), false, 0);
+    let mut engine = Engine::new(level_1(|_| ()), false, 0).with_fixes(Fixes::NONE);
     engine.update_route("a".into(), Some("z".into()), 1);
     engine.update_route("b".into(), Some("c".into()), 2);
     assert_eq!(engine.lookup(b"d"), None);
@@ -30,7 +31,7 @@ fn hotspot_splits_vanish_with_the_next_snapshot() {
     world.engines[A] = Engine::new(world.settings, false, 1);
     world.sync(A).unwrap();
     world.engines[A].record_access(b"b");
-    assert_eq!(world.engine(A).1, "0:[a,a\0)->1 0:[a\0,c)->1");
+    assert_eq!(world.engine(A).1, "0:[a,b)->1 0:[b,c)->1");
     assert_eq!(world.durable().1, "1:[a,c)->1");
     world.save(1, "1:[a,c)->1").unwrap();
     world.sync(A).unwrap();
@@ -41,7 +42,7 @@ fn hotspot_splits_vanish_with_the_next_snapshot() {
 /// Covers hazard H3 of the specification.
 #[test]
 fn hot_key_is_split_repeatedly() {
-    let mut engine = Engine::new(level_1(|_| ()), false, 1);
+    let mut engine = Engine::new(level_1(|_| ()), false, 1).with_fixes(Fixes::NONE);
     engine.apply_snapshot(1, &routes("1:[a,z)->1")).unwrap();
     for routes in 2..6 {
         engine.record_access(b"b");
@@ -77,7 +78,7 @@ fn accesses_during_a_split_are_not_counted() {
 #[test]
 fn bootstrap_from_an_empty_engine_clears_the_table() {
     let mut world = World::new(level_1(|_| ()));
-    world.engines[A] = Engine::new(world.settings, false, 0);
+    world.engines[A] = Engine::new(world.settings, false, 0).with_fixes(Fixes::NONE);
     assert_eq!(world.bootstrap(A).unwrap().version, 1);
     world.bootstrap(B).unwrap();
     assert_eq!(world.engines[B].lookup(b"x"), None);
@@ -99,7 +100,7 @@ fn routes_without_a_version_are_invisible() {
 /// Covers hazard H7 of the specification.
 #[test]
 fn stale_bootstrap_writes_before_it_fails() {
-    let mut world = World::new(level_1(|_| ()));
+    let mut world = World::new(level_1(|_| ())).in_revision_1();
     world.engines[A]
         .apply_snapshot(5, &routes("3:[,~)->2"))
         .unwrap();
@@ -114,7 +115,7 @@ fn stale_bootstrap_writes_before_it_fails() {
 /// Covers hazard H8 of the specification.
 #[test]
 fn tables_of_equal_versions_are_not_compared() {
-    let mut world = World::new(level_1(|_| ()));
+    let mut world = World::new(level_1(|_| ())).in_revision_1();
     world.bootstrap(A).unwrap();
     let checkpoint = world.store.checkpoint().unwrap();
     world.save(1, "1:[,~)->2").unwrap();
@@ -244,7 +245,7 @@ fn level_1_reader_fails_after_a_level_2_write() {
 #[test]
 fn drift_never_heals_at_level_2() {
     for (settings, heals) in [(level_1(|_| ()), true), (level_2(|_| ()), false)] {
-        let mut world = World::saved(settings, "1:[,~)->1");
+        let mut world = World::saved(settings, "1:[,~)->1").in_revision_1();
         world.sync(A).unwrap();
         world.engines[A].update_route("m".into(), None, 9);
         for version in 1..4 {
@@ -258,7 +259,7 @@ fn drift_never_heals_at_level_2() {
 /// Covers hazard H20 of the specification.
 #[test]
 fn an_engine_that_is_ahead_fails_each_sync_at_level_2() {
-    let mut world = World::new(level_2(|_| ()));
+    let mut world = World::new(level_2(|_| ())).in_revision_1();
     world.bootstrap(A).unwrap();
     let checkpoint = world.store.checkpoint().unwrap();
     world.save(1, "1:[,~)->2").unwrap();
@@ -276,7 +277,7 @@ fn an_engine_that_is_ahead_fails_each_sync_at_level_2() {
 /// Covers hazard H21 of the specification.
 #[test]
 fn a_hole_in_the_log_stops_all_cursors_before_it() {
-    let mut world = World::saved(level_2(|_| ()), "1:[,~)->1");
+    let mut world = World::saved(level_2(|_| ()), "1:[,~)->1").in_revision_1();
     world.save(1, "1:[,~)->2").unwrap();
     // Simulates a writer that does not write deltas.
     world.put_routes("1:[,~)->3");

@@ -12,6 +12,7 @@ mod hazards;
 mod interleaved;
 mod oracle;
 mod reads;
+mod reloads;
 mod renaming;
 mod saves;
 mod sequences;

@@ -66,6 +66,6 @@ pub(super) fn assert_split_reads_are_bounded<S: Store>(open: impl Fn(Level, u64)
         // Each node's first split loads the whole table.
         assert!(large[..2].iter().all(|read| *read > 500), "{large:?}");
         assert_eq!(small[2..], large[2..]);
-        assert!(large[2..].iter().all(|read| *read < 12), "{large:?}");
+        assert!(large[2..].iter().all(|read| *read < 13), "{large:?}");
     }
 }

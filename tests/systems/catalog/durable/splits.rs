@@ -81,7 +81,8 @@ fn second_split_overwrites_the_split_timestamp() {
 fn split_without_a_delta_leaves_a_version_gap() {
     let gap = Err(Error::DeltaVersionGap { version: 2 });
     for (choice, expected) in [(SplitDelta::Written, Ok(())), (SplitDelta::Omitted, gap)] {
-        let mut world = World::saved(level_2(|how| how.split_delta = choice), "1:[,~)->1");
+        let mut world =
+            World::saved(level_2(|how| how.split_delta = choice), "1:[,~)->1").in_revision_1();
         world.sync(B).unwrap();
         world.split(1, 1, "g").unwrap();
         assert_eq!(world.sync(B), expected);
@@ -275,7 +276,8 @@ fn a_node_that_is_ahead_ignores_its_split() {
             Err("engine_snapshot_version_stale"),
         ),
     ] {
-        let mut world = World::saved(level_1(|how| how.stale_after_split = choice), "1:[,~)->1");
+        let mut world = World::saved(level_1(|how| how.stale_after_split = choice), "1:[,~)->1")
+            .in_revision_1();
         world.engines[A]
             .apply_snapshot(9, &routes("1:[,~)->3"))
             .unwrap();

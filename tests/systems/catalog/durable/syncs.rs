@@ -27,7 +27,7 @@ fn sync_loads_newer_versions() {
 
 #[test]
 fn level_1_sync_does_not_change_a_newer_engine() {
-    let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
+    let mut world = World::saved(level_1(|_| ()), "1:[,~)->1").in_revision_1();
     world.engines[A]
         .apply_snapshot(5, &routes("9:[,~)->9"))
         .unwrap();
@@ -160,7 +160,7 @@ fn a_cursor_before_the_log_is_reset() {
 
 #[test]
 fn deltas_before_an_invalid_delta_stay_applied() {
-    let mut world = saves(3);
+    let mut world = saves(3).in_revision_1();
     // A delta that decodes but that the engine rejects.
     let overlapping = routes("1:[,m)->1 2:[,~)->1").into_iter();
     let overlapping = Delta::new(1, overlapping.map(Change::upsert).collect());

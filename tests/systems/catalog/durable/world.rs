@@ -5,6 +5,7 @@ use concord_systems::catalog::codec::{encode_number, encode_route};
 use concord_systems::catalog::durable::{
     Bootstrapping, SavePlan, Saved, Snapshot, Split, SplitPlan, Syncing, snapshot,
 };
+use concord_systems::catalog::strategy::Fixes;
 use concord_systems::catalog::{
     Admission, Engine, EngineRoute, Error, Level, Memory, Mutation, Op, Route, Settings, Store,
     Strategies, keys,
@@ -66,6 +67,12 @@ impl World {
         let mut world = Self::new(settings);
         world.save(0, table).unwrap();
         world
+    }
+
+    /// Returns the world with engines that follow revision 1 of the specification.
+    pub(super) fn in_revision_1(self) -> Self {
+        let engines = self.engines.map(|engine| engine.with_fixes(Fixes::NONE));
+        Self { engines, ..self }
     }
 
     pub(super) fn prepare(&self, expected: u64, table: &str) -> Result<SavePlan, Error> {

@@ -1,7 +1,7 @@
 //! Tests applying deltas to the engine (spec 13.5).
 
 use bytes::Bytes;
-use concord_systems::catalog::strategy::DeltaBase;
+use concord_systems::catalog::strategy::{DeltaBase, Fixes};
 use concord_systems::catalog::{Change, Delta, Engine, Level, Settings, Strategies};
 
 use super::{code, delta, empty, key, owner, register, stats, table};
@@ -39,7 +39,7 @@ fn the_first_delta_drops_routes_without_id() {
 
 #[test]
 fn later_deltas_keep_only_the_last_route_without_id() {
-    let mut engine = at_one("1:[b,c)→1");
+    let mut engine = at_one("1:[b,c)→1").with_fixes(Fixes::NONE);
     register(&mut engine, "0:[e,f)→2 0:[a,b)→3 0:[e,g)→4");
     engine.apply_delta(&delta(1, "2:[x,∞)→5", &[1])).unwrap();
     assert_eq!(stats(&engine), "0:[e,g)→4 2:[x,∞)→5");
@@ -47,10 +47,10 @@ fn later_deltas_keep_only_the_last_route_without_id() {
     assert_eq!(stats(&engine), "0:[e,g)→4 2:[x,∞)→5");
 }
 
-/// Covers hazard H19. At level 1, the next snapshot repairs the drift.
+/// Revision 1 keeps a registered route through deltas (H19). At level 1, the next snapshot repairs the drift.
 #[test]
 fn drift_fails_every_delta_and_heals_with_a_snapshot() {
-    let mut engine = at_one("1:[,∞)→1");
+    let mut engine = at_one("1:[,∞)→1").with_fixes(Fixes::NONE);
     register(&mut engine, "0:[b,c)→2");
     for _ in 0..2 {
         let failed = engine.apply_delta(&delta(1, "1:[,∞)→3", &[]));

@@ -1,6 +1,6 @@
 //! The commit guard (spec 13.7).
 
-use concord_systems::catalog::strategy::Guard;
+use concord_systems::catalog::strategy::{Fixes, Guard};
 use concord_systems::catalog::{Engine, Level, Settings, Strategies};
 
 use super::{code, delta, empty, key, register, table};
@@ -109,10 +109,10 @@ fn version_evicted_from_the_ring_is_unknown() {
     assert_eq!(verdict(&engine, 1, Some(1), &["a"]), Ok(()));
 }
 
-/// Covers hazard H22 (spec 14.2).
+/// In revision 1, the guard accepts a group to which the engine no longer routes a key (H22).
 #[test]
 fn guard_uses_the_ring_and_routing_uses_the_live_table() {
-    let mut engine = moved(Guard::Both);
+    let mut engine = moved(Guard::Both).with_fixes(Fixes::NONE);
     register(&mut engine, "0:[x,∞)→1");
     assert_eq!(engine.lookup(b"x").map(|route| route.group), Some(1));
     assert_eq!(verdict(&engine, 1, Some(1), &["x"]), VIOLATION);

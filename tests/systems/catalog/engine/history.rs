@@ -84,7 +84,7 @@ fn history_evicts_the_oldest_of_33_versions() {
 fn history_omits_registrations() {
     let mut engine = Engine::new(Settings::strict(Level::Two), true, 0);
     register(&mut engine, "0:[m,∞)→2");
-    assert_eq!(stats(&engine), "0:[,∞)→1 0:[m,∞)→2");
+    assert_eq!(stats(&engine), "0:[,m)→1 0:[m,∞)→2");
     assert_eq!(at(&engine, 0).as_deref(), Some("0:[,∞)→1"));
     assert_eq!(engine.owner_at(0, b"x"), Some(Some(1)));
     assert_eq!(engine.lookup(b"x").map(|route| route.group), Some(2));

@@ -93,9 +93,9 @@ fn engine_clone_is_independent_of_the_original() {
     let mut engine = Engine::new(Settings::strict(Level::One), true, 2);
     let copy = engine.clone();
     let held = engine.shared_routes().clone();
-    engine.record_access(b"a");
     register(&mut engine, "0:[m,∞)→2");
-    assert_eq!(stats(&engine), "0:[,∞)→1*1 0:[m,∞)→2");
+    engine.record_access(b"a");
+    assert_eq!(stats(&engine), "0:[,m)→1*1 0:[m,∞)→2");
     assert_eq!(stats(&copy), "0:[,∞)→1");
     assert_eq!(listed(held.iter()), "0:[,∞)→1");
 }

@@ -12,8 +12,10 @@ mod oracle;
 mod random;
 mod registrations;
 mod snapshots;
+mod updates;
 
 use bytes::Bytes;
+use concord_systems::catalog::strategy::Fixes;
 use concord_systems::catalog::{
     Change, Delta, Engine, EngineRoute, Error, Level, Route, Settings, Strategies,
 };
@@ -23,18 +25,18 @@ fn empty(level: Level) -> Engine {
     Engine::new(Settings::strict(level), false, 0)
 }
 
-/// Returns an empty level 1 engine with this hotspot threshold.
+/// Returns an empty level 1 engine of revision 1 with this hotspot threshold.
 fn counting(threshold: u64) -> Engine {
-    Engine::new(Settings::strict(Level::One), false, threshold)
+    Engine::new(Settings::strict(Level::One), false, threshold).with_fixes(Fixes::NONE)
 }
 
-/// Returns an empty level 1 engine with this hotspot threshold and these strategies.
+/// Returns an empty level 1 engine of revision 1 with this hotspot threshold and these strategies.
 fn faulty(threshold: u64, strategies: Strategies) -> Engine {
     let settings = Settings {
         strategies,
         ..Settings::strict(Level::One)
     };
-    Engine::new(settings, false, threshold)
+    Engine::new(settings, false, threshold).with_fixes(Fixes::NONE)
 }
 
 /// Parses routes, keeping their order.

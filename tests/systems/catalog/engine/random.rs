@@ -3,7 +3,7 @@
 use common::cases;
 use concord_systems::catalog::delta::ChangeKind;
 use concord_systems::catalog::strategy::{
-    DeltaBase, EqualStarts, Guard, HalfLoads, Halves, Overlapping, Ring, SecondLook, Stale,
+    DeltaBase, EqualStarts, Fixes, Guard, HalfLoads, Halves, Overlapping, Ring, SecondLook, Stale,
 };
 use concord_systems::catalog::{
     Change, Delta, Engine, EngineRoute, Level, Route, Settings, Strategies,
@@ -230,7 +230,8 @@ fn live(life: Life, strategies: Strategies) -> TestCaseResult {
         strategies,
         ..Settings::strict(life.level)
     };
-    let mut engine = Engine::new(settings, life.default_route, life.threshold);
+    let mut engine =
+        Engine::new(settings, life.default_route, life.threshold).with_fixes(Fixes::NONE);
     let is_second = life.level == Level::Two;
     let mut oracle = Oracle::new(is_second, life.default_route, life.threshold);
     for op in life.ops {

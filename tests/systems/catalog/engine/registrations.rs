@@ -1,13 +1,13 @@
-//! Tests that the operation "update route" neither validates nor replaces routes.
+//! Tests that in revision 1, the operation "update route" neither validates nor replaces routes.
 
+use concord_systems::catalog::Strategies;
 use concord_systems::catalog::strategy::EqualStarts;
-use concord_systems::catalog::{Level, Strategies};
 
-use super::{counting, empty, faulty, key, listed, owner, register, stats, table};
+use super::{counting, faulty, key, listed, owner, register, stats, table};
 
 #[test]
 fn registration_sorts_by_start_and_keeps_the_version() {
-    let mut engine = empty(Level::One);
+    let mut engine = counting(0);
     engine.apply_snapshot(4, &table("7:[c,e)→1")).unwrap();
     register(&mut engine, "0:[f,∞)→2 0:[a,b)→3");
     assert_eq!(stats(&engine), "0:[a,b)→3 7:[c,e)→1 0:[f,∞)→2");
@@ -16,7 +16,7 @@ fn registration_sorts_by_start_and_keeps_the_version() {
 
 #[test]
 fn overlaps_inverted_ranges_and_group_zero_are_registered() {
-    let mut engine = empty(Level::One);
+    let mut engine = counting(0);
     register(&mut engine, "0:[a,∞)→0 0:[c,b)→1 0:[b,b)→2");
     assert_eq!(stats(&engine), "0:[a,∞)→0 0:[b,b)→2 0:[c,b)→1");
     assert_eq!(owner(&engine, "a").as_deref(), Some("0:[a,∞)→0"));
@@ -36,7 +36,7 @@ fn registration_keeps_the_loads_of_other_routes() {
 /// Covers hazard H1 (spec 14.2).
 #[test]
 fn lookup_misses_a_wider_route_shadowed_by_a_later_start() {
-    let mut engine = empty(Level::One);
+    let mut engine = counting(0);
     register(&mut engine, "0:[a,z)→1 0:[b,c)→2");
     assert_eq!(owner(&engine, "d"), None);
     let covering = listed(engine.intersecting(b"d", Some(b"e")));
@@ -46,7 +46,7 @@ fn lookup_misses_a_wider_route_shadowed_by_a_later_start() {
 /// Covers hazard H1 and defect D10, with more routes than upstream sorts stably.
 #[test]
 fn newest_route_wins_on_equal_starts() {
-    let mut engine = empty(Level::One);
+    let mut engine = counting(0);
     for group in 1..=20 {
         engine.update_route(key("a"), None, group);
     }
@@ -70,7 +70,7 @@ fn reversed_variant_lets_the_oldest_route_win_on_equal_starts() {
 
 #[test]
 fn only_a_newer_snapshot_discards_registrations() {
-    let mut engine = empty(Level::One);
+    let mut engine = counting(0);
     engine.apply_snapshot(1, &table("1:[a,c)→1")).unwrap();
     register(&mut engine, "0:[b,c)→2");
     engine.apply_snapshot(1, &table("1:[a,c)→1")).unwrap();

@@ -1,5 +1,6 @@
 //! Tests that the thread-safe engine (spec 11) matches the core and keeps its concurrency guarantees.
 
+mod division;
 mod refinement;
 mod threads;
 
@@ -96,7 +97,7 @@ fn stale_snapshot_is_rejected_and_same_version_is_ignored() {
 fn unchanged_routes_keep_loads_and_snapshots_reset_them() {
     let engine = engine(3, 2);
     let table = [
-        route(1, "a", Some("c"), 1),
+        route(1, "a", Some("b"), 1),
         route(2, "c", Some("e"), 2),
         route(3, "e", None, 3),
     ];
@@ -108,8 +109,8 @@ fn unchanged_routes_keep_loads_and_snapshots_reset_them() {
     engine.update_route(Bytes::from("b"), Some(Bytes::from("c")), 9);
     other.record(b"f");
     assert_eq!(loads(&engine), [1, 0, 2, 1]);
-    other.record(b"c");
-    assert_eq!(starts(&engine), ["a", "b", "c", "c\0", "e"]);
+    other.record(b"d");
+    assert_eq!(starts(&engine), ["a", "b", "c", "d", "e"]);
     assert_eq!(loads(&engine), [1, 0, 0, 0, 1]);
     engine.apply_snapshot(2, &table).unwrap();
     assert_eq!(loads(&engine), [0, 0, 0]);
@@ -145,7 +146,7 @@ fn record_found_counts_only_if_the_route_is_still_present() {
     let [one, other] = [b"b", b"d"].map(|key| engine.lookup(key).expect("it is in a range"));
     accessor.record_found(&one, b"b");
     accessor.record_found(&one, b"b");
-    assert_eq!(starts(&engine), ["a", "a\0", "c"]);
+    assert_eq!(starts(&engine), ["a", "b", "c"]);
     accessor.record_found(&one, b"b");
     accessor.record_found(&other, b"d");
     assert_eq!(loads(&engine), [0, 0, 1]);

@@ -105,7 +105,11 @@ fn no_access_is_lost_while_other_routes_are_added() {
             });
         }
         for at in 0..50_u8 {
-            engine.update_route(Bytes::copy_from_slice(&[b'c', at]), None, u64::from(at));
+            engine.update_route(
+                Bytes::copy_from_slice(&[b'c', at]),
+                Some("d".into()),
+                u64::from(at),
+            );
             engine.update_route(Bytes::copy_from_slice(&[b'x', at]), None, u64::from(at));
             thread::yield_now();
         }
@@ -119,16 +123,20 @@ fn no_access_is_lost_while_other_routes_are_added() {
 #[test]
 fn split_loses_no_accesses_of_neighbouring_routes() {
     const THRESHOLD: u64 = 40;
+    const RESET_AT: u64 = THRESHOLD + THRESHOLD / 16;
     let each = soak(6_000, 600_000);
     let engine = &engine(THRESHOLD, 2);
-    // The neighbour's splits are refused, and each refusal resets its load from the threshold to 0.
+    // The neighbour is accessed only at its start, so its splits are refused, and each refusal resets its load.
     engine
         .apply_snapshot(1, &[route(1, "a", Some("b"), 1), route(2, "m", None, 2)])
         .unwrap();
     let taken: u64 = thread::scope(|scope| {
         let splits = scope.spawn(|| {
             let mut accessor = engine.accessor();
-            (0..each).for_each(|_| assert!(accessor.record(b"azz").is_some()));
+            for number in 0..each {
+                let key = [&b"a"[..], &u64::to_be_bytes(number)].concat();
+                assert!(accessor.record(&key).is_some());
+            }
         });
         let mut accessor = engine.accessor();
         let mut taken = 0;
@@ -137,8 +145,8 @@ fn split_loses_no_accesses_of_neighbouring_routes() {
             accessor.record(b"m");
             let load = engine.lookup(b"m").expect("it has no end").load();
             if load != before + 1 {
-                assert_eq!((before, load), (THRESHOLD - 1, 0));
-                taken += THRESHOLD;
+                assert_eq!((before, load), (RESET_AT - 1, 0));
+                taken += RESET_AT;
             }
             before = load;
         }
@@ -169,7 +177,7 @@ fn concurrent_threshold_crossing_splits_once() {
                 });
             }
         });
-        assert_eq!(starts(engine), ["a", "a\0"]);
+        assert_eq!(starts(engine), ["a", "ab"]);
     }
 }
 

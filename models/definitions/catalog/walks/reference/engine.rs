@@ -1,10 +1,11 @@
-//! A node's routing table as a list, with a full copy for each version of its history (spec 8 and 13.5 to 13.7).
+//! A node's routing table as a list, with a full copy for each version of its history (spec 8, 13.5 to 13.7 and 14.4).
 
 use std::collections::VecDeque;
 
 use bytes::Bytes;
 use concord_systems::catalog::delta::ChangeKind;
-use concord_systems::catalog::{Delta, EngineRoute, Route};
+use concord_systems::catalog::strategy::Fixes;
+use concord_systems::catalog::{Delta, EngineRoute, Route, Snapshot};
 
 use super::{Code, Outcome, ensure, validate};
 use crate::catalog::engine::oracle::{contains, owner};
@@ -13,8 +14,9 @@ use crate::catalog::records::oracle::route_flaw;
 pub(crate) const STALE: Code = "engine_snapshot_version_stale";
 pub(crate) const HISTORY: usize = 32;
 
-#[derive(Default)]
+#[derive(Clone)]
 pub(crate) struct PlainEngine {
+    pub(crate) fixes: Fixes,
     pub(crate) level: u8,
     pub(crate) threshold: u64,
     pub(crate) version: u64,
@@ -22,12 +24,21 @@ pub(crate) struct PlainEngine {
     pub(crate) history: VecDeque<(u64, Vec<EngineRoute>)>,
 }
 
+impl Default for PlainEngine {
+    fn default() -> Self {
+        Self::new(1, false, 0, Fixes::ALL)
+    }
+}
+
 impl PlainEngine {
-    pub(crate) fn new(level: u8, default_route: bool, threshold: u64) -> Self {
+    pub(crate) fn new(level: u8, default_route: bool, threshold: u64, fixes: Fixes) -> Self {
         let mut engine = PlainEngine {
             level,
             threshold,
-            ..Self::default()
+            fixes,
+            version: 0,
+            routes: Vec::new(),
+            history: VecDeque::new(),
         };
         if default_route {
             engine.register(Bytes::new(), None, 1);
@@ -37,6 +48,16 @@ impl PlainEngine {
     }
 
     pub(crate) fn register(&mut self, start: Bytes, end: Option<Bytes>, group: u64) {
+        if self.fixes.replaces_ranges {
+            if !contains(&start, end.as_deref(), &start) {
+                return;
+            }
+            for key in end.iter().chain([&start]) {
+                self.cut(key);
+            }
+            self.routes
+                .retain(|route| !contains(&start, end.as_deref(), &route.start));
+        }
         self.routes.push(EngineRoute {
             id: 0,
             start,
@@ -46,6 +67,65 @@ impl PlainEngine {
             load: 0,
         });
         sort(&mut self.routes);
+    }
+
+    /// Divides the route that contains `key`, unless it starts there.
+    fn cut(&mut self, key: &Bytes) {
+        let Some(at) = self
+            .position(key)
+            .filter(|at| self.routes[*at].start != key)
+        else {
+            return;
+        };
+        let left = &mut self.routes[at];
+        left.id = 0;
+        left.load = 0;
+        let right = EngineRoute {
+            start: key.clone(),
+            ..left.clone()
+        };
+        left.end = Some(key.clone());
+        self.routes.insert(at + 1, right);
+    }
+
+    /// Returns whether hotspot splits of these routes can result in the engine's.
+    pub(crate) fn mirrors(&self, routes: &[Route]) -> bool {
+        let mut expected = PlainEngine {
+            routes: routes.iter().map(|route| loaded(route, 0)).collect(),
+            ..Self::default()
+        };
+        let may_split = self.level == 1 && self.threshold > 0;
+        for part in self
+            .routes
+            .iter()
+            .filter(|route| may_split && route.id == 0)
+        {
+            expected.cut(&part.start);
+        }
+        let is_equal = |(own, expected): (&EngineRoute, &EngineRoute)| {
+            let id = if may_split && own.id == 0 {
+                expected.id
+            } else {
+                own.id
+            };
+            EngineRoute {
+                id,
+                load: 0,
+                ..own.clone()
+            } == *expected
+        };
+        self.routes.len() == expected.routes.len()
+            && self.routes.iter().zip(&expected.routes).all(is_equal)
+    }
+
+    pub(crate) fn reload(&mut self, seen: u64, table: &Snapshot) -> Outcome {
+        if self.version != seen && table.version <= self.version {
+            return Ok(());
+        }
+        let mut fresh = Self::new(self.level, false, self.threshold, self.fixes);
+        fresh.apply_snapshot(table.version, &table.routes)?;
+        *self = fresh;
+        Ok(())
     }
 
     pub(crate) fn apply_snapshot(&mut self, version: u64, routes: &[Route]) -> Outcome {
@@ -65,10 +145,14 @@ impl PlainEngine {
             return ensure(delta.version == self.version, STALE);
         }
         ensure(delta.previous == self.version, "engine_delta_version_gap")?;
-        let mut routes = self.routes.clone();
+        let recorded = self
+            .history_at(self.version)
+            .filter(|_| self.fixes.replaces_ranges);
+        let base = recorded.unwrap_or(&self.routes);
+        let mut routes = base.to_vec();
         routes.retain(|route| route.id != 0);
         if self.version > 0 {
-            routes.extend(self.routes.iter().rfind(|route| route.id == 0).cloned());
+            routes.extend(base.iter().rfind(|route| route.id == 0).cloned());
         }
         for change in &delta.changes {
             let load = match routes.iter().position(|route| route.id == change.route_id) {
@@ -119,8 +203,10 @@ impl PlainEngine {
         let Some(observed) = observed.filter(|_| group != 0) else {
             return Ok(());
         };
-        for version in [observed, self.version] {
-            let table = self.history_at(version).ok_or("composed1_version_gcd")?;
+        let recorded = [observed, self.version].map(|version| self.history_at(version));
+        let live = self.fixes.replaces_ranges.then_some(Some(&self.routes[..]));
+        for table in recorded.into_iter().chain(live) {
+            let table = table.ok_or("composed1_version_gcd")?;
             for key in keys.iter().filter(|key| !key.is_empty()) {
                 ensure(
                     owner(table, key).is_some_and(|route| route.group == group),
@@ -153,16 +239,21 @@ impl PlainEngine {
         let Some(at) = self.position(key).filter(|at| self.is_hot(*at)) else {
             return;
         };
-        let left = &mut self.routes[at];
-        left.load = 0;
-        let middle = Bytes::from([&left.start[..], &[0]].concat());
-        if left.end.as_ref().is_some_and(|end| middle < end) {
-            left.id = 0;
+        let route = &mut self.routes[at];
+        route.load = 0;
+        // The walks' thresholds are too small for a route to wait at its start.
+        if self.fixes.splits_at_access {
+            return self.cut(&Bytes::copy_from_slice(key));
+        }
+        let middle = Bytes::from([&route.start[..], &[0]].concat());
+        if route.end.as_ref().is_some_and(|end| middle < end) {
             let right = EngineRoute {
+                id: 0,
                 start: middle.clone(),
-                ..left.clone()
+                ..route.clone()
             };
-            left.end = Some(middle);
+            route.id = 0;
+            route.end = Some(middle);
             self.routes.insert(at + 1, right);
         }
     }

@@ -1,4 +1,4 @@
-//! The atomic steps of each operation (spec 9 to 11).
+//! The atomic steps of each operation (spec 9 to 11 and 14.4).
 
 use bytes::Bytes;
 use concord_systems::catalog::durable::Changes;
@@ -7,6 +7,7 @@ use concord_systems::catalog::{Call, Delta, Returned, Route, Saved, Snapshot, Sp
 use super::Outcome;
 use super::catalog::{CONFLICT, MISMATCH, PlainCatalog, PlannedSave, PlannedSplit};
 use super::engine::{PlainEngine, STALE};
+use super::store::{DELTAS, numbered};
 
 const DEFAULT_BATCH: i64 = 128;
 
@@ -19,12 +20,16 @@ pub(crate) enum Stage {
         version: u64,
         read_ts: u64,
     },
-    PlanSeed,
+    PlanSeed(Snapshot),
     CommitSeed(PlannedSave),
     CommitSave(PlannedSave),
     CommitSplit(PlannedSplit),
     Install(Purpose, Snapshot),
     ApplyDeltas(Vec<Delta>),
+    Reload {
+        seen: u64,
+        table: Snapshot,
+    },
     SplitHotRoute(Bytes),
     Done(Returned),
 }
@@ -62,12 +67,15 @@ impl Stage {
                 };
                 match purpose {
                     Purpose::Snapshot => Stage::Done(Returned::Snapshot(table)),
-                    Purpose::Bootstrap if is_unseeded => Stage::PlanSeed,
+                    Purpose::Bootstrap if is_unseeded => Stage::PlanSeed(table),
                     Purpose::LateBootstrap if is_unseeded => return Err(MISMATCH),
                     _ => Stage::Install(purpose, table),
                 }
             }
-            Stage::PlanSeed => match catalog.plan_save(0, seed(engine)) {
+            Stage::PlanSeed(table) if engine.fixes.skips_empty_seed && engine.routes.is_empty() => {
+                Stage::Done(Returned::Bootstrapped(table))
+            }
+            Stage::PlanSeed(_) => match catalog.plan_save(0, seed(engine)) {
                 Err(MISMATCH) => Stage::ReadVersion(Purpose::LateBootstrap),
                 plan => Stage::CommitSeed(plan?),
             },
@@ -105,6 +113,22 @@ impl Stage {
                     .commit(batch, plan.read_ts, split.commit_ts, CONFLICT)?;
                 Stage::ReadVersion(Purpose::Split(Box::new(split)))
             }
+            Stage::Install(purpose, _)
+                if !matches!(purpose, Purpose::Sync)
+                    && engine.version > 0
+                    && differs(catalog, engine)? =>
+            {
+                let table = catalog.snapshot(catalog.store.last_ts)?;
+                engine.reload(engine.version, &table)?;
+                Stage::Done(match purpose {
+                    Purpose::Split(split) => Returned::Split(split),
+                    _ => Returned::Bootstrapped(table),
+                })
+            }
+            Stage::Reload { seen, table } => {
+                engine.reload(seen, &table)?;
+                Stage::Done(Returned::Synced)
+            }
             Stage::Install(purpose, table) => Stage::Done(
                 match (purpose, engine.apply_snapshot(table.version, &table.routes)) {
                     (Purpose::Sync, Ok(()) | Err(STALE)) => Returned::Synced,
@@ -125,17 +149,26 @@ impl Stage {
         })
     }
 
+    /// Returns whether the step can give the engine another table of the catalog.
+    pub(crate) fn installs(&self) -> bool {
+        matches!(
+            self,
+            Stage::Install(..) | Stage::ApplyDeltas(_) | Stage::Reload { .. }
+        )
+    }
+
     pub(crate) fn text(&self) -> String {
         match self {
             Stage::Begin(_) | Stage::Done(_) => "idle".to_owned(),
             Stage::ReadVersion(_) => "read the version".to_owned(),
             Stage::ReadRoutes { version, .. } => format!("read the routes of version {version}"),
-            Stage::PlanSeed => "prepare the first table".to_owned(),
+            Stage::PlanSeed(_) => "prepare the first table".to_owned(),
             Stage::CommitSeed(plan) | Stage::CommitSave(plan) => {
                 format!("commit version {}", plan.table.version)
             }
             Stage::CommitSplit(_) => "commit a split".to_owned(),
             Stage::Install(_, table) => format!("install version {}", table.version),
+            Stage::Reload { table, .. } => format!("reload version {}", table.version),
             Stage::ApplyDeltas(deltas) => format!("apply delta {}", deltas[0].version),
             Stage::SplitHotRoute(_) => "split a hot route".to_owned(),
         }
@@ -152,6 +185,10 @@ fn begin(call: Call, catalog: &PlainCatalog, engine: &mut PlainEngine) -> Outcom
             route_id,
             key,
         } => Stage::CommitSplit(catalog.plan_split(expected, route_id, key)?),
+        Call::Sync { .. } if differs(catalog, engine)? => Stage::Reload {
+            seen: engine.version,
+            table: catalog.snapshot(catalog.store.last_ts)?,
+        },
         Call::Sync { .. } if catalog.level == 1 => match read_version(Purpose::Sync, catalog)? {
             Stage::ReadRoutes { version, .. } if version <= engine.version => {
                 Stage::Done(Returned::Synced)
@@ -173,6 +210,43 @@ fn begin(call: Call, catalog: &PlainCatalog, engine: &mut PlainEngine) -> Outcom
             }
         }
     })
+}
+
+/// Returns whether an engine must reload the catalog.
+fn differs(catalog: &PlainCatalog, engine: &PlainEngine) -> Outcome<bool> {
+    if !engine.fixes.reloads {
+        return Ok(false);
+    }
+    let now = catalog.store.last_ts;
+    Ok(match (engine.version, catalog.version(now)?) {
+        (0, 0) => false,
+        (_, 0) => return Err("catalog_delta_version_future"),
+        (own, stored) if own > stored => true,
+        (own, stored) if own == stored => !engine.mirrors(&catalog.routes(now)?),
+        _ => catalog.level == 2 && fits_log(catalog, engine) != Ok(true),
+    })
+}
+
+fn fits_log(catalog: &PlainCatalog, engine: &PlainEngine) -> Outcome<bool> {
+    let Changes::Deltas(deltas) = catalog.changes_since(engine.version, i64::MAX)? else {
+        return Ok(false);
+    };
+    if engine.version == 0 {
+        return Ok(true);
+    }
+    let committed = catalog
+        .store
+        .latest_ts(&numbered(DELTAS, engine.version + 1));
+    match catalog.routes(committed.expect("the log has the delta") - 1) {
+        Err("read_ts_compacted") => {
+            let mut trial = engine.clone();
+            deltas
+                .iter()
+                .try_for_each(|delta| trial.apply_delta(delta))?;
+            Ok(trial.mirrors(&catalog.routes(catalog.store.last_ts)?))
+        }
+        routes => Ok(engine.mirrors(&routes?)),
+    }
 }
 
 fn read_version(purpose: Purpose, catalog: &PlainCatalog) -> Outcome<Stage> {
