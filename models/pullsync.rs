@@ -64,8 +64,8 @@ const NOT_EXPRESSIBLE: &[NotExpressible] = &[
     },
     NotExpressible {
         id: "D21",
-        reason: "Allowed behavior: two concurrent exchanges may both fetch a chunk, which is \
-            stored only once.",
+        reason: "Each node of a chain pulls from only one peer. The variant `fetched_from_every_peer` of \
+            `pullsync/walks` has this defect.",
     },
     NotExpressible {
         id: "D32",

@@ -3,6 +3,7 @@
 mod chunks;
 mod exchange;
 mod intervals;
+mod sync;
 
 use criterion::criterion_group;
 use support::Goals;
@@ -21,7 +22,8 @@ fn goals(goals: &mut Goals) {
 criterion_group! {
     name = benches;
     config = criterion::Criterion::default().with_measurement(CpuTime::Thread);
-    targets = intervals::grown, intervals::added, intervals::coded, chunks::validated, exchange::exchanged
+    targets = intervals::grown, intervals::added, intervals::coded, chunks::validated, exchange::exchanged,
+        sync::synced
 }
 
 fn main() {

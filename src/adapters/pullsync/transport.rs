@@ -24,7 +24,7 @@ use std::time::Duration;
 
 use concord_systems::pullsync::limits::HASH_SIZE;
 use concord_systems::pullsync::wire::{self, FrameError, Kind, Message, protocol_id};
-use concord_systems::pullsync::{Address, Protocol, Reason};
+use concord_systems::pullsync::{Address, Annex, Protocol, Real, Reason};
 use rustls::pki_types::ServerName;
 use socket2::SockRef;
 use thiserror::Error;
@@ -624,8 +624,18 @@ pub async fn receive(
     frames: &mut wire::Reader,
     kind: Kind,
 ) -> Result<Message, Reason> {
+    let (message, _) = receive_with(stream, frames, kind).await?;
+    Ok(message)
+}
+
+/// Reads the next message like [`receive`], together with its annex.
+pub(crate) async fn receive_with(
+    stream: &mut (impl AsyncRead + Unpin),
+    frames: &mut wire::Reader,
+    kind: Kind,
+) -> Result<(Message, Annex<Real>), Reason> {
     loop {
-        match frames.next(kind) {
+        match frames.next_with(kind) {
             Ok(Some(message)) => return Ok(message),
             Ok(None) => {}
             Err(_) => return Err(Reason::Malformed),

@@ -1,12 +1,30 @@
 //! Errors of exchanges, handlers and storage (spec 6 to 9).
 
+use std::fmt::Debug;
+
 use serde::{Deserialize, Serialize};
-use smol_str::SmolStr;
+use smol_str::{SmolStr, format_smolstr};
 
 /// A failed storage operation, which had no effect.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, thiserror::Error)]
 #[error("the storage failed: {0}; nothing was changed")]
 pub struct StoreError(pub SmolStr);
+
+impl StoreError {
+    const SUPERSEDED: &str = "the upload is superseded";
+
+    pub(crate) fn superseded(address: &dyn Debug) -> Self {
+        Self(format_smolstr!(
+            "{}, because the address {address:?} holds a newer payload; expected a stamp with a higher serial",
+            Self::SUPERSEDED
+        ))
+    }
+
+    /// Returns whether an upload was refused because its address holds a newer payload. The storage is then intact.
+    pub fn is_superseded(&self) -> bool {
+        self.0.starts_with(Self::SUPERSEDED)
+    }
+}
 
 /// An invalid bin or range in a request. The server checks the bin first (spec 3.1), the puller the range (spec 7).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, thiserror::Error)]

@@ -13,6 +13,7 @@ use super::limits::{BINS, MAX};
 use super::message::Message;
 use super::space::{Chunk, Delivery, Space};
 use super::strategy::{Content, Repeats, Strategies, Topmost, ZeroAddress};
+use super::version::Version;
 
 /// The puller's side of one exchange on an open stream. It is deterministic, and only reads the storage and the stamp
 /// verifier.
@@ -45,7 +46,7 @@ struct Delivering<S: Space> {
     expected: usize,
     /// The distinct addresses not yet delivered, in offer order.
     outstanding: Vec<S::Address>,
-    /// The accepted chunks, in delivery order.
+    /// The accepted chunks in delivery order, each once for each of its stamps.
     kept: Vec<Chunk<S>>,
     /// The addresses whose stamps failed verification, in delivery order.
     rejected: Vec<S::Address>,
@@ -166,10 +167,23 @@ impl<S: Space> Exchange<S> {
         verifier: &S::Verifier,
         how: &Strategies,
     ) -> Result<Delivered<S>, ExchangeError> {
+        self.delivery_with(delivery, Vec::new(), &|_| Ok(false), verifier, how)
+    }
+
+    /// Handles a delivery like [`Exchange::delivery`], with the stamps of its annex. An address for which `is_paid`
+    /// holds needs no accepted stamp.
+    pub(super) fn delivery_with(
+        &mut self,
+        delivery: Delivery<S>,
+        stamps: Vec<S::Stamp>,
+        is_paid: &dyn Fn(&S::Address) -> Result<bool, StoreError>,
+        verifier: &S::Verifier,
+        how: &Strategies,
+    ) -> Result<Delivered<S>, ExchangeError> {
         let Phase::Deliveries(mut delivering) = mem::replace(&mut self.phase, Phase::Ended) else {
             return Err(ExchangeError::OutOfTurn);
         };
-        let rejected = delivering.take(delivery, verifier, how)?;
+        let rejected = delivering.take(delivery, stamps, is_paid, verifier, how)?;
         let remaining = delivering.expected;
         let complete = if remaining == 0 {
             Some(delivering.complete())
@@ -236,6 +250,14 @@ impl<S: Space> Exchange<S> {
         }
     }
 
+    /// Returns the accepted chunks, which are not stored yet.
+    pub(super) fn kept(&self) -> &[Chunk<S>] {
+        match &self.phase {
+            Phase::Deliveries(delivering) => &delivering.kept,
+            Phase::Offer | Phase::Ended => &[],
+        }
+    }
+
     /// Returns the offer's topmost ID and the number of accepted chunks, while deliveries are expected.
     pub(super) fn progress(&self) -> Option<(u64, usize)> {
         match &self.phase {
@@ -274,6 +296,8 @@ impl<S: Space> Delivering<S> {
     fn take(
         &mut self,
         delivery: Delivery<S>,
+        stamps: Vec<S::Stamp>,
+        is_paid: &dyn Fn(&S::Address) -> Result<bool, StoreError>,
         verifier: &S::Verifier,
         how: &Strategies,
     ) -> Result<bool, ExchangeError> {
@@ -288,19 +312,21 @@ impl<S: Space> Delivering<S> {
         self.outstanding
             .remove(at.ok_or(ExchangeError::UnsolicitedChunk)?);
         self.expected -= 1;
-        if !S::is_stamped(verifier, &address, &stamp) {
+        let chunk = Chunk {
+            address,
+            data,
+            stamp,
+        };
+        let mut version = Version { chunk, stamps };
+        if !version.show_accepted(verifier) && !is_paid(&address)? {
             faulty::refuse_stamp(self.expected, how.stamps)?;
             self.rejected.push(address);
             return Ok(true);
         }
-        if how.content == Content::Checked && !S::is_valid(&address, &data) {
+        if how.content == Content::Checked && !S::is_valid(&address, &version.chunk.data) {
             return Err(ExchangeError::InvalidChunk);
         }
-        self.kept.push(Chunk {
-            address,
-            data,
-            stamp,
-        });
+        self.kept.extend(version.into_chunks());
         Ok(false)
     }
 

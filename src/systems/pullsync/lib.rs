@@ -47,6 +47,7 @@ pub mod store;
 pub mod strategy;
 #[cfg(feature = "trace")]
 pub mod trace;
+mod version;
 pub mod wire;
 
 // The shell imports `crate::sync`, so that loom and shuttle can compile it with their own primitives.
@@ -72,3 +73,5 @@ pub use space::{Address, Batches, Chunk, Delivery, Real, Small, SmallData, Space
 pub use state::State;
 pub use store::{Disk, Mode, Page, Placed, Scan, Storage, Write};
 pub use strategy::Strategies;
+#[doc(hidden)]
+pub use version::{Annex, Version};

@@ -165,9 +165,10 @@ pub enum Input<S: Space> {
     },
     /// A stream's input ended. Ignored if the stream is unknown.
     Ended { stream: S::Stream, reason: Reason },
-    /// A handler's idle timer fired, so it offers the entries found so far (spec 3.1).
+    /// A stream's idle timer fired. A handler offers the entries found so far (spec 3.1), and an exchange looks at its
+    /// deferred offer (spec 7.1).
     Idle {
-        /// The stream of the handler.
+        /// The stream of the handler or the exchange.
         stream: S::Stream,
     },
     /// A peer disconnected: its handlers are cancelled and all its streams end (spec 8.4). It stays tracked until the
@@ -196,9 +197,9 @@ pub enum Output<S: Space> {
     },
     /// Reset the stream.
     Reset { stream: S::Stream },
-    /// Start or restart the idle timer after which a handler offers a partial page (spec 3.1).
+    /// Start or restart the idle timer of a stream, which reports [`Input::Idle`].
     Arm {
-        /// The stream of the handler.
+        /// The stream of the handler or the exchange.
         stream: S::Stream,
     },
     /// Answers [`Input::Put`] with each chunk's bin and bin ID.

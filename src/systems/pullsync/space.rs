@@ -42,6 +42,18 @@ pub trait Space:
 
     /// Returns whether the stamp passes verification (spec 2.4).
     fn is_stamped(verifier: &Self::Verifier, address: &Self::Address, stamp: &Self::Stamp) -> bool;
+
+    /// Returns the batch and the serial of a well-formed stamp, by which versions are merged (spec 3.4).
+    #[doc(hidden)]
+    fn split_stamp(_stamp: &Self::Stamp) -> Option<(&[u8], &[u8])> {
+        None
+    }
+
+    /// Returns the bytes of a chunk's data, from which its fingerprint is computed (spec 3.4).
+    #[doc(hidden)]
+    fn data_bytes(_data: &Self::Data) -> &[u8] {
+        &[]
+    }
 }
 
 /// A chunk with its stamp. Neither is necessarily valid.
@@ -118,6 +130,14 @@ impl Space for Real {
 
     fn is_stamped(batches: &Batches, _: &Address, stamp: &Bytes) -> bool {
         stamp.len() == STAMP_SIZE && batches.0.contains(&stamp[..HASH_SIZE])
+    }
+
+    fn split_stamp(stamp: &Bytes) -> Option<(&[u8], &[u8])> {
+        (stamp.len() == STAMP_SIZE).then(|| stamp.split_at(HASH_SIZE))
+    }
+
+    fn data_bytes(data: &Bytes) -> &[u8] {
+        data
     }
 }
 

@@ -36,6 +36,8 @@ enum Call {
     Scan(u8, u64, u64, usize),
     Cursors,
     Put(Mode, Vec<Chunk<Real>>),
+    Merge(Mode, Vec<Chunk<Real>>),
+    OtherStamps(Address),
     Delete(Address),
     Intervals(Address, u8),
     SetIntervals(Address, u8, Vec<(u64, u64)>),
@@ -58,6 +60,8 @@ fn answer(storage: &mut impl Storage<Real>, call: &Call) -> String {
         Call::Scan(bin, from, to, limit) => told(storage.scan(*bin, *from, *to, *limit)),
         Call::Cursors => told(storage.cursors()),
         Call::Put(mode, chunks) => told(storage.put(*mode, chunks)),
+        Call::Merge(mode, chunks) => told(storage.merge(*mode, chunks)),
+        Call::OtherStamps(address) => told(storage.other_stamps(address)),
         Call::Delete(address) => told(storage.delete(address)),
         Call::Intervals(peer, bin) => told(storage.intervals(peer, *bin)),
         Call::SetIntervals(peer, bin, ranges) => {
@@ -90,8 +94,13 @@ fn address() -> impl Strategy<Value = Address> {
     })
 }
 
+fn stamp(batch: u8, serial: u8) -> Vec<u8> {
+    [&[batch; 32][..], &[serial; 65]].concat()
+}
+
 fn chunk() -> impl Strategy<Value = Chunk<Real>> {
-    let stamp = vec(any::<u8>(), 0..4);
+    let well_formed = (0..3_u8, 0..3_u8).prop_map(|(batch, serial)| stamp(batch, serial));
+    let stamp = prop_oneof![1 => vec(any::<u8>(), 0..4), 3 => well_formed];
     let short = vec(any::<u8>(), 0..20);
     let long = (any::<u8>(), 4000..=4104_usize).prop_map(|(byte, length)| vec![byte; length]);
     (address(), prop_oneof![3 => short, 1 => long], stamp).prop_map(|(address, data, stamp)| {
@@ -129,6 +138,8 @@ fn call() -> impl Strategy<Value = Call> {
             .prop_map(|(bin, from, to, limit)| Call::Scan(bin, from, to, limit)),
         1 => Just(Call::Cursors),
         6 => (mode(), vec(chunk(), 0..4)).prop_map(|(mode, chunks)| Call::Put(mode, chunks)),
+        6 => (mode(), vec(chunk(), 0..4)).prop_map(|(mode, chunks)| Call::Merge(mode, chunks)),
+        4 => address().prop_map(Call::OtherStamps),
         2 => address().prop_map(Call::Delete),
         2 => (peer(), bin()).prop_map(|(peer, bin)| Call::Intervals(peer, bin)),
         3 => (peer(), bin(), ranges)
@@ -246,7 +257,7 @@ fn store_keeps_only_its_latest_epochs() {
 
 /// Removing the tables that were added later gives a file of the first release.
 #[test]
-fn first_release_store_opens_and_gains_epochs() {
+fn first_release_store_opens_and_gains_epochs_and_stamps() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("chunks.redb");
     let peer = Address([1; 32]);
@@ -259,7 +270,7 @@ fn first_release_store_opens_and_gains_epochs() {
     store.close().expect("it did not fail");
     let redb = redb::Database::open(&file).expect("a database");
     let to = redb.begin_write().expect("nobody else writes");
-    for name in ["epochs", "epochs of peers", "batches"] {
+    for name in ["epochs", "epochs of peers", "batches", "stamps"] {
         let tables = to.list_tables().expect("readable");
         let later = tables.into_iter().find(|table| table.name() == name);
         if let Some(later) = later {
@@ -282,6 +293,17 @@ fn first_release_store_opens_and_gains_epochs() {
     // The old store does not record which batches it accepted.
     store.accept(&batches(&[1])).expect("it is noted");
     assert_eq!(store.intervals(&peer, 7), Ok(Some(sealed)));
+
+    let address = chunks[0].address;
+    assert_eq!(store.other_stamps(&address), Ok(Vec::new()));
+    let paid = [1, 2].map(|batch| Chunk {
+        stamp: stamp(batch, 0).into(),
+        ..chunks[0].clone()
+    });
+    store.merge(Mode::Upload, &paid).expect("it is stored");
+    drop(store);
+    let [first, _] = paid;
+    assert_eq!(open(&file).other_stamps(&address), Ok(vec![first.stamp]));
 }
 
 /// Returns the bins whose sets a peer deletes when it fetches the store's cursors.

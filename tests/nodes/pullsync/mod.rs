@@ -1,6 +1,7 @@
 //! Two nodes as processes on TCP: one has chunks, the other pulls them.
 
 mod damage;
+mod peers;
 mod stores;
 
 use std::fs;

@@ -1,6 +1,6 @@
 //! Chunks, their addresses and proximity (spec 2).
 
-mod owned;
+pub(crate) mod owned;
 pub(crate) mod tree;
 
 use std::collections::BTreeSet;

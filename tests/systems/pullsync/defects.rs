@@ -1,6 +1,6 @@
 //! Contrasts each upstream defect (spec 11) with the correct behavior.
 //!
-//! D21 is allowed behavior, and D32 and D34 concern timing.
+//! `pullsync/walks` covers D21, and D32 and D34 concern timing.
 
 use std::cell::Cell;
 use std::sync::Arc;

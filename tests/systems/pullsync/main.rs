@@ -19,6 +19,7 @@ mod shell;
 mod small;
 mod store;
 mod traces;
+mod versions;
 mod wire;
 
 #[path = "../../loom/pullsync/small_streams.rs"]

@@ -25,6 +25,7 @@ pub(super) const KINDS: &[(&str, u32)] = &[
     ("upload", 150),
     ("bulk_upload", 15),
     ("put", 60),
+    ("republish", 150),
     ("delete", 60),
     ("evict", 50),
     ("depth", 40),
@@ -41,6 +42,7 @@ pub(super) const KINDS: &[(&str, u32)] = &[
     ("store_fault", 300),
     ("refuse", 60),
     ("timeout", 50),
+    ("stall", 25),
     ("disconnect", 50),
     ("partition", 15),
     ("forge", 80),
@@ -72,6 +74,7 @@ pub(super) enum Action {
     Identify(u8, u8),
     /// The retry of a page that a repair has failed to fetch.
     Search(u8, u8),
+    Stall(u8, u8),
     Disconnect(u8, u8),
     Notice(u8, u8),
     Partition(u8, u8),
@@ -96,8 +99,12 @@ pub(super) enum Call {
     UploadForeign,
     UploadInvalid,
     UploadZero,
+    UploadPaidTwice,
     PutLatest(Mode),
     Restamp(Pick),
+    Republish(Pick, Publication),
+    /// The deletion of a chunk, followed by the upload of its first version.
+    Revert(Pick),
     Delete(Pick),
     Evict,
     Depth(u8),
@@ -107,6 +114,16 @@ pub(super) enum Call {
     Snapshot,
     /// A chunk that only a backup keeps, because no peer has pulled it before its deletion.
     Mistake,
+}
+
+/// The stamp of a chunk's next payload.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Publication {
+    Newer,
+    Tied,
+    /// A newer stamp of the foreign batch.
+    Foreign,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -230,6 +247,10 @@ impl Lane {
     pub(super) const REPAIR: Self = Lane(14);
     pub(super) const FOREIGN: Self = Lane(15);
 
+    pub(super) fn has_worker(self) -> bool {
+        (Lane::CANCEL.0 + 1..Lane::REPAIR.0).contains(&self.0)
+    }
+
     pub(super) fn of(purpose: Purpose) -> Self {
         match purpose {
             Purpose::Fetch => Lane::FETCH,
@@ -245,7 +266,11 @@ impl Action {
             Action::Call(_, call) => match call {
                 Call::Upload(..10) => "upload",
                 Call::Upload(_) => "bulk_upload",
-                Call::UploadForeign | Call::PutLatest(_) | Call::Restamp(_) => "put",
+                Call::UploadForeign
+                | Call::UploadPaidTwice
+                | Call::PutLatest(_)
+                | Call::Restamp(_) => "put",
+                Call::Republish(..) | Call::Revert(_) => "republish",
                 Call::UploadInvalid | Call::UploadZero | Call::Damage(..) | Call::Mend => {
                     "bad_record"
                 }
@@ -276,6 +301,7 @@ impl Action {
             Action::Dial(..) => "dial",
             Action::Identify(..) => "identify",
             Action::Search(..) => "search",
+            Action::Stall(..) => "stall",
             Action::Disconnect(..) => "disconnect",
             Action::Notice(..) => "notice",
             Action::Partition(..) | Action::Join(..) => "partition",
@@ -305,6 +331,7 @@ impl Action {
             | Dial(node, peer)
             | Identify(node, peer)
             | Search(node, peer)
+            | Stall(node, peer)
             | Disconnect(node, peer)
             | Notice(node, peer)
             | Partition(node, peer)
@@ -354,6 +381,7 @@ impl Display for Action {
             Action::Dial(..) => write!(f, "{node} connects to {peer}, and identifies it first"),
             Action::Identify(..) => write!(f, "{node} identifies the process of {peer}"),
             Action::Search(..) => write!(f, "{node} retries its search for lost chunks at {peer}"),
+            Action::Stall(..) => write!(f, "{node} stops delivering chunks to {peer}"),
             Action::Disconnect(..) => write!(f, "the connection of {node} and {peer} breaks"),
             Action::Notice(..) => write!(f, "{node} notices that {peer} is gone"),
             Action::Partition(..) => write!(f, "{node} and {peer} are partitioned"),
@@ -375,6 +403,18 @@ impl Display for Call {
             Call::UploadZero => write!(f, "uploads a chunk with the zero address"),
             Call::PutLatest(mode) => write!(f, "puts the latest chunk in {} mode", word(mode)),
             Call::Restamp(pick) => write!(f, "uploads its {} chunk with another stamp", word(pick)),
+            Call::UploadPaidTwice => write!(f, "uploads a chunk with two batches' stamps"),
+            Call::Republish(pick, stamp) => write!(
+                f,
+                "uploads another payload for its {} chunk, with a {} stamp",
+                word(pick),
+                word(stamp)
+            ),
+            Call::Revert(pick) => write!(
+                f,
+                "deletes its {} chunk, and uploads its first version",
+                word(pick)
+            ),
             Call::Delete(pick) => write!(f, "deletes its {} chunk", word(pick)),
             Call::Evict => write!(f, "evicts its middle and newest chunks"),
             Call::Depth(depth) => write!(f, "sets its depth to {depth}"),
@@ -401,7 +441,7 @@ impl Display for Restart {
             Restart::Often => return write!(f, "restarts {} times", Restart::OFTEN),
             Restart::AcceptBatch => "restarts, and accepts the foreign batch",
             Restart::SwapBatch => "restarts, and accepts another batch in place of its second",
-            Restart::Upgrade => "restarts with a release that keeps epochs",
+            Restart::Upgrade => "restarts with the current release",
             Restart::Backup => "shuts down, is backed up, and restarts",
             Restart::Restore => "restarts from its backup",
             Restart::LoseStore => "restarts with an empty store",

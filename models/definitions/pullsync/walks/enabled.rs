@@ -3,7 +3,10 @@
 use concord_systems::pullsync::Mode;
 
 use super::Cluster;
-use super::action::{Action, Call, Damage, Fault, Focus, Loss, Operation, Pick, Request, Restart};
+use super::action::{
+    Action, Call, Damage, Fault, Focus, Loss, Operation, Pick, Publication, Request, Restart,
+};
+use super::host::Release;
 use super::network::Packet;
 use super::space::{BINS, FOREIGN_BATCH};
 
@@ -18,6 +21,7 @@ const CALLS: &[Call] = &[
     Call::UploadForeign,
     Call::UploadInvalid,
     Call::UploadZero,
+    Call::UploadPaidTwice,
     Call::PutLatest(Mode::Cache),
     Call::PutLatest(Mode::Sync),
     Call::PutLatest(Mode::Upload),
@@ -28,6 +32,11 @@ const CALLS: &[Call] = &[
 const CALLS_ON_CHUNKS: &[Call] = &[
     Call::Restamp(Pick::Oldest),
     Call::Restamp(Pick::Newest),
+    Call::Republish(Pick::Oldest, Publication::Newer),
+    Call::Republish(Pick::Newest, Publication::Newer),
+    Call::Republish(Pick::Newest, Publication::Tied),
+    Call::Republish(Pick::Newest, Publication::Foreign),
+    Call::Revert(Pick::Newest),
     Call::Delete(Pick::Oldest),
     Call::Delete(Pick::Middle),
     Call::Delete(Pick::Newest),
@@ -105,7 +114,13 @@ impl Cluster {
                 .map(|restart| Action::Restart(node, restart)),
         );
         let mut list = |action, is_enabled: bool| actions.extend(is_enabled.then_some(action));
-        list(Action::Restart(node, Upgrade), !host.store.keeps_epochs);
+        list(
+            Action::Restart(node, Upgrade),
+            matches!(
+                host.release,
+                Release::WithoutEpochs | Release::WithoutVersions
+            ),
+        );
         list(call(&Call::Mend), host.store.damage.is_some());
         list(Action::Restart(node, Restore), host.backup.is_some());
         list(
@@ -128,6 +143,8 @@ impl Cluster {
     fn list_timers(&self, node: u8, is_silent: bool, actions: &mut Vec<Action>) {
         let host = self.host(node);
         let has_retries = host.core.has_retries();
+        let mut streams = host.core.exchanges().map(|(stream, _)| stream);
+        let is_silent = is_silent && !streams.any(|stream| host.core.is_deferred(stream));
         let is_futile = self.futile_retries[usize::from(node)] == MAX_FUTILE_RETRIES;
         let mut list = |action, is_enabled: bool| actions.extend(is_enabled.then_some(action));
         list(Action::Reopen(node), host.core.server().is_closed());
@@ -170,6 +187,10 @@ impl Cluster {
         list(
             Action::Identify(from, to),
             link.is_connected && !link.is_identified,
+        );
+        list(
+            Action::Stall(from, to),
+            link.is_connected && !link.is_stalled && self.hosts.len() > 2,
         );
         list(Action::Notice(from, to), !link.lingering.is_empty());
         list(

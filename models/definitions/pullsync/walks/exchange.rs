@@ -6,7 +6,7 @@ use concord_systems::pullsync::{
 
 use super::host::Observed;
 use super::properties::{CANCELS_FAILURES, EXCHANGE_OUTCOME};
-use super::space::Names;
+use super::space::{Names, batch, is_valid};
 use super::store::{Store, Write};
 use super::tables::Contents;
 use crate::sampled::{Violation, require};
@@ -24,6 +24,8 @@ pub(super) struct Outgoing {
     pub(super) range: Range,
     ruid: u32,
     pub(super) topmost: Option<u64>,
+    /// The topmost ID and the hashes of an offer whose answer the core has deferred.
+    deferred: Option<(u64, Vec<u8>)>,
     outstanding: Vec<u8>,
     pub(super) kept: Vec<Chunk<Names>>,
     /// The ending that the current input requires.
@@ -42,6 +44,31 @@ pub(super) enum Ending {
     Disconnected,
 }
 
+/// The decisions about an offer that the oracle takes from the core's outputs. The invariants and the goals check them.
+#[derive(Default)]
+pub(super) struct Choices<'a> {
+    is_deferred: bool,
+    /// The bits of the want, which may also select other versions of indexed chunks.
+    want: &'a [u8],
+}
+
+impl<'a> Choices<'a> {
+    pub(super) fn new(own: u32, outputs: &'a [Output<Names>], store: &Store) -> Self {
+        let mut choices = Choices::default();
+        for output in outputs.iter().filter(|_| store.has_versions) {
+            match output {
+                Output::Arm { stream } if *stream == own => choices.is_deferred = true,
+                Output::Send {
+                    message: Message::Want { bit_vector },
+                    ..
+                } => choices.want = bit_vector,
+                _ => {}
+            }
+        }
+        choices
+    }
+}
+
 impl Outgoing {
     pub(super) fn new(key: WorkerKey, range: Range, ruid: u32) -> Self {
         Outgoing {
@@ -49,6 +76,7 @@ impl Outgoing {
             range,
             ruid,
             topmost: None,
+            deferred: None,
             outstanding: Vec::new(),
             kept: Vec::new(),
             due: None,
@@ -59,33 +87,43 @@ impl Outgoing {
     pub(super) fn receive(
         &mut self,
         message: &Message<Names>,
+        other_stamps: &[u8],
+        choices: &Choices<'_>,
         store: &Store,
     ) -> Option<Message<Names>> {
         let mut reply = None;
         match (message, self.topmost) {
-            (Message::Offer { topmost, hashes }, None) => {
+            (Message::Offer { topmost, hashes }, None) if self.deferred.is_none() => {
+                if choices.is_deferred {
+                    self.deferred = Some((*topmost, hashes.clone()));
+                    return None;
+                }
                 self.topmost = Some(*topmost);
                 if !(self.range.from..=self.range.to.min(u64::MAX - 1)).contains(topmost) {
                     self.due = Some(Ending::Fatal);
                 } else if hashes.contains(&0) {
                     self.due = Some(Ending::BadPage);
                 } else if !hashes.is_empty() {
-                    reply = Some(self.want(hashes, &store.contents));
+                    reply = Some(self.want(hashes, choices.want, &store.contents));
                 }
             }
             (Message::Delivery(delivery), Some(_)) => {
+                let mut stamps = [&[delivery.stamp], other_stamps].concat();
+                let accepted = (stamps.iter()).position(|stamp| store.accepts_batch(batch(*stamp)));
+                stamps.swap(0, accepted.unwrap_or(0));
+                let is_held = |address| store.has_versions && store.contents.is_indexed(address);
                 match delivery
                     .address
                     .filter(|address| self.outstanding.contains(address))
                 {
                     None => self.due = Some(Ending::Fatal),
-                    Some(_) if !store.accepts_batch(delivery.stamp) => {}
-                    Some(_) if !delivery.data => self.due = Some(Ending::BadPage),
-                    Some(address) => self.kept.push(Chunk {
+                    Some(address) if accepted.is_none() && !is_held(address) => {}
+                    Some(_) if !is_valid(delivery.data) => self.due = Some(Ending::BadPage),
+                    Some(address) => self.kept.extend(stamps.into_iter().map(|stamp| Chunk {
                         address,
-                        data: true,
-                        stamp: delivery.stamp,
-                    }),
+                        data: delivery.data,
+                        stamp,
+                    })),
                 }
                 self.outstanding
                     .retain(|address| Some(*address) != delivery.address);
@@ -98,10 +136,23 @@ impl Outgoing {
         reply
     }
 
-    fn want(&mut self, hashes: &[u8], contents: &Contents) -> Message<Names> {
+    /// Follows the timer of a deferred offer, and returns the required reply.
+    pub(super) fn resume(
+        &mut self,
+        choices: &Choices<'_>,
+        store: &Store,
+    ) -> Option<Message<Names>> {
+        let (topmost, hashes) = self.deferred.take()?;
+        self.receive(&Message::Offer { topmost, hashes }, &[], choices, store)
+    }
+
+    fn want(&mut self, hashes: &[u8], chosen: &[u8], contents: &Contents) -> Message<Names> {
         let mut bits = vec![0_u8; hashes.len() / 8 + 1];
         for (index, address) in hashes.iter().enumerate() {
-            if !contents.is_indexed(*address) && !self.outstanding.contains(address) {
+            let is_chosen =
+                (chosen.get(index / 8)).is_some_and(|byte| byte >> (index % 8) & 1 == 1);
+            if (is_chosen || !contents.is_indexed(*address)) && !self.outstanding.contains(address)
+            {
                 bits[index / 8] |= 1 << (index % 8);
                 self.outstanding.push(*address);
             }

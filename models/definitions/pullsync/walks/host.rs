@@ -4,15 +4,20 @@ use std::sync::Arc;
 
 use concord_systems::pullsync::process::repair::Unsearched;
 use concord_systems::pullsync::process::topology::Topology;
-use concord_systems::pullsync::{Batches, Chunk, Input, Mode, Node, Output, Settings, Strategies};
+use concord_systems::pullsync::{
+    Annex, Chunk, Input, Mode, Node, Output, Running, Settings, Strategies,
+};
 
 use super::Cluster;
-use super::action::{Call, Operation, Pick, Restart};
+use super::action::{Call, Operation, Pick, Publication, Restart};
 use super::network::{Connection, other_end};
-use super::properties::{MATCHES_STORE, ONLY_VALID_STORED};
+use super::properties::{MATCHES_STORE, ONLY_VALID_STORED, UPLOADS_KEPT};
 use super::pulling::{Cursors, Pulling};
 use super::serving::{PENDING_CANCELS, Serving};
-use super::space::{BINS, FOREIGN_BATCH, Names, USUAL_BATCHES, batches};
+use super::space::{
+    BINS, CORRUPT, FOREIGN_BATCH, INVALID, Names, PAYLOAD, PAYLOADS, USUAL_BATCHES, batch, batches,
+    serial, stamp_of,
+};
 use super::store::{Access, Store, Write};
 use super::streams::Streams;
 use super::tables::Contents;
@@ -20,13 +25,21 @@ use crate::cluster::letter;
 use crate::sampled::{Violation, Witnessed, require};
 use crate::shared::Shared;
 
-/// How a node's release treats epochs.
+/// A node's release, by what it lacks. Each one also lacks the features of those above it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Release {
     Current,
+    /// The core neither merges versions nor defers offers.
+    WithoutVersions,
     /// Every epoch begins at the store's cursors, even after a crash.
     TrustsCrashedStores,
     WithoutEpochs,
+}
+
+impl Release {
+    pub(super) fn detects_crashed_stores(self) -> bool {
+        matches!(self, Release::Current | Release::WithoutVersions)
+    }
 }
 
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -48,6 +61,7 @@ pub(super) struct Host {
     pub(super) awaited: Vec<u8>,
     /// Whether the store was ever lost, restored or rebuilt.
     pub(super) was_replaced: bool,
+    pub(super) was_upgraded: bool,
 }
 
 /// One input of a core with its results, as the oracles see it.
@@ -56,7 +70,10 @@ pub(super) struct Observed<'a> {
     pub(super) outputs: &'a [Output<Names>],
     pub(super) core: &'a Node<Names>,
     pub(super) store: &'a Store,
+    pub(super) release: Release,
     pub(super) has_written: bool,
+    /// The chunks of all puts but the first.
+    rewritten: Vec<u8>,
     /// Whether an operation of the store has failed.
     pub(super) has_failed: bool,
 }
@@ -64,6 +81,11 @@ pub(super) struct Observed<'a> {
 impl Observed<'_> {
     pub(super) fn evicts(&self, address: u8) -> bool {
         matches!(self.input, Input::Evict { addresses } if addresses.contains(&address))
+    }
+
+    /// Returns whether the input may have removed a chunk's entry after an earlier write had completed a page.
+    pub(super) fn removes(&self, address: u8) -> bool {
+        self.evicts(address) || self.rewritten.contains(&address)
     }
 
     pub(super) fn stream(&self) -> Option<u32> {
@@ -78,18 +100,20 @@ impl Observed<'_> {
 
 impl Host {
     pub(super) fn new(node: u8, max_page: usize, release: Release) -> Self {
+        let store = Store {
+            overlay: node,
+            contents: Shared::default(),
+            synced: None,
+            damage: None,
+            keeps_epochs: release != Release::WithoutEpochs,
+            has_versions: release == Release::Current,
+            accepted_batches: USUAL_BATCHES,
+        };
         Host {
-            core: core(node, max_page, batches(USUAL_BATCHES)),
+            core: core(&store, max_page),
             topology: Topology::new(node, 0),
             unsearched: Unsearched::default(),
-            store: Store {
-                overlay: node,
-                contents: Shared::default(),
-                synced: None,
-                damage: None,
-                keeps_epochs: release != Release::WithoutEpochs,
-                accepted_batches: USUAL_BATCHES,
-            },
+            store,
             streams: Streams::default(),
             backup: None,
             serving: Serving::default(),
@@ -99,6 +123,7 @@ impl Host {
             has_peers: false,
             awaited: Vec::new(),
             was_replaced: false,
+            was_upgraded: false,
         }
     }
 
@@ -112,31 +137,80 @@ impl Host {
         };
         chunks[index].clone()
     }
+
+    /// Returns another payload for one of the stored chunks.
+    fn republished(&self, pick: Pick, publication: Publication) -> Chunk<Names> {
+        let old = self.pick(pick);
+        let serial = self.store.contents.summary(&old).serial();
+        let stamp = match publication {
+            Publication::Newer => stamp_of(batch(old.stamp), serial + 1),
+            Publication::Tied => stamp_of(batch(old.stamp), serial),
+            Publication::Foreign => stamp_of(FOREIGN_BATCH, serial + 1),
+        };
+        let data = (old.data & !CORRUPT) % PAYLOADS + 1;
+        Chunk { data, stamp, ..old }
+    }
+
+    /// Checks that the store holds an upload that the node has acknowledged.
+    fn check_upload(&self, chunk: &Chunk<Names>) -> Result<(), Violation> {
+        // A real store fails after a damaged read, and acknowledges nothing.
+        let is_damaged = (self.store.damage).is_some_and(|(address, _)| address == chunk.address);
+        if self.release != Release::Current || is_damaged {
+            return Ok(());
+        }
+        let held = self.store.contents.indexed_version(chunk.address);
+        let batch = batch(chunk.stamp);
+        require!(
+            UPLOADS_KEPT,
+            held.is_some_and(|held| held.data == chunk.data
+                && held.serials[usize::from(batch)] >= Some(serial(chunk.stamp))),
+            "batch {batch} has paid for payload {} of chunk {}, but the store holds {}",
+            chunk.data,
+            chunk.address,
+            held.map_or("nothing".to_owned(), |held| held.to_string())
+        );
+        Ok(())
+    }
 }
 
-pub(super) fn core(overlay: u8, max_page: usize, verifier: Batches) -> Node<Names> {
-    Node::new(Arc::new(Settings {
-        overlay,
+pub(super) fn core(store: &Store, max_page: usize) -> Node<Names> {
+    let settings = Settings {
+        overlay: store.overlay,
         bins: BINS,
         max_page,
         pending_cancels: PENDING_CANCELS,
-        verifier,
+        verifier: batches(store.accepted_batches),
         strategies: Strategies::CORRECT,
-    }))
+    };
+    match store.has_versions {
+        true => Node::with_versions(settings),
+        false => Node::new(Arc::new(settings)),
+    }
 }
 
 impl Cluster {
-    /// Gives a core an input, checks the results, and performs the outputs.
+    /// Gives a core an input without an annex.
     pub(super) fn input(
         &mut self,
         node: u8,
         input: Input<Names>,
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
+        self.input_with(node, input, Annex::default(), witnessed)
+    }
+
+    /// Gives a core an input, checks the results, and performs the outputs.
+    pub(super) fn input_with(
+        &mut self,
+        node: u8,
+        input: Input<Names>,
+        annex: Annex<Names>,
+        witnessed: &mut Witnessed,
+    ) -> Result<(), Violation> {
         let host = &mut *self.hosts[usize::from(node)];
         let before = matches!(input, Input::Change { .. } | Input::Evict { .. })
             .then(|| host.pulling.clone());
-        let required = host.pulling.follow(&input, &host.store);
+        let old_store = host.store.clone();
         host.serving.follow(&input, witnessed);
         let abandoned = host.streams.follow(&input);
         let fetching = match input {
@@ -148,8 +222,13 @@ impl Cluster {
 
         let mut outputs = Vec::new();
         let mut access = Access::new(&mut host.store, &mut self.faults);
-        host.core.step(&mut access, input.clone(), &mut outputs);
+        host.core
+            .step_with(&mut access, input.clone(), annex.clone(), &mut outputs);
         let (writes, fault) = access.finish()?;
+        let (outputs, annexes): (Vec<_>, Vec<_>) = outputs.into_iter().unzip();
+        let required = host
+            .pulling
+            .follow(&input, &annex.stamps, &outputs, &old_store);
         let has_written = !writes.is_empty();
         if has_written || fault.is_some() {
             self.futile_retries = Default::default();
@@ -173,12 +252,23 @@ impl Cluster {
         }
         witnessed.record("several_bins_reset", fetched.is_some() && writes.len() > 2);
 
+        let puts = writes.iter().filter_map(|write| match write {
+            Write::Put(_, chunks) => Some(chunks),
+            _ => None,
+        });
         let seen = Observed {
             input: &input,
             outputs: &outputs,
             core: &host.core,
             store: &host.store,
+            release: host.release,
             has_written,
+            rewritten: puts
+                .clone()
+                .skip(1)
+                .flatten()
+                .map(|chunk| chunk.address)
+                .collect(),
             has_failed: fault.is_some(),
         };
         let located = |mut violation: Violation| {
@@ -186,7 +276,20 @@ impl Cluster {
             violation
         };
         host.streams.check(&seen).map_err(located)?;
-        check_pulled(&writes, &seen).map_err(located)?;
+        if !matches!(input, Input::Put { .. }) {
+            for chunks in puts {
+                check_pulled(chunks, &old_store, &host.store, witnessed).map_err(located)?;
+            }
+        }
+        if let Input::Idle { stream } = input {
+            let has_given_up = |(own, running): (&u32, &Running<Names>)| {
+                *own == stream && running.exchange.is_delivering()
+            };
+            witnessed.record(
+                "deferred_then_fetched",
+                host.core.exchanges().any(has_given_up),
+            );
+        }
         let has_cursors = |peer: &u8| {
             let mut tracked = host.core.puller().tracked();
             tracked.any(|(name, cursors)| name == peer && cursors.is_some())
@@ -202,9 +305,9 @@ impl Cluster {
         required.check(writes, &seen).map_err(located)?;
         host.pulling.check(&seen, witnessed).map_err(located)?;
         host.serving.check(&seen).map_err(located)?;
-        for output in outputs {
+        for (output, annex) in outputs.into_iter().zip(annexes) {
             self.follow_answer(node, &input, &output)?;
-            self.perform(node, output)?;
+            self.perform_with(node, output, annex)?;
         }
         // The shell drops these streams, which resets those whose connection is still up.
         for stream in abandoned {
@@ -220,7 +323,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Tracks the removals that a node acknowledges to its client.
+    /// Follows the uploads and the removals that a node acknowledges to its client.
     fn follow_answer(
         &mut self,
         node: u8,
@@ -228,13 +331,23 @@ impl Cluster {
         output: &Output<Names>,
     ) -> Result<(), Violation> {
         match (input, output) {
-            (Input::Delete { address }, Output::Deleted(Ok(_))) => self
-                .host_mut(node)
-                .store
-                .contents
-                .history
-                .deleted
-                .push(*address),
+            (
+                Input::Put {
+                    mode: Mode::Upload,
+                    chunks,
+                },
+                Output::Placed(Ok(_)),
+            ) => {
+                let host = self.host(node);
+                chunks
+                    .iter()
+                    .try_for_each(|chunk| host.check_upload(chunk))?;
+            }
+            (Input::Delete { address }, Output::Deleted(Ok(_))) => {
+                let history = &mut self.host_mut(node).store.contents.history;
+                history.deleted.push(*address);
+                history.ever_deleted.insert(*address, ());
+            }
             (Input::Evict { addresses }, Output::Evicted(Ok(()))) => {
                 let contents = &mut self.host_mut(node).store.contents;
                 contents.history.deleted.clear();
@@ -282,14 +395,14 @@ impl Cluster {
         let host = self.host(node);
         let put = |mode, chunks| Input::Put { mode, chunks };
         let input = match call {
-            Call::Upload(count) => put(Mode::Upload, self.new_chunks(count, true, 0)),
-            Call::UploadForeign => put(Mode::Upload, self.new_chunks(2, true, FOREIGN_BATCH)),
-            Call::UploadInvalid => put(Mode::Upload, self.new_chunks(1, false, 0)),
+            Call::Upload(count) => put(Mode::Upload, self.new_chunks(count, PAYLOAD, 0)),
+            Call::UploadForeign => put(Mode::Upload, self.new_chunks(2, PAYLOAD, FOREIGN_BATCH)),
+            Call::UploadInvalid => put(Mode::Upload, self.new_chunks(1, PAYLOAD | INVALID, 0)),
             Call::UploadZero => put(
                 Mode::Upload,
                 vec![Chunk {
                     address: 0,
-                    data: true,
+                    data: PAYLOAD,
                     stamp: 0,
                 }],
             ),
@@ -298,7 +411,7 @@ impl Cluster {
                 vec![
                     Chunk {
                         address: self.latest_chunk.max(1),
-                        data: true,
+                        data: PAYLOAD,
                         stamp: 1
                     };
                     2
@@ -309,11 +422,30 @@ impl Cluster {
                 put(
                     Mode::Upload,
                     vec![Chunk {
-                        data: true,
-                        stamp: (old.stamp + 2) % 3,
+                        data: old.data & !CORRUPT,
+                        stamp: stamp_of((batch(old.stamp) + 2) % 3, serial(old.stamp)),
                         ..old
                     }],
                 )
+            }
+            Call::UploadPaidTwice => {
+                let mut chunks = self.new_chunks(1, PAYLOAD, 0);
+                let stamp = FOREIGN_BATCH;
+                chunks.push(Chunk { stamp, ..chunks[0] });
+                put(Mode::Upload, chunks)
+            }
+            Call::Republish(pick, publication) => {
+                put(Mode::Upload, vec![host.republished(pick, publication)])
+            }
+            Call::Revert(pick) => {
+                let address = host.pick(pick).address;
+                self.input(node, Input::Delete { address }, witnessed)?;
+                let first = Chunk {
+                    address,
+                    data: PAYLOAD,
+                    stamp: 0,
+                };
+                put(Mode::Upload, vec![first])
             }
             Call::Delete(pick) => Input::Delete {
                 address: host.pick(pick).address,
@@ -353,7 +485,7 @@ impl Cluster {
     }
 
     /// Returns the next chunks. After the last one, the first ones are uploaded again.
-    fn new_chunks(&mut self, count: u8, data: bool, stamp: u8) -> Vec<Chunk<Names>> {
+    fn new_chunks(&mut self, count: u8, data: u8, stamp: u8) -> Vec<Chunk<Names>> {
         let mut chunks = Vec::new();
         for _ in 0..count {
             self.latest_chunk = self.latest_chunk % self.chunks + 1;
@@ -367,17 +499,22 @@ impl Cluster {
     }
 }
 
-/// Checks the chunks that an input has stored, unless they come from a client.
-fn check_pulled(writes: &[Write], seen: &Observed<'_>) -> Result<(), Violation> {
-    for write in writes {
-        if let Write::Put(_, chunks) = write {
-            require!(
-                ONLY_VALID_STORED,
-                matches!(seen.input, Input::Put { .. })
-                    || chunks.iter().all(|chunk| seen.store.admits(chunk)),
-                "the puller stores {chunks:?}"
-            );
-        }
-    }
+/// Checks the chunks of a put that does not come from a client.
+fn check_pulled(
+    chunks: &[Chunk<Names>],
+    before: &Store,
+    after: &Store,
+    witnessed: &mut Witnessed,
+) -> Result<(), Violation> {
+    require!(
+        ONLY_VALID_STORED,
+        before.admits_all(chunks),
+        "the puller stores {chunks:?}"
+    );
+    let is_replaced = |chunk: &Chunk<Names>| {
+        let [old, new] = [before, after].map(|store| store.contents.indexed_version(chunk.address));
+        old.zip(new).is_some_and(|(old, new)| old.data != new.data)
+    };
+    witnessed.record("payload_replaced", chunks.iter().any(is_replaced));
     Ok(())
 }

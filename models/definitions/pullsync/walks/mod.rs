@@ -20,6 +20,7 @@ mod space;
 mod store;
 mod streams;
 mod tables;
+mod versions;
 
 use concord_systems::pullsync::{Input, Reason};
 use serde_json::{Map, Value};
@@ -31,10 +32,13 @@ use crate::sampled::{
     self, Condition, Requirement, Sample, Setup, Size, Violation, Witnessed, World,
 };
 use crate::shared::Shared;
-use action::{Action, Fault, Focus, Restart};
+use action::{Action, Call, Fault, Focus, Publication, Restart};
 use host::{Host, Release};
 use network::Link;
-use properties::{EVENTUAL_REPLICATION, SEALED_IMPLIES_PRESENT, STREAMS_END};
+use properties::{
+    EVENTUAL_REPLICATION, FETCHED_FROM_ONE_PEER, SEALED_IMPLIES_PRESENT, STREAMS_END, UPLOADS_KEPT,
+    VERSIONS_CONVERGE,
+};
 
 const SNAPSHOT_TRUSTED: &str = "A copy of a running store vouches for its IDs, although peers may have sealed \
     them after their chunks were removed.";
@@ -60,6 +64,7 @@ struct Cluster {
     latest_epoch: u64,
     /// The seeded bug `snapshot_trusted`.
     trusts_snapshots: bool,
+    variant: Option<&'static str>,
 }
 
 impl Cluster {
@@ -82,6 +87,7 @@ impl Cluster {
             latest_chunk: 0,
             latest_epoch: 0,
             trusts_snapshots: false,
+            variant: None,
         };
         for node in 0..replicas {
             cluster.start(node, Restart::Clean);
@@ -100,6 +106,19 @@ impl Cluster {
         self.host_mut(2).store = self.host(0).store.clone();
         self.set_reachable(2, 0, false);
         self.start(2, Restart::Kill);
+        self
+    }
+
+    /// Seeds the bug of a variant. All but the first are those of a core without versions.
+    fn with_variant(mut self, variant: Option<&'static str>) -> Self {
+        self.variant = variant;
+        self.trusts_snapshots = variant == Some("snapshot_trusted");
+        if variant.is_some() && !self.trusts_snapshots {
+            for host in &mut self.hosts {
+                host.store.has_versions = false;
+                host.core = host::core(&host.store, host.core.settings().max_page);
+            }
+        }
         self
     }
 
@@ -143,6 +162,7 @@ impl World for Cluster {
     const INVARIANTS: &'static [Requirement] = properties::INVARIANTS;
     const GOALS: &'static [(Requirement, Condition<Self>)] = &[
         (EVENTUAL_REPLICATION, Self::is_replicated),
+        (VERSIONS_CONVERGE, Self::versions_converge),
         (STREAMS_END, Self::streams_end),
     ];
     const WITNESSES: &'static [(&'static str, &'static str)] = &[
@@ -162,6 +182,11 @@ impl World for Cluster {
             "bad_page_bisected",
             "A page of several IDs had a bad record.",
         ),
+        ("payload_replaced", "A pulled payload replaced another one."),
+        (
+            "deferred_then_fetched",
+            "An exchange waited for another peer, and then fetched chunks itself.",
+        ),
         ("cancel_overtook", "A cancel arrived before its request."),
         ("alias_pulled", "A node opened a stream to a clone's alias."),
         (
@@ -169,13 +194,30 @@ impl World for Cluster {
             "A node searched all its peers for lost chunks.",
         ),
     ];
-    const VARIANTS: &'static [Variant] = &[Variant::mutant(
-        "snapshot_trusted",
-        &[SEALED_IMPLIES_PRESENT.name],
-        SNAPSHOT_TRUSTED,
-    )];
+    const VARIANTS: &'static [Variant] = &[
+        Variant::mutant(
+            "snapshot_trusted",
+            &[SEALED_IMPLIES_PRESENT.name],
+            SNAPSHOT_TRUSTED,
+        ),
+        Variant::mutant(
+            "versions_ignored",
+            &[VERSIONS_CONVERGE.name],
+            "A puller never wants an address that it holds, so it misses a payload that is published later.",
+        ),
+        Variant::mutant(
+            "stamp_replaced",
+            &[UPLOADS_KEPT.name],
+            "The stamp of a second batch replaces the first one, so peers that accept only the first reject the chunk.",
+        ),
+        Variant::mutant(
+            "fetched_from_every_peer",
+            &[FETCHED_FROM_ONE_PEER.name],
+            "A puller wants a chunk from every peer that offers it before it is stored.",
+        ),
+    ];
     const RESTRICTIONS: &'static [&'static str] = &[
-        "a store has four bins, and a flag stands for the validity of a chunk's data",
+        "a store has four bins, and one byte each stands for a chunk's data and its stamp",
         "the shell, the multiplexer, TLS and redb are simulated: streams carry whole messages, a transaction is atomic, and damage destroys whole records",
         "a node identifies a peer in one step, and goes on after an error of its store, on which a real node exits",
         "no forged offer omits a chunk",
@@ -185,10 +227,12 @@ impl World for Cluster {
         let mut all = Vec::new();
         for replicas in 2..=setup.size("replicas") {
             let mut add = |max_page, release| {
-                all.push(Cluster {
-                    trusts_snapshots: setup.variant.is_some(),
-                    ..Cluster::new(replicas, setup.size("chunks"), max_page, release)
-                })
+                all.push(Cluster::new(
+                    replicas,
+                    setup.size("chunks"),
+                    max_page,
+                    release,
+                ));
             };
             add(3, Release::Current);
             // A walk of a small cluster gets further on each link, so most configurations are small.
@@ -197,6 +241,7 @@ impl World for Cluster {
                     add(max_page, Release::Current);
                 }
                 add(4, Release::TrustsCrashedStores);
+                add(3, Release::WithoutVersions);
             }
             if replicas == 2 {
                 add(4, Release::Current);
@@ -205,25 +250,37 @@ impl World for Cluster {
             }
             if replicas == 3 {
                 for max_page in [2, 4] {
-                    all.push(Cluster {
-                        trusts_snapshots: setup.variant.is_some(),
-                        ..Cluster::new(3, setup.size("chunks"), max_page, Release::Current)
-                            .with_clone()
-                    });
+                    let cluster = Cluster::new(3, setup.size("chunks"), max_page, Release::Current);
+                    all.push(cluster.with_clone());
                 }
             }
         }
-        all
+        if setup.variant == Some("versions_ignored") {
+            // With a third node, such cores would also fetch chunks twice.
+            all.retain(|cluster| cluster.hosts.len() == 2);
+        }
+        let seed = |cluster: Self| cluster.with_variant(setup.variant);
+        all.into_iter().map(seed).collect()
     }
 
     fn actions(&self, actions: &mut Vec<Action>) {
         self.list_actions(actions);
-        if self.trusts_snapshots {
-            // Most other events reset the peers' sets, which delays the variant's counterexample.
-            actions.retain(|action| {
-                Self::fair_group(action).is_some() || matches!(action.kind(), "backup" | "restore")
-            });
-        }
+        // Most other events delay a variant's counterexample, or reveal the bug of another variant.
+        let is_relevant: fn(&Action) -> bool = match self.variant {
+            None => return,
+            Some("snapshot_trusted") => |action| matches!(action.kind(), "backup" | "restore"),
+            Some("versions_ignored") => |action| {
+                matches!(
+                    action,
+                    Action::Call(_, Call::Upload(1) | Call::Republish(_, Publication::Newer))
+                )
+            },
+            Some("stamp_replaced") => {
+                |action| matches!(action, Action::Call(_, Call::UploadPaidTwice))
+            }
+            Some(_) => |action| matches!(action.kind(), "upload" | "flush"),
+        };
+        actions.retain(|action| Self::fair_group(action).is_some() || is_relevant(action));
     }
 
     fn kind(action: &Action) -> &'static str {
@@ -294,6 +351,7 @@ impl World for Cluster {
             Action::Dial(one, other) => self.dial(one, other, witnessed)?,
             Action::Identify(node, peer) => self.identify(node, peer, witnessed)?,
             Action::Search(node, peer) => self.request_page(node, peer, witnessed)?,
+            Action::Stall(from, to) => self.stall(from, to),
             Action::Disconnect(one, other) => self.disconnect(one, other),
             Action::Notice(node, peer) => self.notice_loss(node, peer, witnessed)?,
             Action::Partition(one, other) => self.set_reachable(one, other, false),
@@ -333,6 +391,12 @@ impl World for Cluster {
                 );
                 show(&format!("bin {bin}"), format!("{{{}}}", entries.join(", ")));
             }
+            for chunk in &contents.chunks {
+                let version = contents.summary(chunk);
+                if version != versions::Summary::new(space::PAYLOAD, [0]) {
+                    show(&format!("chunk {}", chunk.address), version.to_string());
+                }
+            }
             for ((peer, bin), sealed) in contents.sets.iter() {
                 show(
                     &format!("sealed in bin {bin} of {}", space::show_peer(*peer)),
@@ -351,6 +415,7 @@ impl World for Cluster {
             }
             Action::Restart(..) | Action::Reopen(_) => MarkKind::Start,
             Action::Timeout(..)
+            | Action::Stall(..)
             | Action::Disconnect(..)
             | Action::Partition(..)
             | Action::Forge(..) => MarkKind::Fault,

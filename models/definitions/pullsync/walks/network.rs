@@ -1,13 +1,13 @@
 //! Connections and their streams. Each stream delivers in order, and different streams overtake each other.
 
 use concord_systems::pullsync::process::topology::{self, Incarnation, Transport};
-use concord_systems::pullsync::{Input, Message, Output, Protocol, Purpose, Reason};
+use concord_systems::pullsync::{Annex, Input, Message, Output, Protocol, Purpose, Reason};
 
 use super::Cluster;
 use super::action::{Forgery, Lane, Request};
 use super::properties::EXCHANGES_END;
 use super::repair::Searching;
-use super::space::{Names, alias, check_codec, order, overlay_of};
+use super::space::{INVALID, Names, alias, check_codec, order, overlay_of};
 use crate::sampled::{Violation, Witnessed, require};
 
 /// The maximum number of broken connections to one peer that a node has yet to notice.
@@ -24,6 +24,8 @@ pub(super) struct Link {
     pub(super) is_connected: bool,
     /// Whether the sender has learned which process is at the other end.
     pub(super) is_identified: bool,
+    /// Whether the sender withholds its deliveries until the connection breaks. No timeout has to end that.
+    pub(super) is_stalled: bool,
     /// The number of connections so far, which identifies the latest one.
     connections: u32,
     /// The broken connections that the sender has yet to notice.
@@ -71,7 +73,7 @@ pub(super) struct Opening {
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) enum Packet {
     Open(Opening),
-    Message(u32, Message<Names>),
+    Message(u32, Message<Names>, Annex<Names>),
     End(u32, Reason),
 }
 
@@ -100,20 +102,30 @@ impl Packet {
     pub(super) fn lane(&self) -> Lane {
         match self {
             Packet::Open(opening) => Lane::of(opening.purpose),
-            Packet::Message(stream, _) | Packet::End(stream, _) => lane(*stream),
+            Packet::Message(stream, ..) | Packet::End(stream, _) => lane(*stream),
         }
+    }
+
+    /// Returns whether `sender` withholds this packet from a worker while it stalls.
+    fn is_withheld(&self, sender: u8) -> bool {
+        let (Packet::Message(stream, Message::Delivery(_), _) | Packet::End(stream, Reason::Eof)) =
+            self
+        else {
+            return false;
+        };
+        opener(*stream) != sender && lane(*stream).has_worker()
     }
 
     pub(super) fn forgeries(&self) -> &'static [Forgery] {
         use Forgery::*;
         match self {
-            Packet::Message(_, Message::Offer { .. }) => {
+            Packet::Message(_, Message::Offer { .. }, _) => {
                 &[TopmostBelow, TopmostAbove, RepeatedHash, ZeroHash]
             }
-            Packet::Message(_, Message::Delivery(_)) => {
+            Packet::Message(_, Message::Delivery(_), _) => {
                 &[InvalidChunk, Unsolicited, Omitted, Repeated, Overtaken]
             }
-            Packet::Message(_, Message::AckWithEpochs { .. }) => &[FewerCursors, MoreCursors],
+            Packet::Message(_, Message::AckWithEpochs { .. }, _) => &[FewerCursors, MoreCursors],
             _ => &[],
         }
     }
@@ -129,6 +141,15 @@ impl Cluster {
     }
 
     pub(super) fn perform(&mut self, node: u8, output: Output<Names>) -> Result<(), Violation> {
+        self.perform_with(node, output, Annex::default())
+    }
+
+    pub(super) fn perform_with(
+        &mut self,
+        node: u8,
+        output: Output<Names>,
+        annex: Annex<Names>,
+    ) -> Result<(), Violation> {
         let (stream, packet) = match output {
             Output::Open { peer, purpose } => {
                 let opening = self.opening(node, peer, purpose);
@@ -137,8 +158,8 @@ impl Cluster {
                 return Ok(());
             }
             Output::Send { stream, message } => {
-                check_codec(&message, stream as usize >> 12)?;
-                (stream, Packet::Message(stream, message))
+                check_codec(&message, &annex, stream as usize >> 12)?;
+                (stream, Packet::Message(stream, message, annex))
             }
             Output::Finish { stream } => (stream, Packet::End(stream, Reason::Eof)),
             Output::Reset { stream } => (stream, Packet::End(stream, Reason::Reset)),
@@ -148,9 +169,17 @@ impl Cluster {
         let opened_on = self.link(from, other_end(stream, from));
         if opened_on.is_connected && stream >> 12 > opened_on.opened_earlier {
             let link = self.link_mut(node, other_end(stream, node));
-            link.packets.push(packet);
+            if !(link.is_stalled && packet.is_withheld(node)) {
+                link.packets.push(packet);
+            }
         }
         Ok(())
+    }
+
+    pub(super) fn stall(&mut self, from: u8, to: u8) {
+        let link = self.link_mut(from, to);
+        link.is_stalled = true;
+        link.packets.retain(|packet| !packet.is_withheld(from));
     }
 
     fn opening(&self, node: u8, peer: u8, purpose: Purpose) -> Opening {
@@ -184,7 +213,13 @@ impl Cluster {
     ) -> Result<(), Violation> {
         match packet {
             Packet::Open(opening) => self.finish_opening(from, opening, witnessed),
-            Packet::Message(stream, message) => self.receive(to, stream, Ok(message), witnessed),
+            Packet::Message(stream, message, mut annex) => {
+                if !self.host(to).store.has_versions {
+                    // Earlier releases skip the field.
+                    annex = Annex::default();
+                }
+                self.receive(to, stream, Ok((message, annex)), witnessed)
+            }
             Packet::End(stream, reason) => self.receive(to, stream, Err(reason), witnessed),
         }
     }
@@ -230,18 +265,19 @@ impl Cluster {
         &mut self,
         node: u8,
         stream: u32,
-        received: Result<Message<Names>, Reason>,
+        received: Result<(Message<Names>, Annex<Names>), Reason>,
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
         if lane(stream) == Lane::REPAIR && opener(stream) == node {
             let peer = other_end(stream, node);
             return self.continue_search(node, peer, stream, received, witnessed);
         }
-        let input = match received {
-            Ok(message) => Input::Message { stream, message },
-            Err(reason) => Input::Ended { stream, reason },
-        };
-        self.input(node, input, witnessed)
+        match received {
+            Ok((message, annex)) => {
+                self.input_with(node, Input::Message { stream, message }, annex, witnessed)
+            }
+            Err(reason) => self.input(node, Input::Ended { stream, reason }, witnessed),
+        }
     }
 
     /// Ends the wait for a packet that does not arrive.
@@ -256,7 +292,7 @@ impl Cluster {
             Packet::Open(Opening { peer, purpose, .. }) => {
                 self.input(from, Input::Unopened { peer, purpose }, witnessed)
             }
-            Packet::Message(stream, _) | Packet::End(stream, _) => {
+            Packet::Message(stream, ..) | Packet::End(stream, _) => {
                 self.receive(to, stream, Err(Reason::Timeout), witnessed)
             }
         }
@@ -422,6 +458,7 @@ impl Cluster {
                 .extend(link.is_connected.then_some(link.connections));
             link.is_connected = false;
             link.is_identified = false;
+            link.is_stalled = false;
             link.search = None;
             link.packets.retain(Packet::is_open);
         }
@@ -452,7 +489,7 @@ impl Cluster {
             .position(|packet| !packet.forgeries().is_empty())
             .expect("the forgery is enabled");
         let (head, tail) = packets.split_at_mut(index + 1);
-        let Packet::Message(stream, message) = &mut head[index] else {
+        let Packet::Message(stream, message, annex) = &mut head[index] else {
             return;
         };
         let running = core.exchanges().find(|(other, _)| **other == *stream);
@@ -465,10 +502,12 @@ impl Cluster {
                 *topmost = range.map_or(0, |(_, to)| to.saturating_add(1))
             }
             (Forgery::RepeatedHash, Message::Offer { hashes, .. }) => {
-                hashes.extend(hashes.first().copied())
+                hashes.extend(hashes.first().copied());
+                let fingerprints = &mut annex.fingerprints;
+                fingerprints.extend(fingerprints.first().copied());
             }
             (Forgery::ZeroHash, Message::Offer { hashes, .. }) => hashes.push(0),
-            (Forgery::InvalidChunk, Message::Delivery(delivery)) => delivery.data = false,
+            (Forgery::InvalidChunk, Message::Delivery(delivery)) => delivery.data |= INVALID,
             (Forgery::Unsolicited, Message::Delivery(delivery)) => delivery.address = Some(u8::MAX),
             (Forgery::FewerCursors, Message::AckWithEpochs { cursors, .. }) => cursors.truncate(2),
             (Forgery::MoreCursors, Message::AckWithEpochs { cursors, .. }) => cursors.resize(5, 0),

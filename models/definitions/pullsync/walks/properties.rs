@@ -2,12 +2,11 @@
 
 use std::ops::Range;
 
-use concord_systems::pullsync::Worker;
+use concord_systems::pullsync::{Chunk, Worker};
 
 use super::Cluster;
-use super::host::Release;
 use super::network::{opener, other_end};
-use super::space::{BINS, order};
+use super::space::{BINS, Names, batch, order};
 use crate::cluster::letter;
 use crate::comparisons::comparison;
 use crate::sampled::{Requirement, Violation, require};
@@ -44,7 +43,7 @@ pub(super) const REQUESTS_MISSING_ONLY: Requirement = Requirement {
     name: "requests_missing_only",
     ids: "fetched_once wanted_subset_offered",
     statement: comparison!(
-        "A puller requests only unsealed IDs, and wants exactly the offered chunks that it lacks, each once."
+        "A puller requests only unsealed IDs, and wants each offered chunk that it lacks once."
     ),
 };
 pub(super) const EXCHANGE_OUTCOME: Requirement = Requirement {
@@ -114,7 +113,24 @@ pub(super) const IDS_UNIQUE: Requirement = Requirement {
 pub(super) const ONLY_VALID_STORED: Requirement = Requirement {
     name: "only_valid_stored",
     ids: "only_valid_stored",
-    statement: "A chunk from a peer is stored only if its data is valid and its stamp is accepted.",
+    statement: "A chunk from a peer is stored only if its data is valid, and if one of its stamps is accepted or the \
+        node has held its address.",
+};
+pub(super) const UPLOADS_KEPT: Requirement = Requirement {
+    name: "uploads_kept",
+    ids: "uploads_kept",
+    statement: "When a node acknowledges an upload, it holds the uploaded payload and a stamp of each uploaded batch.",
+};
+pub(super) const FETCHED_FROM_ONE_PEER: Requirement = Requirement {
+    name: "fetched_from_one_peer",
+    ids: "fetched_from_one_peer",
+    statement: "A puller wants a chunk that another peer is delivering only after it has waited for that peer.",
+};
+pub(super) const VERSIONS_CONVERGE: Requirement = Requirement {
+    name: "versions_converge",
+    ids: "versions_converge",
+    statement: "Two nodes that pull an address from each other hold the same payload and stamps for it. A node that only \
+        pulls holds at least its peer's version, unless it has deleted or rejected that.",
 };
 pub(super) const CHUNKS_SURVIVE: Requirement = Requirement {
     name: "chunks_survive",
@@ -131,7 +147,7 @@ pub(super) const EVENTUAL_REPLICATION: Requirement = Requirement {
     name: "eventual_replication",
     ids: "eventual_replication chain_replication bad_record_isolated",
     statement: "Every node gets the intact and admissible chunks in the bins that it pulls, except those that it \
-        deleted, and seals every ID up to a peer's newest, except those of bad records.",
+        deleted, and seals every ID up to a peer's newest, except those of bad records and stalled peers.",
 };
 pub(super) const STREAMS_END: Requirement = Requirement {
     name: "streams_end",
@@ -157,6 +173,8 @@ pub(super) const INVARIANTS: &[Requirement] = &[
     CODEC_ROUND_TRIP,
     IDS_UNIQUE,
     ONLY_VALID_STORED,
+    UPLOADS_KEPT,
+    FETCHED_FROM_ONE_PEER,
     CHUNKS_SURVIVE,
     REPAIR_RESTORES,
 ];
@@ -173,12 +191,17 @@ impl Cluster {
         let puller = self.host(node);
         let server = self.host(peer);
         // Earlier releases do not detect every replaced store (spec 3.2).
-        if server.was_replaced && (server.release != Release::Current || !puller.store.keeps_epochs)
+        if server.was_replaced
+            && (!server.release.detects_crashed_stores() || !puller.store.keeps_epochs)
         {
             return Ok(());
         }
         let own = &puller.store.contents;
         let theirs = &server.store.contents;
+        let is_rejected = |chunk: &Chunk<Names>| match self.compare_versions(node, peer) {
+            true => !puller.store.accepts_any(theirs.summary(chunk)),
+            false => !puller.store.accepts_batch(batch(chunk.stamp)),
+        };
         for bin in bins {
             let sealed = own.sealed(name, bin);
             let entries = theirs.entries(bin);
@@ -187,8 +210,7 @@ impl Cluster {
                     SEALED_IMPLIES_PRESENT,
                     own.is_indexed(address)
                         || own.history.deleted.contains(&address)
-                        || (theirs.chunk(address))
-                            .is_some_and(|chunk| !puller.store.accepts_batch(chunk.stamp)),
+                        || theirs.chunk(address).is_some_and(is_rejected),
                     "{} lacks chunk {address}, but has sealed its ID {id} in bin {bin} of {}",
                     letter(node),
                     letter(peer)
@@ -217,8 +239,10 @@ impl Cluster {
                     let name = self.name_of(node, peer)?;
                     self.check_seals(node, name, peer, 0..BINS)
                         .map_err(|violation| violation.text)?;
-                    (depth.max(1)..BINS)
-                        .try_for_each(|bin| self.is_sealed(node, name, peer, bin))?;
+                    if !self.link(peer, node).is_stalled {
+                        (depth.max(1)..BINS)
+                            .try_for_each(|bin| self.is_sealed(node, name, peer, bin))?;
+                    }
                 }
             }
         }
@@ -236,14 +260,13 @@ impl Cluster {
 
     fn is_sealed(&self, node: u8, name: u8, peer: u8, bin: u8) -> Result<(), String> {
         let store = &self.host(peer).store;
-        let is_bad = |address| address == 0 || store.read(address).is_none_or(|chunk| !chunk.data);
         let sealed = self.host(node).store.contents.sealed(name, bin);
         let newest = store.contents.entries(bin).last().map_or(0, |(id, _)| id);
         for id in (1..=newest).filter(|id| !sealed.contains(id)) {
             if !store
                 .contents
                 .entries(bin)
-                .any(|(other, address)| other == id && is_bad(address))
+                .any(|(other, address)| other == id && store.is_bad(address))
             {
                 return Err(format!(
                     "{} never seals ID {id} in bin {bin} of {}",
@@ -258,7 +281,11 @@ impl Cluster {
     pub(super) fn streams_end(&self) -> Result<(), String> {
         for (node, host) in (0..).zip(&self.hosts) {
             for (stream, running) in host.core.exchanges() {
-                let server = self.host(other_end(*stream, node));
+                let peer = other_end(*stream, node);
+                if self.link(peer, node).is_stalled {
+                    continue;
+                }
+                let server = self.host(peer);
                 if running.worker == Worker::Hist || !server.streams.0.contains(stream) {
                     return Err(format!("at {}, {running:?} never ends", letter(node)));
                 }

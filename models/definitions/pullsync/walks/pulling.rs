@@ -2,10 +2,10 @@
 
 use concord_systems::map::FlatMap;
 use concord_systems::pullsync::{
-    Epoch, Input, Message, Output, Purpose, Range, Worker, WorkerState,
+    Epoch, Input, Message, Mode, Output, Purpose, Range, Worker, WorkerState,
 };
 
-use super::exchange::{Ending, Outgoing, WorkerKey};
+use super::exchange::{Choices, Ending, Outgoing, WorkerKey};
 use super::host::Observed;
 use super::properties::{
     CANCELS_FAILURES, EXCHANGE_OUTCOME, REQUESTS_MISSING_ONLY, WORKERS_EXACT, WRITES_IN_ORDER,
@@ -43,14 +43,24 @@ pub(super) struct Required {
 }
 
 impl Pulling {
-    /// Follows an input, given the store before it.
-    pub(super) fn follow(&mut self, input: &Input<Names>, store: &Store) -> Required {
+    /// Follows an input with the stamps of its annex, given the store before it.
+    pub(super) fn follow(
+        &mut self,
+        input: &Input<Names>,
+        other_stamps: &[u8],
+        outputs: &[Output<Names>],
+        store: &Store,
+    ) -> Required {
         let mut required = Required::default();
         let unseal_below = |below: u8| {
             let keys = store.contents.sets.keys().filter(|(_, bin)| *bin < below);
             Vec::from_iter(keys.map(|&(peer, bin)| Write::Unseal { peer, bin }))
         };
         match input {
+            Input::Put {
+                mode: Mode::Upload,
+                chunks,
+            } if chunks.iter().any(|chunk| store.supersedes(chunk)) => {}
             Input::Put { mode, chunks } => required.writes.push(Write::Put(*mode, chunks.clone())),
             Input::Delete { address } => required.writes.push(Write::Delete(*address)),
             Input::Evict { .. } => {
@@ -87,7 +97,13 @@ impl Pulling {
             }
             Input::Message { stream, message } => {
                 if let Some(exchange) = self.exchanges.get_mut(stream) {
-                    required.messages.extend(exchange.receive(message, store));
+                    let choices = Choices::new(*stream, outputs, store);
+                    required.messages.extend(exchange.receive(
+                        message,
+                        other_stamps,
+                        &choices,
+                        store,
+                    ));
                 }
                 match (self.end_fetch(*stream), message) {
                     (Some(peer), Message::Ack { cursors }) => {
@@ -97,6 +113,12 @@ impl Pulling {
                         required = self.fetched(peer, cursors, epochs, store)
                     }
                     _ => {}
+                }
+            }
+            Input::Idle { stream } => {
+                if let Some(exchange) = self.exchanges.get_mut(stream) {
+                    let choices = Choices::new(*stream, outputs, store);
+                    required.messages.extend(exchange.resume(&choices, store));
                 }
             }
             Input::Ended { stream, reason } => {

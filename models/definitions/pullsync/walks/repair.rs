@@ -1,7 +1,7 @@
 //! Carries the core's search for lost chunks on the links, and checks its result (spec 9.7).
 
 use concord_systems::pullsync::process::repair::{self, Candidate, PageState, Search};
-use concord_systems::pullsync::{Input, Message, Mode, Output, Protocol, Reason};
+use concord_systems::pullsync::{Annex, Input, Message, Mode, Output, Protocol, Reason};
 
 use super::Cluster;
 use super::action::Lane;
@@ -82,7 +82,7 @@ impl Cluster {
         node: u8,
         peer: u8,
         stream: u32,
-        received: Result<Message<Names>, Reason>,
+        received: Result<(Message<Names>, Annex<Names>), Reason>,
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
         let search = self.link(node, peer).search.as_ref();
@@ -108,7 +108,7 @@ impl Cluster {
             PageState::Complete(chunks) => {
                 require!(
                     ONLY_VALID_STORED,
-                    chunks.iter().all(|chunk| host.store.admits(chunk)),
+                    host.store.admits_all(&chunks),
                     "the repair of {} stores {chunks:?}",
                     letter(node)
                 );

@@ -26,7 +26,7 @@ impl Cluster {
         let before = host.store.contents.clone();
         host.stop(restart)?;
 
-        let trusts_snapshots = self.trusts_snapshots || host.release != Release::Current;
+        let trusts_snapshots = self.trusts_snapshots || !host.release.detects_crashed_stores();
         let store = &mut host.store;
         let starts = match restart {
             _ if !store.keeps_epochs => 0,
@@ -49,7 +49,7 @@ impl Cluster {
         }
 
         host.life += 1;
-        host.core = core(store.overlay, host.core.settings().max_page, verifier);
+        host.core = core(store, host.core.settings().max_page);
         host.topology = Topology::new(store.overlay, host.topology.depth());
         host.unsearched = Unsearched::new(peers.clone(), store.contents.is_repairing());
         host.has_peers = !peers.is_empty();
@@ -79,7 +79,12 @@ impl Host {
                     store.contents = synced;
                 }
             }
-            Upgrade => (self.release, store.keeps_epochs) = (Release::Current, true),
+            Upgrade => {
+                self.release = Release::Current;
+                self.was_upgraded = true;
+                store.keeps_epochs = true;
+                store.has_versions = true;
+            }
             Backup => self.backup = Some(store.contents.clone()),
             AcceptBatch => store.accepted_batches |= 1 << FOREIGN_BATCH,
             SwapBatch => store.accepted_batches ^= 0b110,

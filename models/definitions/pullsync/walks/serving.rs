@@ -238,7 +238,7 @@ impl Incoming {
                         Message::Delivery(Delivery {
                             address: Some(address),
                             ..
-                        }) if seen.evicts(*address) => {}
+                        }) if seen.removes(*address) => {}
                         _ => replies.push(message.clone()),
                     }
                 }
@@ -313,7 +313,7 @@ impl Incoming {
             let mut expected = Vec::new();
             for (index, address) in offer.iter().enumerate() {
                 let byte = want.get(index / 8).copied().unwrap_or(0);
-                if byte >> (index % 8) & 1 == 1 && !seen.evicts(*address) {
+                if byte >> (index % 8) & 1 == 1 && !seen.removes(*address) {
                     let chunk = seen.store.read(*address);
                     expected.extend(chunk.map(|chunk| Message::Delivery(chunk.into())));
                 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use concord_systems::pullsync::limits::{HASH_SIZE, STAMP_SIZE};
-use concord_systems::pullsync::{Address, Batches, Delivery, Message, Real, Space, wire};
+use concord_systems::pullsync::{Address, Annex, Batches, Delivery, Message, Real, Space, wire};
 use serde::Serialize;
 
 use super::properties::CODEC_ROUND_TRIP;
@@ -22,6 +22,15 @@ static STAMPS: [[u8; STAMP_SIZE]; 3] = [[0; STAMP_SIZE], [1; STAMP_SIZE], [2; ST
 pub(super) const FOREIGN_BATCH: u8 = 2;
 /// One bit for each batch that a node accepts at first.
 pub(super) const USUAL_BATCHES: u8 = 0b011;
+/// The payload with which a chunk is first uploaded.
+pub(super) const PAYLOAD: u8 = 1;
+/// The number of different payloads of an address.
+pub(super) const PAYLOADS: u8 = 3;
+/// The bit of data that does not match its address.
+pub(super) const INVALID: u8 = 0x80;
+/// The bits that a damaged read sets in a chunk's data.
+pub(super) const CORRUPT: u8 = 0xc0;
+static SERIALS: [u8; 16] = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15];
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize)]
 pub(super) struct Names;
@@ -31,9 +40,9 @@ impl Space for Names {
 
     type Peer = u8;
     type Address = u8;
-    /// Whether the data matches the address.
-    type Data = bool;
-    /// The batch.
+    /// The number of a payload, possibly with the bit [`INVALID`].
+    type Data = u8;
+    /// The batch in the lowest two bits, and the serial above them.
     type Stamp = u8;
     type Verifier = Batches;
     type Stream = u32;
@@ -47,13 +56,39 @@ impl Space for Names {
         Real::is_zero(&address(*chunk))
     }
 
-    fn is_valid(_: &u8, is_valid: &bool) -> bool {
-        *is_valid
+    fn is_valid(_: &u8, data: &u8) -> bool {
+        is_valid(*data)
     }
 
-    fn is_stamped(batches: &Batches, chunk: &u8, batch: &u8) -> bool {
-        Real::is_stamped(batches, &address(*chunk), &stamp(*batch))
+    fn is_stamped(batches: &Batches, chunk: &u8, name: &u8) -> bool {
+        Real::is_stamped(batches, &address(*chunk), &stamp(*name))
     }
+
+    fn split_stamp(name: &u8) -> Option<(&[u8], &[u8])> {
+        let byte = |number: u8| &SERIALS[usize::from(number)..][..1];
+        Some((byte(batch(*name)), byte(serial(*name))))
+    }
+
+    fn data_bytes(data: &u8) -> &[u8] {
+        std::slice::from_ref(data)
+    }
+}
+
+pub(super) fn is_valid(data: u8) -> bool {
+    data & INVALID == 0
+}
+
+pub(super) fn batch(stamp: u8) -> u8 {
+    stamp & 3
+}
+
+pub(super) fn serial(stamp: u8) -> u8 {
+    stamp >> 2
+}
+
+/// Returns the stamp of a batch with this serial, or with the highest one.
+pub(super) fn stamp_of(batch: u8, serial: u8) -> u8 {
+    serial.min(SERIALS.len() as u8 - 1) << 2 | batch
 }
 
 fn address(chunk: u8) -> Address {
@@ -62,8 +97,8 @@ fn address(chunk: u8) -> Address {
     Address(bytes)
 }
 
-fn stamp(batch: u8) -> Bytes {
-    Bytes::from_static(&STAMPS[usize::from(batch)])
+fn stamp(name: u8) -> Bytes {
+    Bytes::from_static(&STAMPS[usize::from(batch(name))])
 }
 
 /// Returns the verifier that accepts the batches whose bits are set.
@@ -99,23 +134,31 @@ pub(super) fn order(node: u8, peer: u8) -> u8 {
 }
 
 /// Checks that a message survives the wire format, when its frame arrives in two parts that `cut` selects.
-pub(super) fn check_codec(message: &Message<Names>, cut: usize) -> Result<(), Violation> {
+pub(super) fn check_codec(
+    message: &Message<Names>,
+    annex: &Annex<Names>,
+    cut: usize,
+) -> Result<(), Violation> {
     let sent = expanded(message.clone());
     let untyped = wire::Message::untyped(sent.clone());
-    let frame = wire::frame(&untyped).unwrap_or_default();
+    let annex = Annex::<Real> {
+        fingerprints: annex.fingerprints.clone(),
+        stamps: annex.stamps.iter().copied().map(stamp).collect(),
+    };
+    let frame = wire::frame_with(&untyped, &annex).unwrap_or_default();
     let (head, tail) = frame.split_at(cut % frame.len().max(1));
     let mut reader = wire::Reader::default();
     reader.push(head);
     let waits = reader.next(untyped.kind()) == Ok(None);
     reader.push(tail);
     let read = reader
-        .next(untyped.kind())
+        .next_with(untyped.kind())
         .ok()
         .flatten()
-        .and_then(|read| read.typed().ok());
+        .and_then(|(read, annex)| Some((read.typed().ok()?, annex)));
     require!(
         CODEC_ROUND_TRIP,
-        waits && read == Some(sent) && reader.rest().is_empty(),
+        waits && read == Some((sent, annex)) && reader.rest().is_empty(),
         "{message:?} is not read as it was written"
     );
     Ok(())
@@ -135,7 +178,11 @@ fn expanded(message: Message<Names>) -> Message<Real> {
         Message::Want { bit_vector } => Message::Want { bit_vector },
         Message::Delivery(delivery) => Message::Delivery(Delivery {
             address: delivery.address.map(address),
-            data: Bytes::from_static(if delivery.data { b"valid" } else { b"" }),
+            data: Bytes::from_static(if is_valid(delivery.data) {
+                b"valid"
+            } else {
+                b""
+            }),
             stamp: stamp(delivery.stamp),
         }),
         Message::Cancel { ruid } => Message::Cancel { ruid },

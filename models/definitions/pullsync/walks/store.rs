@@ -9,8 +9,9 @@ use concord_systems::pullsync::{
 
 use super::action::{Damage, Fault, Operation};
 use super::properties::{IDS_UNIQUE, INTERVALS_NORMAL, MATCHES_STORE};
-use super::space::{Names, bin_at};
+use super::space::{CORRUPT, Names, batch, bin_at, is_valid, stamp_of};
 use super::tables::{Contents, Refusal, Sealed};
+use super::versions::Summary;
 use crate::sampled::{Violation, require};
 use crate::shared::Shared;
 
@@ -23,6 +24,8 @@ pub(super) struct Store {
     /// The chunk that is offered, but cannot be read intact.
     pub(super) damage: Option<(u8, Damage)>,
     pub(super) keeps_epochs: bool,
+    /// Whether the node's core merges versions and defers offers.
+    pub(super) has_versions: bool,
     /// One bit for each batch that the node accepts.
     pub(super) accepted_batches: u8,
 }
@@ -55,7 +58,7 @@ impl Store {
         match self.damage.filter(|(damaged, _)| *damaged == address) {
             None => Some(chunk),
             Some((_, Damage::Corrupt)) => Some(Chunk {
-                data: false,
+                data: chunk.data | CORRUPT,
                 ..chunk
             }),
             Some((_, Damage::Missing)) => None,
@@ -63,7 +66,25 @@ impl Store {
     }
 
     pub(super) fn admits(&self, chunk: &Chunk<Names>) -> bool {
-        chunk.data && self.accepts_batch(chunk.stamp)
+        is_valid(chunk.data) && self.accepts_batch(batch(chunk.stamp))
+    }
+
+    /// Returns whether pulled chunks may be stored: their data is valid, and an accepted batch has paid for each
+    /// address, or the node has held it.
+    pub(super) fn admits_all(&self, chunks: &[Chunk<Names>]) -> bool {
+        let contents = &self.contents;
+        let mut versions = chunks.chunk_by(|one, next| one.address == next.address);
+        versions.all(|chunks| {
+            let Chunk { address, data, .. } = chunks[0];
+            let was_held =
+                contents.is_indexed(address) || contents.history.ever_deleted.contains(&address);
+            self.admits(&chunks[0]) || self.has_versions && was_held && is_valid(data)
+        })
+    }
+
+    /// Returns whether no peer can pull a chunk intact.
+    pub(super) fn is_bad(&self, address: u8) -> bool {
+        address == 0 || self.read(address).is_none_or(|chunk| !is_valid(chunk.data))
     }
 
     pub(super) fn accepts_batch(&self, batch: u8) -> bool {
@@ -119,8 +140,16 @@ impl Store {
             );
         }
         let mut reference = Records::of(before);
-        let place = |chunk| reference.place(self.overlay, mode, chunk);
-        let expected = Vec::from_iter(chunks.iter().map(place));
+        let mut expected = Vec::new();
+        let is_grouped = self.has_versions && mode == Mode::Sync;
+        for version in chunks.chunk_by(|one, next| {
+            is_grouped && (one.address, one.data) == (next.address, next.data)
+        }) {
+            let first = reference.place(self, mode, version);
+            expected.push(first);
+            let exists = true;
+            expected.extend(version[1..].iter().map(|_| Placed { exists, ..first }));
+        }
         require!(
             MATCHES_STORE,
             placed == expected && reference == Records::of(&self.contents),
@@ -137,7 +166,9 @@ impl Store {
             "chunk {address} keeps its ID after its deletion"
         );
         let mut reference = Records::of(before);
-        reference.list.retain(|(chunk, _)| chunk.address != address);
+        reference
+            .list
+            .retain(|(chunk, ..)| chunk.address != address);
         require!(
             MATCHES_STORE,
             existed == before.chunk(address).is_some() && reference == Records::of(&self.contents),
@@ -147,10 +178,11 @@ impl Store {
     }
 }
 
-/// The reference for puts and deletions: a plain list of chunks, each with its bin ID unless it is only cached.
+/// The reference for puts and deletions: a plain list of chunks, each with its version, and with its bin ID unless
+/// it is only cached.
 #[derive(PartialEq)]
 struct Records {
-    list: Vec<(Chunk<Names>, Option<u64>)>,
+    list: Vec<(Chunk<Names>, Summary, Option<u64>)>,
     cursors: Vec<u64>,
 }
 
@@ -158,7 +190,11 @@ impl Records {
     fn of(contents: &Contents) -> Self {
         let record = |chunk: &Chunk<Names>| {
             let place = contents.places.get(&chunk.address);
-            (chunk.clone(), place.map(|(_, id)| *id))
+            (
+                chunk.clone(),
+                contents.summary(chunk),
+                place.map(|(_, id)| *id),
+            )
         };
         Records {
             list: contents.chunks.iter().map(record).collect(),
@@ -166,19 +202,46 @@ impl Records {
         }
     }
 
-    fn place(&mut self, overlay: u8, mode: Mode, chunk: &Chunk<Names>) -> Placed {
-        let bin = bin_at(overlay, chunk.address);
-        let old = (self.list.iter()).find(|(old, _)| old.address == chunk.address);
-        let mut bin_id = old.and_then(|(_, id)| *id);
+    /// Puts the chunks of one version.
+    fn place(&mut self, store: &Store, mode: Mode, chunks: &[Chunk<Names>]) -> Placed {
+        let Chunk {
+            address,
+            data,
+            mut stamp,
+        } = chunks[0];
+        let bin = bin_at(store.overlay, address);
+        let old = self.list.iter().find(|(old, ..)| old.address == address);
+        let mut bin_id = old.and_then(|(.., id)| *id);
         let exists = bin_id.is_some() || mode == Mode::Cache && old.is_some();
-        if !exists || mode == Mode::Upload && old.is_some_and(|(old, _)| old.stamp != chunk.stamp) {
+        let mut version = Summary::new(data, chunks.iter().map(|chunk| chunk.stamp));
+        let is_written = match (old.filter(|_| exists), mode) {
+            (None, _) => true,
+            (Some((old, ..)), Mode::Upload) if !store.has_versions => old.stamp != stamp,
+            (Some((old, held, _)), Mode::Upload) => {
+                version = version.join(*held);
+                version != *held || batch(stamp) != batch(old.stamp)
+            }
+            (Some((old, held, _)), Mode::Sync) if store.has_versions && version != *held => {
+                version = version.join(*held);
+                stamp = old.stamp;
+                true
+            }
+            _ => false,
+        };
+        if is_written {
+            let serial = version.serials[usize::from(batch(stamp))];
+            let chunk = Chunk {
+                address,
+                data: version.data,
+                stamp: stamp_of(batch(stamp), serial.expect("the batch has paid")),
+            };
             let mut id = None;
             if mode != Mode::Cache {
                 self.cursors[usize::from(bin)] += 1;
                 id = Some(self.cursors[usize::from(bin)]);
             }
-            self.list.retain(|(old, _)| old.address != chunk.address);
-            self.list.push((chunk.clone(), id));
+            self.list.retain(|(old, ..)| old.address != address);
+            self.list.push((chunk, version, id));
             bin_id = bin_id.or(id);
         }
         Placed {
@@ -198,6 +261,9 @@ pub(super) enum Write {
     Unseal { peer: u8, bin: u8 },
     Meet { peer: u8, epoch: Option<u64> },
 }
+
+/// A transaction that stores chunks.
+type Put = fn(&mut Contents, &u8, Mode, &[Chunk<Names>]) -> Result<Done<Vec<Placed>>, Refusal>;
 
 /// The core's access to a store during one input.
 pub(super) struct Access<'a> {
@@ -247,6 +313,29 @@ impl<'a> Access<'a> {
         if self.verdict.is_ok() {
             self.verdict = check(self.store);
         }
+    }
+
+    fn write(
+        &mut self,
+        put: Put,
+        mode: Mode,
+        chunks: &[Chunk<Names>],
+    ) -> Result<Vec<Placed>, StoreError> {
+        let before = self.attempt(Operation::Put)?.clone();
+        let overlay = self.store.overlay;
+        let placed = self
+            .store
+            .transact(|tables| put(tables, &overlay, mode, chunks));
+        let history = &mut self.store.contents.history;
+        for chunk in chunks {
+            history.destroyed.remove(&chunk.address);
+            if mode != Mode::Cache {
+                history.deleted.retain(|address| *address != chunk.address);
+            }
+        }
+        self.writes.push(Write::Put(mode, chunks.to_vec()));
+        self.check(|store| store.check_put(&before, mode, chunks, &placed));
+        Ok(placed)
     }
 
     /// Records the sets that a transaction has deleted, and compares their number with the `count` that it returned.
@@ -302,21 +391,16 @@ impl Storage<Names> for Access<'_> {
     }
 
     fn put(&mut self, mode: Mode, chunks: &[Chunk<Names>]) -> Result<Vec<Placed>, StoreError> {
-        let before = self.attempt(Operation::Put)?.clone();
-        let overlay = self.store.overlay;
-        let placed = self
-            .store
-            .transact(|tables| store::put(tables, &overlay, mode, chunks));
-        let history = &mut self.store.contents.history;
-        for chunk in chunks {
-            history.destroyed.remove(&chunk.address);
-            if mode != Mode::Cache {
-                history.deleted.retain(|address| *address != chunk.address);
-            }
-        }
-        self.writes.push(Write::Put(mode, chunks.to_vec()));
-        self.check(|store| store.check_put(&before, mode, chunks, &placed));
-        Ok(placed)
+        self.write(store::put, mode, chunks)
+    }
+
+    fn other_stamps(&self, address: &u8) -> Result<Vec<u8>, StoreError> {
+        let stamps = self.attempt(Operation::Get)?.stamps.get(address);
+        Ok(stamps.cloned().unwrap_or_default())
+    }
+
+    fn merge(&mut self, mode: Mode, chunks: &[Chunk<Names>]) -> Result<Vec<Placed>, StoreError> {
+        self.write(store::merge, mode, chunks)
     }
 
     fn delete(&mut self, address: &u8) -> Result<bool, StoreError> {

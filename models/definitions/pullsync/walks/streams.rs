@@ -3,10 +3,13 @@
 use concord_systems::map::FlatMap;
 use concord_systems::pullsync::{Input, Message, Output, Reason};
 
-use super::host::Observed;
-use super::properties::TOPMOST_BACKED;
-use super::space::Names;
+use super::host::{Observed, Release};
+use super::properties::{FETCHED_FROM_ONE_PEER, TOPMOST_BACKED};
+use super::space::{Names, show_peer};
 use crate::sampled::{Violation, require};
+
+/// The number of timer periods for which a puller must wait for a chunk before it asks a second peer.
+const TIMEOUT_PERIODS: u8 = 4;
 
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Streams(pub(super) FlatMap<u32, Stream>);
@@ -19,6 +22,12 @@ pub(super) struct Stream {
     request: Option<(u8, u64, u64)>,
     pub(super) has_want: bool,
     pub(super) has_timer: bool,
+    /// The number of times that the timer has fired.
+    periods: u8,
+    /// The chunks that the peer has offered.
+    offered: Vec<u8>,
+    /// The chunks that the node has wanted, and has not received.
+    awaited: Vec<u8>,
 }
 
 impl Streams {
@@ -41,7 +50,21 @@ impl Streams {
                 stream,
                 message: Message::Want { .. },
             } => self.change(stream, |open| open.has_want = true),
-            Input::Idle { stream } => self.change(stream, |open| open.has_timer = false),
+            Input::Message {
+                stream,
+                message: Message::Offer { ref hashes, .. },
+            } => self.change(stream, |open| open.offered.clone_from(hashes)),
+            Input::Message {
+                stream,
+                message: Message::Delivery(ref delivery),
+            } => self.change(stream, |open| {
+                open.awaited
+                    .retain(|address| Some(*address) != delivery.address);
+            }),
+            Input::Idle { stream } => self.change(stream, |open| {
+                open.has_timer = false;
+                open.periods = open.periods.saturating_add(1);
+            }),
             Input::Ended {
                 stream,
                 reason: Reason::Reset,
@@ -63,7 +86,7 @@ impl Streams {
         }
     }
 
-    /// Follows the outputs, and checks the offers among them.
+    /// Follows the outputs, and checks the offers and the wants among them.
     pub(super) fn check(&mut self, seen: &Observed<'_>) -> Result<(), Violation> {
         for output in seen.outputs {
             match *output {
@@ -83,9 +106,35 @@ impl Streams {
                         check_offer(request, topmost, hashes, seen)?;
                     }
                 }
+                Output::Send {
+                    stream,
+                    message: Message::Want { ref bit_vector },
+                } if seen.release == Release::Current => self.check_want(stream, bit_vector)?,
                 _ => {}
             }
         }
+        Ok(())
+    }
+
+    fn check_want(&mut self, stream: u32, bits: &[u8]) -> Result<(), Violation> {
+        let Some(own) = self.0.get(&stream) else {
+            return Ok(());
+        };
+        let mut wanted = Vec::new();
+        for (index, address) in own.offered.iter().enumerate() {
+            if (bits.get(index / 8)).is_some_and(|byte| byte >> (index % 8) & 1 == 1) {
+                let mut others = self.0.values().filter(|other| other.peer != own.peer);
+                require!(
+                    FETCHED_FROM_ONE_PEER,
+                    own.periods >= TIMEOUT_PERIODS
+                        || !others.any(|other| other.awaited.contains(address)),
+                    "chunk {address} is wanted from {}, although another peer is delivering it",
+                    show_peer(own.peer)
+                );
+                wanted.push(*address);
+            }
+        }
+        self.change(stream, |open| open.awaited = wanted);
         Ok(())
     }
 }
@@ -100,8 +149,7 @@ fn check_offer(
     let covered = contents
         .entries_from(bin, from)
         .take_while(|(id, _)| *id <= topmost);
-    // An eviction can complete a page before it deletes its chunks.
-    let stays = |address: &u8| !seen.evicts(*address);
+    let stays = |address: &u8| !seen.removes(*address);
     let is_exact = covered
         .map(|(_, address)| address)
         .filter(stays)

@@ -2,10 +2,10 @@
 
 use std::ops::RangeInclusive;
 
-use concord_systems::map::FlatMap;
+use concord_systems::map::{FlatMap, FlatSet};
 use concord_systems::pullsync::process::rebuild::{Index, Salvage, Table, Visit};
 use concord_systems::pullsync::process::{Listing, LossRecord, Losses, Place, Tables};
-use concord_systems::pullsync::{Batches, Chunk, Epoch, IntervalSet};
+use concord_systems::pullsync::{Batches, Chunk, Epoch, IntervalSet, Version};
 
 use super::action::Loss;
 use super::space::{BINS, Names};
@@ -19,6 +19,8 @@ const MAX_IDS: usize = 10_000;
 pub(super) struct Contents {
     /// The chunks in the order of their insertion.
     pub(super) chunks: Vec<Chunk<Names>>,
+    /// The further stamps of the chunks that have any.
+    pub(super) stamps: FlatMap<u8, Vec<u8>>,
     pub(super) index: FlatMap<Place, u8>,
     pub(super) places: FlatMap<u8, Place>,
     pub(super) cursors: [u64; BINS as usize],
@@ -38,6 +40,8 @@ pub(super) struct Contents {
 pub(super) struct History {
     /// The chunks that a client has deleted, which need not be pulled again.
     pub(super) deleted: Vec<u8>,
+    /// The chunks that a client has deleted at any time, even if they have returned.
+    pub(super) ever_deleted: FlatSet<u8>,
     /// The indexed chunks that damage has destroyed, each with whether its address has survived.
     pub(super) destroyed: FlatMap<u8, bool>,
     pub(super) is_closed: bool,
@@ -106,8 +110,10 @@ impl Tables<Names> for Contents {
         Ok(self.chunk(*address).is_some())
     }
 
-    fn stamp(&mut self, address: &u8) -> Result<Option<u8>, Refusal> {
-        Ok(self.chunk(*address).map(|chunk| chunk.stamp))
+    fn version(&mut self, address: &u8) -> Result<Option<Version<Names>>, Refusal> {
+        let stamps = self.stamps.get(address).cloned().unwrap_or_default();
+        let chunk = self.chunk(*address).cloned();
+        Ok(chunk.map(|chunk| Version { chunk, stamps }))
     }
 
     fn next_chunk(&mut self, after: Option<u8>) -> Result<Option<u8>, Refusal> {
@@ -115,13 +121,20 @@ impl Tables<Names> for Contents {
         Ok(addresses.filter(|address| Some(*address) > after).min())
     }
 
-    fn insert_chunk(&mut self, chunk: &Chunk<Names>) -> Result<(), Refusal> {
+    fn insert_version(
+        &mut self,
+        Version { chunk, stamps }: &Version<Names>,
+    ) -> Result<(), Refusal> {
         self.remove_chunk(&chunk.address)?;
         self.chunks.push(chunk.clone());
+        if !stamps.is_empty() {
+            self.stamps.insert(chunk.address, stamps.clone());
+        }
         Ok(())
     }
 
     fn remove_chunk(&mut self, address: &u8) -> Result<bool, Refusal> {
+        self.stamps.remove(address);
         let before = self.chunks.len();
         self.chunks.retain(|chunk| chunk.address != *address);
         Ok(self.chunks.len() < before)
@@ -306,6 +319,7 @@ impl Salvage<Names, Contents> for Damaged<'_> {
                 return Ok(file.lost.is_some());
             }
             Table::Lost => to.lost = Some(file.lost.clone().unwrap_or_default()),
+            Table::Stamps => to.stamps.clone_from(&file.stamps),
             Table::Synced => {}
         }
         Ok(false)

@@ -99,7 +99,8 @@ pub struct Limits {
     pub message: Duration,
     /// The timeout for the reply to a request that waits for new chunks (a live exchange), or `None` for no timeout.
     pub live: Option<Duration>,
-    /// The time without a new entry after which a partial page is offered (spec 3.1).
+    /// The time without a new entry after which a partial page is offered (spec 3.1). An offer whose chunks another
+    /// peer is delivering is looked at anew after each such period (spec 7.1).
     pub idle: Duration,
     /// The timeout for the peer to close its half of a stream (spec 6).
     pub full_close: Duration,
@@ -312,7 +313,7 @@ impl Node {
             verifier: config.batches,
             strategies: Strategies::CORRECT,
         };
-        let core = Core::new(Arc::new(settings));
+        let core = Core::with_versions(settings);
         let (shell, driver) = Shell::around(core, store);
         let shared = Arc::new(Shared {
             shell,
@@ -407,7 +408,7 @@ impl Requests {
     /// Stores chunks without validating them. They are durable when this returns.
     ///
     /// # Errors
-    /// If the storage fails: nothing was put.
+    /// If the storage fails, or an upload [is superseded](StoreError::is_superseded): nothing was put.
     pub fn put(&self, mode: Mode, chunks: Vec<Chunk<Real>>) -> Result<Vec<Placed>, Undone> {
         self.0.shell.put(mode, chunks)
     }

@@ -2,14 +2,14 @@
 
 use concord_systems::pullsync::process::repair::{Candidate, PageState, Search};
 use concord_systems::pullsync::wire::{self, Kind, frame};
-use concord_systems::pullsync::{Message, Mode, Protocol, Real, Reason, StoreError};
+use concord_systems::pullsync::{Annex, Message, Mode, Protocol, Real, Reason, StoreError};
 use tokio::io::AsyncWriteExt as _;
 use tokio::time::{sleep, timeout};
 
 use super::{Event, Shared};
 use crate::integrity;
 use crate::pullsync::store::ChunkStore;
-use crate::pullsync::transport::{Opener, Stream, receive};
+use crate::pullsync::transport::{Opener, Stream, receive_with};
 use crate::threads::locked;
 
 /// Fetches the lost chunks that a peer has up to its `cursors`. Retries until that succeeds or the repair has ended.
@@ -80,11 +80,11 @@ impl RepairStream<'_> {
         sent.await.ok()?.ok()
     }
 
-    async fn receive(&mut self, kind: Kind) -> Result<Message<Real>, Reason> {
-        let receiving = receive(&mut self.stream, &mut self.frames, kind);
+    async fn receive(&mut self, kind: Kind) -> Result<(Message<Real>, Annex<Real>), Reason> {
+        let receiving = receive_with(&mut self.stream, &mut self.frames, kind);
         let received = timeout(self.shared.limits.message, receiving).await;
-        let message = received.map_err(|_| Reason::Timeout)??;
-        message.typed().map_err(|_| Reason::Malformed)
+        let (message, annex) = received.map_err(|_| Reason::Timeout)??;
+        Ok((message.typed().map_err(|_| Reason::Malformed)?, annex))
     }
 }
 

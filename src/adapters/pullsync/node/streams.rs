@@ -8,15 +8,15 @@ use std::time::Duration;
 
 use concord_systems::pullsync::limits::{MAX, MAX_MESSAGE};
 use concord_systems::pullsync::shell::{Action, Reader, Routines, Writer};
-use concord_systems::pullsync::wire::{self, Kind, frame};
-use concord_systems::pullsync::{Address, Message, Purpose, Real, Reason};
+use concord_systems::pullsync::wire::{self, Kind, frame_with};
+use concord_systems::pullsync::{Address, Annex, Message, Purpose, Real, Reason};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadHalf, WriteHalf, split};
 use tokio::select;
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::{Limits, Shared};
 use crate::pullsync::store::ChunkStore;
-use crate::pullsync::transport::{Stream, receive};
+use crate::pullsync::transport::{Stream, receive_with};
 
 /// Counters of offers, wants and deliveries since the node started: first those sent, then those received.
 #[derive(Debug, Default)]
@@ -86,7 +86,10 @@ pub(super) async fn serve(
 /// Passes incoming messages to the core, until the stream ends or is stopped.
 async fn read(
     Shared {
-        limits, messages, ..
+        shell,
+        limits,
+        messages,
+        ..
     }: &Shared,
     mut reader: Reader<Real, ChunkStore>,
     mut stream: ReadHalf<Stream>,
@@ -94,6 +97,9 @@ async fn read(
     deliveries: &AtomicU64,
 ) {
     let mut frames = wire::Reader::default();
+    let id = reader.stream();
+    let is_deferred = || shell.inspect(|node, _| node.is_deferred(&id));
+    let mut follows_offer = false;
     loop {
         let kind = reader.expects();
         let receiving = async {
@@ -104,10 +110,13 @@ async fn read(
             };
             loop {
                 let before = deliveries.load(Relaxed);
+                let was_deferred = follows_offer && is_deferred();
                 match timeout(patience, &mut receiving).await {
                     Ok(received) => return received,
                     // On a slow link, the message waits behind those of other streams. A reset would discard its page.
                     Err(_) if deliveries.load(Relaxed) != before => {}
+                    // The peer has yet to get the want, or has had less than a whole timeout to answer it.
+                    Err(_) if was_deferred => {}
                     Err(_) => return Err(Reason::Timeout),
                 }
             }
@@ -117,12 +126,13 @@ async fn read(
             () = reader.stopped() => return,
         };
         match received {
-            Ok(message) => {
+            Ok((message, annex)) => {
+                follows_offer = kind == Some(Kind::Offer);
                 messages.note(true, &message);
                 if kind == Some(Kind::Delivery) {
                     deliveries.fetch_add(1, Relaxed);
                 }
-                if reader.message(message).await.is_err() {
+                if reader.message_with(message, annex).await.is_err() {
                     return;
                 }
             }
@@ -146,11 +156,11 @@ async fn next(
     stream: &mut ReadHalf<Stream>,
     frames: &mut wire::Reader,
     kind: Option<Kind>,
-) -> Result<Message<Real>, Reason> {
+) -> Result<(Message<Real>, Annex<Real>), Reason> {
     match kind {
         Some(kind) => {
-            let message = receive(stream, frames, kind).await?;
-            message.typed().map_err(|_| Reason::Malformed)
+            let (message, annex) = receive_with(stream, frames, kind).await?;
+            Ok((message.typed().map_err(|_| Reason::Malformed)?, annex))
         }
         None => Err(end(stream).await),
     }
@@ -188,7 +198,7 @@ async fn write(
         };
         let action = select! {
             biased;
-            action = writer.action() => action,
+            action = writer.action_with() => action,
             () = fires => {
                 idle = None;
                 writer.idle();
@@ -196,20 +206,20 @@ async fn write(
             }
         };
         let broken = match action {
-            Some(Action::Send(message)) => {
+            Some((Action::Send(message), annex)) => {
                 messages.note(false, &message);
-                send(limits, &mut writer, &mut stream, message).await
+                send(limits, &mut writer, &mut stream, message, &annex).await
             }
-            Some(Action::Arm) => {
+            Some((Action::Arm, _)) => {
                 idle = Some(Instant::now() + limits.idle);
                 Ok(())
             }
             // The other side may have reset the stream.
-            Some(Action::Finish) => match stream.shutdown().await {
+            Some((Action::Finish, _)) => match stream.shutdown().await {
                 Ok(()) => return WriterExit::Closed,
                 Err(_) => return WriterExit::Reset,
             },
-            Some(Action::Reset) | None => return WriterExit::Reset,
+            Some((Action::Reset, _)) | None => return WriterExit::Reset,
         };
         if let Err(reason) = broken {
             writer.ended(reason);
@@ -224,8 +234,10 @@ async fn send(
     writer: &mut Writer<Real, ChunkStore>,
     stream: &mut WriteHalf<Stream>,
     message: Message<Real>,
+    annex: &Annex<Real>,
 ) -> Result<(), Reason> {
-    let bytes = frame(&wire::Message::untyped(message)).map_err(|_| Reason::Malformed)?;
+    let bytes =
+        frame_with(&wire::Message::untyped(message), annex).map_err(|_| Reason::Malformed)?;
     let writing = timeout(limits.message, async {
         stream.write_all(&bytes).await?;
         stream.flush().await

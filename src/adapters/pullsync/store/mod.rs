@@ -38,7 +38,7 @@ use crate::database::monitor::Monitor;
 use crate::database::schema::{Flaw, read_cluster, write_cluster};
 use crate::error::Error;
 use crate::integrity::Damage;
-use tables::{Reading, Writing, read_epochs};
+use tables::{Reading, Writing, read_epochs, read_stamps};
 
 pub use repair::Unrestored;
 pub(crate) use verify::invalid_records;
@@ -53,6 +53,10 @@ type Bins = [u64; BINS as usize];
 
 /// The data and stamp of all chunks, including cached ones.
 const CHUNKS: TableDefinition<'_, &Hash, (&[u8], &[u8])> = TableDefinition::new("chunks");
+
+/// The further stamps of the chunks that several batches have paid for, concatenated. Stores of earlier releases lack
+/// this table, and get an empty one when they are opened.
+const STAMPS: TableDefinition<'_, &Hash, &[u8]> = TableDefinition::new("stamps");
 
 /// The pull index, by bin and bin ID.
 const INDEX: TableDefinition<'_, (u8, u64), &Hash> = TableDefinition::new("index");
@@ -104,6 +108,8 @@ pub struct ChunkStore {
     cluster: Option<ClusterName>,
     /// The number of indexed chunks in each bin.
     entries: Bins,
+    /// Whether [`STAMPS`] may have a record. Most stores have none, and save a read for each served chunk.
+    may_have_stamps: bool,
     /// The write failure that stopped the store, if any.
     failure: Option<StoreError>,
     /// The failure of a commit through a shared reference, which stops the store too.
@@ -119,8 +125,8 @@ pub struct ChunkStore {
 pub struct Synced {
     /// The number of pulled chunks that were new to the store.
     pub new: u64,
-    /// The number of pulled chunks that were already indexed. Only concurrent exchanges fetch such chunks
-    /// (`fetched_once` in spec 10).
+    /// The number of pulled chunks that were already indexed. These are other versions of an address, or
+    /// were fetched from a second peer because the first one stalled (`fetched_once` in spec 10).
     pub again: u64,
 }
 
@@ -168,6 +174,7 @@ impl ChunkStore {
             overlay,
             cluster: opened.data.cluster,
             entries: Bins::default(),
+            may_have_stamps: true,
             failure: None,
             failed_commit: OnceLock::new(),
             was_repairing: opened.data.is_repairing,
@@ -192,9 +199,11 @@ impl ChunkStore {
             for entry in tables.to.open_table(INDEX)?.iter()? {
                 entries[usize::from(entry?.0.value().0)] += 1;
             }
-            Ok(store::begin_epoch(tables, id.max(1))?.commit.with(entries))
+            let has_stamps = tables.has_stamps()?;
+            let begun = store::begin_epoch(tables, id.max(1))?;
+            Ok(begun.commit.with((entries, has_stamps)))
         });
-        self.entries = begun.map_err(|flaw| Error::Write {
+        (self.entries, self.may_have_stamps) = begun.map_err(|flaw| Error::Write {
             file: self.file.clone(),
             source: Box::new(match flaw {
                 Flaw::Database(error) => error,
@@ -366,6 +375,13 @@ impl ChunkStore {
         Ok(done.result)
     }
 
+    fn count_entries(&mut self, placed: &[Placed]) {
+        let entered = |placed: &&Placed| !placed.exists && placed.bin_id.is_some();
+        for placed in placed.iter().filter(entered) {
+            self.entries[usize::from(placed.bin)] += 1;
+        }
+    }
+
     fn refuse_if_failed(&self) -> Result<(), StoreError> {
         let failure = self.failure.as_ref().or(self.failed_commit.get());
         self.damage().or(failure.cloned()).map_or(Ok(()), Err)
@@ -435,10 +451,25 @@ impl Storage<Real> for ChunkStore {
     fn put(&mut self, mode: Mode, chunks: &[Chunk<Real>]) -> Result<Vec<Placed>, StoreError> {
         let overlay = self.overlay;
         let placed = self.write(|tables| store::put(tables, &overlay, mode, chunks))?;
-        let entered = |placed: &&Placed| !placed.exists && placed.bin_id.is_some();
-        for placed in placed.iter().filter(entered) {
-            self.entries[usize::from(placed.bin)] += 1;
+        self.count_entries(&placed);
+        Ok(placed)
+    }
+
+    fn other_stamps(&self, address: &Address) -> Result<Vec<Bytes>, StoreError> {
+        if !self.may_have_stamps {
+            return self.refuse_if_failed().map(|()| Vec::new());
         }
+        self.read(|from| read_stamps(&from.open_table(STAMPS)?, address))
+    }
+
+    fn merge(&mut self, mode: Mode, chunks: &[Chunk<Real>]) -> Result<Vec<Placed>, StoreError> {
+        let overlay = self.overlay;
+        let (placed, has_stamps) = self.write(|tables| {
+            let done = store::merge(tables, &overlay, mode, chunks)?;
+            Ok(done.commit.with((done.result, tables.has_stamps()?)))
+        })?;
+        self.may_have_stamps = has_stamps;
+        self.count_entries(&placed);
         Ok(placed)
     }
 

@@ -10,7 +10,8 @@ use redb::{TableHandle as _, Value};
 
 use super::tables::{Reading, Writing, decode_listing, key_of};
 use super::{
-    CHUNKS, COUNTERS, ChunkStore, EPOCHS, Hash, INDEX, INTERVALS, LOST, PLACES, SYNCED, StoreFormat,
+    CHUNKS, COUNTERS, ChunkStore, EPOCHS, Hash, INDEX, INTERVALS, LOST, PLACES, STAMPS, SYNCED,
+    StoreFormat,
 };
 use crate::database::rebuild::rebuild;
 use crate::database::salvage::{Gap, Salvage};
@@ -117,6 +118,7 @@ impl<'t> rebuild::Salvage<Real, Writing<'t>> for Salvage {
             Table::Epochs => EPOCHS.name(),
             Table::Intervals => INTERVALS.name(),
             Table::Lost => LOST.name(),
+            Table::Stamps => STAMPS.name(),
             Table::Synced => SYNCED.name(),
         })
     }
@@ -129,6 +131,7 @@ impl<'t> rebuild::Salvage<Real, Writing<'t>> for Salvage {
             Table::Epochs => self.copy(EPOCHS, to),
             Table::Intervals => self.copy(INTERVALS, to),
             Table::Lost => self.copy(LOST, to),
+            Table::Stamps => self.copy(STAMPS, to),
             Table::Synced => self.copy(SYNCED, to),
         };
         Ok(!gaps?.is_empty())

@@ -5,17 +5,18 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use concord_systems::pullsync::limits::STAMP_SIZE;
 use concord_systems::pullsync::process::{Listing, LossRecord, Losses, Place, Tables};
 use concord_systems::pullsync::store::interval_key;
-use concord_systems::pullsync::{Address, Batches, Chunk, Epoch, IntervalSet, Real};
+use concord_systems::pullsync::{Address, Batches, Chunk, Epoch, IntervalSet, Real, Version};
 use redb::{
-    Key, ReadTransaction, ReadableTable, Table, TableDefinition, TableHandle as _, Value,
-    WriteTransaction,
+    Key, ReadTransaction, ReadableTable, ReadableTableMetadata as _, Table, TableDefinition,
+    TableHandle as _, Value, WriteTransaction,
 };
 
 use super::{
     AGAIN, BATCHES, Bins, CHUNKS, CLOSED_EPOCH, COUNTERS, EPOCHS, Hash, INDEX, INTERVALS, LOST,
-    MET, NEW, PLACES, SYNCED, flaw, owner,
+    MET, NEW, PLACES, STAMPS, SYNCED, flaw, owner,
 };
 use crate::database::schema::{Flaw, META};
 
@@ -52,6 +53,17 @@ pub(super) fn read_epochs(
     Ok(epochs)
 }
 
+pub(super) fn read_stamps(
+    table: &impl ReadableTable<&'static Hash, &'static [u8]>,
+    address: &Address,
+) -> Result<Vec<Bytes>, Flaw> {
+    let Some(record) = table.get(&address.0)? else {
+        return Ok(Vec::new());
+    };
+    let stamps = record.value().chunks(STAMP_SIZE);
+    Ok(stamps.map(Bytes::copy_from_slice).collect())
+}
+
 /// A table that is opened at its first use, and then stays open.
 struct Lazy<'t, K: Key + 'static, V: Value + 'static> {
     to: &'t WriteTransaction,
@@ -80,6 +92,7 @@ impl<'t, K: Key + 'static, V: Value + 'static> Lazy<'t, K, V> {
 pub(super) struct Writing<'t> {
     pub(super) to: &'t WriteTransaction,
     chunks: Lazy<'t, &'static Hash, (&'static [u8], &'static [u8])>,
+    stamps: Lazy<'t, &'static Hash, &'static [u8]>,
     index: Lazy<'t, Place, &'static Hash>,
     places: Lazy<'t, &'static Hash, Place>,
     counters: Lazy<'t, u8, u64>,
@@ -90,10 +103,16 @@ impl<'t> Writing<'t> {
         Self {
             to,
             chunks: Lazy::new(to, CHUNKS),
+            stamps: Lazy::new(to, STAMPS),
             index: Lazy::new(to, INDEX),
             places: Lazy::new(to, PLACES),
             counters: Lazy::new(to, COUNTERS),
         }
+    }
+
+    /// Returns whether any chunk has further stamps. Creates their table if the store lacks it.
+    pub(super) fn has_stamps(&mut self) -> Result<bool, Flaw> {
+        Ok(!self.stamps.open()?.is_empty()?)
     }
 }
 
@@ -132,22 +151,37 @@ impl Tables<Real> for Writing<'_> {
         Ok(self.chunks.open()?.get(&address.0)?.is_some())
     }
 
-    fn stamp(&mut self, address: &Address) -> Result<Option<Bytes>, Flaw> {
+    fn version(&mut self, address: &Address) -> Result<Option<Version<Real>>, Flaw> {
+        let stamps = read_stamps(self.stamps.open()?, address)?;
         let body = self.chunks.open()?.get(&address.0)?;
-        Ok(body.map(|body| Bytes::copy_from_slice(body.value().1)))
+        Ok(body.map(|body| {
+            let (data, stamp) = body.value();
+            let chunk = Chunk {
+                address: *address,
+                data: Bytes::copy_from_slice(data),
+                stamp: Bytes::copy_from_slice(stamp),
+            };
+            Version { chunk, stamps }
+        }))
     }
 
     fn next_chunk(&mut self, after: Option<Address>) -> Result<Option<Address>, Flaw> {
         next_key(self.chunks.open()?, after)
     }
 
-    fn insert_chunk(&mut self, chunk: &Chunk<Real>) -> Result<(), Flaw> {
+    fn insert_version(&mut self, Version { chunk, stamps }: &Version<Real>) -> Result<(), Flaw> {
         let body = (chunk.data.as_ref(), chunk.stamp.as_ref());
         self.chunks.open()?.insert(&chunk.address.0, body)?;
+        let table = self.stamps.open()?;
+        match stamps.is_empty() {
+            true => table.remove(&chunk.address.0)?,
+            false => table.insert(&chunk.address.0, &stamps.concat()[..])?,
+        };
         Ok(())
     }
 
     fn remove_chunk(&mut self, address: &Address) -> Result<bool, Flaw> {
+        self.stamps.open()?.remove(&address.0)?;
         Ok(self.chunks.open()?.remove(&address.0)?.is_some())
     }
 

@@ -46,7 +46,8 @@ Standard input has one request per line: {\"op\":\"upload\",\"args\":{\"file\":\
   cursors, status
 Byte strings are in hex. An upload without `batch` uses the first --batch. Peers never pull bin 0,
 which holds about half of all chunks: `status` counts them as not_pulled, and `generate` with order
-1 avoids them.
+1 avoids them. Of two payloads for one address, the one whose stamp has the higher serial (the 65
+bytes after the batch) wins, and an upload that loses fails with `superseded`.
 
 Each request is answered by one line: {\"returns\":...} or {\"fails\":\"code\",\"message\":...}. The first
 line is {\"ready\":{\"overlay\":...,\"listen\":...}}. The node shuts down gracefully at the end of the

@@ -37,7 +37,10 @@ impl From<Undone> for Failure {
 
 impl From<StoreError> for Failure {
     fn from(error: StoreError) -> Self {
-        Self::new("store_failed", error)
+        match error.is_superseded() {
+            true => Self::new("superseded", format!("{}; nothing was changed", error.0)),
+            false => Self::new("store_failed", error),
+        }
     }
 }
 

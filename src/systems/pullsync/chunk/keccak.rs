@@ -21,7 +21,7 @@ const LANES: usize = 8;
 const FEWEST: usize = 4;
 
 /// Returns the hash of the concatenated parts.
-pub(super) fn keccak(parts: &[&[u8]]) -> [u8; HASH_SIZE] {
+pub(crate) fn keccak(parts: &[&[u8]]) -> [u8; HASH_SIZE] {
     let mut hasher = Keccak256::new();
     parts.iter().for_each(|part| hasher.update(part));
     hasher.finalize().into()

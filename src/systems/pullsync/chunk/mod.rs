@@ -6,6 +6,7 @@ mod soc;
 
 pub use bmt::address;
 use bytes::{BufMut as _, Bytes, BytesMut};
+pub(crate) use keccak::keccak;
 use serde::Serialize;
 pub use soc::{OWNER_SIZE, Soc, SocError, soc_address};
 

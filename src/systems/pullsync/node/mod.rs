@@ -1,6 +1,7 @@
 //! A node: a server, a puller and their running exchanges, on top of a storage.
 
 mod defect;
+mod deferral;
 mod faulty;
 mod pull;
 mod serve;
@@ -9,6 +10,7 @@ use std::sync::Arc;
 
 use concord_base::map::{SortedMap, SortedSet};
 pub use defect::Defect;
+use deferral::Unanswered;
 use pull::Cause;
 use serde::Serialize;
 
@@ -19,9 +21,13 @@ use super::message::{Input, Message, Output, Protocol};
 use super::puller::{Puller, Range, Worker};
 use super::server::{HandlerState, Server};
 use super::space::{Chunk, Space};
-use super::store::{Mode, Placed, Storage};
+use super::store::{self, Mode, Placed, Storage};
 use super::strategy::{Eviction, SecondClose, Strategies};
+use super::version::Annex;
 use super::wire::Kind;
+
+/// The maximum number of hashes with which an offer and its fingerprints fit into one message.
+const MAX_ANNEXED_PAGE: usize = 3_000;
 
 /// A node's immutable configuration.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
@@ -60,6 +66,9 @@ pub struct Node<S: Space> {
     halted: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     defect: Option<Defect>,
+    /// Whether the node merges versions and defers offers (spec 3.4 and 7.1).
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    has_versions: bool,
 }
 
 /// Identifies a worker by peer, bin and kind.
@@ -78,6 +87,9 @@ pub struct Running<S: Space> {
     pub exchange: Exchange<S>,
     /// The interval set at the start of the exchange. Faulty variants only (D35).
     early: Option<IntervalSet>,
+    /// The offer, while its answer waits for other peers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    deferred: Option<Box<Unanswered<S>>>,
 }
 
 /// The environment of a step: a storage and a sink for outputs.
@@ -87,6 +99,10 @@ pub(super) trait Host<S: Space> {
     fn storage(&mut self) -> &mut Self::Storage;
     /// Appends an output, ordered after all earlier writes.
     fn emit(&mut self, output: Output<S>);
+    /// Appends a message with its annex, which only some drivers carry.
+    fn send(&mut self, stream: S::Stream, message: Message<S>, _: Annex<S>) {
+        self.emit(Output::Send { stream, message });
+    }
 }
 
 /// A step environment that collects outputs, but does not report storage writes among them.
@@ -107,8 +123,33 @@ impl<S: Space, T: Storage<S>> Host<S> for PlainHost<'_, S, T> {
     }
 }
 
+/// A step environment like [`PlainHost`] that keeps the annexes of messages.
+struct AnnexingHost<'a, S: Space, T> {
+    storage: &'a mut T,
+    outputs: &'a mut Vec<(Output<S>, Annex<S>)>,
+}
+
+impl<S: Space, T: Storage<S>> Host<S> for AnnexingHost<'_, S, T> {
+    type Storage = T;
+
+    fn storage(&mut self) -> &mut T {
+        self.storage
+    }
+
+    fn emit(&mut self, output: Output<S>) {
+        self.outputs.push((output, Annex::default()));
+    }
+
+    fn send(&mut self, stream: S::Stream, message: Message<S>, annex: Annex<S>) {
+        self.outputs.push((Output::Send { stream, message }, annex));
+    }
+}
+
 impl<S: Space> Node<S> {
-    /// Creates a node without peers or streams.
+    /// Creates a node without peers or streams, which follows upstream's protocol.
+    ///
+    /// That protocol assumes one payload and one stamp for each address, and may fetch a chunk from several peers at
+    /// once. The nodes of `concord_adapters::pullsync` have neither limit (spec 3.4 and 7.1).
     pub fn new(settings: Arc<Settings<S>>) -> Self {
         let how = settings.strategies;
         Self {
@@ -122,6 +163,17 @@ impl<S: Space> Node<S> {
             accepted: SortedMap::new(),
             halted: false,
             defect: None,
+            has_versions: false,
+        }
+    }
+
+    /// Creates the core that nodes run, which merges versions and defers offers. Drive it with [`Node::step_with`].
+    #[doc(hidden)]
+    pub fn with_versions(mut settings: Settings<S>) -> Self {
+        settings.max_page = settings.max_page.min(MAX_ANNEXED_PAGE);
+        Self {
+            has_versions: true,
+            ..Self::new(Arc::new(settings))
         }
     }
 
@@ -138,8 +190,29 @@ impl<S: Space> Node<S> {
         self.take(&mut PlainHost { storage, outputs }, input);
     }
 
+    /// Handles one input like [`Node::step`], with the annexes of the received and the sent messages.
+    #[doc(hidden)]
+    pub fn step_with(
+        &mut self,
+        storage: &mut impl Storage<S>,
+        input: Input<S>,
+        annex: Annex<S>,
+        outputs: &mut Vec<(Output<S>, Annex<S>)>,
+    ) {
+        let annex = if self.has_versions {
+            annex
+        } else {
+            Annex::default()
+        };
+        self.take_with(&mut AnnexingHost { storage, outputs }, input, annex);
+    }
+
     /// Handles one input, using the storage and the output sink of `host`.
     pub(super) fn take(&mut self, host: &mut impl Host<S>, input: Input<S>) {
+        self.take_with(host, input, Annex::default());
+    }
+
+    fn take_with(&mut self, host: &mut impl Host<S>, input: Input<S>, annex: Annex<S>) {
         if self.halted {
             return;
         }
@@ -165,8 +238,9 @@ impl<S: Space> Node<S> {
             } => {
                 self.accepted.insert(stream, (peer, protocol));
             }
-            Input::Message { stream, message } => self.message(host, stream, message),
+            Input::Message { stream, message } => self.message(host, stream, message, annex),
             Input::Ended { stream, reason } => self.ended(host, stream, reason),
+            Input::Idle { stream } if self.is_deferred(&stream) => self.resume(host, stream),
             Input::Idle { stream } => self.look_again(host, stream, true),
             Input::Disconnected { peer } => self.disconnected(host, peer),
             Input::Close => self.close(host),
@@ -177,7 +251,8 @@ impl<S: Space> Node<S> {
     /// stream is unknown or expects no more messages.
     pub fn expects(&self, stream: &S::Stream) -> Option<Kind> {
         if let Some(running) = self.exchanges.get(stream) {
-            return Some(match running.exchange.is_delivering() {
+            let has_offer = running.exchange.is_delivering() || running.deferred.is_some();
+            return Some(match has_offer {
                 true => Kind::Delivery,
                 false => Kind::Offer,
             });
@@ -239,15 +314,19 @@ impl<S: Space> Node<S> {
 
     /// Stores chunks for a local caller, and wakes waiting handlers.
     fn put(&mut self, host: &mut impl Host<S>, mode: Mode, chunks: &[Chunk<S>]) {
-        let placed = host.storage().put(mode, chunks);
+        let placed = store::write(host.storage(), self.has_versions, mode, chunks);
         host.emit(Output::Placed(placed.clone()));
-        // An upload may have given an existing chunk a new bin ID.
-        let entered = |placed: &Placed| mode == Mode::Upload || !placed.exists;
-        self.wake(host, placed.unwrap_or_default().into_iter().filter(entered));
+        self.wake(host, mode, placed.unwrap_or_default());
     }
 
     /// Dispatches a message. An unexpected one ends its stream as malformed.
-    fn message(&mut self, host: &mut impl Host<S>, stream: S::Stream, message: Message<S>) {
+    fn message(
+        &mut self,
+        host: &mut impl Host<S>,
+        stream: S::Stream,
+        message: Message<S>,
+        annex: Annex<S>,
+    ) {
         match (self.expects(&stream), message) {
             (Some(Kind::Ruid), Message::Ruid { ruid }) => self.register(host, stream, ruid),
             (Some(Kind::GetRange), Message::GetRange { bin, from, to }) => {
@@ -265,10 +344,11 @@ impl<S: Space> Node<S> {
                 self.fetched(host, stream, &cursors, &epochs);
             }
             (Some(Kind::Offer), Message::Offer { topmost, hashes }) => {
-                self.take_offer(host, stream, topmost, &hashes);
+                let offer = Unanswered::new(topmost, hashes, annex.fingerprints);
+                self.take_offer(host, stream, offer);
             }
             (Some(Kind::Delivery), Message::Delivery(delivery)) => {
-                self.take_delivery(host, stream, delivery);
+                self.take_delivery(host, stream, delivery, annex.stamps);
             }
             _ => self.ended(host, stream, Reason::Malformed),
         }
@@ -317,7 +397,12 @@ impl<S: Space> Node<S> {
     }
 
     /// Polls the handlers that wait on a bin with a new entry (spec 3.1).
-    fn wake(&mut self, host: &mut impl Host<S>, entered: impl Iterator<Item = Placed>) {
+    fn wake(&mut self, host: &mut impl Host<S>, mode: Mode, placed: Vec<Placed>) {
+        // An upload or a merge may have given an existing chunk a new bin ID.
+        let may_move = mode == Mode::Upload || self.has_versions;
+        let entered = placed
+            .into_iter()
+            .filter(|placed| may_move || !placed.exists);
         let indexed = entered.filter(|placed| placed.bin_id.is_some());
         let bins: SortedSet<u8> = indexed.map(|placed| (placed.bin, ())).collect();
         if bins.is_empty() {

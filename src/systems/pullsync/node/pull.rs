@@ -1,5 +1,6 @@
 //! Outgoing streams: cursor fetches, exchanges and cancels (spec 7 and 9).
 
+use super::deferral::Unanswered;
 use super::{Defect, Host, Node, Running, WorkerKey, failed, faulty, reset_unless_reset};
 use crate::epoch::Epoch;
 use crate::error::{ExchangeError, Reason, SealError, StoreError};
@@ -7,8 +8,9 @@ use crate::exchange::{Complete, Exchange};
 use crate::message::{Exchanged, Failure, Message, Output, Purpose};
 use crate::puller::{Neighbour, Outcome, Range, Start, seal, seal_in};
 use crate::space::{Chunk, Delivery, Space};
-use crate::store::{Mode, Storage as _};
+use crate::store::{self, Mode, Storage as _};
 use crate::strategy::{Eviction, Hook, PutError};
+use crate::version::has_offered;
 
 /// Why an exchange is aborted.
 #[derive(Clone)]
@@ -226,6 +228,7 @@ impl<S: Space> Node<S> {
                     worker,
                     exchange,
                     early,
+                    deferred: None,
                 };
                 self.exchanges.insert(stream, running);
                 return;
@@ -251,16 +254,17 @@ impl<S: Space> Node<S> {
         &mut self,
         host: &mut impl Host<S>,
         stream: S::Stream,
-        topmost: u64,
-        hashes: &[S::Address],
+        mut offer: Unanswered<S>,
     ) {
-        let how = *self.how();
-        let Some(running) = self.exchanges.get_mut(&stream) else {
+        let Some(running) = self.exchanges.get(&stream) else {
             return;
         };
-        let storage = host.storage();
-        let has = |address: &S::Address| storage.has(address);
-        let offered = match running.exchange.offer(topmost, hashes, has, &how) {
+        let peer = running.peer;
+        let topmost = offer.topmost;
+        // The exchange itself advances only if the offer is answered now.
+        let mut exchange = running.exchange.clone();
+        let has = has_offered(host.storage(), &offer.hashes, &offer.fingerprints);
+        let offered = match exchange.offer(topmost, &offer.hashes, has, self.how()) {
             Ok(offered) => offered,
             // A plain retry would meet the same record again.
             Err(error @ ExchangeError::ZeroAddress(_)) => {
@@ -268,6 +272,13 @@ impl<S: Space> Node<S> {
             }
             Err(error) => return self.break_off(host, stream, Cause::Error(error)),
         };
+        let is_deferred = self.defers(peer, &mut offer, exchange.outstanding());
+        let running = self.exchanges.get_mut(&stream).expect("it was found above");
+        if is_deferred {
+            running.deferred = Some(Box::new(offer));
+            return host.emit(Output::Arm { stream });
+        }
+        running.exchange = exchange;
         if let Some(want) = offered.want {
             let bit_vector = want.to_bytes();
             let message = Message::Want { bit_vector };
@@ -283,12 +294,21 @@ impl<S: Space> Node<S> {
         }
     }
 
+    /// Looks at a deferred offer anew, because its timer has fired (spec 7.1).
+    pub(super) fn resume(&mut self, host: &mut impl Host<S>, stream: S::Stream) {
+        let running = self.exchanges.get_mut(&stream);
+        if let Some(offer) = running.and_then(|running| running.deferred.take()) {
+            self.take_offer(host, stream, *offer);
+        }
+    }
+
     /// Handles a delivered chunk (spec 7, rule 7).
     pub(super) fn take_delivery(
         &mut self,
         host: &mut impl Host<S>,
         stream: S::Stream,
         delivery: Delivery<S>,
+        stamps: Vec<S::Stamp>,
     ) {
         let Some(running) = self.exchanges.get_mut(&stream) else {
             return;
@@ -297,7 +317,12 @@ impl<S: Space> Node<S> {
         let how = &self.settings.strategies;
         let verifier = &self.settings.verifier;
         let progress = running.exchange.progress();
-        let delivered = match (running.exchange.delivery(delivery, verifier, how), progress) {
+        let storage = host.storage();
+        // Nodes that hold an address must agree on its payload, whichever batches have paid for the newer one.
+        let is_paid = |address: &S::Address| Ok(self.has_versions && storage.has(address)?);
+        let exchange = &mut running.exchange;
+        let delivered = exchange.delivery_with(delivery, stamps, &is_paid, verifier, how);
+        let delivered = match (delivered, progress) {
             (Ok(delivered), _) => delivered,
             (Err(error @ ExchangeError::InvalidChunk), Some((topmost, _))) => {
                 return self.isolate(host, stream, Cause::Error(error), topmost);
@@ -467,7 +492,7 @@ impl<S: Space> Node<S> {
         if kept.is_empty() {
             return Ok(Vec::new());
         }
-        let placed = host.storage().put(Mode::Sync, kept)?;
+        let placed = store::write(host.storage(), self.has_versions, Mode::Sync, kept)?;
         let fresh = kept
             .iter()
             .zip(&placed)
@@ -476,9 +501,13 @@ impl<S: Space> Node<S> {
         if self.how().hook == Hook::AfterPut && !addresses.is_empty() {
             host.emit(Output::Received { addresses });
         }
-        let fresh = placed.into_iter().filter(|placed| !placed.exists);
-        self.wake(host, fresh);
-        Ok(kept.iter().map(|chunk| chunk.address).collect())
+        self.wake(host, Mode::Sync, placed);
+        let mut stored = Vec::from_iter(kept.iter().map(|chunk| chunk.address));
+        if self.has_versions {
+            // A chunk is kept once for each of its stamps.
+            stored.dedup();
+        }
+        Ok(stored)
     }
 
     /// Adds the exchange's range up to `topmost` to the peer's interval set (spec 9.4, step 2).

@@ -4,11 +4,12 @@ use bytes::Bytes;
 use concord_base::map::SortedSet;
 
 use super::{Host, Node};
-use crate::error::{HandlerError, Reason};
+use crate::error::{HandlerError, Reason, StoreError};
 use crate::message::{Message, Output};
 use crate::server::{HandlerState, Ranged};
 use crate::space::Space;
 use crate::store::Storage as _;
+use crate::version::Annex;
 
 impl<S: Space> Node<S> {
     /// Registers the stream's handler (spec 8.1, step 1).
@@ -64,8 +65,10 @@ impl<S: Space> Node<S> {
             Ok(Ranged::Waiting { found }) if found > before => host.emit(Output::Arm { stream }),
             Ok(Ranged::Waiting { .. }) => {}
             Ok(Ranged::Offered { topmost, hashes }) => {
-                let message = Message::Offer { topmost, hashes };
-                host.emit(Output::Send { stream, message });
+                let Some(annex) = self.annex(|| Annex::of_offer(host.storage(), &hashes)) else {
+                    return self.fail(host, stream);
+                };
+                host.send(stream, Message::Offer { topmost, hashes }, annex);
                 let handler = self.server.handler(&stream);
                 if let Some(early) = handler.and_then(|handler| handler.early.clone()) {
                     self.deliver(host, stream, &early);
@@ -101,8 +104,11 @@ impl<S: Space> Node<S> {
             return self.discard(host, stream);
         };
         for chunk in ending.deliveries {
-            let message = Message::Delivery(chunk.into());
-            host.emit(Output::Send { stream, message });
+            let Some(annex) = self.annex(|| Annex::of_delivery(host.storage(), &chunk.address))
+            else {
+                return self.fail(host, stream);
+            };
+            host.send(stream, Message::Delivery(chunk.into()), annex);
         }
         self.finish(host, stream);
     }
@@ -160,6 +166,20 @@ impl<S: Space> Node<S> {
     fn finish(&mut self, host: &mut impl Host<S>, stream: S::Stream) {
         self.server.forget(stream);
         host.emit(Output::Finish { stream });
+    }
+
+    /// Returns the annex of a message, or `None` if the storage fails.
+    fn annex(&self, read: impl FnOnce() -> Result<Annex<S>, StoreError>) -> Option<Annex<S>> {
+        match self.has_versions {
+            true => read().ok(),
+            false => Some(Annex::default()),
+        }
+    }
+
+    /// Ends a handler that may still be running, and resets its stream.
+    fn fail(&mut self, host: &mut impl Host<S>, stream: S::Stream) {
+        self.server.broken(stream);
+        self.discard(host, stream);
     }
 
     /// Removes a failed or cancelled handler, and resets its stream.

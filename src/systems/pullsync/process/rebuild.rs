@@ -12,6 +12,7 @@ pub enum Table {
     Epochs,
     Intervals,
     Lost,
+    Stamps,
     Synced,
 }
 
@@ -74,6 +75,7 @@ pub fn fill<S: Space, T: Tables<S>, O: Salvage<S, T>>(
     let has_lost_chunks = old.copy(Table::Chunks, to)?;
     let has_lost_addresses = old.copy(Table::Lost, to)?;
     old.copy(Table::Counters, to)?;
+    old.copy(Table::Stamps, to)?;
     old.copy(Table::Synced, to)?;
 
     let mut visit = |address, place: Place| match place.0 == S::bin(overlay, &address) {

@@ -11,6 +11,7 @@ use crate::error::Reason;
 use crate::message::Message;
 use crate::node::Settings;
 use crate::space::{Chunk, Space};
+use crate::version::{Annex, Version};
 use crate::wire::Kind;
 
 /// A chunk that a peer offers to a [`Search`].
@@ -178,17 +179,17 @@ impl<S: Space> Search<S> {
     pub fn receive<E>(
         &mut self,
         settings: &Settings<S>,
-        received: Result<Message<S>, Reason>,
+        received: Result<(Message<S>, Annex<S>), Reason>,
         is_missed: impl FnMut(Candidate<S>) -> Result<bool, E>,
     ) -> Result<Progress<S>, E> {
         let mut reply = None;
         let is_valid = match (self.topmost, received) {
-            (None, Ok(Message::Offer { topmost, hashes })) => {
+            (None, Ok((Message::Offer { topmost, hashes }, _))) => {
                 self.topmost = Some(topmost);
                 reply = self.want(&settings.overlay, &hashes, is_missed)?;
                 self.searched < topmost && Some(topmost) <= self.cursor()
             }
-            (Some(_), Ok(Message::Delivery(delivery))) => {
+            (Some(_), Ok((Message::Delivery(delivery), Annex { stamps, .. }))) => {
                 let is_delivered = |address: &_| Some(*address) == delivery.address;
                 let index = self.wanted.iter().position(is_delivered);
                 let chunk = index.map(|index| Chunk {
@@ -196,10 +197,14 @@ impl<S: Space> Search<S> {
                     data: delivery.data,
                     stamp: delivery.stamp,
                 });
-                self.kept.extend(chunk.filter(|chunk| {
-                    S::is_stamped(&settings.verifier, &chunk.address, &chunk.stamp)
-                        && S::is_valid(&chunk.address, &chunk.data)
-                }));
+                if let Some(chunk) = chunk {
+                    let mut version = Version { chunk, stamps };
+                    if version.show_accepted(&settings.verifier)
+                        && S::is_valid(&version.chunk.address, &version.chunk.data)
+                    {
+                        self.kept.extend(version.into_chunks());
+                    }
+                }
                 index.is_some()
             }
             (Some(_), Err(Reason::Eof)) => {

@@ -9,6 +9,7 @@ use crate::interval::IntervalSet;
 use crate::limits::EPOCHS;
 use crate::space::{Batches, Chunk, Space};
 use crate::store::{Mode, Placed};
+use crate::version::Version;
 
 /// Begins the epoch `id`, which must be random and nonzero. No peer may be served before (spec 3.2).
 pub fn begin_epoch<S: Space, T: Tables<S>>(tables: &mut T, id: u64) -> Result<Done<()>, T::Error> {
@@ -62,10 +63,41 @@ pub fn put<S: Space, T: Tables<S>>(
     mode: Mode,
     chunks: &[Chunk<S>],
 ) -> Result<Done<Vec<Placed>>, T::Error> {
-    let mut all = Vec::with_capacity(chunks.len());
+    let mut versions = chunks.iter().map(|chunk| (chunk.clone().into(), 1));
+    write(tables, overlay, mode, &mut versions, |held, mode, new| {
+        let is_restamped = mode == Mode::Upload && held.chunk.stamp != new.chunk.stamp;
+        is_restamped.then(|| new.clone())
+    })
+}
+
+/// Implements [`Storage::merge`](crate::Storage::merge) for the node with this overlay.
+pub fn merge<S: Space, T: Tables<S>>(
+    tables: &mut T,
+    overlay: &S::Peer,
+    mode: Mode,
+    chunks: &[Chunk<S>],
+) -> Result<Done<Vec<Placed>>, T::Error> {
+    let mut versions = Version::group(mode, chunks);
+    write(tables, overlay, mode, &mut versions, Version::merged)
+}
+
+/// Returns the version that replaces an indexed one when another is put, if there is one.
+type Replacement<S> = fn(&Version<S>, Mode, &Version<S>) -> Option<Version<S>>;
+
+/// Stores versions, each of which stands for some number of chunks.
+fn write<S: Space, T: Tables<S>>(
+    tables: &mut T,
+    overlay: &S::Peer,
+    mode: Mode,
+    versions: &mut dyn Iterator<Item = (Version<S>, usize)>,
+    replacement: Replacement<S>,
+) -> Result<Done<Vec<Placed>>, T::Error> {
+    let mut all = Vec::new();
     let mut has_changed = false;
-    for chunk in chunks {
-        let address = &chunk.address;
+    let mut new = 0;
+    let mut again = 0;
+    for (version, count) in versions {
+        let address = &version.chunk.address;
         let bin = S::bin(overlay, address);
         let place = tables.place(address)?;
         let mut bin_id = place.map(|(_, id)| id);
@@ -74,29 +106,32 @@ pub fn put<S: Space, T: Tables<S>>(
             Mode::Cache => tables.has_chunk(address)?,
         };
         if !exists {
-            tables.insert_chunk(chunk)?;
+            tables.insert_version(&version)?;
             if mode != Mode::Cache {
                 bin_id = Some(enter(tables, bin, address)?);
             }
             has_changed = true;
-        } else if let (Mode::Upload, Some(place)) = (mode, place)
-            && tables.stamp(address)?.is_some_and(|old| old != chunk.stamp)
+        } else if let Some(place) = place
+            && let Some(held) = tables.version(address)?
+            && let Some(next) = replacement(&held, mode, &version)
         {
-            // Peers may have rejected the old stamp and sealed the old ID.
+            // Peers may have sealed the old ID, and then see the change only under a new one.
             tables.remove_entry(place, address)?;
-            tables.insert_chunk(chunk)?;
+            tables.insert_version(&next)?;
             enter(tables, bin, address)?;
             has_changed = true;
         }
-        all.push(Placed {
+        new += u64::from(!exists);
+        again += u64::from(exists);
+        let placed = Placed {
             bin,
             bin_id,
             exists,
-        });
+        };
+        all.extend(placed.repeated(count));
     }
     if mode == Mode::Sync && !all.is_empty() {
-        let again = all.iter().filter(|placed| placed.exists).count();
-        tables.count_synced((all.len() - again) as u64, again as u64)?;
+        tables.count_synced(new, again)?;
         has_changed = true;
     }
     Ok(Commit::synced_if(has_changed).with(all))

@@ -2,7 +2,8 @@
 
 use crate::epoch::Epoch;
 use crate::interval::IntervalSet;
-use crate::space::{Batches, Chunk, Space};
+use crate::space::{Batches, Space};
+use crate::version::Version;
 
 /// A bin and a bin ID.
 pub type Place = (u8, u64);
@@ -75,11 +76,12 @@ pub trait Losses<S: Space> {
 /// The tables in a write transaction. Each method reads or writes its records, and decides nothing.
 pub trait Tables<S: Space>: Losses<S> {
     fn has_chunk(&mut self, address: &S::Address) -> Result<bool, Self::Error>;
-    fn stamp(&mut self, address: &S::Address) -> Result<Option<S::Stamp>, Self::Error>;
+    fn version(&mut self, address: &S::Address) -> Result<Option<Version<S>>, Self::Error>;
     /// Returns the lowest address of a chunk above `after`.
     fn next_chunk(&mut self, after: Option<S::Address>) -> Result<Option<S::Address>, Self::Error>;
-    fn insert_chunk(&mut self, chunk: &Chunk<S>) -> Result<(), Self::Error>;
-    /// Removes a chunk's data, and returns whether it existed.
+    /// Replaces the data and all stamps of an address.
+    fn insert_version(&mut self, version: &Version<S>) -> Result<(), Self::Error>;
+    /// Removes a chunk's data and stamps, and returns whether it existed.
     fn remove_chunk(&mut self, address: &S::Address) -> Result<bool, Self::Error>;
 
     fn place(&mut self, address: &S::Address) -> Result<Option<Place>, Self::Error>;

@@ -39,7 +39,7 @@ pub use strategy::{Enrolling, Joining, Registering, Sealing, Stopping, Strategie
 
 use crate::sync::{Arc, Mutex, MutexGuard, lock, on_drop};
 use crate::{
-    Chunk, CursorsError, Exchanged, Input, Message, Mode, Neighbour, Node, Output, Placed,
+    Annex, Chunk, CursorsError, Exchanged, Input, Message, Mode, Neighbour, Node, Output, Placed,
     Protocol, Purpose, Space, Storage, StoreError,
 };
 
@@ -51,13 +51,17 @@ pub struct Shell<S: Space, D: Storage<S>>(Arc<Shared<S, D>>);
 pub enum Action<S: Space> {
     /// Send a message.
     Send(Message<S>),
-    /// Start or restart the idle timer after which the stream's handler offers a partial page (spec 3.1).
+    /// Start or restart the stream's idle timer, after which a handler offers a partial page (spec 3.1), and an exchange
+    /// looks at its deferred offer (spec 7.1).
     Arm,
     /// Half-close the stream. This is the last action.
     Finish,
     /// Reset the stream. This is the last action.
     Reset,
 }
+
+/// An action, with the annex of the message that it sends.
+type Annexed<S> = (Action<S>, Annex<S>);
 
 /// A request or notification for the driver.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -118,7 +122,7 @@ struct Core<S: Space, D> {
 
 struct StreamEntry<S: Space> {
     peer: S::Peer,
-    outbox: Arc<Outbox<Action<S>>>,
+    outbox: Arc<Outbox<Annexed<S>>>,
     /// The number of the stream's tasks that have not exited.
     halves: usize,
 }
@@ -318,6 +322,15 @@ impl<S: Space, D: Storage<S>> Shared<S, D> {
 
     /// Steps the core and queues its outputs in one critical section.
     fn step(&self, core: MutexGuard<'_, Core<S, D>>, input: Input<S>) -> Option<Output<S>> {
+        self.step_with(core, input, Annex::default())
+    }
+
+    fn step_with(
+        &self,
+        core: MutexGuard<'_, Core<S, D>>,
+        input: Input<S>,
+        annex: Annex<S>,
+    ) -> Option<Output<S>> {
         let (gone, ended) = match input {
             Input::Disconnected { peer } => (Some(peer), None),
             Input::Ended { stream, .. } => (None, Some(stream)),
@@ -326,15 +339,15 @@ impl<S: Space, D: Storage<S>> Shared<S, D> {
         let mut core = faulty::let_in_before(self, core, &input);
         let mut outputs = Vec::new();
         let Core { node, storage, .. } = &mut *core;
-        node.step(storage, input, &mut outputs);
+        node.step_with(storage, input, annex, &mut outputs);
         let mut wakers = Wakers::new();
         let mut answer = None;
-        for output in outputs {
+        for (output, annex) in outputs {
             match output {
                 Output::Placed(_) | Output::Deleted(_) | Output::Evicted(_) => {
                     answer = Some(output);
                 }
-                _ => self.file(&core, output, &mut wakers),
+                _ => self.file(&core, output, annex, &mut wakers),
             }
         }
         if let Some(peer) = gone {
@@ -348,19 +361,27 @@ impl<S: Space, D: Storage<S>> Shared<S, D> {
         answer
     }
 
-    fn file(&self, core: &Core<S, D>, output: Output<S>, wakers: &mut Wakers) {
+    fn file(&self, core: &Core<S, D>, output: Output<S>, annex: Annex<S>, wakers: &mut Wakers) {
         match output {
             Output::Send { stream, message } => {
-                core.with(&stream, |outbox| outbox.file(Action::Send(message), wakers));
+                core.with(&stream, |outbox| {
+                    outbox.file((Action::Send(message), annex), wakers)
+                });
             }
             Output::Arm { stream } => {
-                core.with(&stream, |outbox| outbox.file_once(Action::Arm, wakers));
+                core.with(&stream, |outbox| {
+                    outbox.file_once((Action::Arm, annex), wakers)
+                });
             }
             Output::Finish { stream } => {
-                core.with(&stream, |outbox| outbox.finish(Action::Finish, wakers));
+                core.with(&stream, |outbox| {
+                    outbox.finish((Action::Finish, annex), wakers)
+                });
             }
             Output::Reset { stream } => {
-                core.with(&stream, |outbox| outbox.reset(Action::Reset, wakers));
+                core.with(&stream, |outbox| {
+                    outbox.reset((Action::Reset, annex), wakers)
+                });
             }
             Output::Open { peer, purpose } => {
                 self.events.file(Event::Open { peer, purpose }, wakers);
@@ -436,7 +457,7 @@ impl<S: Space, D: Storage<S>> Shared<S, D> {
 
 impl<S: Space, D> Core<S, D> {
     /// Calls `file` with a stream's outbox, unless all tasks of the stream have exited.
-    fn with(&self, stream: &S::Stream, file: impl FnOnce(&Outbox<Action<S>>)) {
+    fn with(&self, stream: &S::Stream, file: impl FnOnce(&Outbox<Annexed<S>>)) {
         if let Some(line) = self.lines.get(stream) {
             file(&line.outbox);
         }

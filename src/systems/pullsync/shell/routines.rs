@@ -2,13 +2,13 @@
 
 use std::fmt;
 use std::future::{Future, poll_fn};
-use std::task::{Poll, ready};
+use std::task::{Context, Poll, ready};
 
 use super::outbox::{Outbox, Wakers};
-use super::{Action, Event, Shared, Stopped};
+use super::{Action, Annexed, Event, Shared, Stopped};
 use crate::sync::{Arc, lock, on_drop};
 use crate::wire::Kind;
-use crate::{Input, Message, Reason, Space, Storage};
+use crate::{Annex, Input, Message, Reason, Space, Storage};
 
 /// The handle of a stream's reader task. Dropping it before the stream ends cancels the stream.
 #[must_use = "a stream without its reader ends"]
@@ -32,13 +32,13 @@ pub type Routines<S, D> = (Reader<S, D>, Writer<S, D>);
 pub(super) type StreamParts<S, D> = (
     Arc<Shared<S, D>>,
     <S as Space>::Stream,
-    Arc<Outbox<Action<S>>>,
+    Arc<Outbox<Annexed<S>>>,
 );
 
 struct Half<S: Space, D: Storage<S>> {
     shared: Arc<Shared<S, D>>,
     stream: S::Stream,
-    outbox: Arc<Outbox<Action<S>>>,
+    outbox: Arc<Outbox<Annexed<S>>>,
     /// Whether the task completed normally.
     done: bool,
 }
@@ -64,9 +64,24 @@ impl<S: Space, D: Storage<S>> Reader<S, D> {
     /// # Errors
     /// If the stream was stopped. The task should then exit.
     pub async fn message(&mut self, message: Message<S>) -> Result<(), Stopped> {
+        self.message_with(message, Annex::default()).await
+    }
+
+    /// Passes a message to the core like [`Reader::message`], together with its annex.
+    #[doc(hidden)]
+    pub async fn message_with(
+        &mut self,
+        message: Message<S>,
+        annex: Annex<S>,
+    ) -> Result<(), Stopped> {
         poll_fn(|context| self.0.outbox.poll_room(context)).await?;
         let stream = self.0.stream;
-        self.0.shared.tell(Input::Message { stream, message });
+        let shared = &self.0.shared;
+        shared.step_with(
+            lock(&shared.core),
+            Input::Message { stream, message },
+            annex,
+        );
         Ok(())
     }
 
@@ -93,11 +108,19 @@ impl<S: Space, D: Storage<S>> Writer<S, D> {
 
     /// Waits for the next action. `None` means that there are no more, and the task should exit.
     pub fn action(&mut self) -> impl Future<Output = Option<Action<S>>> + Unpin + '_ {
-        poll_fn(|context| {
-            let action = ready!(self.0.outbox.poll_next(context));
-            self.0.done |= matches!(action, None | Some(Action::Finish | Action::Reset));
-            Poll::Ready(action)
-        })
+        poll_fn(|context| Poll::Ready(ready!(self.poll_action(context)).map(|(action, _)| action)))
+    }
+
+    /// Waits for the next action like [`Writer::action`], and returns it with the annex of its message.
+    #[doc(hidden)]
+    pub fn action_with(&mut self) -> impl Future<Output = Option<Annexed<S>>> + Unpin + '_ {
+        poll_fn(|context| self.poll_action(context))
+    }
+
+    fn poll_action(&mut self, context: &Context<'_>) -> Poll<Option<Annexed<S>>> {
+        let action = ready!(self.0.outbox.poll_next(context));
+        self.0.done |= matches!(action, None | Some((Action::Finish | Action::Reset, _)));
+        Poll::Ready(action)
     }
 
     /// Completes once the current action is obsolete. Race it against writes to the transport. The next action is a

@@ -10,6 +10,7 @@ use crate::interval::IntervalSet;
 use crate::limits::EPOCHS;
 use crate::space::{Chunk, Space};
 use crate::strategy::{Again, Cursor, KeysOfBins, Numbers, Presence, Restamped, Strategies};
+use crate::version::Version;
 
 /// A node's storage as an in-memory value, which never fails. O(log n) per chunk.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
@@ -18,6 +19,9 @@ pub struct Disk<S: Space> {
     overlay: S::Peer,
     /// The data and stamp of all chunks, including cached ones.
     chunks: SortedMap<S::Address, (S::Data, S::Stamp)>,
+    /// The further stamps of the chunks that several batches have paid for.
+    #[serde(skip_serializing_if = "SortedMap::is_empty")]
+    stamps: SortedMap<S::Address, Vec<S::Stamp>>,
     /// The pull index: chunk addresses by bin and bin ID. Each entry has its data in `chunks`, and an ID no higher than
     /// its bin's counter.
     index: SortedMap<(u8, u64), S::Address>,
@@ -45,6 +49,7 @@ impl<S: Space> Disk<S> {
         Self {
             overlay,
             chunks: SortedMap::new(),
+            stamps: SortedMap::new(),
             index: SortedMap::new(),
             places: SortedMap::new(),
             counters: SortedMap::new(),
@@ -136,6 +141,7 @@ impl<S: Space> Disk<S> {
         if let Some(place) = self.places.remove(address) {
             self.index.remove(&place);
         }
+        self.stamps.remove(address);
         self.chunks.remove(address).is_some()
     }
 
@@ -236,11 +242,37 @@ impl<S: Space> Disk<S> {
             return false;
         }
         *body = (chunk.data.clone(), chunk.stamp.clone());
+        self.stamps.remove(&chunk.address);
         if self.how.restamped == Restamped::Numbered {
             self.index.remove(&place);
             self.enter(place.0, chunk.address);
         }
         true
+    }
+
+    fn merge_version(&mut self, mode: Mode, mut version: Version<S>) -> Result<Placed, StoreError> {
+        let address = version.chunk.address;
+        let mut former = None;
+        if let (Some(&(bin, id)), Some(chunk)) = (self.places.get(&address), self.chunk(&address)?)
+        {
+            let placed = Placed {
+                bin,
+                bin_id: Some(id),
+                exists: true,
+            };
+            let stamps = self.other_stamps(&address)?;
+            let Some(merged) = Version { chunk, stamps }.merged(mode, &version) else {
+                return Ok(placed);
+            };
+            self.remove(&address);
+            version = merged;
+            former = Some(placed);
+        }
+        let (placed, _) = self.place(mode, &version.chunk);
+        if !version.stamps.is_empty() {
+            self.stamps.insert(address, version.stamps);
+        }
+        Ok(former.unwrap_or(placed))
     }
 
     /// Adds a chunk to the pull index under the next ID of its bin.
@@ -288,6 +320,18 @@ impl<S: Space> Storage<S> for Disk<S> {
     fn put(&mut self, mode: Mode, chunks: &[Chunk<S>]) -> Result<Vec<Placed>, StoreError> {
         let placed = self.place_all(mode, chunks).into_iter();
         Ok(placed.map(|(placed, _)| placed).collect())
+    }
+
+    fn other_stamps(&self, address: &S::Address) -> Result<Vec<S::Stamp>, StoreError> {
+        Ok(self.stamps.get(address).cloned().unwrap_or_default())
+    }
+
+    fn merge(&mut self, mode: Mode, chunks: &[Chunk<S>]) -> Result<Vec<Placed>, StoreError> {
+        let mut all = Vec::new();
+        for (version, count) in Version::group(mode, chunks) {
+            all.extend(self.merge_version(mode, version)?.repeated(count));
+        }
+        Ok(all)
     }
 
     fn delete(&mut self, address: &S::Address) -> Result<bool, StoreError> {

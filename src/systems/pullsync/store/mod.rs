@@ -14,6 +14,7 @@ use super::epoch::Epoch;
 use super::error::StoreError;
 use super::interval::IntervalSet;
 use super::space::{Chunk, Space};
+use super::version::refuse_superseded;
 
 /// The origin of a chunk being stored, which determines whether it is indexed (spec 3).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -37,6 +38,16 @@ pub struct Placed {
     /// For [`Mode::Cache`], whether the data was already stored. Otherwise, whether the chunk was already indexed;
     /// `bin_id` is then its previous ID. Only an upload with another stamp changes an existing chunk.
     pub exists: bool,
+}
+
+impl Placed {
+    /// Returns the results for the `count` chunks of one version, of which the first has this result.
+    pub(crate) fn repeated(self, count: usize) -> impl Iterator<Item = Self> {
+        (0..count).map(move |index| Self {
+            exists: self.exists || index > 0,
+            ..self
+        })
+    }
 }
 
 /// A consistent snapshot of some entries of a bin, and of its counter.
@@ -92,6 +103,18 @@ pub trait Storage<S: Space> {
     /// Deletes the interval set of a peer's bin, and returns whether it existed.
     fn remove_intervals(&mut self, peer: &S::Peer, bin: u8) -> Result<bool, StoreError>;
 
+    /// Returns the stamps of an address besides the one that [`Storage::chunk`] returns (spec 3.4).
+    #[doc(hidden)]
+    fn other_stamps(&self, _address: &S::Address) -> Result<Vec<S::Stamp>, StoreError> {
+        Ok(Vec::new())
+    }
+
+    /// Stores chunks like [`Storage::put`], but merges each one with the indexed version of its address (spec 3.4).
+    #[doc(hidden)]
+    fn merge(&mut self, mode: Mode, chunks: &[Chunk<S>]) -> Result<Vec<Placed>, StoreError> {
+        self.put(mode, chunks)
+    }
+
     /// Returns whether the storage keeps its own and its peers' epochs. Without them, a lost store is detected by
     /// cursors alone (spec 9.2).
     fn keeps_epochs(&self) -> bool {
@@ -113,6 +136,20 @@ pub trait Storage<S: Space> {
     fn meet_epoch(&mut self, _peer: &S::Peer, _id: Option<u64>) -> Result<(), StoreError> {
         Ok(())
     }
+}
+
+/// Stores chunks for a node, which merges them if it `has_versions` (spec 3.4).
+pub(crate) fn write<S: Space>(
+    storage: &mut impl Storage<S>,
+    has_versions: bool,
+    mode: Mode,
+    chunks: &[Chunk<S>],
+) -> Result<Vec<Placed>, StoreError> {
+    if !has_versions {
+        return storage.put(mode, chunks);
+    }
+    refuse_superseded(storage, mode, chunks)?;
+    storage.merge(mode, chunks)
 }
 
 /// One atomic write to a storage.

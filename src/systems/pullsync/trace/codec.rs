@@ -119,7 +119,7 @@ impl Codec {
 }
 
 /// Reads the first message of a complete input, and returns it with a reader of the rest.
-pub(super) fn read_frame(kind: Kind, data: &[u8]) -> Result<(Message, Reader), FrameError> {
+fn read_frame(kind: Kind, data: &[u8]) -> Result<(Message, Reader), FrameError> {
     let mut reader = Reader::default();
     reader.push(data);
     match reader.next(kind)? {

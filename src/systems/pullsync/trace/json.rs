@@ -94,11 +94,6 @@ pub(super) fn chunk_list(chunks: &[Chunk<Real>]) -> Value {
     chunks.iter().map(chunk).collect()
 }
 
-/// Returns the chunks' addresses as a JSON array.
-pub(super) fn address_list(chunks: &[Chunk<Real>]) -> Value {
-    chunks.iter().map(|chunk| json!(chunk.address)).collect()
-}
-
 /// Returns the addresses concatenated in hex, as in an offer.
 pub(super) fn concatenated(addresses: &[Address]) -> Value {
     let bytes: Vec<[u8; 32]> = addresses.iter().map(|address| address.0).collect();

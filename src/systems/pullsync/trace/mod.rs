@@ -51,6 +51,8 @@ struct Settings {
     max_page: usize,
     bins: u8,
     pending_cancels: usize,
+    /// Whether the nodes merge versions (spec 3.4). Traces of earlier releases lack the key.
+    has_versions: bool,
 }
 
 /// One step of a trace.
@@ -71,6 +73,9 @@ impl Vocabulary for StepParser {
             max_page: json::size(config.integer("max_page", 1..=u64::MAX)?),
             bins: config.integer("bins", 1..=BINS)?,
             pending_cancels: json::size(config.u64("pending_cancels")?),
+            has_versions: config
+                .optional_choice("versions", &[("merged", ())])?
+                .is_some(),
         };
         let names = Names::default();
         Ok(Self { settings, names })

@@ -9,12 +9,14 @@ use super::Settings;
 use super::code;
 use super::names::NodeNames;
 use super::serve::Handlers;
-use crate::exchange::Exchange;
+use crate::error::{ExchangeError, StoreError};
+use crate::exchange::{Delivered, Exchange};
 use crate::puller::Puller;
 use crate::server::Server;
-use crate::space::{Address, Batches, Chunk, Real};
-use crate::store::{Disk, Mode, Storage};
+use crate::space::{Address, Batches, Chunk, Delivery, Real};
+use crate::store::{self, Disk, Mode, Placed, Storage};
 use crate::strategy::Strategies;
+use crate::version::Annex;
 
 /// The strategies that replay uses as the reference.
 pub(super) const HOW: &Strategies = &Strategies::CORRECT;
@@ -25,6 +27,7 @@ pub(super) struct Replica {
     pub(super) overlay: Address,
     pub(super) batches: Batches,
     pub(super) max_page: usize,
+    pub(super) has_versions: bool,
     pub(super) disk: Disk<Real>,
     /// Copies of the disk, by their names in the trace.
     pub(super) copies: BTreeMap<SmolStr, Disk<Real>>,
@@ -55,11 +58,13 @@ impl Replica {
             max_page,
             bins,
             pending_cancels,
+            has_versions,
         } = settings;
         Self {
             overlay,
             batches,
             max_page,
+            has_versions,
             disk: Disk::of(overlay),
             copies: BTreeMap::new(),
             server: Server::with_limits(max_page, pending_cancels),
@@ -69,10 +74,46 @@ impl Replica {
         }
     }
 
+    pub(super) fn put(
+        &mut self,
+        mode: Mode,
+        chunks: &[Chunk<Real>],
+    ) -> Result<Vec<Placed>, StoreError> {
+        store::write(&mut self.disk, self.has_versions, mode, chunks)
+    }
+
+    /// Returns a received annex, or an empty one if the node knows no versions.
+    pub(super) fn understood(&self, annex: Annex<Real>) -> Annex<Real> {
+        if self.has_versions {
+            annex
+        } else {
+            Annex::default()
+        }
+    }
+
+    /// Passes a delivery to one of this node's exchanges.
+    pub(super) fn deliver(
+        &self,
+        exchange: &mut Exchange<Real>,
+        delivery: Delivery<Real>,
+        annex: Annex<Real>,
+    ) -> Result<Delivered<Real>, ExchangeError> {
+        let stamps = self.understood(annex).stamps;
+        let is_paid = |address: &Address| Ok(self.has_versions && self.disk.has(address)?);
+        exchange.delivery_with(delivery, stamps, &is_paid, &self.batches, HOW)
+    }
+
+    /// Returns the addresses of an exchange's accepted chunks, which are kept once for each stamp.
+    pub(super) fn stored(kept: &[Chunk<Real>]) -> Vec<Address> {
+        let mut addresses = Vec::from_iter(kept.iter().map(|chunk| chunk.address));
+        addresses.dedup();
+        addresses
+    }
+
     /// Stores an exchange's accepted chunks in one put (spec 7).
     pub(super) fn keep(&mut self, kept: &[Chunk<Real>]) -> Result<(), Flaw> {
         if !kept.is_empty() {
-            self.disk.put(Mode::Sync, kept).map_err(code::store)?;
+            self.put(Mode::Sync, kept).map_err(code::store)?;
         }
         Ok(())
     }

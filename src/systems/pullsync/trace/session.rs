@@ -6,7 +6,6 @@ use serde_json::{Value, json};
 use smol_str::SmolStr;
 
 use super::code;
-use super::codec::read_frame;
 use super::json::{self, address, bytes, hex};
 use super::names::{not_created, out_of_turn};
 use super::node::{HOW, Read, Replica, call};
@@ -14,7 +13,7 @@ use crate::error::{ExchangeError, Reason};
 use crate::exchange::{Complete, Delivered, Exchange, Offered};
 use crate::message::Message;
 use crate::space::Real;
-use crate::store::Storage;
+use crate::version::{Annex, has_offered};
 use crate::wire::{self, FrameError, Kind};
 
 const REASONS: &[(&str, Reason)] = &[
@@ -69,7 +68,7 @@ pub(super) fn reader(op: &str) -> Option<Read> {
             call(move |node| {
                 let broken = node.take(&session, |_| true)?.broken();
                 node.keep(&broken.kept)?;
-                let stored = json::address_list(&broken.kept);
+                let stored = Replica::stored(&broken.kept);
                 let result = json!({"stored": stored, "cancel": broken.ruid});
                 Ok(Answer::Returns(result))
             })
@@ -108,15 +107,16 @@ impl Replica {
     }
 
     fn offer(&mut self, exchange: &mut Exchange<Real>, data: &[u8]) -> Result<Answer, Flaw> {
-        let message = match read_frame(Kind::Offer, data) {
-            Ok((message, _)) => message,
+        let (message, annex) = match read_frame(Kind::Offer, data) {
+            Ok(read) => read,
             Err(error) => return self.unread(exchange, &error),
         };
         let Ok(Message::Offer { topmost, hashes }) = message.typed() else {
             exchange.broken();
             return Ok(Answer::Fails(code::INCONSISTENT_HASH_LENGTH));
         };
-        let has = |address: &_| self.disk.has(address);
+        let fingerprints = self.understood(annex).fingerprints;
+        let has = has_offered(&self.disk, &hashes, &fingerprints);
         Ok(match exchange.offer(topmost, &hashes, has, HOW) {
             Ok(Offered {
                 want,
@@ -134,14 +134,14 @@ impl Replica {
     }
 
     fn delivery(&mut self, exchange: &mut Exchange<Real>, data: &[u8]) -> Result<Answer, Flaw> {
-        let message = match read_frame(Kind::Delivery, data) {
-            Ok((message, _)) => message,
+        let (message, annex) = match read_frame(Kind::Delivery, data) {
+            Ok(read) => read,
             Err(error) => return self.unread(exchange, &error),
         };
         let Ok(Message::Delivery(delivery)) = message.typed() else {
             return code::exchange(ExchangeError::OutOfTurn);
         };
-        let delivered = match exchange.delivery(delivery, &self.batches, HOW) {
+        let delivered = match self.deliver(exchange, delivery, annex) {
             Ok(delivered) => delivered,
             Err(error) => return code::exchange(error),
         };
@@ -171,6 +171,12 @@ impl Replica {
         self.keep(&broken.kept)?;
         Ok(code::frame(error))
     }
+}
+
+fn read_frame(kind: Kind, data: &[u8]) -> Result<(wire::Message, Annex<Real>), FrameError> {
+    let mut reader = wire::Reader::default();
+    reader.push(data);
+    reader.next_with(kind)?.ok_or_else(|| reader.end())
 }
 
 /// Returns the concatenated frames of `messages` in hex.

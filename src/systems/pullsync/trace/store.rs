@@ -39,9 +39,10 @@ pub(super) fn reader(op: &str) -> Option<Read> {
         "chunk_put" => |args, _| {
             let mode = args.choice("mode", MODES)?;
             let chunks = json::chunks(args, "chunks")?;
-            call(move |node| {
-                let placed = node.disk.put(mode, &chunks).map_err(code::store)?;
-                Ok(Answer::Returns(placed.iter().map(place).collect()))
+            call(move |node| match node.put(mode, &chunks) {
+                Ok(placed) => Ok(Answer::Returns(placed.iter().map(place).collect())),
+                Err(error) if error.is_superseded() => Ok(Answer::Fails("superseded")),
+                Err(error) => Err(code::store(error)),
             })
         },
         "chunk_delete" => |args, _| {

@@ -13,7 +13,7 @@ use crate::error::HandlerError;
 use crate::exchange::Exchange;
 use crate::server::{Opened, Ranged, process_want};
 use crate::space::{Address, Chunk, Delivery, Real};
-use crate::store::Storage;
+use crate::version::{Annex, has_offered};
 
 /// The trace operation `sync_interval`: a whole exchange between a puller and a server, which may be one node.
 #[derive(Debug)]
@@ -92,14 +92,16 @@ impl Fault {
     }
 
     /// Applies the fault to the server's deliveries.
-    fn spoil(self, deliveries: &mut Vec<Delivery<Real>>) {
+    fn spoil(self, deliveries: &mut Vec<(Delivery<Real>, Annex<Real>)>) {
         match self {
             Self::Cut { after } => deliveries.truncate(after),
             Self::Skip { index } if index < deliveries.len() => drop(deliveries.remove(index)),
             Self::Duplicate { index } if index < deliveries.len() => {
                 deliveries.insert(index, deliveries[index].clone());
             }
-            Self::Replace { index, by } if index < deliveries.len() => deliveries[index] = by,
+            Self::Replace { index, by } if index < deliveries.len() => {
+                deliveries[index] = (by, Annex::default())
+            }
             Self::Skip { .. }
             | Self::Duplicate { .. }
             | Self::Replace { .. }
@@ -163,7 +165,12 @@ impl ExchangeCall {
         topmost: u64,
         hashes: &[Address],
     ) -> Result<Answer, Flaw> {
-        let has = |address: &_| nodes[self.puller].disk.has(address);
+        let annex = match self.fault {
+            Some(Fault::Offer { .. }) => Annex::default(),
+            _ => Annex::of_offer(&nodes[self.server].disk, hashes).map_err(code::store)?,
+        };
+        let fingerprints = nodes[self.puller].understood(annex).fingerprints;
+        let has = has_offered(&nodes[self.puller].disk, hashes, &fingerprints);
         let offered = match exchange.offer(topmost, hashes, has, HOW) {
             Ok(offered) => offered,
             Err(error) => return code::exchange(error),
@@ -173,7 +180,7 @@ impl ExchangeCall {
                 "topmost": topmost,
                 "offered": hashes.len(),
                 "wanted": offered.count,
-                "stored": json::address_list(kept),
+                "stored": Replica::stored(kept),
                 "rejected": rejected,
             }))
         };
@@ -191,13 +198,17 @@ impl ExchangeCall {
         if let Some(topmost) = offered.topmost {
             return Ok(told(topmost, &[], &[]));
         }
-        let mut deliveries = deliveries.into_iter().map(Delivery::from).collect();
+        let mut sent = Vec::new();
+        for chunk in deliveries {
+            let annex = Annex::of_delivery(disk, &chunk.address).map_err(code::store)?;
+            sent.push((chunk.into(), annex));
+        }
         if let Some(fault) = self.fault {
-            fault.spoil(&mut deliveries);
+            fault.spoil(&mut sent);
         }
         let puller = &mut nodes[self.puller];
-        for delivery in deliveries {
-            let delivered = match exchange.delivery(delivery, &puller.batches, HOW) {
+        for (delivery, annex) in sent {
+            let delivered = match puller.deliver(&mut exchange, delivery, annex) {
                 Ok(delivered) => delivered,
                 Err(error) => return code::exchange(error),
             };

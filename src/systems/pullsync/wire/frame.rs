@@ -4,8 +4,11 @@ use bytes::{Buf as _, Bytes, BytesMut};
 use prost::encoding;
 use serde::Serialize;
 
+use super::annex;
 use super::message::{Kind, Malformed, Message};
 use crate::limits::MAX_MESSAGE;
+use crate::space::Real;
+use crate::version::Annex;
 
 /// The maximum length of a length prefix in bytes.
 const MAX_LENGTH: usize = 10;
@@ -54,20 +57,36 @@ impl FrameError {
 /// # Errors
 /// `message_too_large`.
 pub fn frame(message: &Message) -> Result<Bytes, FrameError> {
-    let length = message.encoded_len();
+    frame_with(message, &Annex::default())
+}
+
+/// Encodes a message and its annex as a frame.
+///
+/// # Errors
+/// `message_too_large`.
+pub fn frame_with(message: &Message, annex: &Annex<Real>) -> Result<Bytes, FrameError> {
+    let annex = annex::encode(annex);
+    let length = message.encoded_len() + annex.len();
     if length > MAX_MESSAGE {
         let length = length as u64;
         return Err(FrameError::MessageTooLarge { length });
     }
-    Ok(of_any_length(message, length))
+    let mut out = begin(message, length);
+    out.extend_from_slice(&annex);
+    Ok(out.into())
 }
 
 /// Frames a message whose body has `length` bytes, without checking the size limit.
 pub(super) fn of_any_length(message: &Message, length: usize) -> Bytes {
+    begin(message, length).into()
+}
+
+/// Returns the prefix of a body of `length` bytes, followed by the message's fields.
+fn begin(message: &Message, length: usize) -> Vec<u8> {
     let mut out = Vec::with_capacity(encoding::encoded_len_varint(length as u64) + length);
     encoding::encode_varint(length as u64, &mut out);
     message.encode_into(&mut out);
-    out.into()
+    out
 }
 
 /// An incremental frame decoder. Input may be split anywhere, and bytes after a message are kept (D12).
@@ -90,6 +109,23 @@ impl Reader {
     /// `overflow` and `message_too_large` as soon as the length prefix arrives, and again on each later call.
     /// `malformed` only once, because the frame is consumed.
     pub fn next(&mut self, kind: Kind) -> Result<Option<Message>, FrameError> {
+        let Some(body) = self.next_body()? else {
+            return Ok(None);
+        };
+        Ok(Some(Message::decode(kind, body)?))
+    }
+
+    /// Decodes the next message like [`Reader::next`], together with its annex.
+    #[doc(hidden)]
+    pub fn next_with(&mut self, kind: Kind) -> Result<Option<(Message, Annex<Real>)>, FrameError> {
+        let Some(body) = self.next_body()? else {
+            return Ok(None);
+        };
+        let annex = annex::decode(kind, &body);
+        Ok(Some((Message::decode(kind, body)?, annex)))
+    }
+
+    fn next_body(&mut self) -> Result<Option<Bytes>, FrameError> {
         let Some((start, length)) = header(&self.buffer)? else {
             return Ok(None);
         };
@@ -97,8 +133,7 @@ impl Reader {
             return Ok(None);
         }
         self.buffer.advance(start);
-        let body = self.buffer.split_to(length).freeze();
-        Ok(Some(Message::decode(kind, body)?))
+        Ok(Some(self.buffer.split_to(length).freeze()))
     }
 
     /// Returns the error to report if the input ends here: `eof` between frames, the error of [`Reader::next`] for an

@@ -1,5 +1,6 @@
 //! The wire format: protobuf messages and their frames (spec 6).
 
+mod annex;
 mod epoch;
 #[doc(hidden)]
 pub mod faulty;
@@ -8,6 +9,8 @@ mod frame;
 mod message;
 mod strategy;
 
+#[doc(hidden)]
+pub use frame::frame_with;
 pub use frame::{FrameError, Reader, frame};
 pub use message::{InconsistentHashLength, Kind, Malformed, Message};
 pub use strategy::{Body, FrameEnd, Leftover, Oversized, Strategies};

@@ -1,6 +1,6 @@
 //! Tests the trace operations on stores, sessions and whole exchanges (spec 12.5, 12.7, 12.8).
 
-use super::{MAX, conforms};
+use super::{MAX, config, conforms, conforms_to};
 
 /// Steps that create a server with chunks 0, 1, 2 as numbers 1, 2, 3 of bin 0, and an empty puller.
 const PAIR: &str = r##"
@@ -399,4 +399,26 @@ fn a_node_can_exchange_with_itself() {
         s handlers -> [{"handler":"auto-1","peer":"$00","ruid":1,"state":"waiting"}]
         "##,
     );
+}
+
+#[test]
+fn header_selects_the_merging_of_versions() {
+    let steps = r##"
+        s chunk_put mode=upload chunks=[~0] -> [{"bin":0,"bin_id":1,"exists":true}]
+        c sync_interval server=s bin=0 from=4 to=4 ruid=1 idle=false fault=null -> {"topmost":4,"offered":1,"wanted":1,RESULT}
+        "##;
+    pair(&steps.replace("RESULT", r#""stored":[],"rejected":["@0"]"#));
+
+    let mut config = config();
+    config["versions"] = "merged".into();
+    let steps = steps.replace("RESULT", r#""stored":["@0"],"rejected":[]"#);
+    let merged = r##"
+        c chunk_get addresses=["@0"] -> [#0]
+        c sync_interval server=s bin=0 from=4 to=4 ruid=2 idle=false fault=null -> {"topmost":4,"offered":1,"wanted":0,"stored":[],"rejected":[]}
+        c chunk_put mode=sync chunks=[~1] -> [{"bin":0,"bin_id":2,"exists":false}]
+        c sync_interval server=s bin=0 from=2 to=2 ruid=3 idle=false fault=null -> {"topmost":2,"offered":1,"wanted":1,"stored":["@1"],"rejected":[]}
+        c bin_index bin=0 -> [[1,"@0"],[3,"@1"]]
+        c chunk_put mode=upload chunks=[{"address":"@0","data":"01","stamp":""}] ! superseded
+        "##;
+    conforms_to(&config, &format!("{PAIR}{steps}{merged}"));
 }

@@ -1,0 +1,139 @@
+//! The oracle for the versions of an address, and the checks that compare two nodes' versions (spec 3.4).
+
+use std::fmt::{self, Display};
+
+use concord_systems::pullsync::Chunk;
+
+use super::Cluster;
+use super::host::Release;
+use super::space::{Names, batch, bin_at, is_valid, order, serial};
+use super::store::Store;
+use super::tables::Contents;
+use crate::cluster::letter;
+
+/// A payload, with the highest serial of each batch that has paid for its address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Summary {
+    pub(super) data: u8,
+    pub(super) serials: [Option<u8>; 3],
+}
+
+impl Summary {
+    pub(super) fn new(data: u8, stamps: impl IntoIterator<Item = u8>) -> Self {
+        let mut serials = [None; 3];
+        for stamp in stamps {
+            let highest = &mut serials[usize::from(batch(stamp))];
+            *highest = Some(serial(stamp)).max(*highest);
+        }
+        Summary { data, serials }
+    }
+
+    pub(super) fn serial(self) -> u8 {
+        self.serials.into_iter().flatten().max().unwrap_or(0)
+    }
+
+    fn rank(self) -> (bool, u8, u8) {
+        (is_valid(self.data), self.serial(), self.data)
+    }
+
+    pub(super) fn join(self, other: Self) -> Self {
+        let (.., data) = self.rank().max(other.rank());
+        let serials = [0, 1, 2].map(|batch| self.serials[batch].max(other.serials[batch]));
+        Summary { data, serials }
+    }
+}
+
+impl Display for Summary {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "payload {}", self.data)?;
+        for (batch, serial) in self.serials.iter().enumerate() {
+            if let Some(serial) = serial {
+                write!(f, " with serial {serial} of batch {batch}")?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Contents {
+    pub(super) fn summary(&self, chunk: &Chunk<Names>) -> Summary {
+        let others = self.stamps.get(&chunk.address).into_iter().flatten();
+        Summary::new(chunk.data, others.copied().chain([chunk.stamp]))
+    }
+
+    pub(super) fn indexed_version(&self, address: u8) -> Option<Summary> {
+        let chunk = self.chunk(address).filter(|_| self.is_indexed(address));
+        chunk.map(|chunk| self.summary(chunk))
+    }
+}
+
+impl Store {
+    /// Returns whether an upload must be refused, because the node reads a greater payload at its address.
+    pub(super) fn supersedes(&self, upload: &Chunk<Names>) -> bool {
+        let new = Summary::new(upload.data, [upload.stamp]);
+        let held = self.read(upload.address);
+        self.has_versions
+            && self.contents.is_indexed(upload.address)
+            && held.is_some_and(|held| self.contents.summary(&held).join(new).data != new.data)
+    }
+
+    pub(super) fn accepts_any(&self, version: Summary) -> bool {
+        let mut serials = (0..).zip(version.serials);
+        serials.any(|(batch, serial)| serial.is_some() && self.accepts_batch(batch))
+    }
+}
+
+impl Cluster {
+    /// Returns whether all IDs that two nodes have sealed of each other were offered with their versions.
+    pub(super) fn compare_versions(&self, node: u8, peer: u8) -> bool {
+        let hosts = [self.host(node), self.host(peer)];
+        (hosts.iter()).all(|host| host.release == Release::Current && !host.was_upgraded)
+    }
+
+    /// Returns whether a node can pull a chunk from a peer.
+    fn pulls(&self, node: u8, peer: u8, address: u8) -> bool {
+        let server = &self.host(peer).store;
+        let depth = self.host(node).topology.depth();
+        let link = self.link(peer, node);
+        link.is_reachable
+            && !link.is_stalled
+            && order(self.host(node).store.overlay, server.overlay) >= depth
+            && bin_at(server.overlay, address) >= depth.max(1)
+            && !server.is_bad(address)
+    }
+
+    pub(super) fn versions_converge(&self) -> Result<(), String> {
+        for node in self.nodes() {
+            for peer in self
+                .nodes()
+                .filter(|peer| self.compare_versions(node, *peer))
+            {
+                let mut addresses = self.host(node).store.contents.places.keys();
+                addresses.try_for_each(|address| self.covers(node, peer, *address))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn covers(&self, node: u8, peer: u8, address: u8) -> Result<(), String> {
+        let store = &self.host(node).store;
+        if !self.pulls(node, peer, address) {
+            return Ok(());
+        }
+        let theirs = self.host(peer).store.contents.indexed_version(address);
+        let Some((own, theirs)) = store.contents.indexed_version(address).zip(theirs) else {
+            return Ok(());
+        };
+        // A peer offers a version again only if it pulls the lesser one.
+        let has_declined =
+            store.contents.history.ever_deleted.contains(&address) || !store.accepts_any(theirs);
+        if own.join(theirs) == own || has_declined && !self.pulls(peer, node, address) {
+            return Ok(());
+        }
+        Err(format!(
+            "for chunk {address}, {} keeps {own}, but {} has {theirs}",
+            letter(node),
+            letter(peer)
+        ))
+    }
+}

@@ -1,0 +1,270 @@
+//! The versions of an address, and how they merge (spec 3.4).
+//!
+//! The owner of a single-owner chunk can sign several payloads for one address, and several batches can pay for it. A
+//! merge keeps the greater payload and the stamps of both sides, so its result does not depend on the order of arrival.
+
+use concord_base::map::SortedMap;
+
+use super::chunk::keccak;
+use super::error::StoreError;
+use super::limits::{HASH_SIZE, SIGNATURE_SIZE};
+use super::space::{Chunk, Space};
+use super::store::{Mode, Storage};
+
+/// The maximum number of stamps of an address, which keeps its delivery within one message.
+const MAX_STAMPS: usize = 1_000;
+
+/// Everything that a node holds for an address.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct Version<S: Space> {
+    /// The payload, with the stamp that clients and peers of earlier releases see.
+    pub chunk: Chunk<S>,
+    /// The stamps of the other batches that have paid for the address.
+    pub stamps: Vec<S::Stamp>,
+}
+
+/// The optional part of a message, which earlier releases skip (spec 6).
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct Annex<S: Space> {
+    /// In an offer, the fingerprint of each offered version.
+    pub fingerprints: Vec<u64>,
+    /// In a delivery, the stamps of the other batches.
+    pub stamps: Vec<S::Stamp>,
+}
+
+impl<S: Space> Default for Annex<S> {
+    fn default() -> Self {
+        Self {
+            fingerprints: Vec::new(),
+            stamps: Vec::new(),
+        }
+    }
+}
+
+impl<S: Space> From<Chunk<S>> for Version<S> {
+    fn from(chunk: Chunk<S>) -> Self {
+        let stamps = Vec::new();
+        Self { chunk, stamps }
+    }
+}
+
+impl<S: Space> Version<S> {
+    fn read(storage: &impl Storage<S>, address: &S::Address) -> Result<Option<Self>, StoreError> {
+        let Some(chunk) = storage.chunk(address)? else {
+            return Ok(None);
+        };
+        let stamps = storage.other_stamps(address)?;
+        Ok(Some(Self { chunk, stamps }))
+    }
+
+    /// Returns the version as one chunk for each stamp, which is its form in a put.
+    pub(crate) fn into_chunks(self) -> impl Iterator<Item = Chunk<S>> {
+        let with_stamp = |stamp| Chunk {
+            stamp,
+            ..self.chunk.clone()
+        };
+        let others = Vec::from_iter(self.stamps.into_iter().map(with_stamp));
+        [self.chunk].into_iter().chain(others)
+    }
+
+    /// Returns the versions in a put, each with its number of chunks. Only a pulled version can have several.
+    pub(crate) fn group(mode: Mode, chunks: &[Chunk<S>]) -> impl Iterator<Item = (Self, usize)> {
+        let groups = chunks.chunk_by(move |one, next| {
+            mode == Mode::Sync && one.address == next.address && one.data == next.data
+        });
+        groups.map(|group| {
+            let stamps = group.iter().map(|chunk| &chunk.stamp);
+            let version = Self::new(group[0].clone(), &newest_of_each_batch::<S>(stamps));
+            (version, group.len())
+        })
+    }
+
+    /// Returns the version with these stamps, which shows the one of the chunk's batch if there is one.
+    fn new(mut chunk: Chunk<S>, stamps: &[&S::Stamp]) -> Self {
+        let mut stamps = Vec::from_iter(stamps.iter().copied().cloned());
+        if !stamps.is_empty() {
+            let is_shown = |stamp: &_| batch::<S>(stamp) == batch::<S>(&chunk.stamp);
+            chunk.stamp = stamps.remove(stamps.iter().position(is_shown).unwrap_or(0));
+        }
+        Self { chunk, stamps }
+    }
+
+    /// Shows a stamp that the verifier accepts, and returns whether there is one.
+    pub(crate) fn show_accepted(&mut self, verifier: &S::Verifier) -> bool {
+        let is_accepted = |stamp: &_| S::is_stamped(verifier, &self.chunk.address, stamp);
+        if is_accepted(&self.chunk.stamp) {
+            return true;
+        }
+        let Some(index) = self.stamps.iter().position(is_accepted) else {
+            return false;
+        };
+        std::mem::swap(&mut self.chunk.stamp, &mut self.stamps[index]);
+        true
+    }
+
+    fn all_stamps(&self) -> impl Iterator<Item = &S::Stamp> {
+        [&self.chunk.stamp].into_iter().chain(&self.stamps)
+    }
+
+    /// Returns the key of the total order of payloads. Invalid data, which only a program can store, always loses.
+    fn rank(&self) -> (bool, Option<&[u8]>, &S::Data) {
+        let Chunk { address, data, .. } = &self.chunk;
+        let serial = self.all_stamps().filter_map(serial::<S>).max();
+        (S::is_valid(address, data), serial, data)
+    }
+
+    fn supersedes(&self, other: &Self) -> bool {
+        // Equal payloads are the usual case, and need no validation.
+        self.chunk.data != other.chunk.data && self.rank() > other.rank()
+    }
+
+    /// Returns the version that replaces this indexed one under a new ID when `new` is put, if there is one.
+    pub(crate) fn merged(&self, mode: Mode, new: &Self) -> Option<Self> {
+        let winner = if self.supersedes(new) { self } else { new };
+        // Peers of earlier releases see one stamp, and a client gives them another by uploading it.
+        let shown = if mode == Mode::Upload { new } else { self };
+        let chunk = Chunk {
+            stamp: shown.chunk.stamp.clone(),
+            ..winner.chunk.clone()
+        };
+        let stamps = self.all_stamps().chain(new.all_stamps());
+        let merged = Self::new(chunk, &newest_of_each_batch::<S>(stamps));
+        let is_offered_again = match mode {
+            Mode::Upload => merged != *self,
+            // A peer with a lesser version may have sealed this one's ID, and then have deleted or rejected the chunk.
+            Mode::Sync => self.chunk.data != new.chunk.data || self.payments() != new.payments(),
+            Mode::Cache => false,
+        };
+        is_offered_again.then_some(merged)
+    }
+
+    fn payments(&self) -> Vec<&S::Stamp> {
+        newest_of_each_batch::<S>(self.all_stamps())
+    }
+
+    /// Returns a hash that tells the valid versions of one address apart.
+    fn fingerprint(&self) -> u64 {
+        // The address or the signature determines the payload up to trailing zeros, so its bytes need no hashing.
+        let data = S::data_bytes(&self.chunk.data);
+        let length = (data.len() as u64).to_le_bytes();
+        let mut parts = vec![
+            &length[..],
+            &data[..data.len().min(HASH_SIZE + SIGNATURE_SIZE)],
+        ];
+        let stamps = self.payments().into_iter().filter_map(S::split_stamp);
+        parts.extend(stamps.flat_map(|(batch, serial)| [batch, serial]));
+        let hash = keccak(&parts);
+        u64::from_le_bytes(*hash.first_chunk().expect("a hash has 32 bytes"))
+    }
+}
+
+fn batch<S: Space>(stamp: &S::Stamp) -> Option<&[u8]> {
+    S::split_stamp(stamp).map(|(batch, _)| batch)
+}
+
+fn serial<S: Space>(stamp: &S::Stamp) -> Option<&[u8]> {
+    S::split_stamp(stamp).map(|(_, serial)| serial)
+}
+
+/// Returns the well-formed stamp with the highest serial of each batch, ordered by batch.
+fn newest_of_each_batch<'a, S: Space>(
+    stamps: impl Iterator<Item = &'a S::Stamp>,
+) -> Vec<&'a S::Stamp> {
+    let mut kept: Vec<&S::Stamp> = Vec::new();
+    for stamp in stamps.filter(|stamp| S::split_stamp(stamp).is_some()) {
+        match kept.binary_search_by_key(&batch::<S>(stamp), |other| batch::<S>(other)) {
+            Ok(index) if serial::<S>(kept[index]) < serial::<S>(stamp) => kept[index] = stamp,
+            Ok(_) => {}
+            Err(index) => kept.insert(index, stamp),
+        }
+    }
+    // The highest serial must stay, because it ranks the payload.
+    while kept.len() > MAX_STAMPS {
+        let oldest = (0..kept.len()).min_by_key(|index| serial::<S>(kept[*index]));
+        kept.remove(oldest.expect("there are stamps"));
+    }
+    kept
+}
+
+/// Fails if a put would acknowledge an upload whose payload loses against the one that the address has by then.
+pub(crate) fn refuse_superseded<S: Space>(
+    storage: &impl Storage<S>,
+    mode: Mode,
+    chunks: &[Chunk<S>],
+) -> Result<(), StoreError> {
+    if mode != Mode::Upload {
+        return Ok(());
+    }
+    let mut earlier = SortedMap::<S::Address, Version<S>>::new();
+    for chunk in chunks {
+        let new = Version::from(chunk.clone());
+        let held = match earlier.remove(&chunk.address) {
+            None if storage.has(&chunk.address)? => Version::read(storage, &chunk.address)?,
+            held => held,
+        };
+        let next = match held {
+            None => new,
+            Some(held) if held.supersedes(&new) && unpadded(&held.chunk) != unpadded(chunk) => {
+                return Err(StoreError::superseded(&chunk.address));
+            }
+            Some(held) => held.merged(mode, &new).unwrap_or(held),
+        };
+        earlier.insert(chunk.address, next);
+    }
+    Ok(())
+}
+
+/// Returns a chunk's data without its trailing zeros, which do not change the payload (spec 2.1).
+fn unpadded<S: Space>(chunk: &Chunk<S>) -> &[u8] {
+    let data = S::data_bytes(&chunk.data);
+    let last = data.iter().rposition(|byte| *byte != 0);
+    &data[..last.map_or(0, |index| index + 1)]
+}
+
+impl<S: Space> Annex<S> {
+    /// Returns the annex of an offer. A chunk that cannot be found gets the fingerprint 0, so the puller asks for it.
+    pub(crate) fn of_offer(
+        storage: &impl Storage<S>,
+        hashes: &[S::Address],
+    ) -> Result<Self, StoreError> {
+        let mut annex = Self::default();
+        for address in hashes {
+            let version = Version::read(storage, address)?;
+            let fingerprint = version.map_or(0, |version| version.fingerprint());
+            annex.fingerprints.push(fingerprint);
+        }
+        Ok(annex)
+    }
+
+    /// Returns the annex of a delivery.
+    pub(crate) fn of_delivery(
+        storage: &impl Storage<S>,
+        address: &S::Address,
+    ) -> Result<Self, StoreError> {
+        Ok(Self {
+            stamps: storage.other_stamps(address)?,
+            ..Self::default()
+        })
+    }
+}
+
+/// Returns the test whether a storage has the offered version of an address. Without fingerprints, any version counts.
+pub(crate) fn has_offered<'a, S: Space>(
+    storage: &'a impl Storage<S>,
+    hashes: &[S::Address],
+    fingerprints: &[u64],
+) -> impl Fn(&S::Address) -> Result<bool, StoreError> + 'a {
+    let mut offered = SortedMap::new();
+    if fingerprints.len() == hashes.len() {
+        for (address, fingerprint) in hashes.iter().zip(fingerprints) {
+            offered.insert(*address, *fingerprint);
+        }
+    }
+    move |address| match (storage.has(address)?, offered.get(address)) {
+        (true, Some(fingerprint)) => {
+            let held = Version::read(storage, address)?;
+            Ok(held.is_some_and(|held| held.fingerprint() == *fingerprint))
+        }
+        (is_indexed, _) => Ok(is_indexed),
+    }
+}
