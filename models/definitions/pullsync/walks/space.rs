@@ -30,7 +30,8 @@ pub(super) const PAYLOADS: u8 = 3;
 pub(super) const INVALID: u8 = 0x80;
 /// The bits that a damaged read sets in a chunk's data.
 pub(super) const CORRUPT: u8 = 0xc0;
-static SERIALS: [u8; 16] = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15];
+/// The bytes that stand for batches and serials, in ascending order.
+const DIGITS: &[u8; 62] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize)]
 pub(super) struct Names;
@@ -65,7 +66,7 @@ impl Space for Names {
     }
 
     fn split_stamp(name: &u8) -> Option<(&[u8], &[u8])> {
-        let byte = |number: u8| &SERIALS[usize::from(number)..][..1];
+        let byte = |number: u8| &DIGITS[usize::from(number)..][..1];
         Some((byte(batch(*name)), byte(serial(*name))))
     }
 
@@ -88,7 +89,7 @@ pub(super) fn serial(stamp: u8) -> u8 {
 
 /// Returns the stamp of a batch with this serial, or with the highest one.
 pub(super) fn stamp_of(batch: u8, serial: u8) -> u8 {
-    serial.min(SERIALS.len() as u8 - 1) << 2 | batch
+    serial.min(DIGITS.len() as u8 - 1) << 2 | batch
 }
 
 fn address(chunk: u8) -> Address {
