@@ -118,7 +118,10 @@ impl Outgoing {
                 {
                     None => self.due = Some(Ending::Fatal),
                     Some(address) if accepted.is_none() && !is_held(address) => {}
-                    Some(_) if !is_valid(delivery.data) => self.due = Some(Ending::BadPage),
+                    Some(_) if !is_valid(delivery.data) => {
+                        self.kept.clear();
+                        self.due = Some(Ending::BadPage);
+                    }
                     Some(address) => self.kept.extend(stamps.into_iter().map(|stamp| Chunk {
                         address,
                         data: delivery.data,
@@ -162,8 +165,10 @@ impl Outgoing {
         }
     }
 
-    pub(super) fn end_input(&mut self, reason: Reason) {
-        let is_withheld = reason == Reason::Eof && self.topmost.is_some() && self.kept.is_empty();
+    pub(super) fn end_input(&mut self, reason: Reason, store: &Store) {
+        let is_withheld = reason == Reason::Eof
+            && self.topmost.is_some()
+            && (self.kept.is_empty() || store.has_versions);
         self.due = Some(if is_withheld {
             Ending::BadPage
         } else {
@@ -175,7 +180,7 @@ impl Outgoing {
     pub(super) fn required_writes(&self, contents: &Contents, writes: &mut Vec<Write>) {
         if matches!(
             self.due,
-            Some(Ending::Complete | Ending::Broken | Ending::Disconnected)
+            Some(Ending::Complete | Ending::Broken | Ending::BadPage | Ending::Disconnected)
         ) && !self.kept.is_empty()
         {
             writes.push(Write::Put(Mode::Sync, self.kept.clone()));

@@ -124,7 +124,7 @@ impl Pulling {
             Input::Ended { stream, reason } => {
                 self.end_fetch(*stream);
                 if let Some(exchange) = self.exchanges.get_mut(stream) {
-                    exchange.end_input(*reason);
+                    exchange.end_input(*reason, store);
                 }
             }
             Input::Disconnected { peer } => {

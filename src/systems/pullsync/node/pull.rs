@@ -339,8 +339,9 @@ impl<S: Space> Node<S> {
     pub(super) fn end_early(&mut self, host: &mut impl Host<S>, stream: S::Stream, reason: Reason) {
         let running = self.exchanges.get(&stream);
         match running.and_then(|running| running.exchange.progress()) {
-            // The server offers chunks that it does not deliver, so a plain retry may never make progress.
-            Some((topmost, 0)) if reason == Reason::Eof => {
+            // The server offers chunks that it does not deliver, so a plain retry may never make progress. Even kept
+            // chunks are no progress if they are lesser versions, which each retry fetches again.
+            Some((topmost, kept)) if reason == Reason::Eof && (kept == 0 || self.has_versions) => {
                 self.isolate(host, stream, Cause::Read(reason), topmost);
             }
             _ => self.break_off(host, stream, Cause::Read(reason)),
