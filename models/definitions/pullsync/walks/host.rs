@@ -313,7 +313,8 @@ impl Cluster {
         for stream in abandoned {
             self.perform(node, Output::Reset { stream })?;
         }
-        if let Some(((name, bins), stream)) = trusted {
+        // A deferred offer may be sealed after its process has ended. The next cursors then trigger this check.
+        if let Some(((name, bins), stream)) = trusted.filter(|(_, on)| self.is_carried(*on)) {
             self.check_seals(node, name, other_end(stream, node), bins)?;
         }
         // The core relies on its driver to report a topology until it has taken effect. Each repetition uses up a fault.

@@ -165,15 +165,20 @@ impl Cluster {
             Output::Reset { stream } => (stream, Packet::End(stream, Reason::Reset)),
             _ => return Ok(()),
         };
-        let from = opener(stream);
-        let opened_on = self.link(from, other_end(stream, from));
-        if opened_on.is_connected && stream >> 12 > opened_on.opened_earlier {
+        if self.is_carried(stream) {
             let link = self.link_mut(node, other_end(stream, node));
             if !(link.is_stalled && packet.is_withheld(node)) {
                 link.packets.push(packet);
             }
         }
         Ok(())
+    }
+
+    /// Returns whether the connection of a stream is still up.
+    pub(super) fn is_carried(&self, stream: u32) -> bool {
+        let from = opener(stream);
+        let opened_on = self.link(from, other_end(stream, from));
+        opened_on.is_connected && stream >> 12 > opened_on.opened_earlier
     }
 
     pub(super) fn stall(&mut self, from: u8, to: u8) {
