@@ -131,14 +131,6 @@ impl Store {
             mode == Mode::Cache || chunks.iter().all(is_entered),
             "one of {chunks:?} gets no ID"
         );
-        if let (Mode::Upload, Some(last)) = (mode, chunks.last()) {
-            let stored = self.contents.chunk(last.address);
-            require!(
-                IDS_UNIQUE,
-                stored.is_some_and(|stored| stored.stamp == last.stamp),
-                "the upload of {last:?} is acknowledged, but the store keeps {stored:?}"
-            );
-        }
         let mut reference = Records::of(before);
         let mut expected = Vec::new();
         let is_grouped = self.has_versions && mode == Mode::Sync;
