@@ -418,7 +418,7 @@ fn header_selects_the_merging_of_versions() {
         c chunk_put mode=sync chunks=[~1] -> [{"bin":0,"bin_id":2,"exists":false}]
         c sync_interval server=s bin=0 from=2 to=2 ruid=3 idle=false fault=null -> {"topmost":2,"offered":1,"wanted":1,"stored":["@1"],"rejected":[]}
         c bin_index bin=0 -> [[1,"@0"],[3,"@1"]]
-        c chunk_put mode=upload chunks=[{"address":"@0","data":"01","stamp":""}] ! superseded
+        c chunk_put mode=upload chunks=[{"address":"@0","data":"ff","stamp":""}] ! superseded
         "##;
     conforms_to(&config, &format!("{PAIR}{steps}{merged}"));
 }
