@@ -13,9 +13,10 @@ pub struct StoreError(pub SmolStr);
 impl StoreError {
     const SUPERSEDED: &str = "the upload is superseded";
 
-    pub(crate) fn superseded(address: &dyn Debug) -> Self {
+    pub(crate) fn superseded(address: &dyn Debug, serial: &[u8]) -> Self {
+        let serial = data_encoding::HEXLOWER.encode(serial);
         Self(format_smolstr!(
-            "{}, because the address {address:?} holds a newer payload; expected a stamp with a higher serial",
+            "{}, because the address {address:?} holds a newer payload; expected a stamp with a higher serial than {serial}",
             Self::SUPERSEDED
         ))
     }

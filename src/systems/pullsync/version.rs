@@ -205,7 +205,11 @@ pub(crate) fn refuse_superseded<S: Space>(
         let next = match held {
             None => new,
             Some(held) if held.supersedes(&new) && unpadded(&held.chunk) != unpadded(chunk) => {
-                return Err(StoreError::superseded(&chunk.address));
+                let (_, serial, _) = held.rank();
+                return Err(StoreError::superseded(
+                    &chunk.address,
+                    serial.unwrap_or_default(),
+                ));
             }
             Some(held) => held.merged(mode, &new).unwrap_or(held),
         };

@@ -304,6 +304,19 @@ fn first_release_store_opens_and_gains_epochs_and_stamps() {
     drop(store);
     let [first, _] = paid;
     assert_eq!(open(&file).other_stamps(&address), Ok(vec![first.stamp]));
+
+    // An earlier release replaces the chunk, and does not know its further stamps.
+    let redb = redb::Database::open(&file).expect("a database");
+    let to = redb.begin_write().expect("nobody else writes");
+    let table = redb::TableDefinition::<&[u8; 32], (&[u8], &[u8])>::new("chunks");
+    let mut table = to.open_table(table).expect("it exists");
+    table
+        .insert(&address.0, (&first.data[..], &stamp(3, 0)[..]))
+        .expect("writable");
+    drop(table);
+    to.commit().expect("it is committed");
+    drop(redb);
+    assert_eq!(open(&file).other_stamps(&address), Ok(Vec::new()));
 }
 
 /// Returns the bins whose sets a peer deletes when it fetches the store's cursors.

@@ -54,9 +54,9 @@ type Bins = [u64; BINS as usize];
 /// The data and stamp of all chunks, including cached ones.
 const CHUNKS: TableDefinition<'_, &Hash, (&[u8], &[u8])> = TableDefinition::new("chunks");
 
-/// The further stamps of the chunks that several batches have paid for, concatenated. Stores of earlier releases lack
-/// this table, and get an empty one when they are opened.
-const STAMPS: TableDefinition<'_, &Hash, &[u8]> = TableDefinition::new("stamps");
+/// For each chunk that several batches have paid for, the stamp of its record and its further stamps, concatenated. Stores
+/// of earlier releases lack this table, and get an empty one when they are opened.
+const STAMPS: TableDefinition<'_, &Hash, (&[u8], &[u8])> = TableDefinition::new("stamps");
 
 /// The pull index, by bin and bin ID.
 const INDEX: TableDefinition<'_, (u8, u64), &Hash> = TableDefinition::new("index");
@@ -459,7 +459,13 @@ impl Storage<Real> for ChunkStore {
         if !self.may_have_stamps {
             return self.refuse_if_failed().map(|()| Vec::new());
         }
-        self.read(|from| read_stamps(&from.open_table(STAMPS)?, address))
+        self.read(|from| {
+            read_stamps(
+                &from.open_table(STAMPS)?,
+                &from.open_table(CHUNKS)?,
+                address,
+            )
+        })
     }
 
     fn merge(&mut self, mode: Mode, chunks: &[Chunk<Real>]) -> Result<Vec<Placed>, StoreError> {

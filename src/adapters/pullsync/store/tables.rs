@@ -53,15 +53,27 @@ pub(super) fn read_epochs(
     Ok(epochs)
 }
 
-pub(super) fn read_stamps(
-    table: &impl ReadableTable<&'static Hash, &'static [u8]>,
+/// Returns the further stamps of an address.
+pub(super) fn read_stamps<T: ReadableTable<&'static Hash, (&'static [u8], &'static [u8])>>(
+    stamps: &T,
+    chunks: &T,
     address: &Address,
 ) -> Result<Vec<Bytes>, Flaw> {
-    let Some(record) = table.get(&address.0)? else {
+    let Some(record) = stamps.get(&address.0)? else {
         return Ok(Vec::new());
     };
-    let stamps = record.value().chunks(STAMP_SIZE);
-    Ok(stamps.map(Bytes::copy_from_slice).collect())
+    let (shown, further) = record.value();
+    // After a downgrade, an earlier release can delete or replace a chunk, and leaves this record behind.
+    if chunks
+        .get(&address.0)?
+        .is_none_or(|chunk| chunk.value().1 != shown)
+    {
+        return Ok(Vec::new());
+    }
+    Ok(further
+        .chunks(STAMP_SIZE)
+        .map(Bytes::copy_from_slice)
+        .collect())
 }
 
 /// A table that is opened at its first use, and then stays open.
@@ -92,7 +104,7 @@ impl<'t, K: Key + 'static, V: Value + 'static> Lazy<'t, K, V> {
 pub(super) struct Writing<'t> {
     pub(super) to: &'t WriteTransaction,
     chunks: Lazy<'t, &'static Hash, (&'static [u8], &'static [u8])>,
-    stamps: Lazy<'t, &'static Hash, &'static [u8]>,
+    stamps: Lazy<'t, &'static Hash, (&'static [u8], &'static [u8])>,
     index: Lazy<'t, Place, &'static Hash>,
     places: Lazy<'t, &'static Hash, Place>,
     counters: Lazy<'t, u8, u64>,
@@ -152,7 +164,7 @@ impl Tables<Real> for Writing<'_> {
     }
 
     fn version(&mut self, address: &Address) -> Result<Option<Version<Real>>, Flaw> {
-        let stamps = read_stamps(self.stamps.open()?, address)?;
+        let stamps = read_stamps(self.stamps.open()?, self.chunks.open()?, address)?;
         let body = self.chunks.open()?.get(&address.0)?;
         Ok(body.map(|body| {
             let (data, stamp) = body.value();
@@ -175,7 +187,7 @@ impl Tables<Real> for Writing<'_> {
         let table = self.stamps.open()?;
         match stamps.is_empty() {
             true => table.remove(&chunk.address.0)?,
-            false => table.insert(&chunk.address.0, &stamps.concat()[..])?,
+            false => table.insert(&chunk.address.0, (body.1, &stamps.concat()[..]))?,
         };
         Ok(())
     }

@@ -40,7 +40,7 @@ Standard input has one request per line: {\"op\":\"upload\",\"args\":{\"file\":\
   upload    payload or file, batch: cut into chunks of 4096 bytes, stamped with the batch
   generate  count, seed, order, batch: `count` new chunks with proximity of at least `order`
   get, delete  address
-  evict     addresses: deletes synced chunks, so that they can be synced again
+  evict     addresses: deletes chunks, also uploaded ones, and pulls them again if a peer has them
   depth     depth: bins below it are not pulled
   interval  peer, bin
   cursors, status
