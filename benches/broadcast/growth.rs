@@ -3,13 +3,13 @@
 use std::hint::black_box;
 
 use criterion::BenchmarkId;
-use support::groups::{SIZES, group};
+use support::groups::SIZES;
 
 use super::peers::Channel as _;
 use super::{Concord, Criterion, message};
 
 pub(crate) fn grown(criterion: &mut Criterion) {
-    let mut group = group(criterion, "broadcast/growth");
+    let mut group = criterion.benchmark_group("broadcast/growth");
     for size in SIZES {
         let full = || {
             let channel = Concord::of(size);

@@ -4,7 +4,7 @@
 //!
 //! The baselines do slightly less: they do not separate the specification's atomic steps, their consumers have no
 //! cancellation signal, and async tasks cannot wait on them. The lock-free baseline can still queue a message while the
-//! channel closes.
+//! channel closes. Tokio's channel counts only the dropped messages, and could serve further consumers.
 
 mod growth;
 mod peers;
@@ -20,7 +20,6 @@ use criterion::{BenchmarkGroup, BenchmarkId, criterion_group};
 use crossbeam_queue::ArrayQueue;
 use peers::{Channel, LockFree, Locked, ParkingLot, Std};
 use support::cpu::CpuTime;
-use support::groups::group;
 use support::pairs::{Pairs, TOGETHER, Threads};
 use support::rounds::{Rounds, timed};
 use support::{Goals, Group};
@@ -41,7 +40,7 @@ const STD: &str = "std::sync::Mutex<VecDeque>";
 const PARKING_LOT: &str = "parking_lot::Mutex<VecDeque>";
 const LOCK_FREE: &str = "crossbeam-queue 0.3.12 ArrayQueue, counted";
 const ARRAY: &str = "limit: ArrayQueue";
-const TOKIO: &str = "limit: tokio 1 broadcast";
+const TOKIO: &str = "tokio 1 broadcast";
 const FLUME: &str = "limit: flume 0.12.0, refuses";
 
 struct Concord(Inbox<Message>);
@@ -85,7 +84,7 @@ fn message(number: u64) -> Message {
 
 criterion_group! {
     name = benches;
-    config = criterion::Criterion::default().with_measurement(CpuTime::Thread);
+    config = support::groups::configured(CpuTime::Thread);
     targets = growth::grown, one_thread
 }
 
@@ -200,6 +199,21 @@ fn in_and_out<C: Channel>() -> impl FnMut() -> Option<Message> {
     }
 }
 
+fn through_tokio(
+    sender: &broadcast::Sender<Message>,
+    receiver: &mut broadcast::Receiver<Message>,
+) -> Message {
+    sender
+        .send(black_box(message(1)))
+        .expect("it has a receiver");
+    receiver.try_recv().expect("it has a message")
+}
+
+fn through_array(array: &ArrayQueue<Message>) -> Option<Message> {
+    array.force_push(black_box(message(1)));
+    array.pop()
+}
+
 /// Times every channel without contention.
 fn one_thread(criterion: &mut Criterion) {
     fn time<C: Channel>(group: &mut BenchmarkGroup<'_, CpuTime>, name: &str) {
@@ -207,11 +221,25 @@ fn one_thread(criterion: &mut Criterion) {
         group.bench_function(id("into a full channel"), |b| b.iter(into_full::<C>()));
         group.bench_function(id("in and out"), |b| b.iter(in_and_out::<C>()));
     }
-    let mut group = group(criterion, "broadcast/message");
+    let mut group = criterion.benchmark_group("broadcast/message");
     time::<Concord>(&mut group, CONCORD);
     time::<Locked<Std>>(&mut group, STD);
     time::<Locked<ParkingLot>>(&mut group, PARKING_LOT);
     time::<LockFree>(&mut group, LOCK_FREE);
+    let (sender, mut receiver) = broadcast::channel(CAPACITY);
+    let array = ArrayQueue::new(CAPACITY);
+    group.bench_function(BenchmarkId::new(TOKIO, "in and out"), |b| {
+        b.iter(|| through_tokio(&sender, &mut receiver));
+    });
+    group.bench_function(BenchmarkId::new(TOKIO, "into a full channel"), |b| {
+        b.iter(|| sender.send(black_box(message(1))).is_ok());
+    });
+    group.bench_function(BenchmarkId::new(ARRAY, "in and out"), |b| {
+        b.iter(|| through_array(&array))
+    });
+    group.bench_function(BenchmarkId::new(ARRAY, "into a full channel"), |b| {
+        b.iter(|| array.force_push(black_box(message(1))));
+    });
     group.finish();
 }
 
@@ -238,7 +266,11 @@ fn when_full(goals: &mut Goals) {
 
 /// Times a message that one thread both sends and receives.
 fn sent_and_received(goals: &mut Goals) {
+    let array = ArrayQueue::new(CAPACITY);
+    let (sender, mut receiver) = broadcast::channel(CAPACITY);
     let mut rounds = Rounds::default();
+    rounds.add(ARRAY, || through_array(&array));
+    rounds.add(TOKIO, || through_tokio(&sender, &mut receiver));
     rounds.add(CONCORD, in_and_out::<Concord>());
     rounds.add(STD, in_and_out::<Locked<Std>>());
     rounds.add(PARKING_LOT, in_and_out::<Locked<ParkingLot>>());
@@ -321,12 +353,9 @@ fn hand_off(goals: &mut Goals) {
 }
 
 fn record(goals: &mut Goals, id: &str, what: &str, group: &Group) {
-    for peer in [STD, PARKING_LOT, LOCK_FREE] {
-        goals.record(id, what, AtMost(1.1), [CONCORD, peer], group);
-    }
-    for name in [ARRAY, TOKIO, FLUME] {
-        if let Some(limit) = group.get(name) {
-            println!("     {name}: {limit}");
+    for peer in [STD, PARKING_LOT, LOCK_FREE, TOKIO, ARRAY, FLUME] {
+        if group.contains_key(peer) {
+            goals.record(id, what, AtMost(1.1), [CONCORD, peer], group);
         }
     }
 }

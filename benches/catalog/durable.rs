@@ -5,7 +5,6 @@ use std::hint::black_box;
 use concord_catalog::durable::{Changes, SavePlan, changes_since};
 use concord_catalog::{Level, Memory, Route, Settings};
 use criterion::{BatchSize, Bencher, BenchmarkId, Throughput};
-use support::groups::group;
 
 use super::CpuTime;
 use super::tables::routes;
@@ -56,7 +55,7 @@ pub(super) fn save_one(table: &[Route]) -> impl FnMut(&mut Bencher<'_, CpuTime>)
 
 /// Times a save that changes one route of a large table.
 pub(super) fn saved(criterion: &mut Criterion) {
-    let mut group = group(criterion, "catalog/save");
+    let mut group = criterion.benchmark_group("catalog/save");
     for count in [100, 10_000] {
         let table = routes::<[u8; 28]>(count);
         group.throughput(Throughput::Elements(count as u64));
@@ -69,7 +68,7 @@ pub(super) fn saved(criterion: &mut Criterion) {
 /// Times syncing by deltas against syncing by a whole snapshot.
 pub(super) fn synced(criterion: &mut Criterion) {
     const VERSIONS: u64 = 128;
-    let mut group = group(criterion, "catalog/changes");
+    let mut group = criterion.benchmark_group("catalog/changes");
     for count in [100, 10_000] {
         let table = routes::<[u8; 28]>(count);
         let mut store = seeded(&table);

@@ -4,7 +4,7 @@ use std::hint::black_box;
 
 use concord_catalog::shell::SharedEngine;
 use criterion::{BenchmarkId, Throughput};
-use support::groups::{SIZES, group};
+use support::groups::SIZES;
 
 use super::durable::save_one;
 use super::lookups::{AT_ONCE, look};
@@ -14,7 +14,7 @@ type Criterion = super::Criterion;
 type Key = [u8; 16];
 
 pub(super) fn grown(criterion: &mut Criterion) {
-    let mut group = group(criterion, "catalog/growth");
+    let mut group = criterion.benchmark_group("catalog/growth");
     for size in SIZES {
         let id = |operation| BenchmarkId::new(operation, size);
         let table = routes::<Key>(size);

@@ -17,7 +17,6 @@ use concord_goals::Bound::{AtLeast, AtMost};
 use criterion::{BenchmarkGroup, BenchmarkId, Throughput};
 use support::Goals;
 use support::cpu::CpuTime;
-use support::groups::group;
 use support::rounds::Rounds;
 
 use super::CONCORD;
@@ -123,7 +122,7 @@ pub(super) fn compared(criterion: &mut Criterion) {
             }
         });
     }
-    let mut group = group(criterion, "catalog/lookup");
+    let mut group = criterion.benchmark_group("catalog/lookup");
     group.throughput(Throughput::Elements(AT_ONCE as u64));
     for count in [1_000, 100_000] {
         time::<[u8; 16]>(&mut group, count);
@@ -194,7 +193,7 @@ fn published(goals: &mut Goals, count: usize) {
 
 /// Times validating and installing a snapshot's table, which is the work that readers are spared.
 pub(super) fn built(criterion: &mut Criterion) {
-    let mut group = group(criterion, "catalog/snapshot");
+    let mut group = criterion.benchmark_group("catalog/snapshot");
     for count in [1_000, 100_000] {
         applied(&mut group, "16 random bytes", &routes::<[u8; 16]>(count));
         applied(&mut group, "tenants and users", &routes::<[u8; 28]>(count));

@@ -29,7 +29,7 @@ fn two_threads(goals: &mut Goals) {
 
 criterion_group! {
     name = benches;
-    config = criterion::Criterion::default().with_measurement(CpuTime::Thread);
+    config = support::groups::configured(CpuTime::Thread);
     targets = growth::grown, lookups::compared, lookups::built, durable::saved, durable::synced
 }
 

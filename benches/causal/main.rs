@@ -21,7 +21,7 @@ use mimalloc::MiMalloc;
 use naive::{decoded, rescan};
 use support::Goals;
 use support::cpu::CpuTime;
-use support::groups::{SIZES, group};
+use support::groups::SIZES;
 use support::rounds::{Rounds, timed};
 
 /// The allocator of the command.
@@ -109,7 +109,7 @@ fn goals(goals: &mut Goals) {
 }
 
 fn deliveries(criterion: &mut Criterion) {
-    let mut group = group(criterion, "causal/delivery");
+    let mut group = criterion.benchmark_group("causal/delivery");
     group.throughput(Throughput::Elements(MESSAGES as u64));
     for (_, name, arrivals) in &histories() {
         let id = |function| BenchmarkId::new(function, name);
@@ -122,7 +122,7 @@ fn deliveries(criterion: &mut Criterion) {
 }
 
 fn buffers(criterion: &mut Criterion) {
-    let mut group = group(criterion, "causal/buffer");
+    let mut group = criterion.benchmark_group("causal/buffer");
     group.throughput(Throughput::Elements(MESSAGES as u64));
     for (_, name, arrivals) in &histories() {
         let id = |function| BenchmarkId::new(function, name);
@@ -138,7 +138,7 @@ fn buffers(criterion: &mut Criterion) {
 
 /// Times histories that arrive in reverse, so that almost every message waits for the last arrivals.
 fn growth(criterion: &mut Criterion) {
-    let mut group = group(criterion, "causal/growth");
+    let mut group = criterion.benchmark_group("causal/growth");
     for size in SIZES {
         let mut arrivals = Arrivals::new(3, size);
         arrivals.updates.reverse();
@@ -152,7 +152,7 @@ fn growth(criterion: &mut Criterion) {
 
 criterion_group! {
     name = benches;
-    config = criterion::Criterion::default().with_measurement(CpuTime::Thread);
+    config = support::groups::configured(CpuTime::Thread);
     targets = growth, deliveries, buffers
 }
 

@@ -9,7 +9,6 @@ use concord::models::checker::{Job, Limits, check};
 use criterion::{BenchmarkId, Throughput};
 
 use super::Criterion;
-use support::groups::group;
 
 /// The side length of each grid, and its approximate number of states.
 const GRIDS: [(u32, usize); 4] = [
@@ -25,7 +24,7 @@ const JOB: Job<'_> = Job {
 };
 
 pub(crate) fn grown(criterion: &mut Criterion) {
-    let mut group = group(criterion, "checker/growth");
+    let mut group = criterion.benchmark_group("checker/growth");
     for (side, size) in GRIDS {
         let grid = Grid { side };
         let limits = Limits {

@@ -33,7 +33,7 @@ type Criterion = criterion::Criterion<CpuTime>;
 criterion_group! {
     name = benches;
     // A search has threads of its own.
-    config = criterion::Criterion::default().with_measurement(CpuTime::Process);
+    config = support::groups::configured(CpuTime::Process);
     targets = growth::grown
 }
 

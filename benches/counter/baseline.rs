@@ -18,7 +18,6 @@ use criterion::{BenchmarkGroup, BenchmarkId, Throughput};
 use foldhash::HashMap;
 use support::Goals;
 use support::cpu::CpuTime;
-use support::groups::group;
 use support::rounds::{Rounds, timed};
 
 use super::Criterion;
@@ -317,7 +316,7 @@ pub(crate) fn compared(criterion: &mut Criterion) {
         });
     }
     for (operation, name, _) in OPERATIONS {
-        let mut group = group(criterion, &format!("counter/baseline/{name}"));
+        let mut group = criterion.benchmark_group(format!("counter/baseline/{name}"));
         group.throughput(Throughput::Elements(BATCH as u64));
         for size in SIZES {
             time::<Node>(&mut group, operation, size);

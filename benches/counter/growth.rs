@@ -3,12 +3,12 @@
 use concord_counter::shell::Live;
 use concord_counter::transfer::{Entries, Version};
 use criterion::{BatchSize, BenchmarkId};
-use support::groups::{SIZES, group};
+use support::groups::SIZES;
 
 use super::Criterion;
 
 pub(crate) fn grown(criterion: &mut Criterion) {
-    let mut group = group(criterion, "counter/growth");
+    let mut group = criterion.benchmark_group("counter/growth");
     for size in SIZES {
         let id = |operation| BenchmarkId::new(operation, size);
 

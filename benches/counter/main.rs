@@ -18,7 +18,7 @@ type Criterion = criterion::Criterion<CpuTime>;
 
 criterion_group! {
     name = benches;
-    config = criterion::Criterion::default().with_measurement(CpuTime::Thread);
+    config = support::groups::configured(CpuTime::Thread);
     targets = paths::requests, paths::commits, paths::replication, growth::grown, baseline::compared
 }
 

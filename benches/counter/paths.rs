@@ -7,7 +7,6 @@ use concord_counter::transfer::{Entries, Message, Record, Version};
 use criterion::measurement::Measurement as _;
 use criterion::{BatchSize, Bencher, BenchmarkId, Throughput};
 use support::cpu::CpuTime;
-use support::groups::group;
 
 use super::Criterion;
 use super::replica::{Node, key};
@@ -96,7 +95,7 @@ fn batches(
     untimed: fn(&mut Counted),
     timed: fn(&mut Counted),
 ) {
-    let mut group = group(criterion, "counter");
+    let mut group = criterion.benchmark_group("counter");
     group.throughput(Throughput::Elements(BATCH as u64));
     for size in SIZES {
         // The node is built only if the filter selects this benchmark.
@@ -155,7 +154,7 @@ pub(crate) fn entries(size: usize, total: u64) -> Entries {
 }
 
 pub(crate) fn replication(criterion: &mut Criterion) {
-    let mut group = group(criterion, "counter");
+    let mut group = criterion.benchmark_group("counter");
     group.throughput(Throughput::Elements(BATCH as u64));
     for size in SIZES {
         group.bench_function(BenchmarkId::new("encode", size), |bencher| {

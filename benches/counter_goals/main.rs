@@ -12,7 +12,6 @@ use criterion::{Throughput, criterion_group};
 use serde_json::Value;
 
 use support::cpu::CpuTime;
-use support::groups::group;
 
 type Criterion = criterion::Criterion<CpuTime>;
 
@@ -32,7 +31,7 @@ fn replays(criterion: &mut Criterion) {
     // One line is the header.
     assert_eq!(2 * (replayed.steps as usize + 1), read());
 
-    let mut group = group(criterion, "replay/steps");
+    let mut group = criterion.benchmark_group("replay/steps");
     group.throughput(Throughput::Elements(replayed.steps));
     group.bench_function("concord", |b| b.iter(run));
     group.bench_function("limit: serde_json alone, twice", |b| b.iter(read));
@@ -41,7 +40,7 @@ fn replays(criterion: &mut Criterion) {
 
 criterion_group! {
     name = benches;
-    config = criterion::Criterion::default().with_measurement(CpuTime::Thread);
+    config = support::groups::configured(CpuTime::Thread);
     targets = replays
 }
 

@@ -8,7 +8,6 @@ use criterion::{BenchmarkId, Throughput};
 use k256::ecdsa::{RecoveryId, Signature, SigningKey, VerifyingKey};
 use sha3::{Digest as _, Keccak256};
 use support::Goals;
-use support::groups::group;
 use support::rounds::Rounds;
 
 use crate::{CONCORD, Criterion};
@@ -133,7 +132,7 @@ pub(crate) fn goals(goals: &mut Goals) {
 }
 
 pub(crate) fn validated(criterion: &mut Criterion) {
-    let mut group = group(criterion, "pullsync/validation");
+    let mut group = criterion.benchmark_group("pullsync/validation");
     group.throughput(Throughput::Elements(1));
     let whole = Sample::content("content-addressed, 4096 bytes", 4096);
     let short = Sample::content("content-addressed, 100 bytes", 100);

@@ -15,7 +15,6 @@ use concord_pullsync::{
 };
 use criterion::{BenchmarkId, Throughput};
 use support::Goals;
-use support::groups::group;
 use support::rounds::Rounds;
 
 use crate::{CONCORD, Criterion};
@@ -185,7 +184,7 @@ pub(crate) fn goals(goals: &mut Goals) {
 }
 
 pub(crate) fn exchanged(criterion: &mut Criterion) {
-    let mut group = group(criterion, "pullsync/exchange");
+    let mut group = criterion.benchmark_group("pullsync/exchange");
     group.throughput(Throughput::Elements(MAX_PAGE as u64));
     for length in [4096, 0] {
         let mut pair = Pair::new(length);

@@ -21,7 +21,7 @@ use range_set_blaze::RangeSetBlaze;
 use rangemap::RangeInclusiveSet;
 use roaring::RoaringTreemap;
 use support::Goals;
-use support::groups::{SIZES, group};
+use support::groups::SIZES;
 use support::rounds::{Rounds, timed};
 
 use super::CONCORD;
@@ -374,7 +374,7 @@ fn merges(goals: &mut Goals, count: usize) {
 
 /// Times building sets from each kind of input.
 pub(super) fn added(criterion: &mut Criterion) {
-    let mut group = group(criterion, "pullsync/intervals/add");
+    let mut group = criterion.benchmark_group("pullsync/intervals/add");
     for (shape, added) in [
         ("1 000 scattered", scattered(1_000, 1)),
         ("20 000 scattered", scattered(20_000, 1)),
@@ -395,7 +395,7 @@ pub(super) fn added(criterion: &mut Criterion) {
 
 /// Measures the cost of adding a range and of finding a gap as a set grows.
 pub(super) fn grown(criterion: &mut Criterion) {
-    let mut group = group(criterion, "pullsync/growth");
+    let mut group = criterion.benchmark_group("pullsync/growth");
     for size in SIZES {
         let id = |operation| BenchmarkId::new(operation, size);
         let added = scattered(size, 1);
@@ -414,7 +414,7 @@ pub(super) fn grown(criterion: &mut Criterion) {
 
 /// Times the storage encoding of interval sets.
 pub(super) fn coded(criterion: &mut Criterion) {
-    let mut group = group(criterion, "pullsync/intervals/text");
+    let mut group = criterion.benchmark_group("pullsync/intervals/text");
     for count in [2, 1_000] {
         let Ours(set) = Ours::of(&scattered(count, 1));
         let text = set.encode();

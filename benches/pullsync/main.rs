@@ -21,7 +21,7 @@ fn goals(goals: &mut Goals) {
 
 criterion_group! {
     name = benches;
-    config = criterion::Criterion::default().with_measurement(CpuTime::Thread);
+    config = support::groups::configured(CpuTime::Thread);
     targets = intervals::grown, intervals::added, intervals::coded, chunks::validated, exchange::exchanged,
         sync::synced
 }

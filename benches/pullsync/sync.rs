@@ -10,7 +10,6 @@ use concord_pullsync::{
     Storage as _, Strategies, chunk,
 };
 use criterion::{BenchmarkId, Throughput};
-use support::groups::group;
 
 use crate::{CONCORD, Criterion};
 
@@ -88,7 +87,7 @@ fn sync(new: Constructor, served: &Disk<Real>) -> usize {
 }
 
 pub(crate) fn synced(criterion: &mut Criterion) {
-    let mut group = group(criterion, "pullsync/sync");
+    let mut group = criterion.benchmark_group("pullsync/sync");
     group.throughput(Throughput::Elements(CHUNKS as u64));
     let cores: [(_, Constructor); 2] = [
         ("without versions", |settings| Node::new(Arc::new(settings))),

@@ -32,7 +32,7 @@ const MIN_SCRIPT_LEN: usize = 1 << 16;
 fn workloads(criterion: &mut Criterion) {
     let workload = Workload::from_environment();
     let mut group = criterion.benchmark_group(format!("workload/{}", workload.name));
-    group.sampling_mode(SamplingMode::Flat).sample_size(20);
+    group.sampling_mode(SamplingMode::Flat);
     group.throughput(Throughput::Elements(workload.operations_per_iteration()));
 
     workload.time(&mut group, "concord, durable", || {
@@ -189,7 +189,11 @@ impl<C: Counter> Thread<'_, C> {
     }
 }
 
-criterion_group!(benches, workloads);
+criterion_group! {
+    name = benches;
+    config = Criterion::default().sample_size(20);
+    targets = workloads
+}
 
 fn main() {
     support::enter_workspace();
