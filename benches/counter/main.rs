@@ -1,12 +1,18 @@
-//! Benchmarks the hot paths of the counter's core, as nodes run them, but without sockets and files. The benches `node`
-//! and `resp` include those.
+//! Benchmarks the counter in layers: the plain type, the counts that threads share, and the process that nodes run.
+//! Nothing here uses a socket or a file. The bench `resp` has the running node.
 
-mod baseline;
+mod baselines;
 mod growth;
-mod paths;
-mod replica;
+mod layers;
+mod node;
+mod plain;
+mod shared;
+mod steps;
+mod workload;
 
-use criterion::criterion_group;
+use std::cell::RefCell;
+
+use layers::Ratios;
 use mimalloc::MiMalloc;
 use support::cpu::CpuTime;
 
@@ -16,13 +22,22 @@ static ALLOCATOR: MiMalloc = MiMalloc;
 
 type Criterion = criterion::Criterion<CpuTime>;
 
-criterion_group! {
-    name = benches;
-    config = support::groups::configured(CpuTime::Thread);
-    targets = paths::requests, paths::commits, paths::replication, growth::grown, baseline::compared
-}
-
 fn main() {
-    support::measure("counter", baseline::goals);
-    support::groups::run(benches);
+    let mut selected = Vec::new();
+    support::groups::run(|| {
+        let mut criterion = support::groups::configured(CpuTime::Thread).configure_from_args();
+        selected = layers::time(&mut criterion);
+        steps::time(&mut criterion);
+        growth::grown(&mut criterion);
+    });
+    let ratios = RefCell::new(Ratios::default());
+    if support::measures_goals() {
+        support::measure("counter", |goals| {
+            ratios.borrow_mut().measure(&layers::all(), Some(goals));
+            plain::dead_generations(goals);
+        });
+    } else if support::is_bench() && !support::is_profiled() {
+        ratios.borrow_mut().measure(&selected, None);
+    }
+    ratios.borrow().print();
 }

@@ -53,15 +53,25 @@ pub fn enter_workspace() {
 
 /// Runs `measure`, which records each goal once, [`RUNS`] times, and saves the results of `bench` for `concord report`.
 ///
-/// Does nothing unless this is a real bench run with no arguments or with `goals`. Criterion options mean that the user
-/// is comparing with a saved baseline, and the goals would add minutes.
+/// Does nothing unless this run [measures the goals](measures_goals).
 pub fn measure(bench: &str, measure: impl Fn(&mut Goals)) {
-    if is_bench() && arguments().iter().all(|argument| argument == "goals") {
+    if measures_goals() {
         let goals = repeat(bench, measure);
         enter_workspace();
         goals::save(&goals::directory(), bench, &goals.0)
             .expect("the target directory is writable");
     }
+}
+
+/// Returns whether this is a real bench run with no arguments or with `goals`. Criterion options mean that the user is
+/// comparing with a saved baseline, and the goals would add minutes.
+pub fn measures_goals() -> bool {
+    is_bench() && arguments().iter().all(|argument| argument == "goals")
+}
+
+/// Returns whether the user has asked criterion to run the benchmarks without measuring them.
+pub fn is_profiled() -> bool {
+    env::args().any(|argument| argument == "--test" || argument.starts_with("--profile-time"))
 }
 
 /// Runs `measure` repeatedly, and returns the goals without saving them.

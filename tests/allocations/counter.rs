@@ -3,7 +3,10 @@
 use std::hint::black_box;
 
 use concord::systems::counter::shell::Live;
-use concord::systems::counter::{DataKey, Direction, Totals};
+use concord::systems::counter::transfer::{
+    Cache, Capacity, Config, Entries, Memtable, Message, Replica, Version,
+};
+use concord::systems::counter::{DataKey, Direction, Generation, Totals};
 
 use crate::allocates_nothing;
 
@@ -26,6 +29,8 @@ fn increment_by_known_key_does_not_allocate() {
     allocates_nothing("Writer", || {
         writer.increment("/LIKES/INCR/t1");
         writer.decrement("/LIKES/INCR/t1");
+        writer.increment("LIKES/INCR/t1");
+        writer.increment("LIKES//INCR/t1/");
     });
 }
 
@@ -57,4 +62,50 @@ fn merging_known_sub_counters_does_not_allocate() {
         dense.merge(&others);
         dense.apply(7, total);
     });
+}
+
+#[test]
+fn merge_into_cached_counters_allocates_nothing_for_an_entry() {
+    const ENTRIES: u64 = 2_000;
+    let config = Config::new("a", Generation([1; 16]));
+    let mut cache = Cache::new(&config, Capacity::of_bytes(1 << 20));
+    let table = Memtable::default();
+    let Ok(mut replica) = Replica::<u64>::open(config, Default::default(), &table);
+    replica.pruned();
+    let allocations = [1, 2].map(|total| {
+        let version = Version {
+            priority: total,
+            total,
+        };
+        let entries: Entries = (0..ENTRIES)
+            .map(|key| (format!("/STATS/incr/{key}/b/0"), version))
+            .collect();
+        let allocated = allocation_counter::measure(|| {
+            let mut keys = cache.parse(&entries);
+            let known = cache.stored_versions(&entries, &mut keys);
+            let message = Message::Merge {
+                entries,
+                depth: None,
+            };
+            let Ok((merged, _)) = replica.receive_known(("b", 0, 0), message, known, &table, |_| 0);
+            let changed = &merged.update.changes.entries;
+            let Ok(()) = cache.count_new(changed, &keys, &merged.previous, &table);
+            black_box(keys.record(changed));
+            cache.raise(changed, &keys, &merged.previous);
+        });
+        allocated.count_total
+    });
+    assert!(allocations[1] < ENTRIES / 50, "{allocations:?}");
+    assert_eq!(cache.get("7").map(|cached| cached.sums()), Some([2, 0]));
+}
+
+#[test]
+fn writer_memory_does_not_grow_with_the_spellings_of_a_key() {
+    let live = Live::new();
+    let mut writer = live.writer();
+    let allocated = allocation_counter::measure(|| {
+        (0..1_000).for_each(|number| writer.increment(&format!("{number}/../k")));
+    });
+    assert_eq!(live.read(&DataKey::new("k")), 1_000);
+    assert!(allocated.bytes_current < 10_000, "{allocated:?}");
 }

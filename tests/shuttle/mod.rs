@@ -11,7 +11,7 @@ mod explore;
 
 // The shells import these names from their own crates' roots.
 use broadcast::*;
-use concord_systems::counter::{DataKey, Direction, Totals, saturate};
+use concord_systems::counter::{DataKey, Direction, Totals, path, saturate};
 
 mod primitives {
     use shuttle::rand::{Rng, thread_rng};

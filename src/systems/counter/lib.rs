@@ -26,6 +26,8 @@
 
 mod compat;
 mod dense;
+#[doc(hidden)]
+pub mod path;
 mod pn_counters;
 #[doc(hidden)]
 pub mod process;

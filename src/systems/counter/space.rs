@@ -18,6 +18,8 @@ use data_encoding::HEXLOWER;
 use serde::de::{Error as _, Unexpected};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use crate::path::is_normal;
+
 /// The maximum amount of one increment or decrement on a node. It keeps a few mistaken requests from exhausting a sum
 /// (CTR-30).
 pub const MAX_AMOUNT: u64 = 1 << 40;
@@ -310,22 +312,27 @@ provable!(
     }
 );
 
+/// The offset of a counter's path in the store keys of its sub-counters.
+pub(super) const PATH_OFFSET: usize = "/STATS/incr/".len();
+
 /// Inverts [`push_prefix`] without allocating. Unlike [`counter_of`], rejects a path that is not in normal form.
 pub(super) fn parse_prefix(prefix: &str) -> Option<(Direction, &str)> {
-    let (segment, path) = prefix.strip_prefix(STATS)?.split_once(SLASH)?;
-    let mut directions = [Direction::Incr, Direction::Decr].into_iter();
-    let direction = directions.find(|direction| direction.segment() == segment)?;
+    split_prefix(prefix).filter(|(_, path)| is_normal(path))
+}
+
+/// Like [`parse_prefix`], but leaves the test for the normal form to the caller.
+#[inline]
+pub(super) fn split_prefix(prefix: &str) -> Option<(Direction, &str)> {
+    let below = prefix.strip_prefix(STATS)?;
+    let (direction, path) = match below.strip_prefix("incr/") {
+        Some(path) => (Direction::Incr, path),
+        None => (Direction::Decr, below.strip_prefix("decr/")?),
+    };
     if path.is_empty() {
         return Some((direction, path));
     }
     let path = path.strip_suffix(SLASH)?;
-    (!path.is_empty() && is_normal(path)).then_some((direction, path))
-}
-
-/// Returns whether `path` is a data key in normal form without its leading slash.
-pub(crate) fn is_normal(path: &str) -> bool {
-    let mut segments = path.split(SLASH);
-    path.is_empty() || segments.all(|segment| !matches!(segment, "" | "." | ".."))
+    (!path.is_empty()).then_some((direction, path))
 }
 
 fn push_digits(generation: &Generation, out: &mut String) {

@@ -9,20 +9,16 @@
 /// assert_eq!(norm(".."), "/");
 /// ```
 pub fn norm(key: &str) -> String {
-    let mut segments: Vec<&str> = Vec::new();
+    let mut normal = String::with_capacity(key.len() + 1);
     for segment in key.split('/') {
         match segment {
             "" | "." => {}
-            ".." => {
-                segments.pop();
+            ".." => normal.truncate(normal.rfind('/').unwrap_or(0)),
+            _ => {
+                normal.push('/');
+                normal.push_str(segment);
             }
-            _ => segments.push(segment),
         }
-    }
-    let mut normal = String::with_capacity(key.len() + 1);
-    for segment in &segments {
-        normal.push('/');
-        normal.push_str(segment);
     }
     if normal.is_empty() {
         normal.push('/');

@@ -230,6 +230,7 @@ fn metrics_report_node_activity() {
         "concord_counter_announcements_total{outcome=\"sent\"} 3",
         "concord_counter_entries_total{outcome=\"sent\"} 0",
         "concord_counter_heads 1",
+        "concord_counter_peer_version_bytes 0",
     ] {
         assert!(
             metrics.lines().any(|said| said == line),

@@ -1,8 +1,9 @@
 //! The bounded cache of counters (CTR-36).
 
-#![allow(clippy::unwrap_used, reason = "a test may fail there")]
+use std::fmt::Display;
 
 use common::seed;
+use concord_systems::counter::process::Budget;
 use concord_systems::counter::transfer::{
     Cache, Cached, Capacity, Config, Entries, Memtable, Message, Published, Record, Replica,
     Version,
@@ -30,7 +31,8 @@ impl Fixture {
         };
         let table = Metered::default();
         let cache = Cache::new(&config, capacity);
-        let Ok(replica) = Replica::open(config, Disk::default(), &table);
+        let Ok(mut replica) = Replica::open(config, Disk::default(), &table);
+        replica.pruned();
         table.scans.take();
         Self {
             cache,
@@ -53,7 +55,7 @@ impl Fixture {
     }
 
     fn read(&mut self, key: &str) -> u128 {
-        self.fetch(key).sums().unwrap()[0]
+        self.fetch(key).sums()[0]
     }
 
     fn count(&mut self, keys: impl IntoIterator<Item = impl ToString>) {
@@ -68,6 +70,36 @@ impl Fixture {
         let version = Version { priority: 1, total };
         self.table.entries.insert(key.into(), version);
         self.cache.preload(key, version);
+    }
+
+    /// Merges entries of these sub-counters, each after `/STATS/`, as a process does.
+    fn merge(&mut self, keys: impl IntoIterator<Item = impl Display>, total: u64) {
+        let version = Version {
+            priority: total,
+            total,
+        };
+        let entries = keys
+            .into_iter()
+            .map(|key| (format!("/STATS/{key}"), version));
+        let entries = Entries::from_iter(entries);
+        let mut keys = self.cache.parse(&entries);
+        let known = self.cache.stored_versions(&entries, &mut keys);
+        let message = Message::Merge {
+            entries,
+            depth: None,
+        };
+        let Ok((merged, _)) =
+            self.replica
+                .receive_known(("b", 0, 0), message, known, &self.table, |_| 0);
+        let changed = merged.update.changes.entries;
+        let keys = self.cache.parse(&changed);
+        let Ok(()) = self
+            .cache
+            .count_new(&changed, &keys, &merged.previous, &self.table);
+        for (key, version) in changed.iter() {
+            self.table.entries.insert(key.into(), version);
+        }
+        self.cache.raise(&changed, &keys, &merged.previous);
     }
 
     fn publish(&mut self) -> Memtable {
@@ -92,16 +124,16 @@ impl Fixture {
 }
 
 /// The memory of a counter with a short key.
-const SLOT_BYTES: usize = 60;
+const SLOT_BYTES: usize = 76;
 
 #[test]
 fn counters_and_keys_stay_within_the_capacity() {
-    // A key of 100 bytes takes 127 more. The cache is full once it is above its bytes.
+    // A key of 100 bytes takes 124 more. The cache is full once it is above its bytes.
     for (counters, bytes, key_len, expected) in [
         (1, 1000, 3, 1),
         (10, 1000, 3, 10),
-        (1000, 6 * (SLOT_BYTES + 127), 100, 7),
-        (1000, 6 * (SLOT_BYTES + 127) - 1, 100, 6),
+        (1000, 6 * (SLOT_BYTES + 124), 100, 7),
+        (1000, 6 * (SLOT_BYTES + 124) - 1, 100, 6),
     ] {
         let mut fixture = Fixture::new(counters, bytes);
         for key in 1..200 {
@@ -112,12 +144,12 @@ fn counters_and_keys_stay_within_the_capacity() {
                 "{key}: {cached}"
             );
         }
-        let slots = format!("{:?}", fixture.cache).matches("Slot(").count();
+        let slots = format!("{:?}", fixture.cache).matches("Slot {").count();
         assert_eq!(slots, expected, "slots are reused");
     }
     let capacity = Capacity::of_bytes(10 << 20);
     assert_eq!((capacity.bytes, capacity.filter_bytes), (9 << 20, 1 << 20));
-    assert_eq!(capacity.counters, 137_620);
+    assert_eq!(capacity.counters, 108_647);
     let largest = Capacity::of_bytes(usize::MAX);
     assert_eq!(
         (largest.counters, largest.filter_bytes),
@@ -129,11 +161,7 @@ fn counters_and_keys_stay_within_the_capacity() {
 fn eviction_frees_a_sixteenth_of_the_counters_up_to_a_maximum() {
     for (counters, kept) in [(160, 150), (70_000, 70_000 - 4096)] {
         let mut fixture = Fixture::new(counters, usize::MAX);
-        for key in 0..counters {
-            fixture
-                .cache
-                .raise(Direction::Incr, &DataKey::new(&key.to_string()), Some(1));
-        }
+        fixture.merge((0..counters).map(|key| format!("incr/{key}/b/0")), 1);
         assert!(fixture.cache.is_full() && fixture.cache.has_all());
         assert_eq!(fixture.cache.evict(), Published::default());
         assert_eq!(
@@ -146,10 +174,8 @@ fn eviction_frees_a_sixteenth_of_the_counters_up_to_a_maximum() {
 #[test]
 fn eviction_does_not_go_round_a_large_cache_of_used_counters() {
     let mut fixture = Fixture::new(40_000, usize::MAX);
-    for key in (0..40_000).map(|key| key.to_string()) {
-        fixture
-            .cache
-            .raise(Direction::Incr, &DataKey::new(&key), Some(1));
+    fixture.merge((0..40_000).map(|key| format!("incr/{key:05}/b/0")), 1);
+    for key in (0..40_000).map(|key| format!("{key:05}")) {
         assert!(fixture.cache.get(&key).is_some());
     }
     assert_eq!(fixture.cache.evict(), Published::default());
@@ -158,32 +184,18 @@ fn eviction_does_not_go_round_a_large_cache_of_used_counters() {
 }
 
 #[test]
-fn merges_count_each_new_counter_once_and_read_only_for_new_entries() {
+fn merges_count_each_new_counter_once_and_read_only_for_uncached_stored_ones() {
     let mut fixture = Fixture::new(1, 1000);
     fixture.preload("/STATS/incr/cached/b/0", 1);
     fixture.preload("/STATS/incr/stored/b/0", 1);
     let Ok(()) = fixture.cache.end_preload(&fixture.table);
     for (keys, counters, scans) in [
-        (&["incr/stored/b", "incr/cached/c"][..], 2, 0),
+        (&["incr/stored/b", "incr/cached/c"][..], 2, 1),
         (&["decr/stored/c"], 2, 1),
         (&["decr/new/b", "incr/new/b", "incr/new/c"], 3, 0),
     ] {
-        let version = Version {
-            priority: 2,
-            total: 2,
-        };
-        let received = keys.iter().map(|key| (format!("/STATS/{key}/0"), version));
-        let stored = fixture
-            .table
-            .entries
-            .iter()
-            .map(|(key, version)| (key, *version));
-        let changes = Entries::from_iter(stored).merge(received.collect());
         fixture.table.scans.take();
-        let Ok(()) = fixture.cache.count_new(&changes, &fixture.table);
-        for ((direction, key), increase) in &changes.increases {
-            fixture.cache.raise(*direction, key, Some(*increase));
-        }
+        fixture.merge(keys.iter().map(|key| format!("{key}/0")), 2);
         assert_eq!(fixture.cache.total_counters(), counters, "{keys:?}");
         assert_eq!(fixture.table.scans.get(), scans, "{keys:?}");
     }
@@ -240,7 +252,7 @@ fn table_is_scanned_only_for_uncached_stored_counters() {
     fixture.preload("/STATS/incr/second/b/0", 2);
     fixture.preload("/STATS/incr/stored/b/0", 5);
     fixture.preload("/STATS/incr/first/b/0", 3);
-    assert_eq!(fixture.fetch("first").sums(), Some([3, 1]));
+    assert_eq!(fixture.fetch("first").sums(), [3, 1]);
     let is_absent =
         ["first", "stored", "other"].map(|key| fixture.cache.is_absent(&DataKey::new(key)));
     assert_eq!(is_absent, [false, false, true]);
@@ -250,11 +262,81 @@ fn table_is_scanned_only_for_uncached_stored_counters() {
     assert_eq!([fixture.read("stored"), fixture.read("stored")], [6, 6]);
     assert_eq!(fixture.table.scans.take(), 1);
     assert_eq!((fixture.read("second"), fixture.table.scans.take()), (2, 1));
-    let key = DataKey::new("stored");
-    fixture.cache.raise(Direction::Incr, &key, Some(10));
+    fixture.read("stored");
+    fixture.merge(["incr/stored/b/0"], 15);
     assert_eq!(fixture.read("stored"), 16);
-    fixture.cache.raise(Direction::Incr, &key, None);
-    assert_eq!(fixture.read("stored"), 6);
+}
+
+#[test]
+fn merges_into_cached_counters_do_not_read_the_table() {
+    let own = format!("a/{}", Generation([1; 16]));
+    let mut fixture = Fixture::new(100, 100_000);
+    fixture.preload("/STATS/incr/preloaded/b/0", 1);
+    fixture.count(["counted"]);
+    fixture.publish();
+    fixture.merge([format!("incr/counted/{own}")], 1);
+    for total in [2, 2, 1, 5] {
+        let entries = ["preloaded", "counted", "new"]
+            .map(|key| ["b/0", "b/1", "c/0"].map(|writer| format!("incr/{key}/{writer}")));
+        fixture.merge(entries.as_flattened(), total);
+    }
+    assert_eq!(
+        ["preloaded", "counted", "new"].map(|key| fixture.read(key)),
+        [15, 16, 15]
+    );
+    assert_eq!(fixture.table.scans.get(), 0);
+}
+
+#[test]
+fn live_peer_takes_the_room_of_dead_generations() {
+    let mut fixture = Fixture::new(1, SLOT_BYTES + 2 * 16);
+    for generation in 0..5 {
+        fixture.preload(&format!("/STATS/incr/k/b/{generation}"), 1);
+    }
+    for (total, scans) in [(2, 1), (3, 0), (4, 0)] {
+        fixture.merge(["incr/k/b/4", "incr/k/c/0"], total);
+        assert_eq!(
+            (fixture.read("k"), fixture.table.scans.take()),
+            (4 + 2 * u128::from(total), scans)
+        );
+    }
+}
+
+#[test]
+fn peers_versions_stay_within_the_capacity_and_yield_to_counters() {
+    const BYTES: usize = 100_000;
+    let mut fixture = Fixture::new(1200, BYTES);
+    for keys in [10, 100, 500, 2000] {
+        for peer in 0..8 {
+            fixture.merge((0..keys).map(|key| format!("incr/{key}/p{peer}/0")), keys);
+        }
+        let versions = fixture.cache.peer_version_bytes();
+        let cached = fixture.cache.counters();
+        assert!(
+            versions > 16 * cached && versions + cached * SLOT_BYTES <= BYTES + 1024,
+            "{keys}: {versions}"
+        );
+        assert_eq!(cached, (keys as usize).min(BYTES / (SLOT_BYTES + 2 * 16)));
+    }
+    assert!((0..2000).all(|key| fixture.read(&key.to_string()) == 8 * 2000));
+}
+
+#[test]
+fn default_cache_has_room_for_a_million_keys_with_two_peers() {
+    let Capacity {
+        counters, bytes, ..
+    } = Budget::of_bytes(256 << 20).counters;
+    // Each peer may write both directions.
+    assert!(counters > 1_000_000 && bytes > 1_010_000 * (SLOT_BYTES + 2 * 2 * 16));
+}
+
+#[test]
+fn cached_counter_is_found_in_every_spelling() {
+    let mut fixture = Fixture::new(10, 1000);
+    fixture.add("a/b", 1);
+    let found =
+        ["a/b", "/a/b", "//a/b/", "a/./c/../b", "a", "a//"].map(|key| fixture.is_cached(key));
+    assert_eq!(found, [true, true, true, true, false, false]);
 }
 
 #[test]
@@ -285,9 +367,7 @@ fn merge_does_not_cache_a_part_of_an_evicted_counter() {
     let mut fixture = Fixture::new(32, 10_000);
     fixture.count(0..33);
     assert!(!fixture.is_cached("0") && !fixture.cache.is_full());
-    fixture
-        .cache
-        .raise(Direction::Decr, &DataKey::new("0"), Some(1));
+    fixture.merge(["decr/0/b/0"], 1);
     assert!(!fixture.is_cached("0"));
     assert_eq!(fixture.read("0"), 1);
 }
@@ -391,16 +471,9 @@ fn only_an_unpublished_own_version_forces_a_publication() {
             priority: total,
             total,
         };
-        let message = Message::Merge {
-            entries: Entries::from_iter([(format!("/STATS/incr/k/{writer}"), version)]),
-            depth: None,
-        };
-        fixture.table.scans.take();
-        let Ok(must_publish) = fixture
-            .replica
-            .must_publish_before(&message, &fixture.table);
+        let entries = Entries::from_iter([(format!("/STATS/incr/k/{writer}"), version)]);
+        let keys = fixture.cache.parse(&entries);
+        let must_publish = fixture.cache.must_publish_before(&entries, &keys);
         assert_eq!(must_publish, expected, "{writer}: {total}");
-        let is_own = writer == format!("a/{own}");
-        assert_eq!(fixture.table.scans.get(), usize::from(is_own), "{writer}");
     }
 }

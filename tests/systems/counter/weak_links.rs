@@ -156,7 +156,10 @@ fn sparse_merge_reads_in_slices_and_sees_the_changes_between_them() {
     };
     let sparse = message(40, 2);
     b.table.scans.take();
-    while b.replica.prefetch(0, &sparse, &b.table) == Ok(true) {
+    let Message::Merge { entries, .. } = &sparse else {
+        unreachable!("it is a merge")
+    };
+    while b.replica.prefetch(0, entries, &b.table) == Ok(true) {
         assert_eq!(b.table.scans.get(), 64);
         let Ok((update, _)) = b
             .replica

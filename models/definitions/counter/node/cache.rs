@@ -186,34 +186,34 @@ impl Node {
 
     /// Merges a peer's entries. Returns whether the node must stop, because another process uses its generation.
     fn merge(&mut self, entries: Entries) -> bool {
+        let mut keys = self.cache.parse(&entries);
+        let wanted = entries.unknown(&self.cache.stored_versions(&entries, &mut keys));
+        let Ok(_) = self.replica.prefetch(PEER_CONNECTION, &wanted, &self.table);
+        if self.cache.must_publish_before(&entries, &keys) {
+            self.publish(usize::MAX);
+        }
+        let known = self.cache.stored_versions(&entries, &mut keys);
         let message = Message::Merge {
             entries,
             depth: None,
         };
-        let Ok(_) = self
-            .replica
-            .prefetch(PEER_CONNECTION, &message, &self.table);
-        let Ok(must_publish) = self.replica.must_publish_before(&message, &self.table);
-        if must_publish {
-            self.publish(usize::MAX);
-        }
         let sender = (PEER, PEER_CONNECTION, 0);
-        let Ok((update, _)) = self.replica.receive(sender, message, &self.table, address);
-        let is_forked = self.replica.is_forked(&update.changes.entries);
-        let mut record = Record::default();
-        record.push_entries(&update.changes.entries);
-        self.log.push(record.bytes().to_vec());
-        for ((direction, key), increase) in &update.changes.increases {
-            self.cache.raise(*direction, key, Some(*increase));
-        }
-        self.table.insert(update.changes.entries);
+        let Ok((merged, _)) =
+            self.replica
+                .receive_known(sender, message, known, &self.table, address);
+        let changed = merged.update.changes.entries;
+        let keys = self.cache.parse(&changed);
+        self.log.push(keys.record(&changed).bytes().to_vec());
+        self.cache.raise(&changed, &keys, &merged.previous);
+        let is_forked = self.replica.is_forked(&changed);
+        self.table.insert(changed);
         is_forked
     }
 
-    fn sums(&mut self, index: usize) -> Option<[u128; 2]> {
+    fn sums(&mut self, index: usize) -> [u128; 2] {
         self.make_room(index);
         if self.cache.is_absent(&counter(index).1) {
-            return Some([0; 2]);
+            return [0; 2];
         }
         self.fetch(index).sums()
     }
@@ -255,7 +255,7 @@ impl Cached {
         let mut node = self.node.clone();
         let mut reference = self.reference.clone();
         for index in 0..KEYS.len() {
-            compare!("the sums", node.sums(index), Some(reference.sums(index)));
+            compare!("the sums", node.sums(index), reference.sums(index));
         }
         let replay = Replay::decode(node.log.iter().map(Vec::as_slice));
         // A recovery does not join: the log's versions replace those of the database.
@@ -436,7 +436,7 @@ impl Pair for Cached {
                 *reference.staged.entry((direction, key)).or_default() += amount;
             }
             Action::Read(index) => {
-                compare!("the sums", node.sums(index), Some(reference.sums(index)))
+                compare!("the sums", node.sums(index), reference.sums(index))
             }
             Action::Commit => {
                 node.commit();

@@ -30,7 +30,7 @@ pub(super) fn path(key: usize) -> Cow<'static, str> {
         "k/b",
         "kk",
         "",
-        "long/enough/to/move/to/the/heap/é",
+        "long/enough/to/move/out/of/its/own/slot/é",
     ];
     paths
         .get(key)
@@ -96,7 +96,11 @@ impl Deployment {
             (5, Ring, PeriodicSync),
         ];
         let keys: usize = setup.size("keys");
-        let defect = setup.variant.map(|_| Defect::EvictedTotalForgotten);
+        let defect = setup.variant.map(|variant| match variant {
+            "evicted_versions_forgotten" => Defect::EvictedVersionsForgotten,
+            "versions_forgotten_at_start" => Defect::VersionsForgottenAtStart,
+            _ => Defect::EvictedTotalForgotten,
+        });
         let mut all = Vec::new();
         for (nodes, topology, feature) in shapes {
             if nodes > setup.size("replicas") {
@@ -173,9 +177,11 @@ impl Deployment {
             Feature::ManyKeys => self.keys - 1 + 2 * node,
             _ => 2 * self.scale + node % 2,
         };
+        // In a full cache, each counter has room for the versions of at most this many entries of peers.
+        let versions = [2, 0, 4, 1][(node + self.scale) % 4];
         Capacity {
             counters,
-            bytes: 70 * counters,
+            bytes: (86 + 16 * versions) * counters,
             filter_bytes: 16 * self.scale,
         }
     }

@@ -151,6 +151,7 @@ impl Cluster {
                 node.try_scan()?;
                 node.try_handles()?;
                 node.try_fork()?;
+                node.try_block_after_prefetch()?;
                 node.read_all()?;
             }
             NodeStep::Publish => node.sweep()?,

@@ -107,11 +107,23 @@ impl World for Cluster {
         (REPAIR_ENDS, Self::is_repaired),
     ];
     const WITNESSES: &'static [(&'static str, &'static str)] = properties::WITNESSES;
-    const VARIANTS: &'static [Variant] = &[Variant::mutant(
-        "evicted_total_forgotten",
-        &[COUNTED_EXACTLY_ONCE.name],
-        "A node counts from zero again after it has evicted a counter.",
-    )];
+    const VARIANTS: &'static [Variant] = &[
+        Variant::mutant(
+            "evicted_total_forgotten",
+            &[COUNTED_EXACTLY_ONCE.name],
+            "A node counts from zero again after it has evicted a counter.",
+        ),
+        Variant::mutant(
+            "evicted_versions_forgotten",
+            &[COUNTED_EXACTLY_ONCE.name],
+            "A counter returns to the cache without the versions of its peers, so their next entries count twice.",
+        ),
+        Variant::mutant(
+            "versions_forgotten_at_start",
+            &[COUNTED_EXACTLY_ONCE.name],
+            "A restarted node caches its counters without the versions of its peers, so their next entries count twice.",
+        ),
+    ];
     const RESTRICTIONS: &'static [&'static str] = &[
         "the database is a value with atomic commits",
         "messages are not encoded, so the pieces of a frame arrive together",

@@ -494,14 +494,14 @@ impl Cluster {
     }
 
     /// Lets the receiver look up the entries of the next slice. Any steps can come between that and the merge.
-    fn prefetch(&mut self, index: usize, incoming: Incoming) -> Outcome {
+    fn prefetch(&mut self, index: usize, mut incoming: Incoming) -> Outcome {
         let route = self.lanes[index].route;
         let connection = self.lanes[index].open();
-        let slice = incoming.next_slice();
-        if let Some(slice) =
-            slice.filter(|slice| connection.has_receiver && slice.entry_count() > 0)
-        {
-            self.nodes[route.to].prefetch(connection.number, slice)?;
+        let has_entries = incoming
+            .next_slice()
+            .is_some_and(|slice| slice.entry_count() > 0);
+        if connection.has_receiver && has_entries {
+            self.nodes[route.to].prefetch(connection.number, &mut incoming)?;
         }
         connection.traffic = Traffic::Message(Shared::new(incoming));
         Ok(())

@@ -156,7 +156,7 @@ impl Node {
     /// Returns the sums of a counter if the cache has them.
     pub(super) fn cached_sums(&mut self, path: &str) -> Option<[u128; 2]> {
         // A lookup marks the counter as used.
-        self.own_staging().cache().get(path)?.sums()
+        self.own_staging().try_read(path)
     }
 
     /// Returns the staging area for a change, after copying it if earlier states of the walk share it.
@@ -440,7 +440,7 @@ impl Node {
             if connection.is_multiple_of(2) {
                 let earlier = self.cache().sweep_end();
                 self.repeat("the preparation of a merge", |node| {
-                    Ok(node.prepare_merge(message, earlier)?)
+                    Ok(node.prepare_merge(incoming, earlier)?)
                 })?;
                 self.observe()?;
             }
@@ -448,7 +448,8 @@ impl Node {
                 key.ends_with(&*self.writer) && self.published.lacks(key, version)
             };
             let expected = entries.iter().any(is_returned);
-            let must_publish = self.replica.must_publish_before(message, &self.storage)?;
+            // This parses the keys, which changes the cache.
+            let must_publish = self.deref_mut().must_publish_before(incoming);
             ensure!(
                 PUBLISHES_IN_TIME,
                 must_publish == expected,
@@ -456,6 +457,7 @@ impl Node {
                 self.name(),
                 Versions::of(entries)
             );
+            self.check_known_versions(entries)?;
             newer = Versions::of(entries).beyond(&self.committed);
             self.oracle.merge(&delta(entries));
         }
@@ -466,6 +468,25 @@ impl Node {
         self.note_omissions(&newer, origin.2);
         // Another connection can do this between two slices, and before the sync.
         self.try_ending_repair()
+    }
+
+    /// Checks the stored versions with which the cache would spare a merge of these entries the search of the table.
+    fn check_known_versions(&mut self, entries: &Entries) -> Outcome {
+        let mut cache = self.own_staging().cache();
+        let mut keys = cache.parse(entries);
+        let known = cache.stored_versions(entries, &mut keys);
+        drop(cache);
+        for ((key, _), known) in entries.iter().zip(known) {
+            let stored = self.published.get(key);
+            ensure!(
+                COUNTED_EXACTLY_ONCE,
+                known.is_none_or(|known| known == stored),
+                "{} would merge {key} against the version {:?}, but has counted {stored:?}",
+                self.name(),
+                known.unwrap_or_default()
+            );
+        }
+        Ok(())
     }
 
     /// Checks a merge, which must have changed exactly the `expected` entries.

@@ -2,15 +2,20 @@
 
 use std::collections::BTreeSet;
 
-use concord_systems::counter::process::{self, Cursor};
+use concord_systems::counter::process::{self, Cursor, Incoming};
 use concord_systems::counter::transfer::{Incarnation, Message, Version};
 use concord_systems::counter::{DataKey, Direction, saturate};
+use concord_systems::merkle::value::encode;
+use concord_systems::merkle::{Entry, Write};
 
 use super::deployment::path;
 use super::node::{Node, delta};
 use super::properties::{Outcome, ensure};
 use super::reference::{DIRECTIONS, Versions, store_key};
 use super::store::Store;
+
+/// The name, the connection and the incarnation of a peer that is not part of the walk.
+const STRANGER: (&str, u64, Incarnation) = ("", 0, Incarnation::MAX);
 
 impl Node {
     /// Returns a copy whose process is not killed.
@@ -125,14 +130,36 @@ impl Node {
         Ok(())
     }
 
-    fn receive_unchecked(&mut self, key: &str, total: u64) -> process::Result<(), Store> {
-        let message = Message::Merge {
-            entries: [(key, version(total))].into_iter().collect(),
-            depth: None,
+    /// Lets a block bring an entry between the lookup of its stored version and the merge of a message that has it too.
+    pub(super) fn try_block_after_prefetch(&self) -> Outcome {
+        let mut copy = self.spare_copy();
+        // The cache keeps no versions of the node's other generations, so this one is looked up.
+        let writer = format!("/{}/{:032x}", self.name(), u128::MAX);
+        let key = store_key(Direction::Incr, &path(0), &writer);
+        copy.receive_unchecked(&key, 1)?;
+        if !copy.replica.is_logging() {
+            return Ok(());
+        }
+        let mut incoming = message(&key, 2);
+        copy.prefetch(STRANGER.1, &mut incoming)?;
+        let entry = Entry {
+            priority: 2,
+            value: encode(2),
         };
-        let mut incoming = process::Incoming::new(vec![message]);
-        self.receive(("", 0, Incarnation::MAX), &mut incoming)
-            .map(drop)
+        copy.merge_blocks(vec![Write::Entry(key.as_str().into(), entry)])?;
+        let changed = copy.receive(STRANGER, &mut incoming)?;
+        ensure!(
+            COUNTED_EXACTLY_ONCE,
+            changed.is_empty(),
+            "{} would count {} from a block, and again from a message",
+            self.name(),
+            Versions::of(&changed)
+        );
+        Ok(())
+    }
+
+    fn receive_unchecked(&mut self, key: &str, total: u64) -> process::Result<(), Store> {
+        self.receive(STRANGER, &mut message(key, total)).map(drop)
     }
 
     /// Lists the counters in pages, as a client's scan does.
@@ -153,6 +180,13 @@ impl Node {
         );
         Ok(())
     }
+}
+
+fn message(key: &str, total: u64) -> Incoming {
+    Incoming::new(vec![Message::Merge {
+        entries: [(key, version(total))].into_iter().collect(),
+        depth: None,
+    }])
 }
 
 const fn version(total: u64) -> Version {

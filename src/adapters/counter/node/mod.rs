@@ -169,6 +169,12 @@ impl NodeCounter {
             peers,
         }
     }
+
+    /// Returns the part of the cache that holds the stored versions of the peers' entries, in bytes.
+    #[doc(hidden)]
+    pub fn peer_version_bytes(&self) -> usize {
+        self.staging.cache().peer_version_bytes()
+    }
 }
 
 /// An error starting a node.

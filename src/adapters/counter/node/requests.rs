@@ -199,7 +199,7 @@ impl Requests {
         let staging = &self.recorded.counter.staging;
         assert!(staging.is_in_transaction() && !staging.is_live(key));
         // A staged counter is never evicted, but an amount of 0 stages none.
-        if let Some(cached) = staging.cache().get(DataKey::new(key).as_str()) {
+        if let Some(cached) = staging.cache().get(key) {
             cached.unstage(direction, amount);
         }
     }
@@ -348,8 +348,7 @@ impl NodeCounter {
             let value = reader.value();
             return Ok((value > 0 || reader.sum(Direction::Decr) > 0).then_some(value));
         }
-        let cached = self.staging.cache().get(key).and_then(|found| found.sums());
-        let [incr, decr] = match cached {
+        let [incr, decr] = match self.staging.try_read(key) {
             Some(sums) => sums,
             None => self.locked().sums(&DataKey::new(key))?,
         };

@@ -325,12 +325,9 @@ impl Shared {
         }
     }
 
-    /// Looks up the stored versions of a message's entries in slices, between which the lock is free.
-    fn prefetch(&self, session: &Session<'_>, message: &Message) -> Result<(), CallError> {
-        if message.entry_count() < MIN_PREFETCHED {
-            return Ok(());
-        }
-        while self.counter.locked().prefetch(session.number, message)? {
+    /// Looks up the stored versions that the cache lacks in slices, between which the lock is free.
+    fn prefetch(&self, session: &Session<'_>, incoming: &mut Incoming) -> Result<(), CallError> {
+        while self.counter.locked().prefetch(session.number, incoming)? {
             self.counter.signals.yield_to_waiters();
         }
         Ok(())
@@ -363,11 +360,13 @@ impl Shared {
         }
         let origin = (session.peer, session.number, peer);
         let mut incoming = Incoming::new(message.into_slices());
-        while let Some(slice) = incoming.next_slice() {
+        while let Some(len) = incoming.next_slice().map(Message::entry_count) {
             self.counter.signals.yield_to_waiters();
-            if slice.entry_count() > 0 {
-                self.prefetch(session, slice)?;
-                self.prepare_merge(slice)?;
+            if len >= MIN_PREFETCHED {
+                self.prefetch(session, &mut incoming)?;
+            }
+            if len > 0 {
+                self.prepare_merge(&mut incoming)?;
             }
             let receive = || {
                 let changed = self.counter.locked().receive(origin, &mut incoming)?;
@@ -396,9 +395,9 @@ impl Shared {
 
     /// Waits for room in the memtable, and publishes the counts that a message brings back (CTR-38). The merge itself
     /// would do both without releasing the lock.
-    fn prepare_merge(&self, message: &Message) -> Result<(), CallError> {
+    fn prepare_merge(&self, incoming: &mut Incoming) -> Result<(), CallError> {
         let end = self.counter.staging.cache().sweep_end();
-        while !self.counter.locked().prepare_merge(message, end)? {
+        while !self.counter.locked().prepare_merge(incoming, end)? {
             thread::sleep(SLICE_PAUSE);
         }
         Ok(())

@@ -87,6 +87,11 @@ pub(super) fn gather(
                     ("received", traffic.entries_received()),
                 ],
             ),
+            Metric::one(
+                "concord_counter_peer_version_bytes",
+                "The part of the cache that holds the versions of the peers' sub-counters.",
+                counter.peer_version_bytes() as u64,
+            ),
             Metric::each(
                 "concord_counter_announcements_total",
                 "Announcements by outcome: sent, heard (processed), dropped from the local queue, or lost from the \

@@ -1,13 +1,10 @@
 //! A hash map that normalizes and numbers its keys.
 
-use std::hash::{BuildHasher as _, Hasher as _};
-
-use concord_merkle::key::norm;
 use foldhash::fast::FixedState;
 use hashbrown::HashTable;
 use smol_str::SmolStr;
 
-use crate::space::is_normal;
+use crate::path;
 
 /// The position of a key in the order of insertion.
 pub(super) type KeyId = u32;
@@ -45,7 +42,7 @@ impl<V: Default> KeyMap<V> {
                 .find(hash(&self.hasher, key), |row| row.key == key)
         };
         // Stored keys are in normal form, so a key that is found needs no normalization.
-        let key = key.strip_prefix('/').unwrap_or(key);
+        let key = path::strip(key);
         let row = find(key).or_else(|| find(&normal(key)))?;
         Some(&row.value)
     }
@@ -53,7 +50,7 @@ impl<V: Default> KeyMap<V> {
     /// Returns the row of `key`, which gets the default value if it is new.
     #[inline(always)]
     pub(super) fn row(&mut self, key: &str) -> &mut Row<V> {
-        let key = key.strip_prefix('/').unwrap_or(key);
+        let key = path::strip(key);
         match self
             .rows
             .find_entry(hash(&self.hasher, key), |row| row.key == key)
@@ -92,19 +89,12 @@ fn insert<'a, V: Default>(
     entry.or_insert_with(new).into_mut()
 }
 
-/// Unlike `Hash` for `str`, this appends no terminator.
 #[inline(always)]
 fn hash(hasher: &FixedState, key: &str) -> u64 {
-    let mut hasher = hasher.build_hasher();
-    hasher.write(key.as_bytes());
-    hasher.finish()
+    path::hash(hasher, key.as_bytes())
 }
 
 #[cold]
 fn normal(key: &str) -> SmolStr {
-    if is_normal(key) {
-        key.into()
-    } else {
-        norm(key)[1..].into()
-    }
+    path::of(key).into()
 }

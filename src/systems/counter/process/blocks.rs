@@ -63,9 +63,9 @@ impl<S: Store> Process<S> {
     /// must be on.
     pub fn merge_blocks(&mut self, writes: Vec<Write<S::Address>>) -> Result<Entries, S> {
         // No commit is unpublished (CTR-38): the export that turned the log on has published, as has each commit since.
-        let update = self.replica.merge_blocks(writes, &self.storage, S::HASH);
-        let update = self.check(update)?;
-        let changed = self.apply_merge(update)?;
+        let merged = self.replica.join_blocks(writes, &self.storage, S::HASH);
+        let merged = self.check(merged)?;
+        let changed = self.apply_merge(merged, None)?;
         self.storage.release(&mut self.replica);
         Ok(changed)
     }

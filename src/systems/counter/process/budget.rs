@@ -13,7 +13,7 @@ const MAX_SLICE_BYTES: usize = 512 << 10;
 pub struct Budget {
     /// The cached counters and their filter.
     pub counters: Capacity,
-    /// The staged entries at which a commit must begin. In the cache, they take twice as much.
+    /// The staged entries at which a commit must begin.
     pub staged: usize,
     /// The entries that are published together. It must be positive.
     pub slice: usize,

@@ -176,8 +176,7 @@ impl<S: Store> Process<S> {
         if cache.is_absent(key) {
             return Ok([0; 2]);
         }
-        let cached = self.check(cache.fetch(key, &self.storage))?;
-        Ok(cached.sums().expect("a fetch loads the sums"))
+        Ok(self.check(cache.fetch(key, &self.storage))?.sums())
     }
 
     /// Loads a counter's sums into the in-memory counts, so that readers need no lock.
@@ -321,18 +320,9 @@ impl<S: Store> Process<S> {
         Ok(())
     }
 
-    /// Writes an update, then announces it. Returns its changes. They are durable once the log is synced.
+    /// Makes the writes of an update durable, then announces it. Returns its changes.
     fn write(&mut self, update: Update<S::Address>, actions: Vec<Action>) -> Result<Changes, S> {
-        let entries = &update.changes.entries;
-        if self.uses_log() && !entries.is_empty() {
-            let mut record = Record::default();
-            record.push_entries(entries);
-            // Clients that do not wait for their own syncs must not wait for those of a merge (CTR-41).
-            let syncs = self.syncs == SyncPolicy::EachCount;
-            let appended = self.storage.append(record, actions, syncs);
-            self.check_write(appended)?;
-            self.storage.insert(entries.clone());
-        } else if !update.writes.is_empty() || !actions.is_empty() {
+        if !update.writes.is_empty() || !actions.is_empty() {
             self.close_log()?;
             let written = self.storage.write(update.writes, actions);
             written.map_err(|(applied, source)| self.stop(applied, source))?;

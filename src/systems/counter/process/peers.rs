@@ -3,13 +3,20 @@
 use std::collections::VecDeque;
 
 use super::alerts::LARGE_TOTAL;
-use super::{Applied, Error, Process, Result, Store};
-use crate::transfer::{Changes, Entries, Incarnation, KeyRange, Message, Reply, Sweep, Update};
+use super::{Applied, Error, Process, Result, Store, SyncPolicy};
+use crate::transfer::{
+    Cache, Entries, Incarnation, KeyRange, Keys, Merged, Message, Reply, Sweep, Version,
+};
+use crate::{DataKey, path};
 
 /// A peer's message, which a process [receives](Process::receive) in slices so that requests need not wait for all of it.
 #[derive(Clone, Debug)]
 pub struct Incoming {
     slices: VecDeque<Message>,
+    /// The keys of the next slice, once they are parsed.
+    keys: Option<Keys>,
+    /// The entries of the next slice that must be looked up in the table, once a prefetch has begun.
+    wanted: Option<Entries>,
     /// The reply to the slices so far.
     pub reply: Reply,
     /// The number of remote commits that their changes stand for.
@@ -23,6 +30,8 @@ impl Incoming {
     pub fn new(slices: Vec<Message>) -> Self {
         Self {
             slices: slices.into(),
+            keys: None,
+            wanted: None,
             reply: Reply::new(),
             merged: 0,
             needs_sync: false,
@@ -32,6 +41,17 @@ impl Incoming {
     /// Returns the slice that is received next, unless none is left.
     pub fn next_slice(&self) -> Option<&Message> {
         self.slices.front()
+    }
+
+    /// Returns the entries of the next slice with their keys, if it is a merge.
+    fn parse(&mut self, cache: &mut Cache) -> Option<(&Entries, &mut Keys)> {
+        let Message::Merge { entries, .. } = self.slices.front()? else {
+            return None;
+        };
+        Some((
+            entries,
+            self.keys.get_or_insert_with(|| cache.parse(entries)),
+        ))
     }
 }
 
@@ -96,35 +116,66 @@ impl<S: Store> Process<S> {
         self.check(has_more)
     }
 
-    /// Looks up the stored versions of some entries of a message, and returns whether more remain.
-    pub fn prefetch(&mut self, connection: u64, message: &Message) -> Result<bool, S> {
+    /// Looks up some of the next slice's stored versions that the cache lacks, and returns whether more remain.
+    pub fn prefetch(&mut self, connection: u64, incoming: &mut Incoming) -> Result<bool, S> {
         self.ensure_running()?;
-        let has_more = self.replica.prefetch(connection, message, &self.storage);
+        let wanted = incoming.wanted.take().unwrap_or_else(|| {
+            let mut cache = self.staging.cache();
+            let parsed = incoming.parse(&mut cache);
+            parsed.map_or_else(Entries::default, |(entries, keys)| {
+                entries.unknown(&cache.stored_versions(entries, keys))
+            })
+        });
+        let has_more =
+            self.replica
+                .prefetch(connection, incoming.wanted.insert(wanted), &self.storage);
         self.check(has_more)
     }
 
     /// Returns whether [`Self::receive`] would neither wait for a fold nor publish counts from before the sweep
     /// `earlier` (CTR-38). Otherwise does a slice of that work.
-    pub fn prepare_merge(&mut self, message: &Message, earlier: Sweep) -> Result<bool, S> {
+    pub fn prepare_merge(&mut self, incoming: &mut Incoming, earlier: Sweep) -> Result<bool, S> {
         self.ensure_running()?;
         let has_room = self.fold_if_full()?;
         let has_swept = self.staging.cache().has_swept(earlier);
-        if has_room && (has_swept || !self.must_publish_before(message)?) {
+        if has_room && (has_swept || !self.must_publish_before(incoming)) {
             return Ok(true);
         }
         self.publish_slice().map(|_| false)
     }
 
-    /// Writes a merge, then makes it visible to readers. Returns the entries that changed.
-    pub(super) fn apply_merge(&mut self, update: Update<S::Address>) -> Result<Entries, S> {
+    /// Writes a merge, then makes it visible to readers. Returns the entries that changed. `received` has the keys of
+    /// all entries that were merged, if they are parsed.
+    pub(super) fn apply_merge(
+        &mut self,
+        merged: Merged<S::Address>,
+        received: Option<Keys>,
+    ) -> Result<Entries, S> {
         let partly = |error: Error<S::Error>| error.applied(Applied::Partly);
-        let counted = self
-            .staging
-            .cache()
-            .count_new(&update.changes, &self.storage);
+        let Merged {
+            mut update,
+            previous,
+        } = merged;
+        let changed = &update.changes.entries;
+        let mut cache = self.staging.cache();
+        let keys = received.filter(|keys| keys.covers(changed));
+        let keys = keys.unwrap_or_else(|| cache.parse(changed));
+        let counted = cache.count_new(changed, &keys, &previous, &self.storage);
+        drop(cache);
         self.check(counted)?;
+        // Write first: if the write fails, no reader may have seen these counts.
+        if !self.uses_log() {
+            update.add_entry_writes();
+        } else if !changed.is_empty() {
+            // Clients that do not wait for their own syncs must not wait for those of a merge (CTR-41).
+            let syncs = self.syncs == SyncPolicy::EachCount;
+            let appended = self.storage.append(keys.record(changed), Vec::new(), syncs);
+            self.check_write(appended).map_err(partly)?;
+            self.storage.insert(changed.clone());
+        }
         let changes = self.write(update, Vec::new()).map_err(partly)?;
-        self.raise_sums(&changes).map_err(partly)?;
+        self.raise_sums(&changes.entries, &keys, &previous)
+            .map_err(partly)?;
         if self.replica.is_forked(&changes.entries) {
             self.staging.alerts.stop();
             return Err(Error::Outdated);
@@ -134,22 +185,32 @@ impl<S: Store> Process<S> {
     }
 
     /// Makes a written merge visible to readers.
-    fn raise_sums(&mut self, changes: &Changes) -> Result<(), S> {
+    fn raise_sums(
+        &mut self,
+        changed: &Entries,
+        keys: &Keys,
+        previous: &[Version],
+    ) -> Result<(), S> {
         let mut cache = self.staging.cache();
-        let live = self.staging.used_live();
+        cache.raise(changed, keys, previous);
+        let Some(live) = self.staging.used_live() else {
+            return Ok(());
+        };
         let mut outdated = Vec::new();
-        for ((direction, key), increase) in &changes.increases {
+        for ((counter, (_, new)), old) in keys.counters(changed).zip(changed.iter()).zip(previous) {
+            let Some((direction, path)) = counter.filter(|(_, path)| path::is_normal(path)) else {
+                continue;
+            };
+            let increase = new.total.wrapping_sub(old.total);
             // An increase is modulo 2^64, so it is exact only if all totals are small and none fell.
-            let is_exact = *increase < LARGE_TOTAL && !self.staging.alerts.has_any();
-            cache.raise(*direction, key, is_exact.then_some(*increase));
-            match live {
-                Some(live) if is_exact => live.raise(key, *direction, *increase),
-                Some(live) if live.loaded(key.as_str()).is_some() => outdated.push(key),
-                _ => {}
+            if increase < LARGE_TOTAL && !self.staging.alerts.has_any() {
+                live.raise_named(path, direction, increase);
+            } else if live.loaded(path).is_some() {
+                outdated.push(DataKey::new(path));
             }
         }
         drop(cache);
-        outdated.into_iter().try_for_each(|key| self.load(key))
+        outdated.iter().try_for_each(|key| self.load(key))
     }
 
     /// Returns the next message for a peer.
@@ -166,31 +227,40 @@ impl<S: Store> Process<S> {
         incoming: &mut Incoming,
     ) -> Result<Entries, S> {
         self.ensure_running()?;
-        let Some(message) = incoming.slices.pop_front() else {
-            return Ok(Entries::default());
-        };
-        let has_entries = message.entry_count() > 0;
+        let has_entries = incoming
+            .next_slice()
+            .is_some_and(|slice| slice.entry_count() > 0);
         if has_entries {
             self.prepare_write()?;
-            if self.must_publish_before(&message)? {
+            if self.must_publish_before(incoming) {
                 self.publish()?;
             }
         }
+        let mut cache = self.staging.cache();
+        let parsed = incoming.parse(&mut cache);
+        let known = parsed.map_or(Vec::new(), |(entries, keys)| {
+            cache.stored_versions(entries, keys)
+        });
+        drop(cache);
+        incoming.wanted = None;
+        let Some(message) = incoming.slices.pop_front() else {
+            return Ok(Entries::default());
+        };
         let received = self
             .replica
-            .receive(origin, message, &self.storage, S::HASH);
-        let (update, reply) = self.check(received)?;
+            .receive_known(origin, message, known, &self.storage, S::HASH);
+        let (merged, reply) = self.check(received)?;
         incoming.reply.extend(reply);
-        incoming.merged = incoming.merged.saturating_add(update.merged);
+        incoming.merged = incoming.merged.saturating_add(merged.update.merged);
         // Even an entry that is no news may still be unsynced, from an earlier merge or commit.
         incoming.needs_sync |= has_entries;
-        self.apply_merge(update)
+        self.apply_merge(merged, incoming.keys.take())
     }
 
-    /// Returns whether a message brings back unpublished counts, from a copy of the store (CTR-38).
-    fn must_publish_before(&self, message: &Message) -> Result<bool, S> {
-        let has_unpublished = self.staging.cache().unpublished_bytes() > 0;
-        Ok(has_unpublished
-            && self.check(self.replica.must_publish_before(message, &self.storage))?)
+    /// Returns whether the next slice brings back unpublished counts, from a copy of the store (CTR-38).
+    pub fn must_publish_before(&self, incoming: &mut Incoming) -> bool {
+        let mut cache = self.staging.cache();
+        let parsed = incoming.parse(&mut cache);
+        parsed.is_some_and(|(entries, keys)| cache.must_publish_before(entries, keys))
     }
 }

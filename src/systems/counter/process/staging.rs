@@ -2,9 +2,9 @@
 
 use super::Live;
 use super::alerts::Alerts;
+use crate::Direction;
 use crate::sync::{Arc, AtomicU8, MutexGuard, Ordering, SmallMutex, lock_small};
 use crate::transfer::{Cache, Cached};
-use crate::{DataKey, Direction};
 
 /// The cached counters, and the in-memory counts of the keys that handles, writers and readers use.
 ///
@@ -86,8 +86,7 @@ impl Staging {
     /// Returns whether a handle, a writer or a reader has used `key`, so that the cache may lack some of its counts.
     #[inline]
     pub fn is_live(&self, key: &str) -> bool {
-        let live = self.used_live();
-        live.is_some_and(|live| live.loaded(key).is_some() || live.contains(&DataKey::new(key)))
+        self.used_live().is_some_and(|live| live.contains(key))
     }
 
     /// Keeps commits from taking the staged counts. The caller must exclude merges and other transactions until the end.
@@ -143,9 +142,15 @@ impl Staging {
         if cache.staged_bytes() > self.max_staged_bytes || self.used_live().is_some() {
             return None;
         }
-        let mut cached = cache.get(key).filter(Cached::is_loaded)?;
+        let mut cached = cache.get(key)?;
         self.alerts.note_total(cached.add(direction, amount));
-        cached.sums()
+        Some(cached.sums())
+    }
+
+    /// Returns the sums of a counter if it is cached. They lack the uncommitted counts of a [live](Self::is_live) key.
+    #[inline]
+    pub fn try_read(&self, key: &str) -> Option<[u128; 2]> {
+        Some(self.cache().get(key)?.sums())
     }
 
     /// Stages an amount, which readers see at once.
@@ -158,7 +163,7 @@ impl Staging {
     ) {
         self.alerts.note_total(cached.add(direction, amount));
         if let Some(live) = self.used_live() {
-            live.raise(&DataKey::new(key), direction, amount);
+            live.raise_named(key, direction, amount);
         }
     }
 }

@@ -8,7 +8,7 @@ use super::flush::{Counted, Flush, Flushed, totals};
 use super::handle::{Handle, LocalHandle, Reader};
 use super::writer::{Lane, Writer, hash};
 use crate::sync::{Arc, Mutex, lock};
-use crate::{DataKey, Direction, Totals};
+use crate::{DataKey, Direction, Totals, path};
 
 /// The in-memory counts of all counters in one run of a process. Clones share them.
 ///
@@ -78,16 +78,13 @@ impl Live {
     /// Returns the value of `key` (CTR-9), or 0 for an unknown key. Like [`Reader::value`], after a lookup under a
     /// lock.
     pub fn read(&self, key: &DataKey) -> u64 {
-        let hash = hash(key.as_str());
-        let cell = lock(&self.shared.table).find(key.as_str(), hash);
-        cell.map_or(0, |cell| cell.value())
+        self.find(key.as_str()).map_or(0, |cell| cell.value())
     }
 
     /// Returns whether `key` was counted or read through this table.
     #[doc(hidden)]
-    pub fn contains(&self, key: &DataKey) -> bool {
-        let hash = hash(key.as_str());
-        lock(&self.shared.table).find(key.as_str(), hash).is_some()
+    pub fn contains(&self, key: &str) -> bool {
+        self.find(key).is_some()
     }
 
     /// Initializes this generation's totals with the durable, non-zero totals of an earlier process. Call it before
@@ -132,16 +129,19 @@ impl Live {
     /// Atomically adds `amount` to the other generations' sum for `key`, if the key was [loaded](Self::load). Call it
     /// under the lock that guards loading.
     pub fn raise(&self, key: &DataKey, direction: Direction, amount: u64) {
-        let cell = lock(&self.shared.table).find(key.as_str(), hash(key.as_str()));
-        if let Some(cell) = cell.filter(|cell| cell.loaded.get().is_some()) {
+        self.raise_named(key.as_str(), direction, amount);
+    }
+
+    /// Like [`Self::raise`], for a key in any spelling.
+    pub(crate) fn raise_named(&self, name: &str, direction: Direction, amount: u64) {
+        if let Some(cell) = self.find(name).filter(|cell| cell.loaded.get().is_some()) {
             cell.side(direction).raise(amount);
         }
     }
 
     /// Returns a reader for the key `name`, if it was [loaded](Self::load).
     pub fn loaded(&self, name: &str) -> Option<Reader> {
-        let find = |name: &str| lock(&self.shared.table).find(name, hash(name));
-        let cell = find(name).or_else(|| find(DataKey::new(name).as_str()))?;
+        let cell = self.find(name)?;
         cell.loaded.get().is_some().then(|| Reader::new(cell))
     }
 
@@ -183,12 +183,18 @@ impl Live {
 
     /// Returns the in-memory counts of the counter `key`, creating them if needed.
     pub(super) fn cell(&self, key: &DataKey) -> Arc<Cell> {
-        self.cell_by(key, hash(key.as_str()))
+        let hash = hash(path::strip(key.as_str()));
+        lock(&self.shared.table).intern(key, hash, &self.shared.counts)
     }
 
-    /// Like [`Self::cell`], with a precomputed hash.
-    pub(super) fn cell_by(&self, key: &DataKey, hash: u64) -> Arc<Cell> {
-        lock(&self.shared.table).intern(key, hash, &self.shared.counts)
+    /// Returns the in-memory counts of a key in any spelling, if it has any.
+    fn find(&self, name: &str) -> Option<Arc<Cell>> {
+        let find = |path: &str| {
+            let hash = hash(path);
+            lock(&self.shared.table).find(path, hash)
+        };
+        // Stored keys are in normal form, so a key that is found needs no normalization.
+        find(path::strip(name)).or_else(|| find(&path::respelled(name)?))
     }
 
     /// Returns a key cache for a new writer: that of a dropped writer, or an empty one.
@@ -202,22 +208,23 @@ impl Live {
 }
 
 impl Table {
-    fn find(&self, key: &str, hash: u64) -> Option<Arc<Cell>> {
-        let is_it = |at: &usize| self.cells[*at].key.as_str() == key;
+    fn find(&self, path: &str, hash: u64) -> Option<Arc<Cell>> {
+        let is_it = |at: &usize| path::strip(self.cells[*at].key.as_str()) == path;
         let at = self.index.find(hash, is_it)?;
         Some(Arc::clone(&self.cells[*at]))
     }
 
     fn intern(&mut self, key: &DataKey, hash_of_key: u64, counts: &Arc<Counts>) -> Arc<Cell> {
-        self.find(key.as_str(), hash_of_key).unwrap_or_else(|| {
-            let place = self.cells.len();
-            let cell = Cell::new(key.clone(), place, Arc::clone(counts));
-            let cell = Arc::new(cell);
-            self.cells.push(Arc::clone(&cell));
-            let cells = &self.cells;
-            let hash_of = |at: &usize| hash(cells[*at].key.as_str());
-            self.index.insert_unique(hash_of_key, place, hash_of);
-            cell
-        })
+        self.find(path::strip(key.as_str()), hash_of_key)
+            .unwrap_or_else(|| {
+                let place = self.cells.len();
+                let cell = Cell::new(key.clone(), place, Arc::clone(counts));
+                let cell = Arc::new(cell);
+                self.cells.push(Arc::clone(&cell));
+                let cells = &self.cells;
+                let hash_of = |at: &usize| hash(path::strip(cells[*at].key.as_str()));
+                self.index.insert_unique(hash_of_key, place, hash_of);
+                cell
+            })
     }
 }

@@ -1,20 +1,22 @@
 //! A per-thread writer that increments and decrements counters by key.
 
-use std::hash::{BuildHasher, Hasher};
-
 use foldhash::fast::FixedState;
 use hashbrown::HashTable;
+use smol_str::SmolStr;
 
 use super::live::Live;
 use super::single::{Arena, Single};
 use crate::sync::on_drop;
-use crate::{DataKey, Direction};
+use crate::{DataKey, Direction, path};
+
+/// The mean number of spellings of a key that a writer caches at most, so that its memory grows only with the keys.
+const SPELLINGS_PER_KEY: usize = 4;
 
 /// A single-thread handle that increments or decrements any counter by key. It caches its counts, so a known key costs
 /// a hash, a comparison, a load and a store, and no lock.
 ///
-/// Only keys in normal form are cached (CTR-2). Other spellings reach the same counter, but are normalized on every
-/// call.
+/// A key costs the same with and without its leading slash. Other spellings (CTR-2), such as `a//b/`, are cached too,
+/// up to three for each key on average.
 #[derive(Debug)]
 pub struct Writer {
     live: Live,
@@ -24,14 +26,17 @@ pub struct Writer {
 /// A writer's cache of counts by key. When the writer is dropped, the next one reuses it.
 #[derive(Debug, Default)]
 pub(super) struct Lane {
-    keys: HashTable<Key>,
+    spellings: HashTable<Spelling>,
+    /// The number of spellings that are in normal form.
+    keys: usize,
     arena: Arena,
 }
 
-/// A writer's cache entry: a counter's key, with the writer's own increment and decrement counts.
+/// A key without its leading slash, with the writer's own increment and decrement counts. All spellings of a key share
+/// these counts.
 #[derive(Debug)]
-struct Key {
-    key: DataKey,
+struct Spelling {
+    text: SmolStr,
     counts: [Option<Single>; 2],
 }
 
@@ -55,37 +60,54 @@ impl Writer {
 
     #[inline(always)]
     fn bump(&mut self, direction: Direction, key: &str) {
-        let hash = hash(key);
-        let known = self
-            .lane
-            .keys
-            .find(hash, |known| is_same(known.key.as_str(), key));
+        let text = path::strip(key);
+        let is_match = |known: &Spelling| path::is_same(known.text.as_bytes(), text.as_bytes());
+        let known = self.lane.spellings.find(hash(text), is_match);
         match known.map(|known| &known.counts[direction as usize]) {
             Some(Some(count)) => count.add_one(),
-            _ => self.bump_new(direction, key, hash),
+            _ => self.bump_new(direction, text),
         }
     }
 
     #[cold]
-    fn bump_new(&mut self, direction: Direction, key: &str, hash_of_key: u64) {
-        let normal = DataKey::new(key);
-        let hash_of_normal = match normal.as_str() == key {
-            true => hash_of_key,
-            false => hash(normal.as_str()),
-        };
-        let Lane { keys, arena } = &mut self.lane;
-        let is_it = |known: &Key| known.key == normal;
-        let known = keys.entry(hash_of_normal, is_it, |known| hash(known.key.as_str()));
-        let mut known = known.or_insert_with(|| Key {
-            key: normal.clone(),
-            counts: [None, None],
-        });
-        let count = known.get_mut().counts[direction as usize].get_or_insert_with(|| {
-            let cell = self.live.cell_by(&normal, hash_of_normal);
+    fn bump_new(&mut self, direction: Direction, text: &str) {
+        let Lane {
+            spellings,
+            keys,
+            arena,
+        } = &mut self.lane;
+        let path = path::of(text);
+        let counts = counts_of(spellings, &path);
+        *keys += usize::from(counts.iter().all(Option::is_none));
+        let count = counts[direction as usize].get_or_insert_with(|| {
+            let cell = self.live.cell(&DataKey::new(&path));
             cell.take_single(direction, arena).count().clone()
         });
         count.add_one();
+        if path != text {
+            let count = count.clone();
+            if spellings.len() < SPELLINGS_PER_KEY * *keys {
+                counts_of(spellings, text)[direction as usize] = Some(count);
+            }
+        }
     }
+}
+
+/// Returns the counts of a spelling, which is added if it is new.
+fn counts_of<'a>(
+    spellings: &'a mut HashTable<Spelling>,
+    text: &str,
+) -> &'a mut [Option<Single>; 2] {
+    let entry = spellings.entry(
+        hash(text),
+        |known| known.text == text,
+        |known| hash(&known.text),
+    );
+    let new = || Spelling {
+        text: text.into(),
+        counts: [None, None],
+    };
+    &mut entry.or_insert_with(new).into_mut().counts
 }
 
 impl Drop for Writer {
@@ -95,41 +117,8 @@ impl Drop for Writer {
     }
 }
 
-/// Compares two keys like `==`, but without calling `memcmp` for common lengths.
+/// Returns the hash that all tables of the shell use for a path.
 #[inline(always)]
-fn is_same(one: &str, other: &str) -> bool {
-    #[inline(always)]
-    fn ends_agree<const N: usize>(one: &[u8], other: &[u8]) -> bool {
-        one.first_chunk::<N>() == other.first_chunk() && one.last_chunk::<N>() == other.last_chunk()
-    }
-    let (one, other) = (one.as_bytes(), other.as_bytes());
-    match other.len() {
-        length if length != one.len() => false,
-        8..=16 => ends_agree::<8>(one, other),
-        17..=32 => ends_agree::<16>(one, other),
-        _ => {
-            std::hint::cold_path();
-            one == other
-        }
-    }
-}
-
-/// Returns the hash that all tables use for a normalized data key.
-#[inline]
-pub(super) fn hash(key: &str) -> u64 {
-    let mut hasher = FixedState::default().build_hasher();
-    hasher.write(key.as_bytes());
-    hasher.finish()
-}
-
-#[test]
-fn key_comparison_detects_any_byte_or_length_difference() {
-    for length in 0..40 {
-        let key = "a".repeat(length);
-        assert!(is_same(&key, &key) && !is_same(&key, &format!("{key}a")));
-        for at in 0..length {
-            let other = format!("{}b{}", &key[..at], &key[at + 1..]);
-            assert!(!is_same(&key, &other), "{other}");
-        }
-    }
+pub(super) fn hash(path: &str) -> u64 {
+    path::hash(&FixedState::default(), path.as_bytes())
 }

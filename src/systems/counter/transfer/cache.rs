@@ -3,28 +3,33 @@
 //! A count is first *staged*. A commit turns the staged amounts into new versions and a log record. These versions
 //! enter the [`Table`] and reach the peers only when they are *published*, so that many commits of a key cost one
 //! entry. A *sweep* over the cache publishes them in slices of bounded size. Counters are evicted by generalized CLOCK, which
-//! publishes them too.
+//! publishes them too. The memory that the counters leave free holds the stored versions of their peers' entries.
 //!
 //! A copy of the store can still bring unpublished versions to a peer. Before each merge, the driver must therefore
-//! check [`Replica::must_publish_before`](super::Replica::must_publish_before).
+//! check [`Cache::must_publish_before`].
 //!
 //! The model `counter/cache` compares this with [`Replica::commit`](super::Replica::commit).
 
+mod merge;
+
 use std::ops::{ControlFlow, Range};
 
+pub use merge::Keys;
+
 use super::defect::Defect;
-use super::entries::{Changes, ENTRY_OVERHEAD, Entries, Version};
+use super::entries::{ENTRY_OVERHEAD, Entries, Version};
 use super::faulty;
 use super::filter::Filter;
 use super::listing::{self, Listing};
+use super::peer_versions::{CELL_BYTES, PeerVersions, WriterId};
 use super::record::Record;
 use super::replica::Config;
-use super::slot::{Counts, Slot};
+use super::slot::Slot;
 use super::slots::{SLOT_BYTES, Slots};
 use super::summary::Summary;
 use super::table::Table;
-use crate::space::{parse_prefix, place, prefix_of, push_prefix};
-use crate::{DataKey, Direction, Place};
+use crate::space::{place, prefix_of, push_prefix, split_prefix};
+use crate::{DataKey, Direction, Place, path};
 
 const DIRECTIONS: [Direction; 2] = [Direction::Incr, Direction::Decr];
 
@@ -36,13 +41,16 @@ const EVICTED_TOGETHER: usize = 4096;
 /// the whole cache three times.
 const MAX_SPARED: usize = 8 * EVICTED_TOGETHER;
 
+/// The number of peers' versions for each counter, for which a cache that has heard of peers takes fewer counters.
+const RESERVED_VERSIONS: usize = 2;
+
 /// The sizes of a [`Cache`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[doc(hidden)]
 pub struct Capacity {
     /// The number of counters at which the cache is full.
     pub counters: usize,
-    /// The memory of the counters, including long keys, above which the cache is full.
+    /// The memory of the counters, including long keys, above which the cache is full. Peers' versions get the rest of it.
     pub bytes: usize,
     /// The size of the filter of uncached counters.
     pub filter_bytes: usize,
@@ -70,6 +78,9 @@ pub struct Cache {
     writer: String,
     capacity: Capacity,
     slots: Slots,
+    peer_versions: PeerVersions,
+    /// Whether a merge has changed an entry of this generation, so that the table may be ahead of the slots.
+    is_forked: bool,
     /// The next candidate for eviction.
     hand: u32,
     staged: Vec<Staged>,
@@ -82,15 +93,23 @@ pub struct Cache {
     uncached: Option<Filter>,
     /// The number of counters that have counts, whether or not they are cached.
     total_counters: u64,
-    pub(super) defect: Option<Defect>,
+    defect: Option<Defect>,
 }
 
-/// A counter with amounts that await a commit. It is unpacked, since it may be counted again.
+/// A counter with amounts that await a commit, by direction.
 #[derive(Clone, Debug)]
 struct Staged {
     position: u32,
-    counts: Counts,
     amounts: [u64; 2],
+}
+
+/// The process that writes an entry.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Writer {
+    Own,
+    Peer(WriterId),
+    /// A process whose versions only the table has.
+    Unlisted,
 }
 
 /// The progress of the publications, which go round the cache.
@@ -123,11 +142,14 @@ pub struct Published {
 impl Cache {
     /// Creates an empty cache. Pass every stored entry to [`Cache::preload`], and then call [`Cache::end_preload`].
     pub fn new(config: &Config, capacity: Capacity) -> Self {
+        // A random seed keeps clients from choosing keys that collide.
+        let seed = u128::from_le_bytes(config.generation.0) as u64;
         Self {
             writer: config.writer(),
             capacity,
-            // A random seed keeps clients from choosing keys that collide.
-            slots: Slots::new(u128::from_le_bytes(config.generation.0) as u64),
+            slots: Slots::new(seed),
+            peer_versions: PeerVersions::new(seed, capacity.counters, capacity.bytes),
+            is_forked: false,
             hand: 0,
             staged: Vec::new(),
             staged_bytes: 0,
@@ -143,24 +165,53 @@ impl Cache {
     /// Adds a stored entry to its counter, unless there is no room for that counter.
     pub fn preload(&mut self, key: &str, version: Version) {
         let prefix = prefix_of(key).unwrap_or_default();
-        // No read includes an entry whose key is not in normal form.
-        let Some((direction, path)) = parse_prefix(prefix) else {
+        let Some((direction, path)) = split_prefix(prefix) else {
             return;
         };
-        let is_own = key[prefix.len()..] == self.writer;
         let cached = self.slots.find(path);
         let Some(position) = cached.or_else(|| self.admit(direction, path)) else {
             return;
         };
-        let index = direction as usize;
-        self.change(position, |counts| {
-            if is_own {
-                counts.own[index] = version;
-                counts.published[index] = version;
-            } else {
-                counts.others[index] += u128::from(version.total);
+        let mut writer = self.writer_named(&key[prefix.len()..]);
+        if self.defect == Some(Defect::VersionsForgottenAtStart) {
+            writer = faulty::without_version(writer);
+        }
+        self.add_stored(position, direction, writer, version);
+    }
+
+    /// Returns the writer whose store keys end with `name`.
+    fn writer_named(&mut self, name: &str) -> Writer {
+        if name == self.writer {
+            return Writer::Own;
+        }
+        // The earlier generations of this node write no more.
+        let own_node = self.writer.trim_end_matches(|digit| digit != '/');
+        if name.starts_with(own_node) {
+            return Writer::Unlisted;
+        }
+        self.peer_versions
+            .writer(name)
+            .map_or(Writer::Unlisted, Writer::Peer)
+    }
+
+    /// Adds an entry of the table to a counter that has just entered the cache.
+    fn add_stored(
+        &mut self,
+        position: u32,
+        direction: Direction,
+        writer: Writer,
+        version: Version,
+    ) {
+        self.slots.resize(position, |slot| match writer {
+            Writer::Own => {
+                slot.set_own(direction, version);
+                slot.set_published(direction, version);
             }
+            Writer::Peer(_) | Writer::Unlisted => slot.replace_other(direction, 0, version.total),
         });
+        if let Writer::Peer(id) = writer {
+            self.peer_versions.set(position, id, direction, version);
+        }
     }
 
     /// Counts the stored counters. Reads the whole table again, unless all of them are cached.
@@ -176,69 +227,39 @@ impl Cache {
         Ok(())
     }
 
-    /// Counts the uncached counters to which a merge gives their first entries. Call it before `table` has the changes,
-    /// and fetch or evict nothing until they are [raised](Cache::raise).
-    ///
-    /// # Errors
-    /// If the table cannot be read.
-    pub fn count_new<T: Table>(&mut self, changes: &Changes, table: &T) -> Result<(), T::Error> {
-        for path in self.possibly_new(changes) {
-            let stored = self.read(path, self.may_be_stored(path), table)?;
-            self.total_counters += u64::from(stored == Counts::default());
-        }
-        Ok(())
-    }
-
-    /// Returns the distinct paths of the uncached counters that may have had no entries before a merge.
-    fn possibly_new<'a>(&self, changes: &'a Changes) -> Vec<&'a str> {
-        let Changes { entries, increases } = changes;
-        // A sum that rose by less than its new totals had counts before. This spares most merges the reads of the table.
-        let totals = (!self.has_all())
-            .then(|| entries.increases_over(&vec![Version::default(); entries.len()]));
-        let mut paths = Vec::new();
-        for (index, ((_, key), increase)) in increases.iter().enumerate() {
-            let path = &key.as_str()[1..];
-            let had_counts = totals
-                .as_ref()
-                .is_some_and(|totals| totals[index].1 != *increase);
-            if !had_counts && self.slots.find(path).is_none() {
-                paths.push(path);
-            }
-        }
-        paths.sort_unstable();
-        paths.dedup();
-        paths
-    }
-
-    /// Records that a merge raised a sum of a counter. If the exact `increase` is unknown, the sums are loaded again.
-    ///
-    /// The increase is added to the other generations' sum, so it must not include a count that this cache committed.
-    pub fn raise(&mut self, direction: Direction, key: &DataKey, increase: Option<u64>) {
-        let path = &key.as_str()[1..];
-        let cached = self.slots.find(path);
-        self.total_counters +=
-            u64::from(cached.is_some_and(|position| self.slots[position].is_zero()));
-        let Some(position) = cached.or_else(|| self.admit(direction, path)) else {
-            return;
-        };
-        match increase {
-            Some(increase) => self.change(position, |counts| {
-                counts.others[direction as usize] += u128::from(increase);
-            }),
-            None => self.slots[position].set_loaded(false),
-        }
-    }
-
     /// Adds an uncached counter that gets an entry, if this is its first one and there is room. Returns its position.
     fn admit(&mut self, direction: Direction, path: &str) -> Option<u32> {
+        // No read includes an entry whose key is not in normal form.
+        if !path::is_normal(path) {
+            return None;
+        }
         // The sums of a counter with other stored entries would be incomplete without a read of the table.
         if self.is_full() || self.may_be_stored(path) != [false; 2] {
             self.note_uncached(direction, self.slots.hash(path.as_bytes()));
             return None;
         }
+        Some(self.insert(path))
+    }
+
+    /// Adds a counter without entries, and returns its position.
+    fn insert(&mut self, path: &str) -> u32 {
         let position = self.slots.insert(path);
-        self.slots[position].set_loaded(true);
-        Some(position)
+        self.limit_peer_versions();
+        position
+    }
+
+    fn limit_peer_versions(&mut self) {
+        let free_bytes = self.capacity.bytes.saturating_sub(self.counter_bytes());
+        self.peer_versions.limit(free_bytes, self.slots.positions());
+    }
+
+    fn counter_bytes(&self) -> usize {
+        self.slots.positions().min(self.capacity.counters) * SLOT_BYTES + self.slots.heap_bytes()
+    }
+
+    /// Returns the approximate memory of the peers' versions.
+    pub fn peer_version_bytes(&self) -> usize {
+        self.peer_versions.bytes()
     }
 
     fn note_uncached(&mut self, direction: Direction, hash: u64) {
@@ -303,15 +324,19 @@ impl Cache {
         paths
     }
 
-    /// Returns the paths of the counters that are known to have no other counts than staged ones.
+    /// Returns the paths of the counters that have no other counts than staged ones.
     pub fn new_paths(&self) -> impl Iterator<Item = &str> {
-        let staged = self.staged.iter();
-        let new = staged.filter(|staged| staged.counts == Counts::default());
-        let slots = new.map(|staged| &self.slots[staged.position]);
-        slots.filter(|slot| slot.is_loaded()).map(path_of)
+        let slots = self
+            .staged
+            .iter()
+            .map(|staged| &self.slots[staged.position]);
+        slots
+            .filter(|slot| !slot.has_committed_counts())
+            .map(path_of)
     }
 
     /// Returns the approximate size of the entries that the next commit changes.
+    #[inline]
     pub fn staged_bytes(&self) -> usize {
         self.staged_bytes
     }
@@ -321,10 +346,11 @@ impl Cache {
         self.unpublished_bytes
     }
 
-    /// Returns a cached counter. Only the normal form of its key finds it, with or without the leading slash.
-    #[inline]
+    /// Returns a cached counter, by its key in any spelling.
+    #[inline(always)]
     pub fn get(&mut self, key: &str) -> Option<Cached<'_>> {
-        let position = self.slots.find(key.strip_prefix('/').unwrap_or(key))?;
+        let found = self.slots.find(path::strip(key));
+        let position = found.or_else(|| self.find_respelled(key))?;
         self.slots[position].note_use();
         Some(Cached {
             cache: self,
@@ -332,24 +358,22 @@ impl Cache {
         })
     }
 
+    #[cold]
+    fn find_respelled(&self, key: &str) -> Option<u32> {
+        self.slots.find(&path::respelled(key)?)
+    }
+
     /// Returns a counter, after adding it to the cache if necessary, even if that [is full](Cache::is_full).
-    /// Its [sums](Cached::sums) are known.
     ///
     /// # Errors
     /// If the table cannot be read.
     pub fn fetch<T: Table>(&mut self, key: &DataKey, table: &T) -> Result<Cached<'_>, T::Error> {
         let path = &key.as_str()[1..];
         let position = match self.slots.find(path) {
-            Some(position) if !self.slots[position].is_loaded() => {
-                let stored = self.read(path, [true; 2], table)?;
-                self.change(position, |counts| counts.others = stored.others);
-                self.slots[position].set_loaded(true);
-                position
-            }
             Some(position) => position,
             None => {
-                let stored = self.read(path, self.may_be_stored(path), table)?;
-                self.insert(path, stored)
+                let stored = self.read(path, table)?;
+                self.load(path, &stored)
             }
         };
         Ok(Cached {
@@ -358,50 +382,43 @@ impl Cache {
         })
     }
 
-    /// Adds an uncached counter with its stored state, and returns its position.
-    pub(super) fn insert(&mut self, path: &str, stored: Counts) -> u32 {
-        if self.defect == Some(Defect::EvictedTotalForgotten) {
-            return faulty::insert(self, path, stored);
+    /// Adds an uncached counter with its stored entries, and returns its position.
+    fn load(&mut self, path: &str, stored: &Entries) -> u32 {
+        let position = self.insert(path);
+        for (key, version) in stored.iter() {
+            let prefix = prefix_of(key).expect("it is a sub-counter");
+            let (direction, _) = split_prefix(prefix).expect("it is a sub-counter");
+            let writer = match (self.writer_named(&key[prefix.len()..]), self.defect) {
+                (Writer::Own, Some(Defect::EvictedTotalForgotten)) => continue,
+                (writer, Some(Defect::EvictedVersionsForgotten)) => faulty::without_version(writer),
+                (writer, _) => writer,
+            };
+            self.add_stored(position, direction, writer, version);
         }
-        let position = self.slots.insert(path);
-        self.change(position, |counts| *counts = stored);
-        self.slots[position].set_loaded(true);
         position
     }
 
-    /// Returns the stored state of a counter in the selected directions.
-    fn read<T: Table>(
-        &self,
-        path: &str,
-        directions: [bool; 2],
-        table: &T,
-    ) -> Result<Counts, T::Error> {
-        let mut counts = Counts::default();
-        for index in (0..2).filter(|index| directions[*index]) {
+    /// Returns the stored entries of an uncached counter.
+    fn read<T: Table>(&self, path: &str, table: &T) -> Result<Entries, T::Error> {
+        let may_be_stored = self.may_be_stored(path);
+        let mut stored = Entries::default();
+        // The store keys of decrements come first.
+        for direction in [Direction::Decr, Direction::Incr] {
+            if !may_be_stored[direction as usize] {
+                continue;
+            }
             let mut prefix = String::with_capacity(entry_bytes(path.len(), ""));
-            push_prefix(DIRECTIONS[index], path, &mut prefix);
+            push_prefix(direction, path, &mut prefix);
             table.scan_counter(&prefix, &mut |key, version| {
                 match place(&prefix, key) {
                     Place::Outside => return ControlFlow::Break(()),
                     Place::Nested => {}
-                    Place::Own if key[prefix.len()..] == self.writer => counts.own[index] = version,
-                    Place::Own => counts.others[index] += u128::from(version.total),
+                    Place::Own => stored.push(key, version),
                 }
                 ControlFlow::Continue(())
             })?;
         }
-        counts.published = counts.own;
-        Ok(counts)
-    }
-
-    /// Changes the committed state of a counter, whether or not it is staged.
-    fn change(&mut self, position: u32, change: impl FnOnce(&mut Counts)) {
-        if let Some(index) = self.slots[position].staged() {
-            return change(&mut self.staged[index].counts);
-        }
-        let mut counts = self.slots[position].counts();
-        change(&mut counts);
-        self.slots.resize(position, |slot| slot.set_counts(&counts));
+        Ok(stored)
     }
 
     /// Adds the staged amounts to their sub-counters (CTR-22), and appends the new versions to `record`. `height` is
@@ -413,26 +430,26 @@ impl Cache {
         }
         self.unpublished
             .resize(self.slots.positions().div_ceil(64), 0);
-        for staged in &mut self.staged {
-            let Staged {
-                position,
-                counts,
-                amounts,
-            } = staged;
-            let path = self.slots[*position].path();
-            for index in (0..2).filter(|index| amounts[*index] > 0) {
-                let own = &mut counts.own[index];
-                let was_published = *own == counts.published[index];
-                *own = own.after_commit(amounts[index], height);
-                // An entry is counted once, however many commits precede its publication. A saturated version does not
-                // change, and so needs none.
-                if was_published && *own != counts.published[index] {
-                    self.unpublished[*position as usize / 64] |= 1 << (*position % 64);
-                    self.unpublished_bytes += entry_bytes(path.len(), &self.writer);
+        for &Staged { position, amounts } in &self.staged {
+            self.slots.resize(position, |slot| {
+                slot.set_staged(None);
+                for direction in DIRECTIONS {
+                    let amount = amounts[direction as usize];
+                    if amount == 0 {
+                        continue;
+                    }
+                    let old = slot.own(direction);
+                    let new = old.after_commit(amount, height);
+                    // An entry is counted once, however many commits precede its publication. A saturated version does not
+                    // change, and so needs none.
+                    if old == slot.published(direction) && new != old {
+                        self.unpublished[position as usize / 64] |= 1 << (position % 64);
+                        self.unpublished_bytes += entry_bytes(slot.path().len(), &self.writer);
+                    }
+                    record.push_count(direction, slot.path(), new);
+                    slot.set_own(direction, new);
                 }
-                record.push_own(DIRECTIONS[index], path, *own);
-            }
-            self.slots.resize(*position, |slot| slot.set_counts(counts));
+            });
         }
         self.staged.clear();
         self.staged_bytes = 0;
@@ -486,27 +503,25 @@ impl Cache {
         None
     }
 
-    /// Adds a counter's unpublished versions, if any, to `published`. Returns its state.
-    fn publish_counter(&mut self, position: u32, published: &mut Published) -> Counts {
-        let mut before = Counts::default();
-        self.change(position, |counts| {
-            before = *counts;
-            counts.published = counts.own;
-        });
-        let path = path_of(&self.slots[position]);
-        for index in (0..2).filter(|index| before.own[*index] != before.published[*index]) {
-            let version = before.own[index];
-            let key = published.entries.push_with(version, |key| {
-                push_prefix(DIRECTIONS[index], path, key);
+    /// Adds a counter's unpublished versions, if any, to `published`.
+    fn publish_counter(&mut self, position: u32, published: &mut Published) {
+        for direction in DIRECTIONS {
+            let slot = &self.slots[position];
+            let (old, new) = (slot.published(direction), slot.own(direction));
+            if old == new {
+                continue;
+            }
+            let path = path_of(slot);
+            let key = published.entries.push_with(new, |key| {
+                push_prefix(direction, path, key);
                 key.push_str(&self.writer);
             });
-            published
-                .summary_change
-                .replace(key, before.published[index], version);
+            published.summary_change.replace(key, old, new);
             self.unpublished[position as usize / 64] &= !(1 << (position % 64));
             self.unpublished_bytes -= entry_bytes(path.len(), &self.writer);
+            self.slots
+                .resize(position, |slot| slot.set_published(direction, new));
         }
-        before
     }
 
     /// Returns whether the driver should [evict](Cache::evict) before it fetches another counter.
@@ -514,8 +529,15 @@ impl Cache {
         let Capacity {
             counters, bytes, ..
         } = self.capacity;
-        let slot_bytes = self.slots.positions().min(counters) * SLOT_BYTES;
-        self.slots.len() >= counters || slot_bytes + self.slots.heap_bytes() > bytes
+        let positions = self.slots.positions();
+        let reserved = self.peer_versions.writer_count().min(RESERVED_VERSIONS) * CELL_BYTES;
+        // A new position stays for good, so it must leave room for the versions of all.
+        let needs_position = self.slots.len() == positions;
+        let lacks_room =
+            reserved > 0 && self.counter_bytes() + SLOT_BYTES + (positions + 1) * reserved > bytes;
+        self.slots.len() >= counters
+            || self.counter_bytes() > bytes
+            || (needs_position && lacks_room)
     }
 
     /// Evicts some counters that were not used lately, until the cache is not full, unless nearly all are staged. Returns
@@ -549,13 +571,13 @@ impl Cache {
 
     fn evict_counter(&mut self, position: u32, published: &mut Published) {
         // The next fetch of this counter reads the table, which must therefore get its latest versions.
-        let counts = self.publish_counter(position, published);
-        let is_loaded = self.slots[position].is_loaded();
+        self.publish_counter(position, published);
+        let slot = &self.slots[position];
+        let has_entries = DIRECTIONS.map(|direction| slot.has_entries(direction));
         let hash = self.slots.remove(position);
-        for (index, direction) in DIRECTIONS.into_iter().enumerate() {
-            let has_own = counts.own[index] != Version::default();
-            // A counter whose sums are not loaded may have entries in either direction.
-            if has_own || counts.others[index] > 0 || !is_loaded {
+        self.peer_versions.remove(position);
+        for direction in DIRECTIONS {
+            if has_entries[direction as usize] {
                 self.note_uncached(direction, hash);
             }
         }
@@ -563,60 +585,51 @@ impl Cache {
 }
 
 impl Cached<'_> {
-    /// Returns whether [`Cached::sums`] is known.
-    #[inline]
-    pub fn is_loaded(&self) -> bool {
-        self.cache.slots[self.position].is_loaded()
-    }
-
-    /// Returns the exact sums of the increments and of the decrements, including staged ones, if they are known.
-    #[inline]
-    pub fn sums(&self) -> Option<[u128; 2]> {
-        let sums = |counts: &Counts, amounts: [u64; 2]| {
-            let own = |index: usize| counts.own[index].total.saturating_add(amounts[index]);
-            [0, 1].map(|index| counts.others[index] + u128::from(own(index)))
-        };
+    /// Returns the exact sums of the increments and of the decrements, including staged ones.
+    #[inline(always)]
+    pub fn sums(&self) -> [u128; 2] {
         let slot = &self.cache.slots[self.position];
-        slot.is_loaded().then(|| match slot.staged() {
-            Some(index) => sums(
-                &self.cache.staged[index].counts,
-                self.cache.staged[index].amounts,
-            ),
-            None => sums(&slot.counts(), [0; 2]),
-        })
+        let amounts = slot
+            .staged()
+            .map_or([0; 2], |index| self.cache.staged[index].amounts);
+        let mut sums = amounts.map(u128::from);
+        // Most counters have only one direction.
+        for direction in DIRECTIONS {
+            if slot.has_entries(direction) {
+                let own = slot
+                    .total(direction)
+                    .saturating_add(amounts[direction as usize]);
+                sums[direction as usize] = slot.others(direction) + u128::from(own);
+            }
+        }
+        sums
     }
 
     /// Stages an amount for the next commit, saturating. Returns the total of this process's sub-counter, or 0 if the
     /// amount is 0.
-    #[inline]
+    #[inline(always)]
     pub fn add(&mut self, direction: Direction, amount: u64) -> u64 {
         if amount == 0 {
             return 0;
         }
         let Self { cache, position } = self;
-        let slot = &cache.slots[*position];
-        let bytes = entry_bytes(slot.path().len(), &cache.writer);
+        let slot = &mut cache.slots[*position];
+        let total = slot.total(direction);
         let index = slot.staged().unwrap_or(cache.staged.len());
         if index == cache.staged.len() {
-            cache.total_counters += u64::from(slot.is_zero());
+            cache.total_counters += u64::from(total == 0 && slot.is_zero());
+            slot.set_staged(Some(index));
             cache.staged.push(Staged {
                 position: *position,
-                counts: slot.counts(),
                 amounts: [0; 2],
             });
-            cache
-                .slots
-                .resize(*position, |slot| slot.set_staged(index as u32));
         }
-        let Staged {
-            counts, amounts, ..
-        } = &mut cache.staged[index];
-        let staged = &mut amounts[direction as usize];
+        let staged = &mut cache.staged[index].amounts[direction as usize];
         if *staged == 0 {
-            cache.staged_bytes += bytes;
+            cache.staged_bytes += entry_bytes(slot.path().len(), &cache.writer);
         }
         *staged = staged.saturating_add(amount);
-        counts.own[direction as usize].total.saturating_add(*staged)
+        total.saturating_add(*staged)
     }
 
     /// Undoes a call of [`Cached::add`] that did not saturate (CTR-42).
@@ -638,15 +651,11 @@ impl Cached<'_> {
         }
         // A counter that stayed staged would be listed as one that has counts.
         if *amounts == [0; 2] {
-            let counts = cache.staged.swap_remove(index).counts;
-            cache
-                .slots
-                .resize(position, |slot| slot.set_counts(&counts));
+            cache.staged.swap_remove(index);
+            cache.slots[position].set_staged(None);
             cache.total_counters -= u64::from(cache.slots[position].is_zero());
             if let Some(moved) = cache.staged.get(index) {
-                cache
-                    .slots
-                    .resize(moved.position, |slot| slot.set_staged(index as u32));
+                cache.slots[moved.position].set_staged(Some(index));
             }
         }
     }

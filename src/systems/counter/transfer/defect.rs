@@ -35,5 +35,7 @@ concord_base::choices! {
         StaleDigests,
         SourcesIgnored,
         LostSourceIgnored,
+        EvictedVersionsForgotten,
+        VersionsForgottenAtStart,
     }
 }

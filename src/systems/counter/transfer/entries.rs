@@ -134,24 +134,30 @@ provable!(
             /// ```
             pub fn merge(&mut self, mut other: Self) -> Changes {
                 let mut previous = self.join(&other);
-                let is_newer = |(new, old): (&Version, &Version)| new > old;
-                if !other.versions.iter().zip(&previous).all(is_newer) {
-                    let mut newer = Self::default();
-                    let mut entries = other.iter();
-                    previous.retain(|old| {
-                        let Some((key, new)) = entries.next().filter(|(_, new)| new > old) else {
-                            return false;
-                        };
-                        newer.push(key, new);
-                        true
-                    });
-                    drop(entries);
-                    other = newer;
-                }
+                other.retain_newer(&mut previous);
                 Changes {
                     increases: other.increases_over(&previous),
                     entries: other,
                 }
+            }
+
+            /// Keeps the entries that are newer than their `previous` versions, and keeps these versions.
+            pub(super) fn retain_newer(&mut self, previous: &mut Vec<Version>) {
+                let is_newer = |(new, old): (&Version, &Version)| new > old;
+                if self.versions.iter().zip(previous.iter()).all(is_newer) {
+                    return;
+                }
+                let mut newer = Self::default();
+                let mut entries = self.iter();
+                previous.retain(|old| {
+                    let Some((key, new)) = entries.next().filter(|(_, new)| new > old) else {
+                        return false;
+                    };
+                    newer.push(key, new);
+                    true
+                });
+                drop(entries);
+                *self = newer;
             }
 
             /// Joins `other` into these entries, and returns the version that each of its keys had here.
@@ -287,8 +293,22 @@ impl Entries {
         (self.key(index), self.versions[index])
     }
 
-    pub(super) fn has_keys_of(&self, other: &Self) -> bool {
-        self.ends == other.ends && self.keys == other.keys
+    pub(super) fn into_versions(self) -> Vec<Version> {
+        self.versions
+    }
+
+    /// Returns the entries whose stored version is not `known`.
+    #[doc(hidden)]
+    pub fn unknown(&self, known: &[Option<Version>]) -> Self {
+        let mut unknown = Self::default();
+        for (index, _) in known
+            .iter()
+            .enumerate()
+            .filter(|(_, version)| version.is_none())
+        {
+            unknown.push(self.key(index), self.versions[index]);
+        }
+        unknown
     }
 
     pub(super) fn last_key(&self) -> Option<&str> {
@@ -305,13 +325,13 @@ impl Entries {
         ascends
     }
 
-    /// Returns the number of commits by which these versions are ahead of `stored`, which has the same keys.
+    /// Returns the number of commits by which these versions are ahead of the `previous` ones, which are lower.
     ///
     /// A commit raises both the priority and the total by at least 1, so the result is never too low. It is exact if
     /// the writer keeps no block log, or adds 1 per commit.
-    pub(super) fn commits_since(&self, stored: &Self) -> u64 {
-        let pairs = self.versions.iter().zip(&stored.versions);
-        let commits = pairs.filter(|(new, old)| new > old).map(|(new, old)| {
+    pub(super) fn commits_since(&self, previous: &[Version]) -> u64 {
+        let pairs = self.versions.iter().zip(previous);
+        let commits = pairs.map(|(new, old)| {
             let increase = new.total.wrapping_sub(old.total);
             increase.min(new.priority - old.priority).max(1)
         });

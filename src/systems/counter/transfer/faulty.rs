@@ -8,7 +8,7 @@ use std::mem;
 
 use concord_merkle::Input;
 
-use super::cache::{Cache, Published};
+use super::cache::{Published, Writer};
 use super::defect::Defect;
 use super::entries::{Entries, Version};
 use super::log::{BlockAddress, BlockHash, Chain};
@@ -16,9 +16,8 @@ use super::message::{Message, RangeDigest, Reply};
 use super::ownership::Ticket;
 use super::ranges::CoarseRanges;
 use super::repair::{KeyRange, Rebuild};
-use super::replica::{Config, Incarnation, Replica, Update};
+use super::replica::{Config, Incarnation, Merged, Replica, Update};
 use super::sender::{InFlight, Sender};
-use super::slot::Counts;
 use super::summary::Summary;
 use super::table::{Table, Visitor};
 use crate::{DataKey, Direction, Generation, Text};
@@ -68,30 +67,23 @@ pub(super) const MERGE: &[Defect] = &[Defect::StateOverwrites, Defect::LateBlock
 #[cold]
 pub(super) fn merge<A: BlockAddress>(
     replica: &mut Replica<A>,
-    mut stored: Entries,
+    mut stored: Vec<Version>,
     entries: Entries,
     origin: Option<Incarnation>,
-) -> Update<A> {
+) -> Merged<A> {
     // Only the entries of blocks have no origin.
     let defect = match origin {
         Some(_) => Defect::StateOverwrites,
         None => Defect::LateBlockOverwrites,
     };
     if replica.config.has(defect) {
-        stored = outranked(&stored, &entries);
+        for (old, (_, new)) in stored.iter_mut().zip(entries.iter()) {
+            if *old != new {
+                old.priority = 0;
+            }
+        }
     }
     correctly(replica, |replica| replica.merge(stored, entries, origin))
-}
-
-/// Returns `stored` with priorities that lose against `incoming` wherever the two differ.
-#[cold]
-fn outranked(stored: &Entries, incoming: &Entries) -> Entries {
-    let pairs = stored.iter().zip(incoming.iter());
-    let lowered = pairs.map(|((key, old), (_, new))| {
-        let priority = if old == new { old.priority } else { 0 };
-        (key, Version { priority, ..old })
-    });
-    lowered.collect()
 }
 
 pub(super) const ENQUEUE: &[Defect] = &[
@@ -326,14 +318,13 @@ pub(super) fn export<A: BlockAddress, T: Table>(
     Ok(update)
 }
 
-/// Drops the stored totals of this generation when a counter returns to the cache.
+/// Takes a peer for an unlisted writer, so that the cache keeps no version of its stored entry and takes that for absent.
 #[cold]
-pub(super) fn insert(cache: &mut Cache, path: &str, mut stored: Counts) -> u32 {
-    (stored.own, stored.published) = Default::default();
-    let defect = cache.defect.take();
-    let position = cache.insert(path, stored);
-    cache.defect = defect;
-    position
+pub(super) fn without_version(writer: Writer) -> Writer {
+    match writer {
+        Writer::Peer(_) => Writer::Unlisted,
+        Writer::Own | Writer::Unlisted => writer,
+    }
 }
 
 impl Ticket {

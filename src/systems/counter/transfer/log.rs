@@ -13,7 +13,7 @@ use serde::Serialize;
 use super::defect::Defect;
 use super::entries::{Entries, Version};
 use super::faulty;
-use super::replica::{Replica, Update};
+use super::replica::{Merged, Replica, Update};
 use super::retention::Retention;
 use super::table::{self, Table};
 use super::withheld::Withheld;
@@ -280,10 +280,25 @@ impl<A: BlockAddress> Replica<A> {
     /// If the table cannot be read.
     pub fn merge_blocks<T: Table>(
         &mut self,
-        mut writes: Vec<Write<Text<A>>>,
+        writes: Vec<Write<Text<A>>>,
         table: &T,
         hash: BlockHash<A>,
     ) -> Result<Update<A>, T::Error> {
+        self.join_blocks(writes, table, hash)
+            .map(Merged::into_update)
+    }
+
+    /// Like [`Replica::merge_blocks`], for a driver with a [`Cache`](super::Cache).
+    ///
+    /// # Errors
+    /// If the table cannot be read.
+    #[doc(hidden)]
+    pub fn join_blocks<T: Table>(
+        &mut self,
+        mut writes: Vec<Write<Text<A>>>,
+        table: &T,
+        hash: BlockHash<A>,
+    ) -> Result<Merged<A>, T::Error> {
         let mut entries = Vec::new();
         writes.retain(|write| {
             let Write::Entry(key, entry) = write else {
@@ -296,13 +311,13 @@ impl<A: BlockAddress> Replica<A> {
             false
         });
         let entries = entries.into_iter().collect();
-        let stored = table::lookup(table, &entries)?;
-        let mut update = self.merge(stored, entries, None);
-        update.writes.append(&mut writes);
+        let stored = table::lookup(table, &entries)?.into_versions();
+        let mut merged = self.merge(stored, entries, None);
+        merged.update.writes.append(&mut writes);
         self.log.update_flag(&mut writes, hash);
         self.log.store.record(&writes);
-        update.writes.append(&mut writes);
-        Ok(update)
+        merged.update.writes.append(&mut writes);
+        Ok(merged)
     }
 
     /// Records whether a peer may replicate by blocks, as every [required](Replica::require) peer may at first.

@@ -22,6 +22,7 @@ mod log;
 mod memtable;
 mod message;
 mod ownership;
+mod peer_versions;
 mod prefetch;
 mod queue;
 mod ranges;
@@ -49,12 +50,13 @@ pub use retention::Retention;
 pub use table::{Table, Visitor};
 #[doc(hidden)]
 pub use {
-    cache::{Cache, Cached, Capacity, Published, Sweep},
+    cache::{Cache, Cached, Capacity, Keys, Published, Sweep},
     filter::Filter,
     lag::Lag,
     listing::Listing,
     memtable::Memtable,
     record::{Record, Replay},
+    replica::Merged,
     summary::Summary,
 };
 

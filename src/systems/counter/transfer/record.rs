@@ -3,7 +3,7 @@
 //! A payload is a sequence of items, each a tag byte and its fields. Numbers are varints, and byte strings have a length
 //! prefix. A key is stored as the length of the prefix that it shares with the previous key, and the rest.
 
-use prost::encoding::{decode_varint, encode_varint};
+use prost::encoding::decode_varint;
 
 use super::entries::{Entries, Version, sorted};
 use crate::Direction;
@@ -36,11 +36,9 @@ impl Record {
         &self.bytes
     }
 
-    /// Adds merged entries.
-    pub fn push_entries(&mut self, entries: &Entries) {
-        for (key, version) in entries.iter() {
-            self.push_version(ENTRY, key.as_bytes(), version);
-        }
+    /// Adds an entry with any store key.
+    pub(super) fn push_entry(&mut self, key: &str, version: Version) {
+        self.push_version(ENTRY, key.as_bytes(), version);
     }
 
     /// Adds bytes that [`Replay::local`] returns unchanged.
@@ -54,7 +52,9 @@ impl Record {
         self.push_bytes(writer.as_bytes());
     }
 
-    pub(super) fn push_own(&mut self, direction: Direction, path: &[u8], version: Version) {
+    /// Adds an entry of the last writer.
+    #[inline]
+    pub(super) fn push_count(&mut self, direction: Direction, path: &[u8], version: Version) {
         let tag = match direction {
             Direction::Incr => INCR,
             Direction::Decr => DECR,
@@ -63,22 +63,47 @@ impl Record {
     }
 
     fn push_version(&mut self, tag: u8, key: &[u8], version: Version) {
-        let pairs = self.last_key.iter().zip(key);
-        let shared = pairs.take_while(|(old, new)| old == new).count();
+        let shared = shared_len(&self.last_key, key);
         let rest = &key[shared..];
         self.last_key.truncate(shared);
-        self.last_key.extend(rest);
+        self.last_key.extend_from_slice(rest);
         self.bytes.push(tag);
-        encode_varint(shared as u64, &mut self.bytes);
+        self.push_number(shared as u64);
         self.push_bytes(rest);
-        encode_varint(version.priority, &mut self.bytes);
-        encode_varint(version.total, &mut self.bytes);
+        self.push_number(version.priority);
+        self.push_number(version.total);
     }
 
+    #[inline]
     fn push_bytes(&mut self, bytes: &[u8]) {
-        encode_varint(bytes.len() as u64, &mut self.bytes);
-        self.bytes.extend(bytes);
+        self.push_number(bytes.len() as u64);
+        self.bytes.extend_from_slice(bytes);
     }
+
+    /// Appends a varint. That of `prost` takes three times the instructions, because it goes through `BufMut`.
+    #[inline]
+    fn push_number(&mut self, mut number: u64) {
+        while number >= 0x80 {
+            self.bytes.push(number as u8 | 0x80);
+            number >>= 7;
+        }
+        self.bytes.push(number as u8);
+    }
+}
+
+/// Returns the length of the common prefix, comparing eight bytes at a time.
+#[inline]
+fn shared_len(one: &[u8], other: &[u8]) -> usize {
+    let mut len = 0;
+    for (one, other) in one.as_chunks::<8>().0.iter().zip(other.as_chunks::<8>().0) {
+        let difference = u64::from_le_bytes(*one) ^ u64::from_le_bytes(*other);
+        if difference != 0 {
+            return len + difference.trailing_zeros() as usize / 8;
+        }
+        len += 8;
+    }
+    let pairs = one[len..].iter().zip(&other[len..]);
+    len + pairs.take_while(|(one, other)| one == other).count()
 }
 
 /// The combined changes of several records.
@@ -174,7 +199,17 @@ mod tests {
     use proptest::prelude::*;
 
     use super::super::entries::tests::reference;
+    use super::super::{Cache, Capacity, Config};
     use super::*;
+    use crate::Generation;
+
+    fn record_of(entries: &Entries) -> Record {
+        let mut cache = Cache::new(
+            &Config::new("a", Generation([0; 16])),
+            Capacity::of_bytes(0),
+        );
+        cache.parse(entries).record(entries)
+    }
 
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(fuzzer::full(24, 256)))]
@@ -182,8 +217,7 @@ mod tests {
         #[test]
         fn replay_joins_records_in_any_order(first in reference(), second in reference(), local in any::<Vec<u8>>()) {
             let records = [&first, &second].map(|entries| {
-                let mut record = Record::default();
-                record.push_entries(&Entries::from_iter(entries.clone()));
+                let mut record = record_of(&Entries::from_iter(entries.clone()));
                 record.push_local(&local);
                 record
             });
@@ -207,11 +241,7 @@ mod tests {
             entries(MIN_SORTED, 1),
             entries(0, 4),
         ];
-        let records = logged.each_ref().map(|entries| {
-            let mut record = Record::default();
-            record.push_entries(entries);
-            record
-        });
+        let records = logged.each_ref().map(record_of);
         let mut payloads = records.iter().map(Record::bytes);
         let batch = Replay::decode_batch(&mut payloads, 2 * MIN_SORTED).expect("valid records");
         assert!(batch.entries == logged[1].iter().chain(logged[3].iter()).collect());
@@ -227,9 +257,9 @@ mod tests {
         };
         let mut record = Record::default();
         record.push_writer("a/0");
-        record.push_own(Direction::Incr, b"key", version);
-        record.push_own(Direction::Decr, b"ken", version);
-        record.push_entries(&Entries::from_iter([("k", version)]));
+        record.push_count(Direction::Incr, b"key", version);
+        record.push_count(Direction::Decr, b"ken", version);
+        record.push_entry("k", version);
         record.push_local(b"x");
         let expected = b"\x03\x03a/0\0\0\x03key\x02\xac\x02\x01\x02\x01n\x02\xac\x02\x02\x01\0\x02\xac\x02\x04\x01x";
         assert_eq!(record.bytes(), expected);

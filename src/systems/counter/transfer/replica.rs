@@ -124,10 +124,38 @@ impl<A: BlockAddress> Update<A> {
         }
     }
 
-    fn add_entry_writes(&mut self) {
+    /// Adds a write for each changed entry, before the other writes.
+    #[doc(hidden)]
+    pub fn add_entry_writes(&mut self) {
         let entries = self.changes.entries.iter();
         let writes = entries.map(|(key, version)| Write::Entry(key.into(), version.entry()));
-        self.writes.extend(writes);
+        self.writes.splice(..0, writes);
+    }
+}
+
+/// The result of a merge, for a driver with a [`Cache`](super::Cache) and a log.
+#[derive(Debug)]
+#[doc(hidden)]
+pub struct Merged<A: BlockAddress> {
+    /// The update, without its increases and without the writes of its entries. Both would allocate for each entry.
+    pub update: Update<A>,
+    /// The version that each changed entry has replaced.
+    pub previous: Vec<Version>,
+}
+
+impl<A: BlockAddress> Merged<A> {
+    fn nothing() -> Self {
+        Self {
+            update: Update::default(),
+            previous: Vec::new(),
+        }
+    }
+
+    pub(super) fn into_update(self) -> Update<A> {
+        let mut update = self.update;
+        update.changes.increases = update.changes.entries.increases_over(&self.previous);
+        update.add_entry_writes();
+        update
     }
 }
 
@@ -314,41 +342,6 @@ impl<A: BlockAddress> Replica<A> {
         update
     }
 
-    /// Returns whether a [`Cache`](super::Cache) must publish its commits before [`Replica::receive`] handles this
-    /// message (CTR-38): the message has a version of this generation that the table lacks. A merge compares only with
-    /// the table, so it would take that version for the counts of another process.
-    ///
-    /// # Errors
-    /// If the table cannot be read.
-    #[doc(hidden)]
-    pub fn must_publish_before<T: Table>(
-        &self,
-        message: &Message,
-        table: &T,
-    ) -> Result<bool, T::Error> {
-        if self.config.has(Defect::MergeBeforePublication) {
-            return Ok(false);
-        }
-        let Message::Merge { entries, .. } = message else {
-            return Ok(false);
-        };
-        let suffix = self.own_suffix();
-        // In a cycle of peers, published versions return all the time. If they too forced a publication, each one would
-        // cause the next, and commits would no longer be batched.
-        let has_newer_own = |received: &Entries, stored: &Entries| {
-            let mut pairs = received.iter().zip(stored.iter());
-            pairs.any(|((key, received), (_, stored))| received > stored && key.ends_with(&suffix))
-        };
-        if let Some(stored) = self.prefetched.get(entries) {
-            return Ok(has_newer_own(entries, stored));
-        }
-        let mut own = Entries::default();
-        for (key, version) in entries.iter().filter(|(key, _)| key.ends_with(&suffix)) {
-            own.push(key, version);
-        }
-        Ok(has_newer_own(&own, &table::lookup(table, &own)?))
-    }
-
     /// Returns the end of the store keys that this generation writes.
     fn own_suffix(&self) -> String {
         let mut suffix = "/".to_owned();
@@ -366,25 +359,25 @@ impl<A: BlockAddress> Replica<A> {
     /// `stored` has the table's version of each entry.
     pub(super) fn merge(
         &mut self,
-        mut stored: Entries,
-        entries: Entries,
+        mut stored: Vec<Version>,
+        mut entries: Entries,
         origin: Option<Incarnation>,
-    ) -> Update<A> {
+    ) -> Merged<A> {
         if self.config.has_any(faulty::MERGE) {
             return faulty::merge(self, stored, entries, origin);
         }
-        let merged = entries.commits_since(&stored);
+        entries.retain_newer(&mut stored);
         if let Some(summary) = &mut self.summary {
-            for ((key, old), (_, new)) in stored.iter().zip(entries.iter()) {
-                if new > old {
-                    summary.replace(key, old, new);
-                }
+            for ((key, new), old) in entries.iter().zip(&stored) {
+                summary.replace(key, *old, new);
             }
         }
-        let mut update = Update::of(stored.merge(entries));
-        self.enqueue(&update.changes.entries, origin);
-        update.add_entry_writes();
-        Update { merged, ..update }
+        self.enqueue(&entries, origin);
+        let mut merged = Merged::nothing();
+        merged.update.merged = entries.commits_since(&stored);
+        merged.update.changes.entries = entries;
+        merged.previous = stored;
+        merged
     }
 
     /// Queues changed entries for every peer but `origin`.
@@ -657,6 +650,25 @@ impl<A: BlockAddress> Replica<A> {
         table: &T,
         hash: BlockHash<A>,
     ) -> Result<(Update<A>, Reply), T::Error> {
+        let known = vec![None; message.entry_count()];
+        let (merged, reply) =
+            self.receive_known((peer, connection, origin), message, known, table, hash)?;
+        Ok((merged.into_update(), reply))
+    }
+
+    /// Like [`Replica::receive`], but does not search the table for the entries whose stored version is `known`.
+    ///
+    /// # Errors
+    /// If the table cannot be read.
+    #[doc(hidden)]
+    pub fn receive_known<T: Table>(
+        &mut self,
+        (peer, connection, origin): (&str, u64, Incarnation),
+        message: Message,
+        known: Vec<Option<Version>>,
+        table: &T,
+        hash: BlockHash<A>,
+    ) -> Result<(Merged<A>, Reply), T::Error> {
         match message {
             Message::Compare(ranges) => {
                 // A report is encoded as ranges, so that a node that knows no reports can still answer it (CTR-40).
@@ -664,28 +676,25 @@ impl<A: BlockAddress> Replica<A> {
                     self.reports
                         .insert((peer.into(), connection), (origin, report));
                     self.update_sources(origin);
-                    return Ok((Update::default(), vec![true; ranges.len()]));
+                    return Ok((Merged::nothing(), vec![true; ranges.len()]));
                 }
-                Ok((Update::default(), self.compare(&ranges, table)?))
+                Ok((Merged::nothing(), self.compare(&ranges, table)?))
             }
             Message::Merge { entries, depth } => {
-                let stored = match self.prefetched.remove(connection) {
-                    Some(stored) if stored.has_keys_of(&entries) => stored,
-                    _ => table::lookup(table, &entries)?,
-                };
-                let mut update = self.merge(stored, entries, Some(origin));
-                self.append_blocks(&mut update, hash);
+                let stored = self.prefetched.finish(connection, &entries, known, table)?;
+                let mut merged = self.merge(stored, entries, Some(origin));
+                self.append_blocks(&mut merged.update, hash);
                 // A message without a depth, such as an early part of a large queue, does not withdraw the last one.
                 if depth.is_some() {
                     self.set_depth(peer, connection, depth);
                 }
-                Ok((update, Reply::new()))
+                Ok((merged, Reply::new()))
             }
         }
     }
 
-    /// Does a slice of the reads for the next message that [`Replica::receive`] gets on a connection. Returns whether
-    /// more remain. No other connection may have this number.
+    /// Looks up a slice of the `wanted` entries, for the next message that the replica receives on a connection. Returns
+    /// whether more remain. No other connection may have this number.
     ///
     /// # Errors
     /// If the table cannot be read.
@@ -693,13 +702,10 @@ impl<A: BlockAddress> Replica<A> {
     pub fn prefetch<T: Table>(
         &mut self,
         connection: u64,
-        message: &Message,
+        wanted: &Entries,
         table: &T,
     ) -> Result<bool, T::Error> {
-        match message {
-            Message::Merge { entries, .. } => self.prefetched.extend(connection, entries, table),
-            Message::Compare(_) => Ok(false),
-        }
+        self.prefetched.extend(connection, wanted, table)
     }
 
     /// Returns, for each of a peer's ranges, whether this replica's entries differ.

@@ -1,14 +1,15 @@
-//! One cached counter, packed into 48 bytes unless its key or its numbers are long.
+//! One cached counter, which fills a cache line unless its key or its numbers are long.
 //!
-//! A slot has the counter's path, then its nonzero numbers as varints, then a trailer with flags, the set of those
-//! numbers and their size. The numbers of a *staged* counter are kept elsewhere, and its slot has their index instead.
-
-use smallvec::SmallVec;
+//! A slot has the counter's numbers and then its path. Each number takes as many bytes as it has ever needed, so it is
+//! read and changed in place.
 
 use super::entries::Version;
+use crate::Direction;
 
-const INLINE_BYTES: usize = 40;
-const TRAILER_BYTES: usize = 3;
+const INLINE_BYTES: usize = 46;
+
+/// The size of a load or a store of a number. The bytes beyond the number are masked.
+const WORD: usize = size_of::<u64>();
 
 /// The room that a slot on the heap gets beyond its size, so that its numbers can grow in place.
 const SPARE_BYTES: usize = 8;
@@ -16,207 +17,291 @@ const SPARE_BYTES: usize = 8;
 /// The allocator's share of a slot on the heap, approximately.
 const ALLOCATION_BYTES: usize = 16;
 
-const NUMBERS: usize = 12;
+const MAX_USES: u8 = 3;
+const FREE: u8 = u8::MAX;
+const NOT_STAGED: u32 = u32::MAX;
 
-// The flags follow the bits of the numbers.
-const LOADED: u16 = 1 << NUMBERS;
-const STAGED: u16 = LOADED << 1;
-
-/// The last two bits count the recent uses.
-const ONE_USE: u16 = LOADED << 2;
-const USES: u16 = 3 * ONE_USE;
-
-/// The committed state of a counter. Arrays are indexed by direction.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub(super) struct Counts {
-    /// The sums of all other generations' sub-counters, if the slot is loaded.
-    pub(super) others: [u128; 2],
-    pub(super) own: [Version; 2],
-    /// The versions of `own` that the table has.
-    pub(super) published: [Version; 2],
+/// The numbers of one direction, in the order of their bytes.
+#[derive(Clone, Copy)]
+enum Field {
+    Total,
+    Others,
+    PublishedTotal,
+    PublishedPriority,
+    Priority,
 }
 
-/// A packed counter. The default is a free slot, which has no other methods than [`Slot::is_free`].
-#[derive(Debug, Default)]
-pub(super) struct Slot(SmallVec<[u8; INLINE_BYTES]>);
+const FIELDS: usize = Field::Priority as usize + 1;
 
-/// A clone keeps the capacity, because the cache has added it to its memory and subtracts it at the eviction.
-impl Clone for Slot {
-    fn clone(&self) -> Self {
-        let mut bytes = SmallVec::with_capacity(self.0.capacity());
-        bytes.extend_from_slice(&self.0);
-        Self(bytes)
+impl Field {
+    #[inline(always)]
+    const fn of(self, direction: Direction) -> usize {
+        direction as usize * FIELDS + self as usize
+    }
+}
+
+/// The committed state of a counter. The default is a free slot.
+#[derive(Clone, Debug)]
+#[repr(align(64))]
+pub(super) struct Slot {
+    buffer: Buffer,
+    staged: u32,
+    /// The offset of each number, and then that of the path.
+    offsets: [u8; 2 * FIELDS + 1],
+    /// The number of recent uses, or [`FREE`].
+    uses: u8,
+}
+
+/// The first `len` bytes are used. At least a [`WORD`] follows the numbers.
+#[derive(Clone, Debug)]
+enum Buffer {
+    Inline { len: u8, bytes: [u8; INLINE_BYTES] },
+    Heap { len: usize, bytes: Box<[u8]> },
+}
+
+impl Default for Slot {
+    fn default() -> Self {
+        Self {
+            buffer: Buffer::Inline {
+                len: 0,
+                bytes: [0; INLINE_BYTES],
+            },
+            staged: NOT_STAGED,
+            offsets: [0; 2 * FIELDS + 1],
+            uses: FREE,
+        }
     }
 }
 
 impl Slot {
-    /// Creates a counter without counts, whose sums are not loaded.
+    /// Creates a counter without entries.
     pub(super) fn new(path: &str) -> Self {
-        let mut slot = Self::default();
-        slot.reserve(path.len() + TRAILER_BYTES);
-        slot.0.extend_from_slice(path.as_bytes());
-        slot.0.extend_from_slice(&[0; TRAILER_BYTES]);
+        let mut slot = Self {
+            uses: 0,
+            ..Self::default()
+        };
+        slot.buffer.resize(path.len(), path.len());
+        slot.buffer.bytes_mut()[..path.len()].copy_from_slice(path.as_bytes());
         slot
     }
 
     pub(super) fn is_free(&self) -> bool {
-        self.0.is_empty()
+        self.uses == FREE
     }
 
     /// Returns the memory that the slot uses outside of itself.
     #[inline]
     pub(super) fn heap_bytes(&self) -> usize {
-        if self.0.spilled() {
-            self.0.capacity() + ALLOCATION_BYTES
-        } else {
-            0
+        match &self.buffer {
+            Buffer::Inline { .. } => 0,
+            Buffer::Heap { bytes, .. } => bytes.len() + ALLOCATION_BYTES,
         }
     }
 
-    /// Returns the path, the encoded numbers, and the flags.
-    #[inline]
-    fn parts(&self) -> (&[u8], &[u8], u16) {
-        let (rest, &[low, high, len]) = self.0.split_last_chunk().expect("the slot is used");
-        let (path, numbers) = rest.split_at(rest.len() - usize::from(len));
-        (path, numbers, u16::from_le_bytes([low, high]))
-    }
-
-    #[inline]
-    fn flags(&self) -> u16 {
-        self.parts().2
-    }
-
-    #[inline]
-    fn set_flags(&mut self, flags: u16) {
-        let [low, high, _] = self.0.last_chunk_mut().expect("the slot is used");
-        [*low, *high] = flags.to_le_bytes();
-    }
-
-    /// Returns the data key without its leading slash.
-    #[inline]
+    #[inline(always)]
     pub(super) fn path(&self) -> &[u8] {
-        self.parts().0
+        &self.buffer.bytes()[self.offset(2 * FIELDS)..self.buffer.len()]
     }
 
-    /// Returns whether [`Counts::others`] is known.
-    #[inline]
-    pub(super) fn is_loaded(&self) -> bool {
-        self.flags() & LOADED != 0
-    }
-
-    pub(super) fn set_loaded(&mut self, is_loaded: bool) {
-        self.set_flags(self.flags() & !LOADED | if is_loaded { LOADED } else { 0 });
-    }
-
-    /// Counts a use, up to three.
+    /// Counts a use, up to [`MAX_USES`].
     #[inline]
     pub(super) fn note_use(&mut self) {
-        let flags = self.flags();
-        self.set_flags(flags.checked_add(ONE_USE).unwrap_or(flags));
+        self.uses += u8::from(self.uses < MAX_USES);
     }
 
     /// Forgets one use. Returns `false` if none was left.
     pub(super) fn age(&mut self) -> bool {
-        let Some(flags) = self.flags().checked_sub(ONE_USE) else {
-            return false;
-        };
-        self.set_flags(flags);
-        true
+        let was_used = self.uses > 0;
+        self.uses -= u8::from(was_used);
+        was_used
     }
 
-    /// Returns whether the counter is known to have neither committed nor staged counts.
-    pub(super) fn is_zero(&self) -> bool {
-        self.flags() & !USES == LOADED
-    }
-
-    /// Returns the argument of [`Slot::set_staged`], unless [`Slot::set_counts`] was called since.
+    /// Returns the index under which the cache keeps the counter's staged amounts, if it has any.
     #[inline]
     pub(super) fn staged(&self) -> Option<usize> {
-        let (_, numbers, flags) = self.parts();
-        let index = numbers.first_chunk().filter(|_| flags & STAGED != 0)?;
-        Some(u32::from_le_bytes(*index) as usize)
+        (self.staged != NOT_STAGED).then_some(self.staged as usize)
     }
 
-    /// Replaces the counts with the index under which the caller keeps them.
     #[inline]
-    pub(super) fn set_staged(&mut self, index: u32) {
-        self.replace_numbers(&index.to_le_bytes(), STAGED);
+    pub(super) fn set_staged(&mut self, index: Option<usize>) {
+        self.staged = index.map_or(NOT_STAGED, |index| index as u32);
     }
 
-    /// Decodes the counts of a counter that is not staged.
+    /// Returns whether the counter has an entry in this direction, even one whose total is 0.
+    #[inline(always)]
+    pub(super) fn has_entries(&self, direction: Direction) -> bool {
+        let first = Field::Total.of(direction);
+        self.offset(first) < self.offset(first + FIELDS)
+    }
+
+    /// Returns whether another generation has an entry in this direction.
     #[inline]
-    pub(super) fn counts(&self) -> Counts {
-        let (_, encoded, flags) = self.parts();
-        let mut numbers = [0; NUMBERS];
-        let mut present = flags % LOADED;
-        let mut shift = 0;
-        for byte in encoded {
-            numbers[present.trailing_zeros() as usize] |= u64::from(byte & 0x7f) << shift;
-            shift += 7;
-            if *byte < 0x80 {
-                present &= present - 1;
-                shift = 0;
-            }
+    pub(super) fn has_others(&self, direction: Direction) -> bool {
+        self.width(Field::Others.of(direction)) > 0
+    }
+
+    /// Returns whether some entry has a total above 0.
+    pub(super) fn has_committed_counts(&self) -> bool {
+        let has_counts = |direction| self.total(direction) > 0 || self.others(direction) > 0;
+        has_counts(Direction::Incr) || has_counts(Direction::Decr)
+    }
+
+    /// Returns whether the counter has neither committed nor staged counts.
+    pub(super) fn is_zero(&self) -> bool {
+        self.staged().is_none() && !self.has_committed_counts()
+    }
+
+    /// Returns the sum of all other generations' sub-counters.
+    #[inline(always)]
+    pub(super) fn others(&self, direction: Direction) -> u128 {
+        let number = Field::Others.of(direction);
+        if self.width(number) > WORD {
+            return self.get_wide(number);
         }
-        let mut counts = Counts::default();
-        for (index, numbers) in numbers.as_chunks().0.iter().enumerate() {
-            let [low, high, priority, total, commits, amount] = *numbers;
-            counts.others[index] = u128::from(high) << u64::BITS | u128::from(low);
-            counts.own[index] = Version { priority, total };
-            counts.published[index] = Version {
-                priority: priority.wrapping_sub(commits),
-                total: total.wrapping_sub(amount),
-            };
+        self.get(number).into()
+    }
+
+    /// Replaces the total of one sub-counter in the other generations' sum. A new sub-counter has the `old` total 0.
+    #[inline]
+    pub(super) fn replace_other(&mut self, direction: Direction, old: u64, new: u64) {
+        let number = Field::Others.of(direction);
+        let sum = (self.others(direction) + u128::from(new)).saturating_sub(old.into());
+        match u64::try_from(sum) {
+            Ok(sum) if (1..=WORD).contains(&self.width(number)) => self.set(number, sum),
+            _ => self.set_wide(number, sum),
         }
-        counts
     }
 
-    #[inline]
-    pub(super) fn set_counts(&mut self, counts: &Counts) {
-        // The published version is stored as a difference, which is small or zero.
-        let numbers = [0, 1].map(|index| {
-            let own = counts.own[index];
-            let published = counts.published[index];
-            [
-                counts.others[index] as u64,
-                (counts.others[index] >> u64::BITS) as u64,
-                own.priority,
-                own.total,
-                own.priority.wrapping_sub(published.priority),
-                own.total.wrapping_sub(published.total),
-            ]
-        });
-        let mut encoded = [0; NUMBERS * 10];
-        let mut len = 0;
-        let mut present = 0;
-        for (index, number) in numbers.as_flattened().iter().enumerate() {
-            let mut rest = *number;
-            present |= u16::from(rest != 0) << index;
-            while rest != 0 {
-                encoded[len] = (rest & 0x7f) as u8 | u8::from(rest >= 0x80) << 7;
-                len += 1;
-                rest >>= 7;
-            }
+    /// Returns the total of [`Slot::own`].
+    #[inline(always)]
+    pub(super) fn total(&self, direction: Direction) -> u64 {
+        self.get(Field::Total.of(direction))
+    }
+
+    /// Returns the committed version of this generation's sub-counter.
+    #[inline(always)]
+    pub(super) fn own(&self, direction: Direction) -> Version {
+        Version {
+            priority: self.get(Field::Priority.of(direction)),
+            total: self.total(direction),
         }
-        self.replace_numbers(&encoded[..len], present);
     }
 
-    #[inline]
-    fn replace_numbers(&mut self, numbers: &[u8], flags: u16) {
-        let (path, _, old_flags) = self.parts();
-        let start = path.len();
-        let [low, high] = (old_flags & (LOADED | USES) | flags).to_le_bytes();
-        self.0.truncate(start);
-        self.reserve(start + numbers.len() + TRAILER_BYTES);
-        self.0.extend(numbers.iter().copied());
-        self.0.extend([low, high, numbers.len() as u8]);
+    #[inline(always)]
+    pub(super) fn set_own(&mut self, direction: Direction, version: Version) {
+        self.set(Field::Total.of(direction), version.total);
+        self.set(Field::Priority.of(direction), version.priority);
     }
 
-    /// Makes room for `len` bytes in all. Left to itself, the vector would grow to a power of two.
-    #[inline]
-    fn reserve(&mut self, len: usize) {
-        if len > self.0.capacity() {
-            self.0.grow(len + SPARE_BYTES);
+    /// Returns the version of this generation's sub-counter that the table has.
+    #[inline(always)]
+    pub(super) fn published(&self, direction: Direction) -> Version {
+        Version {
+            priority: self.get(Field::PublishedPriority.of(direction)),
+            total: self.get(Field::PublishedTotal.of(direction)),
+        }
+    }
+
+    pub(super) fn set_published(&mut self, direction: Direction, version: Version) {
+        self.set(Field::PublishedTotal.of(direction), version.total);
+        self.set(Field::PublishedPriority.of(direction), version.priority);
+    }
+
+    #[inline(always)]
+    fn offset(&self, number: usize) -> usize {
+        self.offsets[number].into()
+    }
+
+    #[inline(always)]
+    fn width(&self, number: usize) -> usize {
+        self.offset(number + 1) - self.offset(number)
+    }
+
+    /// Returns the bits of a word that belong to a number of at most that size.
+    #[inline(always)]
+    fn mask(&self, number: usize) -> u64 {
+        !u64::MAX.unbounded_shl(8 * self.width(number) as u32)
+    }
+
+    #[inline(always)]
+    fn get(&self, number: usize) -> u64 {
+        let start = self.offset(number);
+        let word = self.buffer.bytes()[start..start + WORD].try_into();
+        u64::from_le_bytes(word.expect("it is a word")) & self.mask(number)
+    }
+
+    #[inline(always)]
+    fn set(&mut self, number: usize, value: u64) {
+        let mask = self.mask(number);
+        if value > mask {
+            return self.set_wide(number, value.into());
+        }
+        let start = self.offset(number);
+        let word = <&mut [u8; WORD]>::try_from(&mut self.buffer.bytes_mut()[start..start + WORD]);
+        let word = word.expect("it is a word");
+        *word = (u64::from_le_bytes(*word) & !mask | value).to_le_bytes();
+    }
+
+    #[cold]
+    fn get_wide(&self, number: usize) -> u128 {
+        let encoded = &self.buffer.bytes()[self.offset(number)..self.offset(number + 1)];
+        let mut bytes = [0; size_of::<u128>()];
+        bytes[..encoded.len()].copy_from_slice(encoded);
+        u128::from_le_bytes(bytes)
+    }
+
+    /// Stores a number of any size in at least one byte, after moving the later bytes if it needs more room.
+    #[cold]
+    fn set_wide(&mut self, number: usize, value: u128) {
+        let needed = (u128::BITS - (value | 1).leading_zeros()).div_ceil(8) as usize;
+        let added = needed.saturating_sub(self.width(number));
+        let (end, len) = (self.offset(number + 1), self.buffer.len());
+        let min_capacity = len.max(self.offset(2 * FIELDS) + WORD) + added;
+        self.buffer.resize(len + added, min_capacity);
+        for offset in &mut self.offsets[number + 1..] {
+            *offset += added as u8;
+        }
+        let (start, width) = (self.offset(number), self.width(number));
+        let bytes = self.buffer.bytes_mut();
+        bytes.copy_within(end..len, end + added);
+        bytes[start..start + width].copy_from_slice(&value.to_le_bytes()[..width]);
+    }
+}
+
+impl Buffer {
+    #[inline(always)]
+    fn len(&self) -> usize {
+        match self {
+            Self::Inline { len, .. } => usize::from(*len),
+            Self::Heap { len, .. } => *len,
+        }
+    }
+
+    #[inline(always)]
+    fn bytes(&self) -> &[u8] {
+        match self {
+            Self::Inline { bytes, .. } => bytes,
+            Self::Heap { bytes, .. } => bytes,
+        }
+    }
+
+    #[inline(always)]
+    fn bytes_mut(&mut self) -> &mut [u8] {
+        match self {
+            Self::Inline { bytes, .. } => bytes,
+            Self::Heap { bytes, .. } => bytes,
+        }
+    }
+
+    fn resize(&mut self, new_len: usize, min_capacity: usize) {
+        if min_capacity > self.bytes().len() {
+            let mut bytes = vec![0; min_capacity + SPARE_BYTES].into_boxed_slice();
+            bytes[..self.bytes().len()].copy_from_slice(self.bytes());
+            *self = Self::Heap { len: 0, bytes };
+        }
+        match self {
+            Self::Inline { len, .. } => *len = new_len as u8,
+            Self::Heap { len, .. } => *len = new_len,
         }
     }
 }
@@ -227,66 +312,79 @@ mod tests {
 
     use super::*;
 
-    fn counts() -> impl Strategy<Value = Counts> {
-        let number = || prop_oneof![Just(0), 126..130_u64, any::<u64>()];
-        let version =
-            || (number(), number()).prop_map(|(priority, total)| Version { priority, total });
-        let sum = || {
-            (number(), number()).prop_map(|(high, low)| u128::from(high) << 64 | u128::from(low))
-        };
-        let parts = (
-            [sum(), sum()],
-            [version(), version()],
-            [version(), version()],
-        );
-        parts.prop_map(|(others, own, published)| Counts {
-            others,
-            own,
-            published,
-        })
+    const DIRECTIONS: [Direction; 2] = [Direction::Incr, Direction::Decr];
+
+    fn number() -> impl Strategy<Value = u64> {
+        prop_oneof![
+            Just(0),
+            254..258_u64,
+            any::<u64>(),
+            (0..64_u32).prop_map(|shift| u64::MAX >> shift)
+        ]
     }
 
     proptest! {
         #[test]
-        fn slot_keeps_its_path_flags_and_counts(path in ".{0,50}", steps in prop::collection::vec((any::<bool>(), 0..6_usize, any::<u32>()), 4), counts in [counts(), counts()]) {
+        fn slot_keeps_its_path_and_numbers(
+            path in ".{0,50}",
+            steps in prop::collection::vec((0..2_usize, 0..3, number(), number()), 0..24),
+        ) {
             let mut slot = Slot::new(&path);
-            prop_assert!(!slot.is_free() && !slot.is_loaded() && !slot.age());
-            prop_assert_eq!(slot.counts(), Counts::default());
-            for ((is_loaded, uses, index), counts) in steps.into_iter().zip(counts.iter().cycle()) {
-                slot.set_loaded(is_loaded);
-                slot.set_staged(index);
-                (0..uses).for_each(|_| slot.note_use());
-                prop_assert_eq!((slot.staged(), slot.is_zero()), (Some(index as usize), false));
-                slot.set_counts(counts);
-                prop_assert_eq!((slot.path(), slot.counts(), slot.staged()), (path.as_bytes(), *counts, None));
-                prop_assert_eq!(slot.is_zero(), is_loaded && *counts == Counts::default());
-                prop_assert_eq!([(); 4].map(|()| slot.age()), [0, 1, 2, 3].map(|aged| aged < uses.min(3)));
-                prop_assert_eq!(slot.is_loaded(), is_loaded);
+            prop_assert!(!slot.is_free() && slot.is_zero());
+            let mut expected = [(Version::default(), Version::default(), None::<u128>); 2];
+            for (index, field, priority, total) in steps {
+                let (direction, version) = (DIRECTIONS[index], Version { priority, total });
+                let (own, published, others) = &mut expected[index];
+                match field {
+                    0 => {
+                        slot.set_own(direction, version);
+                        *own = version;
+                    }
+                    1 => {
+                        slot.set_published(direction, version);
+                        *published = version;
+                    }
+                    _ => {
+                        slot.replace_other(direction, priority, total);
+                        *others = Some((others.unwrap_or(0) + u128::from(total)).saturating_sub(priority.into()));
+                    }
+                }
+                let others = |direction| slot.has_others(direction).then(|| slot.others(direction));
+                let actual = DIRECTIONS.map(|direction| (slot.own(direction), slot.published(direction), others(direction)));
+                prop_assert_eq!((slot.path(), actual), (path.as_bytes(), expected));
+                let is_zero = expected.iter().all(|(own, _, others)| own.total == 0 && others.unwrap_or(0) == 0);
+                prop_assert_eq!(slot.is_zero(), is_zero);
             }
+            prop_assert_eq!(slot.clone().heap_bytes(), slot.heap_bytes());
         }
     }
 
     #[test]
-    fn cloned_slot_keeps_its_heap_size() {
-        let slot = Slot::new(&"k".repeat(38));
-        assert_eq!(slot.clone().heap_bytes(), slot.heap_bytes());
+    fn slot_counts_three_uses_and_keeps_its_staged_index() {
+        for uses in 0..6 {
+            let mut slot = Slot::new("k");
+            (0..uses).for_each(|_| slot.note_use());
+            slot.set_staged(Some(uses));
+            assert_eq!((slot.staged(), slot.is_zero()), (Some(uses), false));
+            assert_eq!(
+                [(); 4].map(|()| slot.age()),
+                [0, 1, 2, 3].map(|aged| aged < uses.min(3))
+            );
+        }
     }
 
     #[test]
-    fn usual_counter_fits_into_48_bytes() {
+    fn usual_counter_fills_one_cache_line() {
         let version = Version {
             priority: 1_000_000,
             total: 200_000_000,
         };
         let mut slot = Slot::new("counter:000000000042");
-        slot.set_counts(&Counts {
-            others: [1_000_000, 0],
-            own: [version, Version::default()],
-            published: [Version::default(); 2],
-        });
-        assert!(size_of::<Slot>() <= 48);
-        assert_eq!(slot.heap_bytes(), 0);
-        assert_eq!(Slot::new(&"k".repeat(37)).heap_bytes(), 0);
-        assert_eq!(Slot::new(&"k".repeat(38)).heap_bytes(), 41 + 8 + 16);
+        slot.replace_other(Direction::Incr, 0, u64::MAX);
+        slot.set_own(Direction::Incr, version);
+        slot.set_published(Direction::Incr, version);
+        assert_eq!((size_of::<Slot>(), slot.heap_bytes()), (64, 0));
+        assert_eq!(Slot::new(&"k".repeat(46)).heap_bytes(), 0);
+        assert_eq!(Slot::new(&"k".repeat(47)).heap_bytes(), 47 + 8 + 16);
     }
 }

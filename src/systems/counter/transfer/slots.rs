@@ -1,12 +1,12 @@
 //! A hash table of [`Slot`]s, each of which keeps its position until it is removed.
 
-use std::hash::BuildHasher as _;
 use std::ops::{Index, IndexMut, Range};
 
 use foldhash::fast::FixedState;
 use hashbrown::HashTable;
 
 use super::slot::Slot;
+use crate::path;
 
 /// The memory of a short counter: its slot, and its share of an index that is half full.
 pub(super) const SLOT_BYTES: usize = size_of::<Slot>() + 12;
@@ -68,13 +68,17 @@ impl Slots {
 
     #[inline]
     pub(super) fn hash(&self, path: &[u8]) -> u64 {
-        self.hasher.hash_one(path)
+        path::hash(&self.hasher, path)
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn find(&self, path: &str) -> Option<u32> {
-        let is_match = |position: &u32| self[*position].path() == path.as_bytes();
-        let hash = self.hash(path.as_bytes());
+        self.find_hashed(self.hash(path.as_bytes()), path)
+    }
+
+    #[inline(always)]
+    pub(super) fn find_hashed(&self, hash: u64, path: &str) -> Option<u32> {
+        let is_match = |position: &u32| path::is_same(self[*position].path(), path.as_bytes());
         let found = self.index.find(hash, is_match).copied();
         found.or_else(|| self.find_unmigrated(hash, path))
     }
@@ -203,7 +207,9 @@ mod tests {
                 assert_eq!(slots.find(&path(number - KEPT)), None);
             }
             let position = slots.insert(&path(number));
-            slots.resize(position, |slot| slot.set_staged(0));
+            slots.resize(position, |slot| {
+                slot.replace_other(crate::Direction::Incr, 0, u64::MAX)
+            });
             kept.push_back(position);
         }
         assert_eq!([slots.len(), slots.positions()], [KEPT; 2]);

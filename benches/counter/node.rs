@@ -1,0 +1,206 @@
+//! A node's real `Process`, with the default cache, on a store in memory.
+
+use std::convert::Infallible;
+use std::hint::black_box;
+use std::time::Duration;
+
+use concord_counter::process::{
+    Action, Applied, Budget, Fold, Incoming, Options, Process, Store, SyncPolicy, Write,
+};
+use concord_counter::shell::Live;
+use concord_counter::transfer::{
+    BlockHash, Config, Entries, Memtable, Message, Record, Reply, Table, Ticket, Version, Visitor,
+};
+use concord_counter::wal::Checkpoint;
+use concord_counter::{DataKey, Direction, Generation};
+use support::rounds::timed;
+
+use super::workload::Counters;
+
+const RUNNING: &str = "a store in memory never fails";
+
+/// The connection to the only peer, and the incarnation of that peer.
+const PEER: u64 = 1;
+
+pub(crate) struct Node(Process<MemoryStore>);
+
+impl Node {
+    pub(crate) fn new(name: &str) -> Self {
+        let options = Options {
+            config: Config::new(name, Generation([1; 16])),
+            budget: Budget::of_bytes(256 << 20),
+            syncs: SyncPolicy::OnDemand,
+            needs_blocks: false,
+        };
+        let Ok(process) = Process::open(
+            MemoryStore::default(),
+            Default::default(),
+            options,
+            Live::new(),
+        );
+        Self(process)
+    }
+
+    /// Makes the calls of a Redis client's `INCR` or `DECR`.
+    #[inline]
+    pub(crate) fn count(&mut self, direction: Direction, key: &str) {
+        if black_box(self.0.staging.try_add_and_read((direction, key), 1)).is_none() {
+            let count = ((direction, DataKey::new(key)), 1);
+            self.0.stage(Some(count), None).expect(RUNNING);
+        }
+    }
+
+    pub(crate) fn publish(&mut self) {
+        while self.0.publish_slice().expect(RUNNING) > 0 {}
+    }
+
+    /// Makes the calls of a connection that has decoded a message.
+    fn receive(&mut self, message: Message) -> Reply {
+        let process = &mut self.0;
+        let mut incoming = Incoming::new(message.into_slices());
+        while incoming.next_slice().is_some() {
+            while process.prefetch(PEER, &mut incoming).expect(RUNNING) {}
+            let earlier = process.staging.cache().sweep_end();
+            while !process
+                .prepare_merge(&mut incoming, earlier)
+                .expect(RUNNING)
+            {}
+            process
+                .receive(("peer", PEER, PEER), &mut incoming)
+                .expect(RUNNING);
+        }
+        incoming.reply
+    }
+
+    /// Connects to a peer, and sends it all that it lacks.
+    pub(crate) fn catch_up(&mut self, peer: &mut Self) {
+        self.0.replica.start_sending(PEER);
+        while let Some(message) = self.0.next_message(PEER).expect(RUNNING) {
+            self.0.replica.replied(PEER, &peer.receive(message));
+        }
+        self.0.replica.stop_sending(PEER);
+    }
+}
+
+/// Returns the entries of another node that has counted each of `keys` up to `total`.
+pub(crate) fn entries(keys: &[String], total: u64) -> Entries {
+    let version = Version {
+        priority: total,
+        total,
+    };
+    let writer = format!("/b/{}", Generation([2; 16]));
+    keys.iter()
+        .map(|key| (["/STATS/incr/", key, &writer].concat(), version))
+        .collect()
+}
+
+impl Counters for Node {
+    #[inline]
+    fn increment(&mut self, key: &str) {
+        self.count(Direction::Incr, key);
+    }
+
+    #[inline]
+    fn value(&mut self, key: &str) -> u64 {
+        let [incr, decr] = self.0.staging.try_read(key).expect("it is cached");
+        incr.saturating_sub(decr) as u64
+    }
+
+    fn commit(&mut self) {
+        self.0.commit(&[], false).expect(RUNNING);
+    }
+
+    fn merge(&mut self, keys: &[String], total: u64) -> Duration {
+        let message = Message::Merge {
+            entries: entries(keys, total),
+            depth: None,
+        };
+        timed(|| drop(self.receive(message)))
+    }
+}
+
+/// A store that only measures its log. It folds into sorted runs at once, where a node has a thread for that.
+#[derive(Default)]
+struct MemoryStore {
+    folded: Memtable,
+    unfolded_bytes: u64,
+}
+
+impl Table for MemoryStore {
+    type Error = Infallible;
+
+    fn scan(&self, first: &str, visit: &mut Visitor<'_>) -> Result<(), Infallible> {
+        self.folded.scan(first, visit)
+    }
+}
+
+const UNUSED: &str = "the node keeps no blocks, and is never closed";
+
+impl Store for MemoryStore {
+    type Address = u64;
+
+    const HASH: BlockHash<u64> = |_| unreachable!("{UNUSED}");
+
+    fn has_log(&self) -> bool {
+        true
+    }
+
+    fn append(&mut self, record: Record, _: bool, _: bool) -> Result<(), Infallible> {
+        self.unfolded_bytes += black_box(record.bytes()).len() as u64;
+        Ok(())
+    }
+
+    fn is_synced(&self) -> bool {
+        true
+    }
+
+    fn sync_log(&mut self) -> Result<(), Infallible> {
+        Ok(())
+    }
+
+    fn unfolded_bytes(&self) -> u64 {
+        self.unfolded_bytes
+    }
+
+    fn begin_checkpoint(&mut self) -> Result<Option<Checkpoint>, Infallible> {
+        self.unfolded_bytes = 0;
+        Ok(Some(Checkpoint { id: 0, folded: 0 }))
+    }
+
+    fn begin_fold(&mut self, fold: Fold) -> Result<(), Infallible> {
+        self.folded.insert(fold.entries.iter_from("").collect());
+        Ok(())
+    }
+
+    fn end_fold(&mut self, _: bool) -> Result<bool, Infallible> {
+        Ok(true)
+    }
+
+    fn prune(&mut self) -> Result<bool, Infallible> {
+        Ok(true)
+    }
+
+    fn remove_log(&mut self) -> Result<(), Infallible> {
+        unreachable!("{UNUSED}")
+    }
+
+    fn write(&mut self, _: Vec<Write<u64>>, _: Vec<Action>) -> Result<(), (Applied, Infallible)> {
+        unreachable!("{UNUSED}")
+    }
+
+    fn forget_lost(&mut self) -> Result<(), Infallible> {
+        unreachable!("{UNUSED}")
+    }
+
+    fn issue_ticket(&mut self, _: Generation) -> Result<Option<Ticket>, Infallible> {
+        unreachable!("{UNUSED}")
+    }
+
+    fn revoke_ticket(&mut self, _: Ticket) -> bool {
+        unreachable!("{UNUSED}")
+    }
+
+    fn nonce(&mut self) -> u64 {
+        unreachable!("{UNUSED}")
+    }
+}

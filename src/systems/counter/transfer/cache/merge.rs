@@ -1,0 +1,241 @@
+//! The cache's part of a merge: it knows the stored versions of most entries, and adds the increases to its sums.
+//!
+//! A driver [parses](Cache::parse) a message's keys, passes their [stored versions](Cache::stored_versions) to the
+//! replica, [counts the new counters](Cache::count_new), writes the changes, and then [raises](Cache::raise) the sums.
+//! From the second step to the last, it must not fetch, evict or publish.
+
+use super::super::defect::Defect;
+use super::super::entries::{Entries, Version};
+use super::super::record::Record;
+use super::super::table::Table;
+use super::{Cache, Writer};
+use crate::space::{PATH_OFFSET, prefix_of, split_prefix};
+use crate::{Direction, path};
+
+/// The parsed store keys of some entries. They apply only to the cache that has returned them.
+#[derive(Clone, Debug)]
+#[doc(hidden)]
+pub struct Keys {
+    /// `None` stands for a key that belongs to no counter.
+    keys: Vec<Option<Key>>,
+    has_own: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Key {
+    direction: Direction,
+    /// The path may not be in normal form. That needs a test only if no cached counter has it.
+    path_len: usize,
+    hash: u64,
+    writer: Writer,
+    /// The position of the counter, if [`Cache::stored_versions`] has found it.
+    position: Option<u32>,
+}
+
+impl Key {
+    #[inline]
+    fn path<'a>(&self, store_key: &'a str) -> &'a str {
+        &store_key[PATH_OFFSET..PATH_OFFSET + self.path_len]
+    }
+}
+
+impl Keys {
+    /// Returns whether these are as many keys as `entries` has.
+    pub fn covers(&self, entries: &Entries) -> bool {
+        self.keys.len() == entries.len()
+    }
+
+    /// Returns the direction and the path of each entry that belongs to a counter.
+    pub fn counters<'a>(
+        &'a self,
+        entries: &'a Entries,
+    ) -> impl Iterator<Item = Option<(Direction, &'a str)>> {
+        let keys = self.keys.iter().zip(entries.iter());
+        keys.map(|(key, (store_key, _))| key.map(|key| (key.direction, key.path(store_key))))
+    }
+
+    /// Returns the log record of these entries. It names a writer only where that changes.
+    pub fn record(&self, entries: &Entries) -> Record {
+        let mut record = Record::default();
+        let mut last_writer = "";
+        for (key, (store_key, version)) in self.keys.iter().zip(entries.iter()) {
+            let Some(key) = key else {
+                record.push_entry(store_key, version);
+                continue;
+            };
+            let path = key.path(store_key);
+            let writer = &store_key[PATH_OFFSET + path.len() + usize::from(!path.is_empty())..];
+            if writer != last_writer {
+                record.push_writer(writer);
+                last_writer = writer;
+            }
+            record.push_count(key.direction, path.as_bytes(), version);
+        }
+        record
+    }
+}
+
+impl Cache {
+    /// Parses the keys of entries that are about to be merged.
+    pub fn parse(&mut self, entries: &Entries) -> Keys {
+        let mut last: Option<(&str, Writer)> = None;
+        let mut has_own = false;
+        let keys = entries.iter().map(|(store_key, _)| {
+            // Most entries have the writer of the one before.
+            let repeated = last.and_then(|(name, writer)| {
+                let prefix = store_key.strip_suffix(name)?;
+                prefix.ends_with('/').then_some((prefix, writer))
+            });
+            let (prefix, writer) = repeated.or_else(|| {
+                let prefix = prefix_of(store_key)?;
+                let name = &store_key[prefix.len()..];
+                let writer = self.writer_named(name);
+                match writer {
+                    Writer::Own => has_own = true,
+                    Writer::Peer(id) => self.peer_versions.hear(id),
+                    Writer::Unlisted => {}
+                }
+                last = Some((name, writer));
+                Some((prefix, writer))
+            })?;
+            let (direction, path) = split_prefix(prefix)?;
+            Some(Key {
+                direction,
+                path_len: path.len(),
+                hash: self.slots.hash(path.as_bytes()),
+                writer,
+                position: None,
+            })
+        });
+        Keys {
+            keys: keys.collect(),
+            has_own,
+        }
+    }
+
+    /// Returns whether the cache must publish its commits before these entries are merged (CTR-38): one of them is a
+    /// version of this generation that the table lacks. A merge compares only with the table, so it would take that
+    /// version for the counts of another process.
+    pub fn must_publish_before(&self, entries: &Entries, keys: &Keys) -> bool {
+        if !keys.has_own
+            || self.unpublished_bytes == 0
+            || self.defect == Some(Defect::MergeBeforePublication)
+        {
+            return false;
+        }
+        // In a cycle of peers, published versions return all the time. If they too forced a publication, each one would
+        // cause the next, and commits would no longer be batched.
+        let is_unpublished = |key: &Key, store_key, version: Version| {
+            // An eviction publishes, so only a cached counter has unpublished versions.
+            let position = self.find(key, store_key);
+            position.is_some_and(|position| version > self.slots[position].published(key.direction))
+        };
+        let mut keys = keys.keys.iter().zip(entries.iter());
+        keys.any(|(key, (store_key, version))| {
+            key.is_some_and(|key| {
+                key.writer == Writer::Own && is_unpublished(&key, store_key, version)
+            })
+        })
+    }
+
+    /// Returns the table's version of each entry, where the cache knows it.
+    pub fn stored_versions(&self, entries: &Entries, keys: &mut Keys) -> Vec<Option<Version>> {
+        // In two short loops, the cache misses of neighboring entries overlap.
+        for (key, (store_key, _)) in keys.keys.iter_mut().zip(entries.iter()) {
+            if let Some(key) = key {
+                key.position = self.find(key, store_key);
+            }
+        }
+        let keys = keys.keys.iter().enumerate();
+        let versions = keys.map(|(index, key)| {
+            let key = key.as_ref()?;
+            match key.position {
+                Some(position) => self.stored_version(position, key),
+                None => {
+                    let path = key.path(entries.key(index));
+                    let is_absent =
+                        path::is_normal(path) && !self.may_be_stored(path)[key.direction as usize];
+                    is_absent.then(Version::default)
+                }
+            }
+        });
+        versions.collect()
+    }
+
+    #[inline]
+    fn stored_version(&self, position: u32, key: &Key) -> Option<Version> {
+        let slot = &self.slots[position];
+        match key.writer {
+            Writer::Own => (!self.is_forked).then(|| slot.published(key.direction)),
+            _ if !slot.has_others(key.direction) => Some(Version::default()),
+            Writer::Peer(id) => self.peer_versions.get(position, id, key.direction),
+            Writer::Unlisted => None,
+        }
+    }
+
+    #[inline]
+    fn find(&self, key: &Key, store_key: &str) -> Option<u32> {
+        self.slots.find_hashed(key.hash, key.path(store_key))
+    }
+
+    /// Counts the uncached counters to which a merge gives their first counts. Call it before `table` has the
+    /// `changed` entries, which replace the `previous` versions.
+    ///
+    /// # Errors
+    /// If the table cannot be read.
+    pub fn count_new<T: Table>(
+        &mut self,
+        changed: &Entries,
+        keys: &Keys,
+        previous: &[Version],
+        table: &T,
+    ) -> Result<(), T::Error> {
+        let mut paths = Vec::new();
+        for (index, (key, old)) in keys.keys.iter().zip(previous).enumerate() {
+            // An entry that had a total proves that its counter had counts. This spares most merges the reads of the table.
+            let Some(key) = key.filter(|key| key.position.is_none() && old.total == 0) else {
+                continue;
+            };
+            let (store_key, new) = changed.get(index);
+            let path = key.path(store_key);
+            if new.total > 0 && self.find(&key, store_key).is_none() && path::is_normal(path) {
+                paths.push(path);
+            }
+        }
+        paths.sort_unstable();
+        paths.dedup();
+        for path in paths {
+            let stored = self.read(path, table)?;
+            self.total_counters += u64::from(stored.iter().all(|(_, version)| version.total == 0));
+        }
+        Ok(())
+    }
+
+    /// Records that the `changed` entries have replaced the `previous` versions in the table.
+    pub fn raise(&mut self, changed: &Entries, keys: &Keys, previous: &[Version]) {
+        self.limit_peer_versions();
+        for ((key, (store_key, new)), old) in keys.keys.iter().zip(changed.iter()).zip(previous) {
+            let Some(key) = key else {
+                continue;
+            };
+            // An earlier entry may have brought the counter into the cache.
+            let cached = key.position.or_else(|| self.find(key, store_key));
+            if old.total == 0 && new.total > 0 {
+                self.total_counters +=
+                    u64::from(cached.is_some_and(|position| self.slots[position].is_zero()));
+            }
+            let Some(position) = cached.or_else(|| self.admit(key.direction, key.path(store_key)))
+            else {
+                continue;
+            };
+            self.slots.resize(position, |slot| {
+                slot.replace_other(key.direction, old.total, new.total)
+            });
+            match key.writer {
+                Writer::Own => self.is_forked = true,
+                Writer::Peer(id) => self.peer_versions.set(position, id, key.direction, new),
+                Writer::Unlisted => {}
+            }
+        }
+    }
+}
