@@ -4,12 +4,20 @@
 //! Needs Linux, and `cc`, `valkey-server` and `valkey-benchmark` in PATH. Arguments select among the [`PARTS`], and a
 //! number sets the keys of `waits`. The sums of all counters are checked after each load.
 
+#[allow(dead_code, reason = "the bench `counter` uses the rest")]
+#[path = "../counter/baselines.rs"]
+mod baselines;
 mod breaks;
 mod merges;
+mod replication;
+mod requests;
 mod server;
 mod sizes;
 mod traffic;
 mod waits;
+#[allow(dead_code, reason = "the bench `counter` uses the rest")]
+#[path = "../counter/workload.rs"]
+mod workload;
 
 use std::env;
 use std::process::{Command, ExitCode};
@@ -28,13 +36,16 @@ const RUNS: u64 = 5;
 
 const MIB: u64 = 1 << 20;
 
-const PARTS: [(&str, fn()); 10] = [
+const PARTS: [(&str, fn()); 13] = [
+    ("requests", requests::table),
+    ("replication", replication::beside_valkey),
+    ("peers", replication::cases),
     ("load", load),
     ("million", || {
         sizes::within_cache(1_000_000, 1_000_000, "256MiB")
     }),
     ("tenfold", || {
-        sizes::within_cache(10_000_000, 5_000_000, "1280MiB")
+        sizes::within_cache(10_000_000, 5_000_000, "1600MiB")
     }),
     ("skew", sizes::beyond_cache),
     ("traffic", || {

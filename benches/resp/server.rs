@@ -243,12 +243,14 @@ impl Server {
 
     /// Returns the number of entries that a node has sent to its peers.
     pub(crate) fn entries_sent(&self) -> u64 {
+        self.metric("concord_counter_entries_total{outcome=\"sent\"}")
+    }
+
+    pub(crate) fn metric(&self, name: &str) -> u64 {
         let metrics = scrape(&json!({ "metrics": self.metrics }));
-        let mut lines = metrics.lines();
-        let value = lines
-            .find_map(|line| line.strip_prefix("concord_counter_entries_total{outcome=\"sent\"} "));
+        let value = metrics.lines().find_map(|line| line.strip_prefix(name));
         value
-            .and_then(|value| value.parse().ok())
+            .and_then(|value| value.trim().parse().ok())
             .expect("the metric exists")
     }
 

@@ -47,7 +47,7 @@ pub(crate) fn beyond_cache() {
     const KEYS: u64 = 2_000_000;
     const REQUESTS: u64 = 5_000_000;
     // The keys fill 96 % of the first cache.
-    let caches = ["256MiB", "60MiB"];
+    let caches = ["324MiB", "76MiB"];
     let weights = (1..=KEYS).map(|rank| (rank as f64).powf(-0.99));
     let zipf = WeightedIndex::new(weights).expect("the weights are positive");
     let [large, small] = caches.map(|cache| {

@@ -62,8 +62,8 @@ const ROWS: [(&str, Work); 16] = [
 pub(crate) fn tables(keys: u64) {
     // The first cache holds all keys, and the second about a quarter of them.
     let caches = [
-        (keys * 128 * MIB / 1_000_000).max(256 * MIB),
-        keys * 30 * MIB / 1_000_000,
+        (keys * 162 * MIB / 1_000_000).max(256 * MIB),
+        keys * 38 * MIB / 1_000_000,
     ];
     for [durability, sync] in &DURABILITIES[..2] {
         let [within, beyond] = caches.map(|cache| {
