@@ -398,6 +398,10 @@ impl Storage<Names> for Access<'_> {
     fn delete(&mut self, address: &u8) -> Result<bool, StoreError> {
         let before = self.attempt(Operation::Delete)?.clone();
         let existed = self.store.transact(|tables| store::delete(tables, address));
+        // After a repair, the deletion of a lost chunk gives it up (spec 9.7).
+        if !before.is_repairing() {
+            self.store.contents.history.destroyed.remove(address);
+        }
         self.writes.push(Write::Delete(*address));
         self.check(|store| store.check_delete(&before, *address, existed));
         Ok(existed)
