@@ -12,9 +12,11 @@ use concord_systems::catalog::{Level, Route, Settings};
 use concord_systems::causal::replica::{Replica, Store, Update};
 use concord_systems::causal::{self, Clock, FramedRequest, Group, Name, Node, Profile};
 use concord_systems::counter::shell::Live;
-use concord_systems::counter::transfer::{self, Entries, Version};
+use concord_systems::counter::transfer::{
+    self, Cache, Capacity, Entries, Memtable, Message, Record, Summary, Version,
+};
 use concord_systems::counter::{DataKey, Direction, Generation};
-use concord_systems::merkle::{Disk, SortedMap};
+use concord_systems::merkle::Disk;
 use concord_systems::pullsync::IntervalSet;
 use concord_systems::pullsync::chunk::{self, Kind};
 
@@ -108,38 +110,54 @@ fn read(calls: u64) {
     }
 }
 
-/// Merges newer versions of all sub-counters. Copying both sides is counted too.
-fn merge(calls: u64) {
-    let [old, new] = [1, 2].map(|total| -> Entries {
-        let keys = (0..SUB_COUNTERS).map(|generation| format!("/STATS/incr/k/a/{generation:032x}"));
-        keys.map(|key| {
-            (
-                key,
-                Version {
-                    priority: total,
-                    total,
-                },
-            )
-        })
-        .collect()
-    });
-    for _ in 0..calls {
-        let changes = old.clone().merge(black_box(new.clone()));
-        assert_eq!(changes.entries.len(), new.len());
-    }
+/// Returns the configuration and the empty cache of a node.
+fn counter_node() -> (transfer::Config, Cache) {
+    let config = transfer::Config::new("n", Generation([0; 16]));
+    let cache = Cache::new(&config, Capacity::of_bytes(1 << 20));
+    (config, cache)
 }
 
-/// Commits an increment of one key in the replica that nodes run, without the disk.
-fn commit(calls: u64) {
-    let key = data_key();
-    let table = SortedMap::<Arc<str>, Version>::new();
-    let config = transfer::Config::new("n", Generation([0; 16]));
+/// Merges a peer's entries into cached counters, up to their log record. Copying the entries is counted too.
+fn merge(calls: u64) {
+    let (config, mut cache) = counter_node();
+    let table = Memtable::default();
     let Ok(mut replica) = transfer::Replica::<u32>::open(config, Disk::default(), &table);
     replica.pruned();
-    for _ in 0..calls {
-        let increases = vec![((Direction::Incr, key.clone()), 1)];
-        let Ok(update) = replica.commit(increases, &table, |_| 0);
-        assert_eq!(update.writes.len(), 1);
+    replica.set_summary(Summary::default());
+    let keys = (0..SUB_COUNTERS).map(|key| format!("/STATS/incr/k{key}/a/{}", Generation([1; 16])));
+    let keys = Entries::from_iter(keys.map(|key| (key, Version::default())));
+    for total in 1..=calls {
+        let version = Version {
+            priority: total,
+            total,
+        };
+        let entries = Entries::from_iter(keys.iter().map(|(key, _)| (key, version)));
+        let mut keys = cache.parse(&entries);
+        let known = cache.stored_versions(&entries, &mut keys);
+        let message = Message::Merge {
+            entries,
+            depth: None,
+        };
+        let Ok((merged, _)) = replica.receive_known(("a", 0, 0), message, known, &table, |_| 0);
+        let changed = &merged.update.changes.entries;
+        black_box(keys.record(changed));
+        cache.raise(changed, &keys, &merged.previous);
+    }
+    assert_eq!(
+        cache.get("k0").map(|cached| cached.sums()),
+        Some([calls.into(), 0])
+    );
+}
+
+/// Stages an increment of a cached key, and commits it into a log record.
+fn commit(calls: u64) {
+    let (_, mut cache) = counter_node();
+    let key = data_key();
+    let Ok(_) = cache.fetch(&key, &Memtable::default());
+    for total in 1..=calls {
+        let mut cached = cache.get(black_box(key.as_str())).expect("it is cached");
+        assert_eq!(cached.add(Direction::Incr, 1), total);
+        cache.commit(0, black_box(&mut Record::default()));
     }
 }
 
