@@ -260,7 +260,7 @@ impl Ratios {
         );
         println!(
             "{:56}{:>8}{:>11}{:>11}{:>10}",
-            "", "ns", "fair peer", "untracked", "bare map"
+            "", "ns", "crdt-kit", "untracked", "bare map"
         );
         for Line { what, runs } in &self.0 {
             let cell = |column: usize, decimals: usize| {

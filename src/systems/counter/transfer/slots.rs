@@ -11,8 +11,9 @@ use crate::path;
 /// The memory of a short counter: its slot, and its share of an index that is half full.
 pub(super) const SLOT_BYTES: usize = size_of::<Slot>() + 12;
 
-/// The number of slots that are allocated together. One vector would need its memory twice while it grows.
-const PAGE_LEN: usize = 1 << 12;
+/// The number of slots that are allocated together. One vector would need its memory twice while it grows. A page
+/// below a mebibyte would cost a quarter more, because its alignment moves it into the allocator's next size class.
+const PAGE_LEN: usize = 1 << 14;
 
 /// The number of positions that each insertion moves to a new index, so that none waits for all of them.
 const MIGRATED_TOGETHER: usize = 32;
@@ -110,7 +111,8 @@ impl Slots {
     fn allocate(&mut self) -> u32 {
         let position = self.positions();
         if position.is_multiple_of(PAGE_LEN) {
-            self.pages.push(Vec::new());
+            // The first page grows with its slots, so that a small cache stays small.
+            self.pages.push(Vec::with_capacity(position.min(PAGE_LEN)));
         }
         self.pages[position / PAGE_LEN].push(Slot::default());
         u32::try_from(position).expect("fewer than 2^32 counters fit into memory")
