@@ -108,7 +108,7 @@ fn findings_name_the_methods_that_checked_each_property() {
     assert_eq!(searched.checked_by("converges"), ["bfs", "simulation"]);
     assert_eq!(searched.checked_by("added"), ["bfs"]);
     let text = searched.to_string();
-    assert!(text.contains("; they do not check added"), "{text}");
+    assert!(text.contains("they do not check added"), "{text}");
 
     let bounded = Nodes::<Announcer>::cloned(Scenario::without_faults().calls(0));
     let proved = bounded.check().method(Method::Pairs).run();
