@@ -11,9 +11,9 @@ use crate::path;
 /// The memory of a short counter: its slot, and its share of an index that is half full.
 pub(super) const SLOT_BYTES: usize = size_of::<Slot>() + 12;
 
-/// The number of slots that are allocated together. One vector would need its memory twice while it grows. A page
-/// below a mebibyte would cost a quarter more, because its alignment moves it into the allocator's next size class.
-const PAGE_LEN: usize = 1 << 14;
+/// The number of slots that are allocated together. One vector would need its memory twice while it grows. Smaller
+/// pages would cost up to a quarter more, because the allocator rounds an aligned block up.
+const PAGE_LEN: usize = 1 << 16;
 
 /// The number of positions that each insertion moves to a new index, so that none waits for all of them.
 const MIGRATED_TOGETHER: usize = 32;
