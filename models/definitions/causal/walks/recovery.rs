@@ -138,8 +138,9 @@ pub(super) fn check_recovered(
     let mut floor = checkpoint
         .and_then(|saved| saved.floor.as_ref())
         .map(counts);
-    let mut has_loss =
-        checkpoint.is_none() && (found.source != Source::Unused || disk.file(CLOCK).is_some());
+    // Without a clock file, no start has ever completed.
+    let is_unused = found.source == Source::Unused && disk.file(CLOCK).is_none();
+    let mut has_loss = checkpoint.is_none() && !is_unused;
     let mut journals = Vec::from_iter(disk.journals());
     journals
         .retain(|(generation, ..)| checkpoint.is_none_or(|saved| saved.generation == *generation));
@@ -158,6 +159,8 @@ pub(super) fn check_recovered(
             journal.check_gaps(contents)?;
         } else if journal.has_label()
             && let Some(pending) = file.saved.as_ref().and_then(|saved| saved.floor.as_ref())
+            // A directory that never held a message needs no repair, even if a failed start began one.
+            && !(is_unused && pending.entries().iter().all(|count| *count == 0))
         {
             raise(&mut floor, counts(pending));
         }
