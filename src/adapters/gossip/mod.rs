@@ -227,22 +227,27 @@ impl PubSub<Vec<u8>> for Gossip {
         let Some(&first) = shared.peers.first() else {
             return Ok(());
         };
-        let failed = |peer, source: io::Error| match shared.stop.is_set() {
-            true => closed(topic),
-            false => GossipError::Subscribe {
+        let failed = |peer, source: io::Error| {
+            if shared.stop.is_set() {
+                return closed(topic);
+            }
+            GossipError::Subscribe {
                 peer,
                 topic: topic.to_owned(),
                 source: Box::new(source.into()),
-            },
+            }
         };
         let start = Arc::new(Start::new(shared.peers.len(), self.patience));
         let handler: Arc<Handler> = handler.into();
         {
             // No thread may call the handler before all have started, and before `close` can join them.
-            let (mut threads, mut progress) = (locked(&self.threads), start.progress());
+            let mut threads = locked(&self.threads);
+            let mut progress = start.progress();
             for (index, &peer) in shared.peers.iter().enumerate() {
-                let (shared, start) = (Arc::clone(shared), Arc::clone(&start));
-                let (topic, handler) = (topic.to_owned(), Arc::clone(&handler));
+                let shared = Arc::clone(shared);
+                let start = Arc::clone(&start);
+                let topic = topic.to_owned();
+                let handler = Arc::clone(&handler);
                 let thread = spawn("subscription", move || {
                     shared.listen(index, &topic, &start, &*handler);
                 });

@@ -138,7 +138,8 @@ impl Subscribers {
         zmtp::shake_hands(&mut socket, "XPUB", ["SUB", "XSUB"])?;
         socket.set_read_timeout(None)?;
         socket.set_write_timeout(Some(WRITE_TIMEOUT))?;
-        let (hearing, from) = (Arc::clone(self), socket.try_clone()?);
+        let hearing = Arc::clone(self);
+        let from = socket.try_clone()?;
         let number = {
             let mut state = locked(&self.state);
             state.next += 1;

@@ -182,9 +182,10 @@ pub(super) fn core(store: &Store, max_page: usize) -> Node<Names> {
         verifier: batches(store.accepted_batches),
         strategies: Strategies::CORRECT,
     };
-    match store.has_versions {
-        true => Node::with_versions(settings),
-        false => Node::new(Arc::new(settings)),
+    if store.has_versions {
+        Node::with_versions(settings)
+    } else {
+        Node::new(Arc::new(settings))
     }
 }
 

@@ -198,9 +198,13 @@ impl Cluster {
         }
         let own = &puller.store.contents;
         let theirs = &server.store.contents;
-        let is_rejected = |chunk: &Chunk<Names>| match self.compare_versions(node, peer) {
-            true => !puller.store.accepts_any(theirs.summary(chunk)),
-            false => !puller.store.accepts_batch(batch(chunk.stamp)),
+        let compares_versions = self.compare_versions(node, peer);
+        let is_rejected = |chunk: &Chunk<Names>| {
+            if compares_versions {
+                !puller.store.accepts_any(theirs.summary(chunk))
+            } else {
+                !puller.store.accepts_batch(batch(chunk.stamp))
+            }
         };
         for bin in bins {
             let sealed = own.sealed(name, bin);

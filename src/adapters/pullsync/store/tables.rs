@@ -185,10 +185,11 @@ impl Tables<Real> for Writing<'_> {
         let body = (chunk.data.as_ref(), chunk.stamp.as_ref());
         self.chunks.open()?.insert(&chunk.address.0, body)?;
         let table = self.stamps.open()?;
-        match stamps.is_empty() {
-            true => table.remove(&chunk.address.0)?,
-            false => table.insert(&chunk.address.0, (body.1, &stamps.concat()[..]))?,
-        };
+        if stamps.is_empty() {
+            table.remove(&chunk.address.0)?;
+        } else {
+            table.insert(&chunk.address.0, (body.1, &stamps.concat()[..]))?;
+        }
         Ok(())
     }
 

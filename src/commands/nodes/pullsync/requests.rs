@@ -37,9 +37,10 @@ impl From<Undone> for Failure {
 
 impl From<StoreError> for Failure {
     fn from(error: StoreError) -> Self {
-        match error.is_superseded() {
-            true => Self::new("superseded", format!("{}; nothing was changed", error.0)),
-            false => Self::new("store_failed", error),
+        if error.is_superseded() {
+            Self::new("superseded", format!("{}; nothing was changed", error.0))
+        } else {
+            Self::new("store_failed", error)
         }
     }
 }

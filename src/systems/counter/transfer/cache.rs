@@ -507,7 +507,8 @@ impl Cache {
     fn publish_counter(&mut self, position: u32, published: &mut Published) {
         for direction in DIRECTIONS {
             let slot = &self.slots[position];
-            let (old, new) = (slot.published(direction), slot.own(direction));
+            let old = slot.published(direction);
+            let new = slot.own(direction);
             if old == new {
                 continue;
             }

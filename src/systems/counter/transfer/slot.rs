@@ -255,13 +255,15 @@ impl Slot {
     fn set_wide(&mut self, number: usize, value: u128) {
         let needed = (u128::BITS - (value | 1).leading_zeros()).div_ceil(8) as usize;
         let added = needed.saturating_sub(self.width(number));
-        let (end, len) = (self.offset(number + 1), self.buffer.len());
+        let end = self.offset(number + 1);
+        let len = self.buffer.len();
         let min_capacity = len.max(self.offset(2 * FIELDS) + WORD) + added;
         self.buffer.resize(len + added, min_capacity);
         for offset in &mut self.offsets[number + 1..] {
             *offset += added as u8;
         }
-        let (start, width) = (self.offset(number), self.width(number));
+        let start = self.offset(number);
+        let width = self.width(number);
         let bytes = self.buffer.bytes_mut();
         bytes.copy_within(end..len, end + added);
         bytes[start..start + width].copy_from_slice(&value.to_le_bytes()[..width]);

@@ -170,9 +170,10 @@ impl<S: Space> Node<S> {
 
     /// Returns the annex of a message, or `None` if the storage fails.
     fn annex(&self, read: impl FnOnce() -> Result<Annex<S>, StoreError>) -> Option<Annex<S>> {
-        match self.has_versions {
-            true => read().ok(),
-            false => Some(Annex::default()),
+        if self.has_versions {
+            read().ok()
+        } else {
+            Some(Annex::default())
         }
     }
 
