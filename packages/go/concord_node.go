@@ -1,7 +1,8 @@
 // A node library for `concord check --node`. It speaks version 1 of the node protocol.
 //
 // One process serves all nodes, so handlers must keep all state in Durable and Volatile. They must
-// not depend on goroutines, clocks, random numbers or the order of a map; use timers, Now and Choose.
+// not depend on goroutines, clocks, random numbers or the order of a map; use timers, Now, Choose
+// and FreshID.
 // A simulation does not copy the state, so it must not refer to a global value that handlers change.
 
 package concord
@@ -88,16 +89,20 @@ type Node[D, V any] struct {
 	seed           *uint32
 	time           *float64
 	hasReadClock   bool
+	isHandling     bool
 	sends, replies [][2]any
 	instances      map[int]nodeInstance[D, V]
+	// The number of ids that the node has drawn, or nil if the command does not count them.
+	freshIDs *int
 	// The background sites in the folder of each handler that has run.
 	sites map[string]backgroundSites
 }
 
 // A node of a simulation, between two requests.
 type nodeInstance[D, V any] struct {
-	state nodeSnapshot[D, V]
-	time  *float64
+	state    nodeSnapshot[D, V]
+	time     *float64
+	freshIDs *int
 }
 
 type nodeRequest struct {
@@ -107,6 +112,7 @@ type nodeRequest struct {
 	Choices               []int
 	Seed                  *uint32
 	Time                  *float64
+	FreshIDs              *int `json:"fresh_ids"`
 	Instance              *int
 	Resume                bool
 	Skip                  []string
@@ -123,6 +129,7 @@ type nodeInput struct {
 	Choices       []int
 	Seed          *uint32
 	Time          *float64
+	FreshIDs      *int `json:"fresh_ids"`
 }
 
 // The state is wrapped, so that the field `durable` of an answer is never null.
@@ -290,6 +297,21 @@ func (n *Node[D, V]) Choose(count int) int {
 	return choice
 }
 
+// FreshID returns an id that no node draws twice, even after a data loss. It replaces a random UUID.
+// A check covers only one order of the ids, in which a later one may be smaller.
+func (n *Node[D, V]) FreshID() string {
+	if !n.isHandling {
+		panic("only a handler that concord runs can draw a fresh id")
+	}
+	if n.freshIDs == nil {
+		panic(unsupportedStep("`FreshID` needs a newer release of `concord`"))
+	}
+	drawn := *n.freshIDs
+	*n.freshIDs = drawn + 1
+	// The ids go down and up in turn, so that no node can rely on their order.
+	return fmt.Sprintf("id%d%d", (drawn^1)+1, sort.SearchStrings(n.ids, n.id))
+}
+
 // Now returns the virtual time since the first start. A search has no later time, so Now then ends
 // the step with a panic; do not recover from that.
 func (n *Node[D, V]) Now() time.Duration {
@@ -407,6 +429,9 @@ func (n *Node[D, V]) answer(request nodeRequest) Body {
 	if len(n.historyInvariants) > 0 {
 		answer["history_invariants"] = sortedKeys(n.historyInvariants)
 	}
+	if n.freshIDs != nil && *n.freshIDs > 0 {
+		answer["fresh_ids"] = *n.freshIDs
+	}
 	skips := map[string]bool{}
 	for _, field := range request.Skip {
 		skips[field] = isLive
@@ -429,7 +454,7 @@ func (n *Node[D, V]) answer(request nodeRequest) Body {
 			answer["view_reads_clock"] = true
 		}
 		answer["instance"] = request.Instance
-		n.instances[*request.Instance] = nodeInstance[D, V]{n.snapshot(), n.time}
+		n.instances[*request.Instance] = nodeInstance[D, V]{n.snapshot(), n.time, n.freshIDs}
 	}
 	return answer
 }
@@ -440,7 +465,7 @@ func (n *Node[D, V]) snapshot() nodeSnapshot[D, V] {
 
 // load resumes or restores the node of a request. It returns its start if it is new.
 func (n *Node[D, V]) load(request nodeRequest) (start []nodeInput) {
-	var node nodeInstance[D, V]
+	node := nodeInstance[D, V]{freshIDs: request.FreshIDs}
 	if request.Resume {
 		var isKept bool
 		if node, isKept = n.instances[*request.Instance]; !isKept {
@@ -456,16 +481,22 @@ func (n *Node[D, V]) load(request nodeRequest) (start []nodeInput) {
 		delete(n.instances, *request.Instance)
 	}
 	n.Durable, n.Volatile, n.timers, n.time = node.state.Durable, node.state.Volatile, node.state.Timers, node.time
+	n.freshIDs = node.freshIDs
 	return start
 }
 
 func (n *Node[D, V]) apply(input nodeInput) error {
 	n.sends, n.replies, n.resets, n.choices = nil, nil, map[string]bool{}, input.Choices
 	n.drawn, n.time = nil, input.Time
+	n.isHandling = true
+	defer func() { n.isHandling = false }()
 	switch input.Type {
 	case "restart":
 		if input.Durable != nil {
 			n.Durable = mustUnmarshal[durableState[D]](input.Durable).Value
+		}
+		if input.FreshIDs != nil {
+			n.freshIDs = input.FreshIDs
 		}
 		n.Volatile, n.timers = *new(V), timerDurations{}
 		for name, period := range n.periodic {

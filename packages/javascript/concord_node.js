@@ -2,7 +2,7 @@
 // A node library for `concord check --node`. It speaks version 1 of the node protocol.
 //
 // One process serves all nodes, so handlers must keep all state in `node.durable` and `node.volatile`.
-// They must not use promises, clocks or random numbers; use timers, `node.now` and `node.choose` instead.
+// They must not use promises, clocks or random numbers; use timers, `node.now`, `node.choose` and `node.freshId` instead.
 // A simulation does not copy the state, so it must not contain a global object that handlers change.
 // Snapshots and messages keep the order of keys, so objects that differ in order are distinct.
 "use strict";
@@ -72,6 +72,9 @@ class Node {
   #seed;
   /** @type {number[]} */
   #drawn = [];
+  /** @type {number | undefined} The number of ids that the node has drawn, if the command counts them. */
+  #freshIds;
+  #isHandling = false;
   /** @type {number | undefined} */
   #time;
   #hasReadClock = false;
@@ -81,7 +84,7 @@ class Node {
   #sends = [];
   /** @type {[number, Body][]} */
   #replies = [];
-  /** @type {Map<number, [Body, Body, Map<string, number | null>, number | undefined]>} The nodes of a simulation. */
+  /** @type {Map<number, [Body, Body, Map<string, number | null>, number | undefined, number | undefined]>} The nodes of a simulation. */
   #instances = new Map();
   #letterIds;
   #background = new BackgroundWork(() => [this.durable, this.volatile, this.#sends, this.#replies, [...this.#timers]]);
@@ -223,6 +226,19 @@ class Node {
   }
 
   /**
+   * Returns an id that no node draws twice, even after a data loss. It replaces `randomUUID`.
+   * A check covers only one order of the ids, in which a later one may be smaller.
+   * @returns {string}
+   */
+  freshId() {
+    if (!this.#isHandling) throw new Error("only a handler that concord runs can draw a fresh id");
+    const drawn = this.#freshIds ?? this.#need({ unsupported: "`freshId` needs a newer release of `concord`" });
+    this.#freshIds = drawn + 1;
+    // The ids go down and up in turn, so that no node can rely on their order.
+    return `id${(drawn ^ 1) + 1}${this.nodeIds.indexOf(this.nodeId)}`;
+  }
+
+  /**
    * Returns the virtual milliseconds since the first start. A search has no later time.
    * @returns {number}
    */
@@ -280,7 +296,12 @@ class Node {
       // The audit relies on these steps running on live objects, with no copy between them.
       for (const input of [...this.#load(request), ...request.inputs]) {
         this.#seed = isLive ? (input.seed ?? undefined) : undefined;
-        this.#background.step(() => this.#apply(input));
+        this.#isHandling = true;
+        try {
+          this.#background.step(() => this.#apply(input));
+        } finally {
+          this.#isHandling = false;
+        }
       }
       const state = skip.includes("state") ? undefined : this.#snapshot();
       const timers = copy(this.#listedTimers(), ["timers"]);
@@ -288,7 +309,7 @@ class Node {
       [this.#time, this.#hasReadClock] = [request.time ?? this.#time, false];
       const observers = [...this.#observers].filter(([field]) => !skip.includes(field));
       const observed = Object.fromEntries(observers.map(([field, observe]) => [field, copy(observe() ?? null, [field])]));
-      if (isLive) this.#instances.set(instance, [this.durable, this.volatile, this.#timers, this.#time]);
+      if (isLive) this.#instances.set(instance, [this.durable, this.volatile, this.#timers, this.#time, this.#freshIds]);
       return {
         ...observed,
         instance,
@@ -300,6 +321,7 @@ class Node {
         replies: this.#replies,
         invariants: [...this.#invariants.keys()].sort(),
         ...(reset.length > 0 && { reset }),
+        fresh_ids: this.#freshIds || undefined,
         view_reads_clock: (isLive && this.#hasReadClock) || undefined,
         ...(this.#historyInvariants.size > 0 && { history_invariants: [...this.#historyInvariants.keys()].sort() }),
       };
@@ -312,13 +334,14 @@ class Node {
    * Resumes or restores the node of a request. Returns its start if it is new.
    * @param {Body} request
    */
-  #load({ instance, resume, state, inputs, choices, seed }) {
+  #load({ instance, resume, state, inputs, choices, seed, fresh_ids: freshIds }) {
     const kept = this.#instances.get(instance);
     // An instance returns only after a step that succeeds, so requests after a failure fail too.
     this.#instances.delete(instance);
+    this.#freshIds = freshIds;
     if (resume) {
       if (!kept) throw new Error("an earlier step of this instance has failed");
-      [this.durable, this.volatile, this.#timers, this.#time] = kept;
+      [this.durable, this.volatile, this.#timers, this.#time, this.#freshIds] = kept;
     } else if (state) {
       this.#restore(state);
     } else if (inputs[0]?.durable === undefined) {
@@ -337,6 +360,7 @@ class Node {
       // Null is a value of `durable`. Without it, the state of the previous request's node would remain.
       if (input.durable !== undefined) this.durable = input.durable;
       this.volatile = {};
+      this.#freshIds = input.fresh_ids ?? this.#freshIds;
       this.#timers = new Map(this.#periodic);
       requireFinished(this.#start());
     } else if (input.type === "timer") {

@@ -29,6 +29,9 @@ pub(crate) struct StepRequest<'a> {
     /// In milliseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     date: Option<f64>,
+    /// Present even if it is 0, so that a library can tell that fresh ids are supported. A live instance keeps its own.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    fresh_ids: Option<u32>,
     inputs: Vec<InputFields<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     instance: Option<u8>,
@@ -77,6 +80,8 @@ struct InputFields<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     durable: Option<&'a Json>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    fresh_ids: Option<NonZeroU32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     from: Option<u8>,
     #[serde(skip_serializing_if = "Option::is_none")]
     id: Option<u32>,
@@ -102,6 +107,7 @@ impl<'a> InputFields<'a> {
     fn new(input: &'a Input, moment: Option<Moment>) -> Self {
         let mut fields = InputFields {
             choices: &input.choices,
+            fresh_ids: NonZeroU32::new(input.fresh_ids),
             seed: moment.map(|moment| moment.seed),
             time: moment.map(|moment| millis(moment.time)),
             date: moment.and_then(date),
@@ -158,10 +164,10 @@ impl<'a> InputFields<'a> {
 }
 
 impl<'a> StepRequest<'a> {
-    /// Creates the request to apply inputs to a snapshot. Without one, the first input is a start or a restart.
+    /// Creates the request to apply inputs to the snapshot in a status. Without one, the first input is a start or a restart.
     pub(crate) fn new(
         [node, nodes]: [u8; 2],
-        state: Option<&'a Json>,
+        from: Option<&'a Status>,
         inputs: impl Iterator<Item = (&'a Input, Option<Moment>)>,
     ) -> Self {
         let mut inputs = inputs.peekable();
@@ -169,7 +175,12 @@ impl<'a> StepRequest<'a> {
             .peek()
             .and_then(|(_, moment)| moment.as_ref()?.machine);
         let start = inputs.next_if(|(input, _)| input.event == Event::Start);
+        let fresh_ids = match start {
+            Some((start, _)) => start.fresh_ids,
+            None => from.map_or(0, |status| status.fresh_ids),
+        };
         StepRequest {
+            fresh_ids: Some(fresh_ids),
             choices: start.map_or(&[], |(start, _)| &start.choices),
             inputs: inputs
                 .map(|(input, moment)| InputFields::new(input, moment))
@@ -184,7 +195,7 @@ impl<'a> StepRequest<'a> {
             resume: false,
             seed: start.and_then(|(_, moment)| Some(moment?.seed)),
             skip: Vec::new(),
-            state,
+            state: from.and_then(|status| status.state.as_ref()),
             time: None,
         }
     }
@@ -200,6 +211,7 @@ impl<'a> StepRequest<'a> {
         self.instance = Some(live.instance);
         self.resume = live.resume;
         self.machine = self.machine.filter(|_| !live.resume);
+        self.fresh_ids = self.fresh_ids.filter(|_| !live.resume);
         if let Some(moment) = live.moment {
             self.time = Some(millis(moment.time));
             self.date = date(moment);
@@ -404,6 +416,7 @@ fn parse_fields(
             durable: fields.0.remove("durable").map(Json::new),
             timers,
             ops: sorted_set(ops.unwrap_or_default()),
+            fresh_ids: fields.take("fresh_ids", "a whole number")?.unwrap_or(0),
             ..Status::default()
         },
         sends: fields.sends(nodes)?,

@@ -241,8 +241,11 @@ impl Remote {
 
     /// Adds an input, which the next request carries. A restart gets the node's durable value.
     pub(crate) fn push(&self, mut event: Event, moment: Option<Moment>) {
+        let mut fresh_ids = moment.map_or(0, |moment| moment.fresh_ids);
         if let Event::Restart { durable } = &mut event {
-            durable.clone_from(&self.snapshot().status.durable);
+            let last = self.snapshot();
+            durable.clone_from(&last.status.durable);
+            fresh_ids = fresh_ids.max(last.status.fresh_ids);
         }
         let node = &mut self.session.borrow_mut().nodes[usize::from(self.instance)];
         if matches!(event, Event::Restart { durable: Some(_) }) {
@@ -251,7 +254,11 @@ impl Remote {
                 ..Node::default()
             };
         }
-        node.inputs.push((event.into(), moment));
+        let input = Input {
+            fresh_ids,
+            ..event.into()
+        };
+        node.inputs.push((input, moment));
     }
 
     /// Adds a message whose outputs the CRDT check drops.
@@ -362,8 +369,9 @@ impl Node {
     /// Returns the line of a request. It continues the live instance from `resumed` inputs, if that is given.
     fn line(&self, request: &Request, resumed: Option<usize>) -> String {
         let last = self.last.as_ref().filter(|_| !self.is_live);
-        let state = last.and_then(|last| last.status.state.as_ref());
-        let first = resumed.or(state.map(|_| self.answered)).unwrap_or(0);
+        let from = last.map(|last| &last.status);
+        let from = from.filter(|status| status.state.is_some());
+        let first = resumed.or(from.map(|_| self.answered)).unwrap_or(0);
         let inputs = self.inputs[first..request.end].iter();
         let inputs = inputs.map(|(input, moment)| (input, *moment));
         let live = Live {
@@ -372,7 +380,7 @@ impl Node {
             wanted: request.wanted,
             moment: request.moment,
         };
-        StepRequest::new(self.place, state, inputs)
+        StepRequest::new(self.place, from, inputs)
             .live(live)
             .to_line()
     }

@@ -77,6 +77,8 @@ pub enum Disk {
     Durable(Json),
     /// The whole state of a node that reports no `durable` part, and discards its volatile state itself at a restart.
     Whole(NodeState),
+    /// One of the other disks, and the positive number of fresh ids that the node has drawn. No fault erases that number.
+    WithIds(Box<Disk>, u32),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
@@ -161,7 +163,7 @@ type Effects = Vec<Effect<Adapter>>;
 
 impl Adapter {
     pub(crate) fn step_of(&self, machine: &Machine, input: Input) -> Step {
-        let before = match (&input.event, &machine.disk) {
+        let before = match (&input.event, machine.disk.contents()) {
             (Event::Restart { .. }, Disk::Whole(state)) => Some(state.clone()),
             _ => machine.state.clone(),
         };
@@ -216,6 +218,7 @@ impl Adapter {
         machine.phase = Phase::Idle;
         let disk =
             (state.durable.clone()).map_or_else(|| Disk::Whole(state.clone()), Disk::Durable);
+        let disk = disk.with_ids(state.fresh_ids);
         if disk != machine.disk {
             machine.disk = disk.clone();
             effects.extend([Effect::Write(disk), Effect::Sync]);
@@ -427,8 +430,35 @@ impl Disk {
                 durable: Some(durable.clone()),
             },
             Disk::Whole(_) => Event::Restart { durable: None },
+            Disk::WithIds(contents, _) => contents.start().event,
         };
-        event.into()
+        Input {
+            fresh_ids: self.fresh_ids(),
+            ..event.into()
+        }
+    }
+
+    /// Returns the disk without the number of fresh ids.
+    fn contents(&self) -> &Disk {
+        match self {
+            Disk::WithIds(contents, _) => contents,
+            _ => self,
+        }
+    }
+
+    fn fresh_ids(&self) -> u32 {
+        match self {
+            Disk::WithIds(_, count) => *count,
+            _ => 0,
+        }
+    }
+
+    fn with_ids(self, count: u32) -> Disk {
+        match self {
+            Disk::WithIds(contents, _) => contents.with_ids(count),
+            _ if count == 0 => self,
+            _ => Disk::WithIds(Box::new(self), count),
+        }
     }
 }
 
@@ -484,6 +514,10 @@ impl Protocol for Adapter {
 
     fn disk<'a>(&self, machine: &'a Machine) -> &'a Disk {
         &machine.disk
+    }
+
+    fn replace_disk(&self, old: &Disk, new: Disk) -> Disk {
+        new.with_ids(old.fresh_ids())
     }
 
     fn apply(&self, disk: &mut Disk, write: &Disk) {
@@ -547,7 +581,9 @@ impl Protocol for Adapter {
     }
 
     fn restrictions(&self) -> Vec<String> {
-        self.scenario.restrictions(self.table.has_durations())
+        let mut restrictions = self.scenario.restrictions(self.table.has_durations());
+        restrictions.extend(self.table.id_restriction());
+        restrictions
     }
 
     fn deepenings(&self) -> Vec<Deepening> {
@@ -843,9 +879,9 @@ impl Protocol for Adapter {
     }
 
     fn readable_disk(&self, disk: &Disk) -> Value {
-        match disk {
+        match disk.contents() {
             Disk::Durable(durable) => Value::clone(durable),
-            Disk::Blank | Disk::Whole(_) => Value::Null,
+            _ => Value::Null,
         }
     }
 

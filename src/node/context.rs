@@ -1,4 +1,4 @@
-//! The interface from a handler to the world: messages, connections, replies, timers, the disk and random choices.
+//! The interface from a handler to the world: messages, connections, replies, timers, the disk, random choices and ids.
 
 use std::any::type_name;
 use std::fmt::Display;
@@ -81,8 +81,8 @@ impl<N: Node> Context<N> {
         config
     }
 
-    /// Returns the virtual time since the node's first start. A crash does not reset it, but a data loss does. The clocks
-    /// of different nodes have different origins, and drift as the timers do.
+    /// Returns the virtual time since the node's first start. Only an erased disk resets it. The clocks of different nodes
+    /// have different origins, and drift as the timers do.
     ///
     /// Only a [simulation](concord_checker::Check::simulate) has a time. In a search, this ends the check with an error.
     pub fn now(&mut self) -> Duration {
@@ -200,6 +200,39 @@ impl<N: Node> Context<N> {
         };
         self.chosen += 1;
         choice
+    }
+
+    /// Returns an id that no node draws twice in an execution, even after a data loss. Use it in place of a random UUID.
+    ///
+    /// Unlike [`Context::choose`], it does not branch the search. The check therefore covers only one order of the ids.
+    /// As with random ones, a later id may be smaller than an earlier one. No id is 0.
+    ///
+    /// # Example
+    ///
+    /// A counter that counts under a new generation after each start never overwrites a count that it has forgotten:
+    ///
+    /// ```
+    /// # mod concord { pub use concord_node as node; }
+    /// # use std::collections::BTreeMap;
+    /// # use concord::node::{Context, Node};
+    /// struct Counter {
+    ///     generation: u64,
+    ///     counts: BTreeMap<u64, u32>,
+    /// }
+    ///
+    /// fn start(context: &mut Context<impl Node>) -> Counter {
+    ///     Counter {
+    ///         generation: context.fresh_id(),
+    ///         counts: context.durable().unwrap_or_default(),
+    ///     }
+    /// }
+    /// ```
+    pub fn fresh_id(&mut self) -> u64 {
+        let drawn = self.answer.status.fresh_ids;
+        self.answer.status.fresh_ids += 1;
+        // The ids go down and up in turn, which exposes a node that takes the greater id for the newer one.
+        let rank = u64::from(drawn ^ 1) + 1;
+        10 * rank + u64::from(self.node)
     }
 
     /// Ends the step with a violation of the property `assertions`, unless the condition holds.
@@ -372,6 +405,7 @@ impl<N: Node> Context<N> {
             answer.status.timers.clone_from(&status.timers);
             answer.status.durable.clone_from(&status.durable);
             answer.status.opened.clone_from(&status.opened);
+            answer.status.fresh_ids = status.fresh_ids;
         }
         Context {
             node,
@@ -398,6 +432,7 @@ impl<N: Node> Context<N> {
         self.answer.has_ops = true;
         self.answer.has_connections = N::USES_CONNECTIONS;
         let status = &mut self.answer.status;
+        status.fresh_ids = status.fresh_ids.max(input.fresh_ids);
         match &input.event {
             Event::Timer { name } => status.timers.retain(|timer| timer.name != *name),
             Event::Restart { durable } => {

@@ -11,8 +11,8 @@ use crate::{Connection, ConnectionEvent, Context};
 /// A node of a distributed system: a deterministic state machine that handles calls, messages and timers.
 ///
 /// Each handler is one atomic step, and acts only through its [`Context`]. It must not read a real clock, draw random
-/// numbers or depend on the order of a `HashMap`; an audit after the search reports such a node. A panic violates the property
-/// `no_exception`.
+/// numbers or depend on the order of a `HashMap`; an audit after the search reports such a node. Use [`Context::choose`]
+/// and [`Context::fresh_id`] instead. A panic violates the property `no_exception`.
 ///
 /// Calls, replies, messages and views travel as JSON. Use `()` for a type that the node does not need.
 pub trait Node: Sized + 'static {

@@ -22,6 +22,12 @@ pub(crate) const MAX_DURATION: Duration = Duration::from_secs(10 * 366 * 24 * 36
 /// The error for a node that reads the time where there is none.
 pub const NEEDS_TIME: &str = "the node reads the time, which searches and the CRDT check do not have; use `simulate` on the cluster";
 
+/// The error for a program whose count of fresh ids falls, so that it would draw an id again.
+pub(crate) const FORGOTTEN_IDS: &str =
+    "the answer's `fresh_ids` must count all ids that the node has drawn, but it has decreased";
+/// The restriction of a check in which a node has drawn a fresh id.
+pub(crate) const ONE_ID_ORDER: &str = "one order of fresh ids";
+
 /// Converts a number of milliseconds, unless it is negative or more than ten years.
 #[must_use]
 pub fn duration_from_millis(millis: f64) -> Option<Duration> {
@@ -31,12 +37,19 @@ pub fn duration_from_millis(millis: f64) -> Option<Duration> {
 }
 
 /// An event at a node, with the results of the random choices that its handler has requested so far.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Input {
     #[serde(flatten)]
     pub event: Event,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub choices: Vec<u8>,
+    /// For a start or a restart, the number of fresh ids that the node has drawn before. Otherwise 0.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub fresh_ids: u32,
+}
+
+fn is_zero(count: &u32) -> bool {
+    *count == 0
 }
 
 /// The cause of a step.
@@ -72,8 +85,11 @@ pub enum Event {
 
 impl From<Event> for Input {
     fn from(event: Event) -> Self {
-        let choices = Vec::new();
-        Input { event, choices }
+        Input {
+            event,
+            choices: Vec::new(),
+            fresh_ids: 0,
+        }
     }
 }
 
@@ -127,6 +143,9 @@ pub struct Status {
     /// The ends that a node in Rust has opened and not released, sorted.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub opened: Vec<Connection>,
+    /// The number of fresh ids that the node has drawn in the whole execution.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub fresh_ids: u32,
     #[serde(skip)]
     pub snapshot: Option<Snapshot>,
 }
@@ -227,6 +246,18 @@ impl Debug for Timer {
     }
 }
 
+impl Debug for Input {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut fields = f.debug_struct("Input");
+        fields.field("event", &self.event);
+        fields.field("choices", &self.choices);
+        if self.fresh_ids > 0 {
+            fields.field("fresh_ids", &self.fresh_ids);
+        }
+        fields.finish()
+    }
+}
+
 impl Debug for Status {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut fields = f.debug_struct("Status");
@@ -239,6 +270,9 @@ impl Debug for Status {
             .field("ops", &self.ops);
         if !self.opened.is_empty() {
             fields.field("opened", &self.opened);
+        }
+        if self.fresh_ids > 0 {
+            fields.field("fresh_ids", &self.fresh_ids);
         }
         fields.finish()
     }

@@ -17,7 +17,7 @@ use serde::{Serialize, Serializer};
 
 use crate::executor::{Driver, Evaluation, Executor, Runtime};
 use crate::json::{Json, excerpt, stable_hash};
-use crate::step::{Answer, Event, Input, MAX_CHOICES, Status};
+use crate::step::{Answer, Event, FORGOTTEN_IDS, Input, MAX_CHOICES, ONE_ID_ORDER, Status};
 use crate::timer_coverage::TimerCoverage;
 use crate::{Error, Node};
 
@@ -123,12 +123,15 @@ impl Table {
         let mut answer = memo.ask(|memo, runtime| {
             let answer = memo.take(runtime, step);
             let answer = answer.inspect_err(|_| memo.failed_step = Some(step.clone()))?;
-            if answer.choose.is_some() && step.input.choices.len() == MAX_CHOICES {
-                let why = format!("one step makes more than {MAX_CHOICES} random choices");
-                let context = inputs(&step.history());
-                return Err(failure(runtime, Error::Invalid(why), &context));
-            }
-            Ok(answer)
+            let why = if answer.choose.is_some() && step.input.choices.len() == MAX_CHOICES {
+                format!("one step makes more than {MAX_CHOICES} random choices")
+            } else if answer.is_done() && answer.status.fresh_ids < step.fresh_ids() {
+                FORGOTTEN_IDS.to_owned()
+            } else {
+                return Ok(answer);
+            };
+            let context = inputs(&step.history());
+            Err(failure(runtime, Error::Invalid(why), &context))
         })?;
         let after = answer.is_done().then(|| memo.intern(step, &answer.status));
         // Most steps lead to a known state, whose values they can share.
@@ -157,6 +160,12 @@ impl Table {
         let memo = self.memo();
         let mut timers = memo.states.values().flat_map(|state| &state.timers);
         timers.any(|timer| timer.duration.is_some())
+    }
+
+    /// Returns the restriction on the order of fresh ids, if any node has drawn one.
+    pub(crate) fn id_restriction(&self) -> Option<String> {
+        let has_ids = self.memo().states.values().any(|state| state.fresh_ids > 0);
+        has_ids.then(|| ONE_ID_ORDER.to_owned())
     }
 
     /// Returns the text of a message in counterexamples.
@@ -292,6 +301,12 @@ impl Step {
         steps
     }
 
+    /// Returns the number of fresh ids that the node has drawn before the step.
+    fn fresh_ids(&self) -> u32 {
+        let before = self.before.as_ref().map_or(0, |state| state.fresh_ids);
+        before.max(self.input.fresh_ids)
+    }
+
     /// Returns the status before the step, if it has a snapshot.
     pub(crate) fn snapshot(&self) -> Option<&Status> {
         self.before
@@ -332,7 +347,11 @@ impl NodeState {
         let durable = self.durable.clone();
         Step {
             before: durable.is_none().then(|| self.clone()),
-            ..self.step(Event::Restart { durable })
+            input: Input {
+                fresh_ids: self.fresh_ids,
+                ..Event::Restart { durable }.into()
+            },
+            ..*self.origin()
         }
     }
 }

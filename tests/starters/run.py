@@ -107,11 +107,13 @@ MISTAKES: dict[str, list[tuple[Edit, str]]] = {
             ),
             "timers in place of a clock",
         ),
+        (('"add_ok"}', '"add_ok", "tag": __import__("uuid").uuid4().hex}'), "`fresh_id`"),
     ],
     "javascript": [
         (("node.run();", ""), NO_RUN),
         (("node.view(value)", "node.view(value())"), "expected a function, not 0"),
         (('"gossip", ', '"gossip", 100, '), "expected a function, not 100"),
+        (('"add_ok"', '"add_ok", tag: require("node:crypto").randomUUID()'), "`freshId`"),
     ],
     "go": [(("n.Run()", "error(nil)"), NO_RUN)],
 }
@@ -158,7 +160,8 @@ CASES = [
     Case("unknown call", {"calls": [[1], []]}, "no_exception", ("no handler for 1", "is one of")),
 ]
 
-GENERATE = {"type": "generate"}
+GENERATE, DRAW = {"type": "generate"}, {"type": "draw"}
+DISK_FAULTS = {"crashes": 1, "data_losses": 1, "backups": 1}
 TIMED_CASES = [
     Case("durations", {"calls": [[{"type": "disarm"}], []], "crashes": 1}),
     # A beat takes at most 100 (1 + d) ms, and the watchdog at least 150.5 (1 - d): d = 0.2016.
@@ -172,6 +175,7 @@ TIMED_CASES = [
         "unique_ids",
         ("an id is returned twice",),
     ),
+    Case("fresh ids", {"calls": [[DRAW] * 3], "clock_drift": 0, **DISK_FAULTS}),
 ]
 
 
@@ -347,6 +351,30 @@ def check_simulated_timers(project: Project) -> None:
     check_live_matches_restored(project, "timers", scenario, "--depth=20")
 
 
+def check_fresh_ids(project: Project) -> None:
+    scenario = project.scenario(calls=[[DRAW] * 4] * 2, settle_steps=20, **DISK_FAULTS)
+    report = project.run(
+        "simulate", "fresh ids", 3, scenario, "--seed=1", "--walks=40", "--depth=40"
+    )
+    project.require("data losses, backups" in report, "no walk takes a backup", report)
+
+    draw = {"type": "call", "id": 0, "body": DRAW}
+    restart = {"type": "restart", "durable": {}, "fresh_ids": 6}
+    check_exchanges(
+        project,
+        [
+            ({"inputs": [draw], "fresh_ids": 0}, '"id20"'),
+            ({"inputs": [draw], "fresh_ids": 0}, '"id10"'),
+            ({"inputs": [draw], "fresh_ids": 2, "node": 1, "nodes": 2}, '"id41"'),
+            ({"inputs": [restart, draw], "fresh_ids": 0, "instance": 0}, {"fresh_ids": 8}),
+            ({"inputs": [draw], "instance": 0, "resume": True}, {"fresh_ids": 10}),
+            # An older command neither sends nor accepts the field.
+            ({}, {"fresh_ids": None, "view": False}),
+            ({"inputs": [draw]}, "needs a newer release"),
+        ],
+    )
+
+
 def check_simulated_choices(project: Project) -> None:
     scenario = project.scenario(calls=[[{"type": "roll"}] * 3, [WRITE]], settle_steps=50)
     walks = [scenario, "--depth=20"]
@@ -374,8 +402,6 @@ def check_time(project: Project) -> None:
 
 
 def check_pipelined_requests(project: Project) -> None:
-    """Writes all requests at once, and compares the fields of each answer. None means absent."""
-
     def resume(instance: int, call: str | None, *skip: str) -> Json:
         inputs = [{"type": "call", "id": 0, "body": {"type": call}, "seed": 7}] if call else []
         return {"instance": instance, "resume": True, "inputs": inputs, "skip": skip}
@@ -403,6 +429,11 @@ def check_pipelined_requests(project: Project) -> None:
         (resume(1, None) | {"inputs": [measure]}, {"view": 5, "view_reads_clock": True}),
         (resume(1, None) | {"time": 9}, {"view": 9, "view_reads_clock": True}),
     ]
+    check_exchanges(project, exchanges)
+
+
+def check_exchanges(project: Project, exchanges: list[tuple[Json, Json | str]]) -> None:
+    """Writes all requests at once, and compares the fields of each answer. None means absent."""
     common: Json = {"protocol": 1, "node": 0, "nodes": 1, "state": None, "inputs": []}
     lines = "".join(f"{json.dumps(common | request)}\n" for request, _ in exchanges)
     command = shlex.split(project.language.command)
@@ -478,6 +509,7 @@ def check_language(concord: Path, language: Language) -> Counts:
         timed = project.with_fixture(TIMED_FIXTURES)
         counts |= check_fixture(timed, TIMED_CASES)
         check_simulated_timers(timed)
+        check_fresh_ids(timed)
         check_live_objects(project.with_fixture(LIVE_FIXTURES))
         deep = project.with_fixture(DEEP_FIXTURES)
         check_pipelined_requests(deep)

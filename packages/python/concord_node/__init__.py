@@ -1,7 +1,8 @@
 """A node library for `concord check --node`. It speaks version 1 of the node protocol.
 
 One process serves all nodes, so handlers must keep all state in `node.durable` and `node.volatile`.
-They must not use threads, clocks or random numbers; use timers, `node.now` and `node.choose`.
+They must not use threads, clocks or random numbers; use timers, `node.now`, `node.choose` and
+`node.fresh_id`.
 A simulation does not copy the state, so it must not contain a global object that handlers change.
 Snapshots and messages keep the order of each dict, so dicts that differ in order are distinct.
 """
@@ -44,6 +45,8 @@ Hook = Callable[[], None]
 Invariant = Callable[[list[Any]], "bool | str"]
 HistoryInvariant = Callable[[list[Body], list[Any]], "bool | str"]
 _Path = list[Any]
+# A simulated node: its durable and volatile state, timers, time and number of fresh ids.
+_Instance = tuple[Body, Body, dict[str, float | None], float | None, int | None]
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 _CONTAINERS = (dict, list)
 # The methods that change a node, those that change JSON data, and the functions that end a process.
@@ -85,14 +88,16 @@ class Node:
         self._choices: list[int] = []
         self._seed: int | None = None
         self._drawn: list[int] = []
+        # The number of ids that the node has drawn, or None if the command does not count them.
+        self._fresh_ids: int | None = None
+        self._is_handling = False
         self._time: float | None = None
         self._has_read_clock = False
         self._sends: list[tuple[int, Body]] = []
         self._replies: list[tuple[int, Body]] = []
         # The subclasses of dict and list that a state has had, which may explain an exception.
         self._subclasses: set[str] = set()
-        # The durable and volatile state, the timers and the time of each node of a simulation.
-        self._instances: dict[int, tuple[Body, Body, dict[str, float | None], float | None]] = {}
+        self._instances: dict[int, _Instance] = {}
         # The threads, tasks and real timers of this step, each with a test whether it is pending.
         self._background: list[tuple[object, Callable[[], bool]]] = []
 
@@ -182,6 +187,20 @@ class Node:
         self._drawn.append(_random(self._seed, len(self._drawn)) % count)
         return self._drawn[-1]
 
+    def fresh_id(self) -> str:
+        """Returns an id that no node draws twice, even after a data loss. It replaces `uuid4`.
+
+        A check covers only one order of the ids, in which a later one may be smaller.
+        """
+        if not self._is_handling:
+            raise RuntimeError("only a handler that concord runs can draw a fresh id")
+        drawn = self._fresh_ids
+        if drawn is None:
+            raise _Needed({"unsupported": "`fresh_id` needs a newer release of `concord`"})
+        self._fresh_ids = drawn + 1
+        # The ids go down and up in turn, so that no node can rely on their order.
+        return f"id{(drawn ^ 1) + 1}{self.node_ids.index(self.node_id)}"
+
     def now(self) -> float:
         """Returns the virtual milliseconds since the first start. A search has no later time."""
         if self._time is None:
@@ -238,7 +257,11 @@ class Node:
             for step in [*self._load(request), *request["inputs"]]:
                 self._seed = step.get("seed") if is_live else None
                 self._background.clear()
-                self._apply(step)
+                self._is_handling = True
+                try:
+                    self._apply(step)
+                finally:
+                    self._is_handling = False
                 self._refuse_background()
             state = None if "state" in skip else self._snapshot()
             timers = state["timers"] if state else _copy(self._listed_timers(), "timers")
@@ -257,14 +280,16 @@ class Node:
             if self._has_read_clock:
                 observed["view_reads_clock"] = True
             observed["instance"] = instance = request["instance"]
-            self._instances[instance] = (self.durable, self.volatile, self._timers, self._time)
+            kept = (self.durable, self.volatile, self._timers, self._time, self._fresh_ids)
+            self._instances[instance] = kept
         optional = {
             "reset": sorted(name for name in self._resets if self._timers.get(name) is not None),
             "history_invariants": sorted(self._history_invariants),
+            "fresh_ids": self._fresh_ids,
         }
         return {
             **observed,
-            **{field: names for field, names in optional.items() if names},
+            **{field: value for field, value in optional.items() if value},
             "ordered": True,
             **({"state": state, "durable": state["durable"]} if state else {}),
             "timers": timers,
@@ -278,10 +303,11 @@ class Node:
         inputs = request["inputs"]
         # An instance returns only after a step that succeeds, so requests after a failure fail too.
         instance = self._instances.pop(request.get("instance", -1), None)
+        self._fresh_ids = request.get("fresh_ids")
         if request.get("resume"):
             if instance is None:
                 raise LookupError("an earlier step of this instance has failed")
-            self.durable, self.volatile, self._timers, self._time = instance
+            self.durable, self.volatile, self._timers, self._time, self._fresh_ids = instance
         elif request.get("state") is not None:
             self._restore(request["state"])
         elif not (inputs and "durable" in inputs[0]):
@@ -293,6 +319,7 @@ class Node:
         self._sends, self._replies, self._choices = [], [], list(step.get("choices") or [])
         self._resets, self._drawn, self._time = set(), [], step.get("time")
         if step["type"] == "restart":
+            self._fresh_ids = step.get("fresh_ids", self._fresh_ids)
             self.durable, self.volatile = step.get("durable", self.durable), {}
             self._timers = dict(self._periodic)
             _require_finished(self._start())

@@ -184,7 +184,7 @@ impl<P: Protocol> Cluster<P> {
             return;
         }
         let at_rest = ActionOf::Crash { node, kept: 0 };
-        if self.may_back_up(state) {
+        if self.may_back_up(state) && self.is_faulty(1 << node) {
             let current = host.backup_or_blank(&self.protocol, usize::from(node));
             let is_new = |kept: &usize| host.image(&self.protocol, &[], *kept) != current;
             let kept = (0..=host.unsynced().len()).filter(is_new);
@@ -230,6 +230,9 @@ impl<P: Protocol> Cluster<P> {
         let (node, after, silenced) = match *outage {
             Outage::BackUp { node, kept } => {
                 let image = host.image(&self.protocol, &[], kept.into());
+                // A record that no fault erases would keep equal backups apart.
+                let blank = self.protocol.blank(node.into());
+                let image = self.protocol.replace_disk(&blank, image);
                 outages.backups += 1;
                 (node, host.clone().with_backup(Some(image)), 0)
             }

@@ -204,6 +204,12 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         false
     }
 
+    /// Returns the disk that results if `new` replaces `old`. A protocol can thereby keep a record that no fault erases.
+    #[doc(hidden)]
+    fn replace_disk(&self, _old: &Self::Disk, new: Self::Disk) -> Self::Disk {
+        new
+    }
+
     /// Applies one write to a disk image.
     fn apply(&self, disk: &mut Self::Disk, write: &Self::Write);
 

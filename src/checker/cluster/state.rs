@@ -433,10 +433,11 @@ impl<P: Protocol> Host<P> {
     /// Returns the disk contents after a data loss: the backup, or else an empty disk.
     pub(super) fn backup_or_blank(&self, protocol: &P, node: usize) -> P::Disk {
         self.note(View::host);
-        match &self.backup {
+        let new = match &self.backup {
             Some(backup) => P::Disk::clone(backup),
             None => protocol.blank(node),
-        }
+        };
+        protocol.replace_disk(self.durable(protocol), new)
     }
 
     /// Returns the host after a step that resulted in `machine` and executed `effects`.

@@ -15,7 +15,7 @@ const MAX_PERIOD: usize = 8;
 /// The maximum number of lines of an exception in a report.
 const MAX_TRACE_LINES: usize = 10;
 
-const USE_CHOOSE: &str = "draw random numbers with `Context::choose`";
+const USE_CHOOSE: &str = "draw random numbers with `Context::choose`, and unique ids such as UUIDs with `Context::fresh_id`";
 const USE_ORDER: &str = "use a `BTreeMap` or `BTreeSet`, or sort the entries";
 
 /// The text of a failed audit.
@@ -59,7 +59,7 @@ impl Auditor<'_> {
             Report {
                 cause: "the node is not deterministic",
                 source: "in the search",
-                advice: "use `choose` for random numbers, and timers in place of a clock; sort hash tables; keep no state in global variables".to_owned(),
+                advice: "use `fresh_id` (`freshId`, `FreshID`) for a UUID or another unique id, `choose` for other random numbers, and timers in place of a clock; sort hash tables; keep no state in global variables".to_owned(),
             }
         } else if !has_snapshot {
             Report {
@@ -302,6 +302,7 @@ fn rust_subject(field: &str) -> &'static str {
         "ops" => "`Node::ops`",
         "durable" => "the saved value",
         "key" => "`Node::key`",
+        "fresh_ids" => "the number of fresh ids",
         _ => "the resulting node",
     }
 }

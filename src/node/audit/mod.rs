@@ -425,7 +425,7 @@ impl<'a> Auditor<'a> {
 
     /// Returns the fields of an answer that the model reads. Their keys are sorted: an order matters only once it has
     /// an effect.
-    fn fields(&self, answer: &Answer) -> [(&'static str, Value); 13] {
+    fn fields(&self, answer: &Answer) -> [(&'static str, Value); 14] {
         let sends = answer.sends.iter().map(|(to, body)| (*to, &**body));
         let sends = sorted_by_key(sends, |(to, body)| {
             (*to, (!self.is_fifo).then(|| body.to_string()))
@@ -456,6 +456,7 @@ impl<'a> Auditor<'a> {
                 json!(status.snapshot.as_ref().map(|snapshot| snapshot.index)),
             ),
             ("key", json!(status.key)),
+            ("fresh_ids", json!(status.fresh_ids)),
         ]
     }
 }

@@ -30,7 +30,7 @@ pub(crate) fn likely_source(first: &str, again: &str) -> Option<&'static str> {
     } else if around(char::is_alphanumeric).into_iter().all(is_address) {
         "a memory address, as in the default text or hash of an object; use an id of your own"
     } else if looks_random(words) {
-        "a random generator, as for a UUID; use `choose`, or make ids from the node's name and a counter"
+        "a random generator, as for a UUID; use `fresh_id` (`freshId`, `FreshID`) for a unique id, and otherwise `choose`"
     } else if let [Some(first), Some(again)] = integers {
         if is_later_process(again) && !is_later_process(first) {
             "a process id; use the node's name"

@@ -18,6 +18,7 @@ pub(super) enum Place {
     Key,
     Durable,
     View,
+    FreshIds,
     TimerNames,
     /// The inputs of a node that has neither a state nor a key.
     Inputs,
@@ -82,6 +83,7 @@ impl Part {
             Place::Durable if language == Language::Rust => "the saved value",
             Place::Durable => "the durable state",
             Place::View => "the view",
+            Place::FreshIds => "the number of fresh ids",
             Place::Inputs => "the sequence of inputs",
             Place::Messages => "the content of the messages",
             Place::InFlight => "the number of messages in flight",
@@ -120,6 +122,10 @@ pub(super) fn of_node(state: &NodeState) -> Vec<(Part, Measures)> {
         if let Some(value) = value {
             split(place, String::new(), value, &mut parts);
         }
+    }
+    if state.fresh_ids > 0 {
+        let count = Measures::of_count(state.fresh_ids as usize);
+        parts.push((Part::whole(Place::FreshIds), count));
     }
     for timer in &state.timers {
         let part = Part {

@@ -186,11 +186,12 @@ impl Pairs {
             return Err(format!("on inputs that may be impossible, {warning}"));
         }
         *self.proved_activity() = activity;
+        let mut restrictions = self.adapter.scenario.proof_restrictions();
+        restrictions.extend(table.id_restriction());
         let sample = MIN_AUDITED + proof.steps / AUDITED_ONE_IN;
         let diagnostics = self.shared.diagnostics.of_table(table, sample);
         let audit = diagnostics.run_audit(limits);
         proof.audited_steps = audit.map_err(|error| first_line(&error))?.repeated;
-        let mut restrictions = self.adapter.scenario.proof_restrictions();
         let crashes = self.bounds.faults.crashes > 0;
         restrictions.extend(crashes.then(|| ATOMIC_WRITES.to_owned()));
         Ok(Attempt::Proved(proof, restrictions))

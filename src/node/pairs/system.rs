@@ -231,9 +231,10 @@ impl System {
             Some(event) => self.step(&mut partial, event),
             None if input == Input::Crash && defects::has(Defect::CrashKeepsMemory) => {}
             None => {
+                let old = self.adapter.disk(machine);
                 let disk = match input {
-                    Input::Crash => self.adapter.disk(machine),
-                    _ => &Disk::Blank,
+                    Input::Crash => old,
+                    _ => &self.adapter.replace_disk(old, Disk::Blank),
                 };
                 *machine = self.adapter.start(*node, 1, disk, &mut partial.effects);
             }

@@ -219,7 +219,7 @@ pub(crate) fn model(table: &Arc<Table>, scenario: &Scenario, features: &Features
         faults: scenario.faults(),
         ..ClusterBounds::default()
     };
-    let cluster = Cluster::new(nodes, bounds, |_| Vec::new());
+    let cluster = Cluster::new(nodes, bounds, |_| Vec::new()).with_backups(scenario.backups);
     match scenario.timer_messages {
         Some(count) => cluster.with_timer_messages(count),
         None if scenario.slow_timers || scenario.fast_timers || scenario.bounds_all_timers() => {

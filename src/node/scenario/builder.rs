@@ -88,6 +88,25 @@ impl Scenario {
         self
     }
 
+    /// Sets the maximum number of backups, each a copy of one disk at any moment. The node's next
+    /// [data loss](Scenario::data_losses) restores its latest backup instead of erasing the disk.
+    ///
+    /// # Example
+    ///
+    /// A node comes back once, with an empty disk or with any older one:
+    ///
+    /// ```
+    /// # mod concord { pub use concord_node as node; }
+    /// use concord::node::Scenario;
+    ///
+    /// let scenario = Scenario::without_faults().data_losses(1).backups(1);
+    /// ```
+    pub fn backups(mut self, count: u8) -> Self {
+        self.backups = count;
+        self.has_default_faults = false;
+        self
+    }
+
     /// Restricts the faults to these nodes: only they crash, and only their links fail.
     pub fn faulty_nodes(mut self, nodes: impl IntoIterator<Item = usize>) -> Self {
         self.faulty_nodes = Some(nodes.into_iter().collect());

@@ -83,6 +83,7 @@ pub struct Scenario {
     duplicates: u8,
     partitions: u8,
     data_losses: u8,
+    pub(crate) backups: u8,
     pub(crate) power_loss: bool,
     faulty_nodes: Option<Vec<usize>>,
     order: Order,
@@ -171,6 +172,7 @@ impl Default for Scenario {
             duplicates: 0,
             partitions: 0,
             data_losses: 0,
+            backups: 0,
             power_loss: false,
             faulty_nodes: None,
             order: Order::Any,
@@ -322,6 +324,8 @@ impl Scenario {
         self.validate_timers()?;
         let why = "`power_loss` turns some crashes into power losses, so it needs `crashes`";
         ensure(!self.power_loss || self.crashes > 0, why.to_owned())?;
+        let why = "`backups` lets a data loss restore an older disk, so it needs `data_losses`";
+        ensure(self.backups == 0 || self.data_losses > 0, why.to_owned())?;
         let mut faulty = self.faulty_nodes.iter().flatten();
         let why = format!(
             "`faulty_nodes` must list indices of nodes, from 0 to {}",

@@ -17,6 +17,7 @@ use concord_checker::simulator::{
 };
 use foldhash::{HashMap, HashSet};
 
+use super::backup::DiskHistory;
 use super::chatter::Chatter;
 use super::clients::Client;
 use super::clock::Clock;
@@ -31,7 +32,7 @@ use crate::consistency::Level;
 use crate::json::{Json, stable_hash};
 use crate::operations::Operations;
 use crate::scenario::stem;
-use crate::step::{self, Answer, Status, Timer};
+use crate::step::{self, Answer, FORGOTTEN_IDS, Status, Timer};
 
 /// The virtual time in nanoseconds at which the clocks stop, after 292 years. Later deadlines could overflow.
 pub(super) const MAX_TIME: u64 = i64::MAX.cast_unsigned();
@@ -115,6 +116,10 @@ pub(super) struct Host {
     pub(super) has_lost_power: bool,
     /// Whether the next start is that of a new node.
     is_blank: bool,
+    /// The origin of the disk. It is recorded only while a backup can still be taken.
+    pub(super) disk: DiskHistory,
+    /// The number of fresh ids that the node has drawn, which no fault erases.
+    fresh_ids: u32,
     pub(super) starts: usize,
     /// The number of times that the bounded timers with each stem have fired since the start.
     firings: HashMap<String, u8>,
@@ -173,6 +178,8 @@ impl Cluster {
             is_running: false,
             has_lost_power: false,
             is_blank: true,
+            disk: DiskHistory::default(),
+            fresh_ids: 0,
             starts: 0,
             firings: HashMap::default(),
             clock: Clock::default(),
@@ -300,15 +307,23 @@ impl Cluster {
         if input.is_some() || host.answer.view_reads_clock {
             host.known_time = self.now;
             let time = host.clock.read(self.now);
+            let is_start = matches!(
+                input,
+                Some(step::Event::Start | step::Event::Restart { .. })
+            );
             moment = Some(Moment {
                 time,
                 seed: event.seed,
+                fresh_ids: if is_start { host.fresh_ids } else { 0 },
                 machine: self.plan.machine,
                 date: date.filter(|date| *date != time),
                 crash_point: NonZeroU32::new(event.crash_point),
                 has_lost_power: std::mem::take(&mut host.has_lost_power),
                 has_timed_out: self.has_timed_out,
             });
+        }
+        if self.budgets.left(EventKind::BackUp) != Some(0) {
+            host.disk.record(input.clone(), moment, wanted);
         }
         let answer = host.instance.step(input.clone(), moment, wanted);
         if self.purpose == Purpose::Walk {
@@ -322,6 +337,10 @@ impl Cluster {
         if has_crashed && event.crash_point == 0 {
             abort_check("the node's answer has `crashed`, but its input has no `crash`");
         }
+        if answer.status.fresh_ids < host.fresh_ids {
+            abort_check(FORGOTTEN_IDS);
+        }
+        host.fresh_ids = answer.status.fresh_ids;
         let old_view = host.view.take().flatten();
         host.view = (wanted.view && !has_crashed).then(|| answer.status.view.clone());
         let new_view = host.view.as_ref().and_then(Option::as_ref);
@@ -457,12 +476,21 @@ impl Cluster {
             }
         }
         if event.kind == EventKind::LoseData {
-            host.is_blank = true;
-            host.answer = Rc::default();
-            self.operations.end_session(node);
-            let instance = self.plan.instance(node, self.count(), self.purpose);
-            self.host_mut(node).instance = instance;
+            self.lose_data(node);
         }
+    }
+
+    /// Replaces the disk of a crashed node by its backup, or else by an empty one.
+    fn lose_data(&mut self, node: u8) {
+        self.operations.end_session(node);
+        let instance = self.plan.instance(node, self.count(), self.purpose);
+        let host = self.host_mut(node);
+        host.instance = instance;
+        let backup = host.disk.restore(&mut *host.instance);
+        host.is_blank = backup.is_none();
+        let mut answer = Answer::default();
+        answer.status.durable = backup.and_then(|backup| backup.durable);
+        host.answer = Rc::new(answer);
     }
 
     /// Returns the body of a client's next call, and updates the text of the event that makes it.
@@ -565,7 +593,9 @@ impl Cluster {
     /// Returns whether the scenario allows an event. A saved one may come from a scenario with more faults.
     fn allows(&self, event: &Event) -> bool {
         let is_faulty = match event.kind {
-            EventKind::Crash | EventKind::LoseData => self.is_faulty(1 << event.node),
+            EventKind::Crash | EventKind::LoseData | EventKind::BackUp => {
+                self.is_faulty(1 << event.node)
+            }
             EventKind::Lose | EventKind::Duplicate => {
                 self.is_faulty(1 << event.node | 1 << event.peer)
             }
@@ -630,6 +660,11 @@ impl Cluster {
             {
                 self.advance(event);
                 self.crash(event);
+            }
+            EventKind::BackUp if host.is_running => {
+                self.advance(event);
+                let host = self.host_mut(node);
+                host.disk.back_up(host.answer.status.durable.clone());
             }
             EventKind::Start if !host.is_running => {
                 self.advance(event);

@@ -13,7 +13,7 @@ use crate::context::TimerValues;
 use crate::executor::{Evaluation, Runtime, conclude, handle, observe};
 use crate::json::round_trip::SavedValues;
 use crate::json::{Json, stable_hash};
-use crate::step::{Answer, Event, Status};
+use crate::step::{Answer, Event, Input, Status};
 use crate::{Context, Node};
 
 /// The circumstances of a simulated step.
@@ -23,6 +23,8 @@ pub struct Moment {
     pub time: Duration,
     /// The seed of the step's random choices.
     pub seed: u32,
+    /// The value of [`Input::fresh_ids`].
+    pub fresh_ids: u32,
     /// The parameters of the node's machine. Without one, the further fields are empty.
     pub machine: Option<Machine>,
     /// The node's date, unless it equals `time`.
@@ -87,7 +89,7 @@ pub trait LiveRuntime: Send + Sync {
 /// A live node in this process.
 pub(crate) struct Local<N: Node> {
     node: Option<DropGuard<N>>,
-    /// The node's timers, durable value and opened connections.
+    /// The node's timers, durable value, opened connections and number of fresh ids.
     status: Status,
     place: [u8; 2],
     runtime: Arc<dyn Runtime>,
@@ -137,7 +139,10 @@ impl<N: Node> Instance for Local<N> {
         }
         let result = catch_panic(|| {
             if let Some(event) = event {
-                let input = event.into();
+                let input = Input {
+                    fresh_ids: moment.map_or(0, |moment| moment.fresh_ids),
+                    ..event.into()
+                };
                 context.begin(&input, false);
                 let node = self.node.take().map(DropGuard::into_inner);
                 self.node = Some(DropGuard::new(handle(node, &input.event, &mut context)));
@@ -153,6 +158,7 @@ impl<N: Node> Instance for Local<N> {
         self.status.timers.clone_from(&answer.status.timers);
         self.status.durable.clone_from(&answer.status.durable);
         self.status.opened.clone_from(&answer.status.opened);
+        self.status.fresh_ids = answer.status.fresh_ids;
         Rc::new(answer)
     }
 }

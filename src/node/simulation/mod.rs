@@ -1,5 +1,6 @@
 //! Simulates a cluster of live nodes, for executions that are longer than a search can cover.
 
+mod backup;
 mod chatter;
 mod checks;
 mod clients;
@@ -40,6 +41,7 @@ use crate::scenario::MAX_CALLS;
 use crate::table::Table;
 
 const CALLS: &str = "calls";
+const BACKUPS: &str = "backups";
 /// The maximum number of nodes in a walk, if the scenario does not set it.
 const MAX_DRAWN_NODES: u8 = 5;
 /// The default number of fair steps within which a walk must settle.
@@ -130,17 +132,18 @@ impl Workload {
 }
 
 #[derive(Clone, Copy)]
-struct Budgets([(EventKind, &'static str, Option<usize>); 5]);
+struct Budgets([(EventKind, &'static str, Option<usize>); 6]);
 
 impl Budgets {
     /// Returns the budgets of these faults, or no maximum for those that `lifts` accepts and that can occur at all.
-    fn new(faults: Faults, lifts: impl Fn(&str) -> bool) -> Self {
+    fn new(faults: Faults, backups: u8, lifts: impl Fn(&str) -> bool) -> Self {
         let budgets = [
             (EventKind::Crash, "crashes", faults.crashes),
             (EventKind::Lose, "losses", faults.losses),
             (EventKind::Duplicate, "duplicates", faults.duplicates),
             (EventKind::Partition, "partitions", faults.partitions),
             (EventKind::LoseData, "data_losses", faults.data_losses),
+            (EventKind::BackUp, BACKUPS, backups),
         ];
         Budgets(budgets.map(|(kind, name, count)| {
             (
@@ -237,6 +240,7 @@ impl NodeSimulator {
         let is_default_drift = scenario.clock_drift.is_none() && !scope.is_fixed(CLOCK_DRIFT);
         let drift_ppm = scope.bound(CLOCK_DRIFT).filter(|_| !is_default_drift);
         let lifts = |name: &str| is_open && scenario.has_default_faults && !scope.is_fixed(name);
+        let backups = scope.bound(BACKUPS).map_or(scenario.backups, |it| it as u8);
         let mut premises = self.premises.clone();
         if workload.expects_calls() {
             premises.insert(
@@ -259,7 +263,7 @@ impl NodeSimulator {
                 .filter(|_| self.features.has_machine),
             properties: self.properties.clone(),
             workload,
-            faults: Budgets::new(model.bounds.faults, lifts),
+            faults: Budgets::new(model.bounds.faults, backups, lifts),
             drift_ppm: drift_ppm.unwrap_or(MILLION / 100),
             records_operations: adapter.records_operations,
             records_sessions: adapter.records_sessions,
@@ -322,6 +326,7 @@ impl Simulator for NodeSimulator {
             restrictions.push(ATOMIC_WRITES.to_owned());
         }
         restrictions.extend(scenario.walk_restrictions(plan.drift_ppm, self.table.has_durations()));
+        restrictions.extend(self.table.id_restriction());
         restrictions.push(format!(
             "a walk ends once its liveness properties have held for up to {MAX_CALM_TIMEOUTS} timeouts, or after an idle year"
         ));

@@ -111,6 +111,7 @@ impl Cluster {
             EventKind::Lose
                 | EventKind::Drop
                 | EventKind::Crash
+                | EventKind::BackUp
                 | EventKind::Partition
                 | EventKind::Heal
                 | EventKind::Read
@@ -150,7 +151,13 @@ fn describe_host(host: &Host, is_machine: bool) -> Value {
         ("no".to_owned(), "(lost)".into())
     };
     let disk = status.durable.as_deref().cloned().unwrap_or_default();
-    readable::parts([("runs", runs.into()), ("memory", memory), ("disk", disk)])
+    let backup = host.disk.backup().and_then(|it| it.durable.as_deref());
+    readable::parts([
+        ("runs", runs.into()),
+        ("backup", backup.cloned().unwrap_or_default()),
+        ("memory", memory),
+        ("disk", disk),
+    ])
 }
 
 fn link_text(message: &str, from: u8, to: u8) -> String {

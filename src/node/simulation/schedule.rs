@@ -102,6 +102,7 @@ impl Cluster {
                 });
             }
         };
+        let may_restore = self.budgets.left(EventKind::LoseData) != Some(0);
         for (node, host) in (0..).zip(&self.hosts) {
             let is_faulty = self.is_faulty(1 << node);
             for (kind, is_enabled) in [
@@ -110,6 +111,10 @@ impl Cluster {
                 (EventKind::Read, host.is_running && host.view.is_none()),
                 (EventKind::Crash, host.is_running && is_faulty),
                 (EventKind::LoseData, host.is_running && is_faulty),
+                (
+                    EventKind::BackUp,
+                    host.is_running && is_faulty && may_restore,
+                ),
             ] {
                 add(kind, node, node, is_enabled.into());
             }

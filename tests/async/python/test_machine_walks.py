@@ -108,6 +108,14 @@ def test_dates_reach_their_skew_and_stay_within_it(tools: Tools) -> None:
     miss(tools, "any-skew --timer", keys | {"clock_skew": 0})
 
 
+def test_data_loss_restores_the_files_of_a_backup(tools: Tools) -> None:
+    keys = {"calls": [list("abc")], "data_losses": 1, "converges": False}
+    walks = ["--seed=1", "--depth=10"]
+    tools.simulate("letters.py", keys, *walks, "--walks=20", code=NOTHING_FOUND)
+    report = tools.simulate("letters.py", keys | {"backups": 1}, *walks, code=VIOLATED)
+    assert 'returned "ac"' in report
+
+
 def test_counterexample_without_a_machine_reruns_without_one(tools: Tools, tmp_path: Path) -> None:
     find(tools, "call-without-machine --plain", {}, f"--out={tmp_path}")
     rerun(tools, "call-without-machine", {}, tmp_path)

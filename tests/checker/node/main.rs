@@ -9,6 +9,7 @@ mod connections;
 mod console;
 mod empty;
 mod findings;
+mod generations;
 mod growth;
 mod handlers;
 mod lease;

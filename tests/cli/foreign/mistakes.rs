@@ -53,6 +53,18 @@ fn unanswered_call_is_reported_before_its_consequences() {
 }
 
 #[test]
+fn falling_count_of_fresh_ids_is_refused() {
+    let script = r#"while read -r line; do case $line in
+        *'"call"'*) echo '{"state":1}' ;;
+        *) echo '{"state":0,"fresh_ids":1}' ;;
+    esac; done"#;
+    for subcommand in ["check", "simulate"] {
+        let ran = run_script(&Project::new("calls = [[1]]"), subcommand, script);
+        assert_ran(&ran, 2, &["`fresh_ids` must count all ids"]);
+    }
+}
+
+#[test]
 fn node_with_the_name_of_an_interpreter_is_accepted() {
     let project = Project::new("calls = 0");
     let node = project.0.path().join("ruby");
@@ -98,6 +110,7 @@ fn scenario_errors_name_the_key_and_no_rust_type() {
         ("[crdt]\ncrashes = 1", "move it above the line `[crdt]`"),
         ("merges = 1", "`merges` belongs in the table `crdt`"),
         ("replicas = 3", "unknown key `replicas`; the keys are nodes, calls, "),
+        ("backups = 1", "so it needs `data_losses`"),
         ("nodes: 3", "YAML is not supported"),
         ("calls = [[{\"type\": \"add\"}]]", "also between braces"),
         ("order = fifo", "text needs quotes"),

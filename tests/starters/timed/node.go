@@ -1,4 +1,4 @@
-// A watchdog that two heartbeats keep quiet, and a counter of ids that a crash resets.
+// A watchdog that two heartbeats keep quiet, a counter that a crash resets, and fresh ids.
 package main
 
 import (
@@ -52,6 +52,11 @@ func main() {
 		return n.Reply(msg, Body{"type": "generate_ok", "id": n.Volatile.IDs})
 	})
 
+	n.Handle("draw", func(msg Message) error {
+		n.Durable = n.FreshID()
+		return n.Reply(msg, Body{"type": "draw_ok", "id": n.Durable, "next": n.FreshID()})
+	})
+
 	n.View(func() any { return n.Volatile.Barks > 0 && n.Volatile.Beats < 2 })
 
 	n.Invariant("quiet", func(views []json.RawMessage) error {
@@ -64,16 +69,16 @@ func main() {
 	})
 
 	n.HistoryInvariant("unique_ids", func(calls []Operation, _ []json.RawMessage) error {
-		seen := map[int]bool{}
+		seen := map[any]bool{}
 		for _, call := range calls {
 			if call.Returned == nil {
 				continue
 			}
-			id := mustUnmarshal[struct{ ID int }](call.Reply).ID
+			id := mustUnmarshal[struct{ ID any }](call.Reply).ID
 			if seen[id] {
 				return errors.New("an id is returned twice")
 			}
-			seen[id] = id > 0
+			seen[id] = id != nil
 		}
 		return nil
 	})

@@ -1,5 +1,5 @@
 // @ts-check
-// A watchdog that two heartbeats keep quiet, and a counter of ids that a crash resets.
+// A watchdog that two heartbeats keep quiet, a counter that a crash resets, and fresh ids.
 "use strict";
 
 const { Node } = require("./concord_node.js");
@@ -34,6 +34,11 @@ node.on("disarm", (msg) => {
 });
 
 node.on("generate", (msg) => node.reply(msg, { type: "generate_ok", id: ++node.volatile.ids }));
+
+node.on("draw", (msg) => {
+  node.durable.id = node.freshId();
+  node.reply(msg, { type: "draw_ok", id: node.durable.id, next: node.freshId() });
+});
 
 node.view(() => node.volatile.barks > 0 && node.volatile.beats < 2);
 

@@ -1,4 +1,4 @@
-"""A watchdog that two heartbeats keep quiet, and a counter of ids that a crash resets."""
+"""A watchdog that two heartbeats keep quiet, a counter that a crash resets, and fresh ids."""
 
 from typing import Any
 
@@ -50,6 +50,12 @@ def disarm(msg: Message) -> None:
 def generate(msg: Message) -> None:
     node.volatile["ids"] += 1
     node.reply(msg, {"type": "generate_ok", "id": node.volatile["ids"]})
+
+
+@node.on("draw")
+def draw(msg: Message) -> None:
+    node.durable["id"] = node.fresh_id()
+    node.reply(msg, {"type": "draw_ok", "id": node.durable["id"], "next": node.fresh_id()})
 
 
 @node.view

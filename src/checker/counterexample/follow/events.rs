@@ -439,10 +439,10 @@ fn ends_connection(event: &Event) -> bool {
 
 /// Returns whether an event spends a budget of faults.
 fn is_fault(event: &Event) -> bool {
-    use EventKind::{Break, Crash, Duplicate, Lose, LoseData, Partition};
+    use EventKind::{BackUp, Break, Crash, Duplicate, Lose, LoseData, Partition};
     matches!(
         event.kind,
-        Break | Crash | Duplicate | Lose | LoseData | Partition
+        BackUp | Break | Crash | Duplicate | Lose | LoseData | Partition
     )
 }
 

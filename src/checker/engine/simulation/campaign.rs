@@ -49,9 +49,10 @@ const AUDIT_SHARE: f64 = 0.25;
 const FINAL_REPLAYS: u32 = 2;
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 /// The faults of nodes, with their names in a report.
-const FAULTS: [(EventKind, &str); 6] = [
+const FAULTS: [(EventKind, &str); 7] = [
     (EventKind::Crash, "crashes"),
     (EventKind::LoseData, "data losses"),
+    (EventKind::BackUp, "backups"),
     (EventKind::Lose, "losses"),
     (EventKind::Duplicate, "duplicates"),
     (EventKind::Partition, "partitions"),

@@ -71,6 +71,8 @@ pub enum EventKind {
     Reset,
     /// An end sees the sockets of a crashed process close.
     Hangup,
+    /// A node's disk is copied. Its next data loss restores the copy.
+    BackUp,
     /// The faults stop, and fair steps follow until the system has settled.
     Settle,
 }
@@ -113,6 +115,7 @@ impl EventKind {
             EventKind::Break => "break",
             EventKind::Reset => "reset",
             EventKind::Hangup => "hangup",
+            EventKind::BackUp => "back_up",
             EventKind::Settle => "settle",
         };
         name.to_owned()

@@ -426,6 +426,7 @@ impl Scheduler {
             Kind::Timeout => &[0.03, 0.1, 0.3, 1.0],
             Kind::Duplicate | Kind::Lose => &[RARE, 0.01, 0.05, 0.2],
             Kind::Crash | Kind::LoseData | Kind::Partition | Kind::Break => &[RARE, 0.01, 0.05],
+            Kind::BackUp => &[RARE, 0.05, 0.2, 1.0],
             Kind::Drop => &[RARE, 0.3, 3.0],
             Kind::Reset | Kind::Hangup => &[RARE, 0.03, 0.3, 3.0],
             Kind::Start => &[0.1, 1.0, 10.0],

@@ -613,7 +613,10 @@ fn is_call(event: &Event) -> bool {
 }
 
 fn is_input(event: &Event) -> bool {
-    is_call(event) || is_fault(event.kind) || event.crash_point > 0
+    is_call(event)
+        || is_fault(event.kind)
+        || event.kind == EventKind::BackUp
+        || event.crash_point > 0
 }
 
 /// Returns the indices of the events that select one of several operations.

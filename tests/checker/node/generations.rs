@@ -1,0 +1,279 @@
+//! Tests of fresh ids and restored backups.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use concord_checker::history::Model as DataType;
+use concord_checker::{Checked, Verdict, model};
+use concord_node::internal::set_probe_timeout;
+use concord_node::{Context, Key, Method, Model, Node, Nodes, Scenario, Walks};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::command;
+
+const FINAL_VIEW: &str = "eventual_final_view";
+const SIMULATE: &str = "simulate counter --seed 1 --walks 200";
+
+/// The source of a counter's generation.
+#[derive(Clone, Copy)]
+enum Generation {
+    /// A fresh id for each start.
+    Fresh,
+    /// The node's index.
+    Reused,
+    /// A fresh id for each empty disk.
+    Saved,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Counter {
+    generation: u64,
+    counts: BTreeMap<u64, u64>,
+}
+
+impl Counter {
+    fn save(&self, context: &mut Context<Self>) {
+        let is_saved = matches!(context.config(), Generation::Saved);
+        context.save(&(is_saved.then_some(self.generation), &self.counts));
+    }
+}
+
+impl Node for Counter {
+    type Call = Value;
+    type Reply = u64;
+    type Message = BTreeMap<u64, u64>;
+    type Timer = ();
+    type View = u64;
+
+    fn start(context: &mut Context<Self>) -> Self {
+        let (saved, counts): (Option<u64>, _) = context.durable().unwrap_or_default();
+        let generation = saved.unwrap_or_else(|| match context.config() {
+            Generation::Reused => context.node() as u64,
+            Generation::Fresh | Generation::Saved => context.fresh_id(),
+        });
+        let counter = Counter { generation, counts };
+        counter.save(context);
+        context.set_timer((), None);
+        counter
+    }
+
+    fn call(&mut self, id: u32, call: Value, context: &mut Context<Self>) {
+        if let Some(delta) = call["delta"].as_u64() {
+            *self.counts.entry(self.generation).or_default() += delta;
+            self.save(context);
+        }
+        context.reply(id, self.view());
+    }
+
+    fn timer(&mut self, (): (), context: &mut Context<Self>) {
+        context.broadcast(self.counts.clone());
+        context.set_timer((), None);
+    }
+
+    fn receive(&mut self, _: usize, counts: Self::Message, context: &mut Context<Self>) {
+        for (generation, count) in counts {
+            let known = self.counts.entry(generation).or_default();
+            *known = count.max(*known);
+        }
+        self.save(context);
+    }
+
+    fn view(&self) -> u64 {
+        self.counts.values().sum()
+    }
+}
+
+fn counters(generation: Generation, backups: u8) -> Nodes<Counter> {
+    let add = |delta| json!({ "type": "add", "delta": delta });
+    let scenario = Scenario::without_faults()
+        .clients([vec![add(2), add(1)], vec![json!({ "type": "read" })]])
+        .eventual(DataType::Counter)
+        .timer_messages(1)
+        .settle_steps(100)
+        .faulty_nodes([0]);
+    Nodes::cloned(scenario.data_losses(1).backups(backups)).config(generation)
+}
+
+/// Asserts that only a fresh generation survives both an empty disk and a restored backup.
+fn assert_verdicts(run: fn(Nodes<Counter>) -> Checked<Model>) {
+    for (generation, backups, is_violated) in [
+        (Generation::Fresh, 1, false),
+        (Generation::Reused, 0, true),
+        (Generation::Saved, 0, false),
+        (Generation::Saved, 1, true),
+    ] {
+        let checked = run(counters(generation, backups));
+        assert_eq!(checked.error(), None);
+        assert_eq!(checked.has_violation(), is_violated, "{checked}");
+        if is_violated {
+            assert_eq!(checked.verdict(FINAL_VIEW), Verdict::Violated, "{checked}");
+            assert_eq!(checked.to_string().contains("back_up a"), backups > 0);
+        }
+    }
+}
+
+#[test]
+fn search_passes_only_a_fresh_generation() {
+    assert_verdicts(Nodes::run);
+}
+
+#[test]
+fn walks_pass_only_a_fresh_generation() {
+    assert_verdicts(|nodes| nodes.simulate(Walks::mixed(1, 200)));
+}
+
+#[test]
+fn pass_states_its_backups_and_its_order_of_ids() {
+    for (arguments, code) in [("check --strict", 0), (SIMULATE, 3)] {
+        let check = counters(Generation::Fresh, 1).check();
+        let output = command(vec![model("counter", check)], arguments, code);
+        assert!(output.contains("backups=1"), "{output}");
+        assert!(output.contains("one order of fresh ids"), "{output}");
+    }
+}
+
+#[test]
+fn backup_that_no_data_loss_can_restore_is_reported() {
+    let models = vec![model("counter", counters(Generation::Fresh, 1).check())];
+    let output = command(models, "check --bound data_losses=0", 0);
+    assert!(output.contains("never injected: backups"), "{output}");
+}
+
+#[test]
+fn saved_counterexample_restores_its_backup() {
+    for subcommand in ["check", SIMULATE] {
+        let folder = TempDir::new().unwrap();
+        let out = folder.path().display();
+        let models = || vec![model("counter", counters(Generation::Saved, 1).check())];
+        command(models(), &format!("{subcommand} --out {out}"), 1);
+        let output = command(models(), &format!("rerun {out}"), 0);
+        assert!(output.contains("confirmed"), "{output}");
+    }
+}
+
+/// The behavior of a [`Drawer`].
+#[derive(Clone, Copy)]
+enum Mode {
+    /// Saves the ids of each call.
+    Saves,
+    /// Saves nothing, so that its whole state is its disk.
+    Forgets,
+    /// Draws an id at each firing of a timer, and discards it.
+    Ticks,
+}
+
+/// Draws an id at each start, and two for each call, around a random choice.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Drawer {
+    /// The id of the start, until a call has returned it.
+    unused: Option<u64>,
+}
+
+impl Node for Drawer {
+    type Call = ();
+    type Reply = Vec<u64>;
+    type Message = ();
+    type Timer = ();
+    type View = Option<u64>;
+
+    fn start(context: &mut Context<Self>) -> Self {
+        if let Mode::Ticks = context.config() {
+            context.set_timer((), None);
+        }
+        let unused = Some(context.fresh_id());
+        Drawer { unused }
+    }
+
+    fn call(&mut self, id: u32, (): (), context: &mut Context<Self>) {
+        let mut ids = vec![context.fresh_id()];
+        context.choose(1);
+        ids.push(context.fresh_id());
+        ids.extend(self.unused.take());
+        if let Mode::Saves = context.config() {
+            context.save(&ids);
+        }
+        context.reply(id, ids);
+    }
+
+    fn timer(&mut self, (): (), context: &mut Context<Self>) {
+        context.fresh_id();
+        context.set_timer((), None);
+    }
+
+    fn receive(&mut self, _: usize, (): (), _: &mut Context<Self>) {}
+
+    fn view(&self) -> Option<u64> {
+        self.unused
+    }
+
+    fn key(&self) -> Option<Key> {
+        Some(Key::new(self))
+    }
+}
+
+fn draws(calls: &[&[()]]) -> Scenario {
+    let scenario = Scenario::without_faults().clients(calls.iter().copied());
+    scenario.converges(false)
+}
+
+#[test]
+fn no_id_is_drawn_twice() {
+    let scenario = draws(&[&[(), ()], &[()]]).faulty_nodes([0]);
+    let scenario = scenario.crashes(1).data_losses(1).backups(1);
+    for new in [Nodes::<Drawer>::cloned, Nodes::replayed] {
+        for mode in [Mode::Saves, Mode::Forgets] {
+            let nodes = || {
+                let nodes = new(scenario.clone()).config(mode);
+                nodes.history_invariant("unique", |calls, _| {
+                    let mut seen = BTreeSet::new();
+                    let replies = calls.iter().flat_map(|call| &call.reply);
+                    replies.flatten().all(|id| seen.insert(id))
+                })
+            };
+            nodes().run().assert_holds();
+            let walked = nodes().simulate(Walks::mixed(1, 30));
+            assert_eq!(walked.error(), None);
+            assert!(!walked.has_violation(), "{walked}");
+        }
+    }
+}
+
+#[test]
+fn draws_do_not_branch_the_search() {
+    let states = |generation| {
+        let scenario = Scenario::without_faults().clients([[json!({ "delta": 1 })]]);
+        let nodes = Nodes::<Counter>::cloned(scenario.nodes(2).timer_messages(1));
+        let checked = nodes.config(generation).run();
+        checked.assert_holds();
+        checked.states()
+    };
+    assert_eq!(states(Generation::Fresh), states(Generation::Reused));
+}
+
+#[test]
+fn pair_invariant_covers_the_ids_after_a_data_loss() {
+    let check = |data_losses| {
+        let scenario = draws(&[&[()], &[()]]).data_losses(data_losses);
+        Nodes::<Drawer>::cloned(scenario)
+            .config(Mode::Saves)
+            .invariant("first_id", |views| {
+                views[0].flatten().is_none_or(|id| id == 20)
+            })
+            .check()
+            .method(Method::Pairs)
+            .run()
+    };
+    let is_proved = |checked: Checked<Model>| checked.assurance().unwrap().proof.is_some();
+    assert!(is_proved(check(0)));
+    assert!(!is_proved(check(1)));
+}
+
+#[test]
+fn endless_draws_are_named_in_the_hint() {
+    set_probe_timeout(Duration::from_secs(600));
+    let nodes = Nodes::<Drawer>::cloned(draws(&[&[()]])).config(Mode::Ticks);
+    let checked = nodes.check().max_states(100).run();
+    let hint = "the number of fresh ids of a keeps growing";
+    assert!(checked.to_string().contains(hint), "{checked}");
+}
