@@ -81,17 +81,14 @@ fn merge_into_cached_counters_allocates_nothing_for_an_entry() {
             .map(|key| (format!("/STATS/incr/{key}/b/0"), version))
             .collect();
         let allocated = allocation_counter::measure(|| {
-            let mut keys = cache.parse(&entries);
-            let known = cache.stored_versions(&entries, &mut keys);
             let message = Message::Merge {
                 entries,
                 depth: None,
             };
-            let Ok((merged, _)) = replica.receive_known(("b", 0, 0), message, known, &table, |_| 0);
-            let changed = &merged.update.changes.entries;
-            let Ok(()) = cache.count_new(changed, &keys, &merged.previous, &table);
-            black_box(keys.record(changed));
-            cache.raise(changed, &keys, &merged.previous);
+            let Ok((merge, _)) =
+                replica.receive_cached(("b", 0, 0), message, None, &mut cache, &table, |_| 0);
+            black_box(merge.record());
+            cache.raise(&merge);
         });
         allocated.count_total
     });

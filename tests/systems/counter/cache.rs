@@ -81,25 +81,18 @@ impl Fixture {
         let entries = keys
             .into_iter()
             .map(|key| (format!("/STATS/{key}"), version));
-        let entries = Entries::from_iter(entries);
-        let mut keys = self.cache.parse(&entries);
-        let known = self.cache.stored_versions(&entries, &mut keys);
         let message = Message::Merge {
-            entries,
+            entries: entries.collect(),
             depth: None,
         };
-        let Ok((merged, _)) =
+        let cache = &mut self.cache;
+        let Ok((merge, _)) =
             self.replica
-                .receive_known(("b", 0, 0), message, known, &self.table, |_| 0);
-        let changed = merged.update.changes.entries;
-        let keys = self.cache.parse(&changed);
-        let Ok(()) = self
-            .cache
-            .count_new(&changed, &keys, &merged.previous, &self.table);
-        for (key, version) in changed.iter() {
+                .receive_cached(("b", 0, 0), message, None, cache, &self.table, |_| 0);
+        for (key, version) in merge.changed().iter() {
             self.table.entries.insert(key.into(), version);
         }
-        self.cache.raise(&changed, &keys, &merged.previous);
+        self.cache.raise(&merge);
     }
 
     fn publish(&mut self) -> Memtable {

@@ -132,16 +132,14 @@ fn merge(calls: u64) {
             total,
         };
         let entries = Entries::from_iter(keys.iter().map(|(key, _)| (key, version)));
-        let mut keys = cache.parse(&entries);
-        let known = cache.stored_versions(&entries, &mut keys);
         let message = Message::Merge {
             entries,
             depth: None,
         };
-        let Ok((merged, _)) = replica.receive_known(("a", 0, 0), message, known, &table, |_| 0);
-        let changed = &merged.update.changes.entries;
-        black_box(keys.record(changed));
-        cache.raise(changed, &keys, &merged.previous);
+        let Ok((merge, _)) =
+            replica.receive_cached(("a", 0, 0), message, None, &mut cache, &table, |_| 0);
+        black_box(merge.record());
+        cache.raise(&merge);
     }
     assert_eq!(
         cache.get("k0").map(|cached| cached.sums()),

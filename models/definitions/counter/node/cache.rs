@@ -192,22 +192,19 @@ impl Node {
         if self.cache.must_publish_before(&entries, &keys) {
             self.publish(usize::MAX);
         }
-        let known = self.cache.stored_versions(&entries, &mut keys);
         let message = Message::Merge {
             entries,
             depth: None,
         };
         let sender = (PEER, PEER_CONNECTION, 0);
-        let Ok((merged, _)) =
+        let cache = &mut self.cache;
+        let Ok((merge, _)) =
             self.replica
-                .receive_known(sender, message, known, &self.table, address);
-        let changed = merged.update.changes.entries;
-        let keys = self.cache.parse(&changed);
-        self.log.push(keys.record(&changed).bytes().to_vec());
-        self.cache.raise(&changed, &keys, &merged.previous);
-        let is_forked = self.replica.is_forked(&changed);
-        self.table.insert(changed);
-        is_forked
+                .receive_cached(sender, message, Some(keys), cache, &self.table, address);
+        self.log.push(merge.record().bytes().to_vec());
+        self.table.insert(merge.changed().clone());
+        self.cache.raise(&merge);
+        self.replica.is_forked(merge.changed())
     }
 
     fn sums(&mut self, index: usize) -> [u128; 2] {

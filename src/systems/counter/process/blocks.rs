@@ -47,16 +47,16 @@ impl<S: Store> Process<S> {
     /// [`set_block_peer`](crate::transfer::Replica::set_block_peer).
     pub fn set_block_peer(&mut self, peer: &str, uses_blocks: bool) -> Result<(), S> {
         self.ensure_running()?;
-        let update = self.replica.set_block_peer(peer, uses_blocks, S::HASH);
-        self.write(update, Vec::new()).map(drop)
+        let mut update = self.replica.set_block_peer(peer, uses_blocks, S::HASH);
+        self.write(&mut update, Vec::new())
     }
 
     /// Writes blocks for the entries withheld from the log for more than `max_age` timer periods: see
     /// [`age_withheld`](crate::transfer::Replica::age_withheld).
     pub fn age_withheld(&mut self, max_age: u32) -> Result<(), S> {
         self.ensure_running()?;
-        let update = self.replica.age_withheld(max_age, S::HASH);
-        self.write(update, Vec::new()).map(drop)
+        let mut update = self.replica.age_withheld(max_age, S::HASH);
+        self.write(&mut update, Vec::new())
     }
 
     /// Makes the writes of an announcement or a repair durable, and returns the entries that changed. The block log
@@ -65,7 +65,12 @@ impl<S: Store> Process<S> {
         // No commit is unpublished (CTR-38): the export that turned the log on has published, as has each commit since.
         let merged = self.replica.join_blocks(writes, &self.storage, S::HASH);
         let merged = self.check(merged)?;
-        let changed = self.apply_merge(merged, None)?;
+        let merge = self
+            .staging
+            .cache()
+            .begin_merge(merged, None, &self.storage);
+        let merge = self.check(merge)?;
+        let changed = self.apply_merge(merge)?;
         self.storage.release(&mut self.replica);
         Ok(changed)
     }

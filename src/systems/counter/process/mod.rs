@@ -35,7 +35,7 @@ pub use store::{Action, Fold, Store, Write};
 use super::shell::{Counted, Live};
 use crate::sync::Arc;
 use crate::transfer::{
-    Cache, Changes, Config, Entries, Record, Replica, Summary, Table, Ticket, Update, Version,
+    Cache, Config, Entries, Record, Replica, Summary, Table, Ticket, Update, Version,
 };
 use crate::{DataKey, Direction, Text, saturate};
 
@@ -277,11 +277,11 @@ impl<S: Store> Process<S> {
         self.has_counted |= has_counts;
         let actions = std::mem::take(&mut self.staged_actions);
         if !self.uses_log() {
-            let update = self
+            let mut update = self
                 .replica
                 .publish(cache.publish(usize::MAX), true, S::HASH);
             drop(cache);
-            self.write(update, actions)?;
+            self.write(&mut update, actions)?;
             return self.make_room_after_commit();
         }
         drop(cache);
@@ -320,11 +320,12 @@ impl<S: Store> Process<S> {
         Ok(())
     }
 
-    /// Makes the writes of an update durable, then announces it. Returns its changes.
-    fn write(&mut self, update: Update<S::Address>, actions: Vec<Action>) -> Result<Changes, S> {
-        if !update.writes.is_empty() || !actions.is_empty() {
+    /// Takes the writes of an update and makes them durable, then announces it.
+    fn write(&mut self, update: &mut Update<S::Address>, actions: Vec<Action>) -> Result<(), S> {
+        let writes = std::mem::take(&mut update.writes);
+        if !writes.is_empty() || !actions.is_empty() {
             self.close_log()?;
-            let written = self.storage.write(update.writes, actions);
+            let written = self.storage.write(writes, actions);
             written.map_err(|(applied, source)| self.stop(applied, source))?;
         }
         for (_, version) in update.changes.entries.iter() {
@@ -338,7 +339,7 @@ impl<S: Store> Process<S> {
             self.storage.store.announce(None);
         }
         self.storage.store.wake();
-        Ok(update.changes)
+        Ok(())
     }
 
     fn is_stopped(&self) -> bool {

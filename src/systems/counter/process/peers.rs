@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use super::alerts::LARGE_TOTAL;
 use super::{Applied, Error, Process, Result, Store, SyncPolicy};
 use crate::transfer::{
-    Cache, Entries, Incarnation, KeyRange, Keys, Merged, Message, Reply, Sweep, Version,
+    Cache, Entries, Incarnation, KeyRange, Keys, Message, PendingMerge, Reply, Sweep,
 };
 use crate::{DataKey, path};
 
@@ -144,64 +144,44 @@ impl<S: Store> Process<S> {
         self.publish_slice().map(|_| false)
     }
 
-    /// Writes a merge, then makes it visible to readers. Returns the entries that changed. `received` has the keys of
-    /// all entries that were merged, if they are parsed.
+    /// Writes a merge, then makes it visible to readers. Returns the entries that changed.
     pub(super) fn apply_merge(
         &mut self,
-        merged: Merged<S::Address>,
-        received: Option<Keys>,
+        mut merge: PendingMerge<S::Address>,
     ) -> Result<Entries, S> {
         let partly = |error: Error<S::Error>| error.applied(Applied::Partly);
-        let Merged {
-            mut update,
-            previous,
-        } = merged;
-        let changed = &update.changes.entries;
-        let mut cache = self.staging.cache();
-        let keys = received.filter(|keys| keys.covers(changed));
-        let keys = keys.unwrap_or_else(|| cache.parse(changed));
-        let counted = cache.count_new(changed, &keys, &previous, &self.storage);
-        drop(cache);
-        self.check(counted)?;
         // Write first: if the write fails, no reader may have seen these counts.
         if !self.uses_log() {
-            update.add_entry_writes();
-        } else if !changed.is_empty() {
+            merge.update.add_entry_writes();
+        } else if !merge.changed().is_empty() {
             // Clients that do not wait for their own syncs must not wait for those of a merge (CTR-41).
             let syncs = self.syncs == SyncPolicy::EachCount;
-            let appended = self.storage.append(keys.record(changed), Vec::new(), syncs);
+            let appended = self.storage.append(merge.record(), Vec::new(), syncs);
             self.check_write(appended).map_err(partly)?;
-            self.storage.insert(changed.clone());
+            self.storage.insert(merge.changed().clone());
         }
-        let changes = self.write(update, Vec::new()).map_err(partly)?;
-        self.raise_sums(&changes.entries, &keys, &previous)
-            .map_err(partly)?;
-        if self.replica.is_forked(&changes.entries) {
+        self.write(&mut merge.update, Vec::new()).map_err(partly)?;
+        self.raise_sums(&merge).map_err(partly)?;
+        if self.replica.is_forked(merge.changed()) {
             self.staging.alerts.stop();
             return Err(Error::Outdated);
         }
         self.advance_checkpoint(0).map_err(partly)?;
-        Ok(changes.entries)
+        Ok(merge.update.changes.entries)
     }
 
     /// Makes a written merge visible to readers.
-    fn raise_sums(
-        &mut self,
-        changed: &Entries,
-        keys: &Keys,
-        previous: &[Version],
-    ) -> Result<(), S> {
+    fn raise_sums(&mut self, merge: &PendingMerge<S::Address>) -> Result<(), S> {
         let mut cache = self.staging.cache();
-        cache.raise(changed, keys, previous);
+        cache.raise(merge);
         let Some(live) = self.staging.used_live() else {
             return Ok(());
         };
         let mut outdated = Vec::new();
-        for ((counter, (_, new)), old) in keys.counters(changed).zip(changed.iter()).zip(previous) {
-            let Some((direction, path)) = counter.filter(|(_, path)| path::is_normal(path)) else {
+        for (direction, path, increase) in merge.increases() {
+            if !path::is_normal(path) {
                 continue;
-            };
-            let increase = new.total.wrapping_sub(old.total);
+            }
             // An increase is modulo 2^64, so it is exact only if all totals are small and none fell.
             if increase < LARGE_TOTAL && !self.staging.alerts.has_any() {
                 live.raise_named(path, direction, increase);
@@ -236,25 +216,21 @@ impl<S: Store> Process<S> {
                 self.publish()?;
             }
         }
-        let mut cache = self.staging.cache();
-        let parsed = incoming.parse(&mut cache);
-        let known = parsed.map_or(Vec::new(), |(entries, keys)| {
-            cache.stored_versions(entries, keys)
-        });
-        drop(cache);
         incoming.wanted = None;
         let Some(message) = incoming.slices.pop_front() else {
             return Ok(Entries::default());
         };
-        let received = self
-            .replica
-            .receive_known(origin, message, known, &self.storage, S::HASH);
-        let (merged, reply) = self.check(received)?;
+        let keys = incoming.keys.take();
+        let cache = &*self.staging;
+        let received =
+            self.replica
+                .receive_cached(origin, message, keys, cache, &self.storage, S::HASH);
+        let (merge, reply) = self.check(received)?;
         incoming.reply.extend(reply);
-        incoming.merged = incoming.merged.saturating_add(merged.update.merged);
+        incoming.merged = incoming.merged.saturating_add(merge.update.merged);
         // Even an entry that is no news may still be unsynced, from an earlier merge or commit.
         incoming.needs_sync |= has_entries;
-        self.apply_merge(merged, incoming.keys.take())
+        self.apply_merge(merge)
     }
 
     /// Returns whether the next slice brings back unpublished counts, from a copy of the store (CTR-38).

@@ -1,10 +1,12 @@
 //! The part of a process that counts and reads cached keys, without waiting for a commit in progress.
 
+use std::ops::DerefMut;
+
 use super::Live;
 use super::alerts::Alerts;
 use crate::Direction;
 use crate::sync::{Arc, AtomicU8, MutexGuard, Ordering, SmallMutex, lock_small};
-use crate::transfer::{Cache, Cached};
+use crate::transfer::{Cache, Cached, LockCache};
 
 /// The cached counters, and the in-memory counts of the keys that handles, writers and readers use.
 ///
@@ -34,6 +36,12 @@ impl Flag {
 
     fn set(&self, value: bool) {
         self.0.store(value.into(), Ordering::SeqCst);
+    }
+}
+
+impl LockCache for &Staging {
+    fn lock_cache(&mut self) -> impl DerefMut<Target = Cache> {
+        self.cache()
     }
 }
 

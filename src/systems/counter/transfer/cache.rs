@@ -14,7 +14,7 @@ mod merge;
 
 use std::ops::{ControlFlow, Range};
 
-pub use merge::Keys;
+pub use merge::{Keys, LockCache, PendingMerge};
 
 use super::defect::Defect;
 use super::entries::{ENTRY_OVERHEAD, Entries, Version};

@@ -50,7 +50,7 @@ pub use retention::Retention;
 pub use table::{Table, Visitor};
 #[doc(hidden)]
 pub use {
-    cache::{Cache, Cached, Capacity, Keys, Published, Sweep},
+    cache::{Cache, Cached, Capacity, Keys, LockCache, PendingMerge, Published, Sweep},
     filter::Filter,
     lag::Lag,
     listing::Listing,

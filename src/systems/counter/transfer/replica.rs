@@ -657,11 +657,7 @@ impl<A: BlockAddress> Replica<A> {
     }
 
     /// Like [`Replica::receive`], but does not search the table for the entries whose stored version is `known`.
-    ///
-    /// # Errors
-    /// If the table cannot be read.
-    #[doc(hidden)]
-    pub fn receive_known<T: Table>(
+    pub(super) fn receive_known<T: Table>(
         &mut self,
         (peer, connection, origin): (&str, u64, Incarnation),
         message: Message,

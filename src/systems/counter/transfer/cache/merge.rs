@@ -1,12 +1,16 @@
 //! The cache's part of a merge: it knows the stored versions of most entries, and adds the increases to its sums.
 //!
-//! A driver [parses](Cache::parse) a message's keys, passes their [stored versions](Cache::stored_versions) to the
-//! replica, [counts the new counters](Cache::count_new), writes the changes, and then [raises](Cache::raise) the sums.
-//! From the second step to the last, it must not fetch, evict or publish.
+//! A driver passes a message to [`Replica::receive_cached`], writes the changes, and then [raises](Cache::raise) the
+//! sums. From the first step to the last, it must not fetch, evict or publish.
+
+use std::ops::DerefMut;
 
 use super::super::defect::Defect;
 use super::super::entries::{Entries, Version};
+use super::super::log::{BlockAddress, BlockHash};
+use super::super::message::{Message, Reply};
 use super::super::record::Record;
+use super::super::replica::{Incarnation, Merged, Replica, Update};
 use super::super::table::Table;
 use super::{Cache, Writer};
 use crate::space::{PATH_OFFSET, prefix_of, split_prefix};
@@ -39,23 +43,87 @@ impl Key {
     }
 }
 
+/// Access to a cache that other threads may use between the steps of a merge.
+#[doc(hidden)]
+pub trait LockCache {
+    /// Returns the cache for one step.
+    fn lock_cache(&mut self) -> impl DerefMut<Target = Cache>;
+}
+
+impl LockCache for &mut Cache {
+    fn lock_cache(&mut self) -> impl DerefMut<Target = Cache> {
+        &mut **self
+    }
+}
+
+impl<A: BlockAddress> Replica<A> {
+    /// Like [`Replica::receive`], but searches the table only for the versions that the cache lacks. Pass the message's
+    /// `keys` if they are already [parsed](Cache::parse).
+    ///
+    /// # Errors
+    /// If the table cannot be read.
+    #[doc(hidden)]
+    pub fn receive_cached<T: Table>(
+        &mut self,
+        origin: (&str, u64, Incarnation),
+        message: Message,
+        mut keys: Option<Keys>,
+        mut cache: impl LockCache,
+        table: &T,
+        hash: BlockHash<A>,
+    ) -> Result<(PendingMerge<A>, Reply), T::Error> {
+        let mut known = Vec::new();
+        if let Message::Merge { entries, .. } = &message {
+            let mut cache = cache.lock_cache();
+            let keys = keys.get_or_insert_with(|| cache.parse(entries));
+            known = cache.stored_versions(entries, keys);
+        }
+        // The cache is unlocked here, so that requests need not wait for the searches of the table.
+        let (merged, reply) = self.receive_known(origin, message, known, table, hash)?;
+        let merge = cache.lock_cache().begin_merge(merged, keys, table)?;
+        Ok((merge, reply))
+    }
+}
+
+/// A merge that readers do not see yet. Write it, and then pass it to [`Cache::raise`].
+#[derive(Debug)]
+#[must_use]
+#[doc(hidden)]
+pub struct PendingMerge<A: BlockAddress> {
+    /// The update, without its increases and without the writes of its entries.
+    pub update: Update<A>,
+    /// The keys of the changed entries.
+    keys: Keys,
+    /// The version that each changed entry replaces.
+    previous: Vec<Version>,
+}
+
+impl<A: BlockAddress> PendingMerge<A> {
+    /// Returns the entries that the merge changes.
+    pub fn changed(&self) -> &Entries {
+        &self.update.changes.entries
+    }
+
+    /// Returns the direction, the path and the increase modulo 2^64 of each changed entry that belongs to a counter.
+    pub fn increases(&self) -> impl Iterator<Item = (Direction, &str, u64)> {
+        let keys = self.keys.keys.iter().zip(self.changed().iter());
+        keys.zip(&self.previous)
+            .filter_map(|((key, (store_key, new)), old)| {
+                let key = key.as_ref()?;
+                let increase = new.total.wrapping_sub(old.total);
+                Some((key.direction, key.path(store_key), increase))
+            })
+    }
+
+    /// Returns the log record of the changed entries.
+    pub fn record(&self) -> Record {
+        self.keys.record(self.changed())
+    }
+}
+
 impl Keys {
-    /// Returns whether these are as many keys as `entries` has.
-    pub fn covers(&self, entries: &Entries) -> bool {
-        self.keys.len() == entries.len()
-    }
-
-    /// Returns the direction and the path of each entry that belongs to a counter.
-    pub fn counters<'a>(
-        &'a self,
-        entries: &'a Entries,
-    ) -> impl Iterator<Item = Option<(Direction, &'a str)>> {
-        let keys = self.keys.iter().zip(entries.iter());
-        keys.map(|(key, (store_key, _))| key.map(|key| (key.direction, key.path(store_key))))
-    }
-
     /// Returns the log record of these entries. It names a writer only where that changes.
-    pub fn record(&self, entries: &Entries) -> Record {
+    pub(crate) fn record(&self, entries: &Entries) -> Record {
         let mut record = Record::default();
         let mut last_writer = "";
         for (key, (store_key, version)) in self.keys.iter().zip(entries.iter()) {
@@ -178,12 +246,31 @@ impl Cache {
         self.slots.find_hashed(key.hash, key.path(store_key))
     }
 
-    /// Counts the uncached counters to which a merge gives their first counts. Call it before `table` has the
-    /// `changed` entries, which replace the `previous` versions.
+    /// Begins to apply a replica's merge, whose changes `table` must not have yet. `received` has the keys of all
+    /// entries that were merged, if they are parsed.
     ///
     /// # Errors
     /// If the table cannot be read.
-    pub fn count_new<T: Table>(
+    pub fn begin_merge<A: BlockAddress, T: Table>(
+        &mut self,
+        Merged { update, previous }: Merged<A>,
+        received: Option<Keys>,
+        table: &T,
+    ) -> Result<PendingMerge<A>, T::Error> {
+        let changed = &update.changes.entries;
+        // The changes are a subset of the received entries, so equal numbers imply equal keys.
+        let keys = received.filter(|keys| keys.keys.len() == changed.len());
+        let keys = keys.unwrap_or_else(|| self.parse(changed));
+        self.count_new(changed, &keys, &previous, table)?;
+        Ok(PendingMerge {
+            update,
+            keys,
+            previous,
+        })
+    }
+
+    /// Counts the uncached counters to which the `changed` entries give their first counts.
+    fn count_new<T: Table>(
         &mut self,
         changed: &Entries,
         keys: &Keys,
@@ -211,8 +298,13 @@ impl Cache {
         Ok(())
     }
 
+    /// Adds a merge to the sums, once it is written.
+    pub fn raise<A: BlockAddress>(&mut self, merge: &PendingMerge<A>) {
+        self.raise_entries(merge.changed(), &merge.keys, &merge.previous);
+    }
+
     /// Records that the `changed` entries have replaced the `previous` versions in the table.
-    pub fn raise(&mut self, changed: &Entries, keys: &Keys, previous: &[Version]) {
+    fn raise_entries(&mut self, changed: &Entries, keys: &Keys, previous: &[Version]) {
         self.limit_peer_versions();
         for ((key, (store_key, new)), old) in keys.keys.iter().zip(changed.iter()).zip(previous) {
             let Some(key) = key else {
