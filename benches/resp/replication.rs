@@ -3,8 +3,8 @@
 //! Each message has the entries of one peer for 1,000 scattered keys, and is synced before its reply. The time is that of
 //! the whole process until it has exited, so it includes all folds.
 
-use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
+use common::peer::Peer;
+use concord::systems::counter::transfer::Version;
 
 use super::baselines::CounterMap;
 use super::server::{Server, key};
@@ -14,56 +14,33 @@ use super::{Load, MIB};
 /// The least number of entries that are timed.
 const TIMED_ENTRIES: usize = 4_000_000;
 
-/// A connection on which a node receives entries.
-struct Peer {
-    socket: TcpStream,
+/// A peer that writes entries of its own.
+struct Writer {
+    peer: Peer,
     name: String,
 }
 
-impl Peer {
+impl Writer {
     fn connect(node: &Server, number: usize) -> Self {
-        let socket = TcpStream::connect(node.listen_address()).expect("the node listens");
-        socket.set_nodelay(true).expect("the socket is open");
         let name = format!("p{number}");
-        let handshake = [
-            b"concord-state/1\x01",
-            &(number as u64).to_be_bytes()[..],
-            name.as_bytes(),
-        ]
-        .concat();
-        let mut peer = Self { socket, name };
-        peer.ask(b"concord-peers/1 ask");
-        peer.ask(&handshake);
-        peer
-    }
-
-    /// Sends a frame, and waits for the reply.
-    fn ask(&mut self, request: &[u8]) {
-        let frame = [&(request.len() as u32).to_be_bytes(), request].concat();
-        self.socket.write_all(&frame).expect("the node reads");
-        let mut len = [0; 4];
-        self.socket.read_exact(&mut len).expect("the node replies");
-        let mut reply = vec![0; u32::from_be_bytes(len) as usize];
-        self.socket
-            .read_exact(&mut reply)
-            .expect("the node replies");
+        let peer = Peer::connect(node.listen_address(), &name, number as u64);
+        Self {
+            peer: peer.expect("the node accepts peers"),
+            name,
+        }
     }
 
     /// Sends the entries of a generation that has counted each of the ascending `keys` up to `total`.
     fn send(&mut self, keys: &[String], generation: u64, total: u64) {
-        const MERGE: u8 = 2;
         let writer = format!("/{}/{generation:032x}", self.name);
-        let mut message = vec![MERGE];
-        for key in keys {
-            let parts = ["/STATS/incr/", key, &writer];
-            let len: usize = parts.map(str::len).iter().sum();
-            message.extend((len as u32).to_be_bytes());
-            parts
-                .iter()
-                .for_each(|part| message.extend(part.as_bytes()));
-            message.extend([total.to_be_bytes(); 2].as_flattened());
-        }
-        self.ask(&message);
+        let version = Version {
+            priority: total,
+            total,
+        };
+        let entries = keys
+            .iter()
+            .map(|key| (["/STATS/incr/", key, &writer].concat(), version));
+        self.peer.send(entries).expect("the node merges");
     }
 }
 
@@ -93,9 +70,9 @@ impl Case {
         let [mut node] = Server::cluster(&["--cache", self.cache]);
         node.count(0..self.keys as u64);
         let connect = |node: &Server| {
-            Vec::from_iter((0..self.peers).map(|number| Peer::connect(node, number)))
+            Vec::from_iter((0..self.peers).map(|number| Writer::connect(node, number)))
         };
-        let round = |peers: &mut [Peer], generation, total| {
+        let round = |peers: &mut [Writer], generation, total| {
             for keys in scattered.chunks(BATCH) {
                 peers
                     .iter_mut()

@@ -5,6 +5,7 @@ pub mod damage;
 pub mod decoders;
 pub mod members;
 pub mod notation;
+pub mod peer;
 pub mod process;
 pub mod proxy;
 pub mod resp;

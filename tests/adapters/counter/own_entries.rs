@@ -3,11 +3,10 @@
 #![allow(clippy::unwrap_used, reason = "a test may fail there")]
 
 use std::fs;
-use std::io::{self, Read as _, Write as _};
-use std::net::TcpStream;
+use std::io;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
+use common::peer::Peer;
 use common::served::until;
 use concord_adapters::counter::{Node, Options};
 use concord_adapters::{Counter, Database, Ids, MerkleTables};
@@ -20,42 +19,9 @@ use super::node::{KEY, add, config, start};
 
 /// Sends entries to a node as its peer `b`, and returns once they are merged.
 ///
-/// A real peer also opens a connection on which the node sends. The node then publishes its commits, which would race
-/// with the merge.
+/// The node does not send to this peer, so no publication of its commits races with the merge.
 fn send(node: &Node, entries: &Entries) -> io::Result<()> {
-    // The tag of a merge without a depth.
-    let mut merge = vec![2];
-    for (key, version) in entries.iter() {
-        merge.extend(framed(key.as_bytes()));
-        merge.extend(version.priority.to_be_bytes());
-        merge.extend(version.total.to_be_bytes());
-    }
-    ask(&connect(node)?, &merge).map(drop)
-}
-
-/// Opens a connection on which a node receives from its peer `b`.
-pub(crate) fn connect(node: &Node) -> io::Result<TcpStream> {
-    let socket = TcpStream::connect(node.address())?;
-    socket.set_read_timeout(Some(Duration::from_secs(60)))?;
-    // The dialing node sends, and has the incarnation 1.
-    let handshake = b"concord-state/1\x01\0\0\0\0\0\0\0\x01b";
-    ask(&socket, b"concord-peers/1 ask")?;
-    ask(&socket, handshake)?;
-    Ok(socket)
-}
-
-/// Sends a frame, and returns the reply.
-pub(crate) fn ask(mut socket: &TcpStream, request: &[u8]) -> io::Result<Vec<u8>> {
-    socket.write_all(&framed(request))?;
-    let mut len = [0; 4];
-    socket.read_exact(&mut len)?;
-    let mut reply = vec![0; u32::from_be_bytes(len) as usize];
-    socket.read_exact(&mut reply)?;
-    Ok(reply)
-}
-
-pub(crate) fn framed(bytes: &[u8]) -> Vec<u8> {
-    [&u32::try_from(bytes.len()).unwrap().to_be_bytes(), bytes].concat()
+    Peer::connect(node.address(), "b", 1)?.send(entries.iter())
 }
 
 /// Copies the store of the running node `a`.

@@ -3,16 +3,16 @@
 #![allow(clippy::unwrap_used, reason = "a test may fail there")]
 
 use std::io;
-use std::net::TcpStream;
 
+use common::peer::{Peer, framed};
 use common::proxy::Link;
 use common::served::until;
+use concord_adapters::counter::Node;
 use concord_systems::counter::Direction;
 use tempfile::TempDir;
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::node::{add, reads, start};
-use super::own_entries::{ask, connect, framed};
 
 #[test]
 fn key_that_no_connection_can_carry_arrives_while_it_changes() {
@@ -47,14 +47,12 @@ fn key_that_no_connection_can_carry_arrives_while_it_changes() {
     }
 }
 
-/// Sends a piece of `frame`, and returns the number of bytes that the node acknowledges.
-fn send_piece(socket: &TcpStream, frame: &[u8], offset: u64, bytes: &[u8]) -> io::Result<u64> {
+/// Sends a piece of `frame` on a new connection, and returns the number of bytes that the node acknowledges.
+fn send_piece(node: &Node, frame: &[u8], offset: u64, bytes: &[u8]) -> io::Result<u64> {
     let digest = xxh3_128(frame).to_be_bytes();
     let numbers = [frame.len() as u64, offset].map(u64::to_be_bytes);
-    let reply = ask(
-        socket,
-        &[&[4][..], &digest, numbers.as_flattened(), bytes].concat(),
-    )?;
+    let piece = [&[4][..], &digest, numbers.as_flattened(), bytes].concat();
+    let reply = Peer::connect(node.address(), "b", 1)?.ask(&piece)?;
     Ok(u64::from_be_bytes(*reply.first_chunk().unwrap()))
 }
 
@@ -76,9 +74,9 @@ fn receiver_joins_only_consecutive_pieces_of_one_frame() {
         ("lost reply", &new, 0..0, 35),
     ] {
         let offset = range.start as u64;
-        let received = send_piece(&connect(&a).unwrap(), frame, offset, &frame[range]);
+        let received = send_piece(&a, frame, offset, &frame[range]);
         assert_eq!(received.unwrap(), expected, "{case}");
     }
-    assert!(send_piece(&connect(&a).unwrap(), &old, 0, &new).is_err());
+    assert!(send_piece(&a, &old, 0, &new).is_err());
     a.shutdown().unwrap();
 }
