@@ -191,6 +191,13 @@ impl Source for Memoized {
                 inputs(&batch.sender.origin().history())
             ));
         }
+        // The timers' effect on the sender is discarded, so it would draw their ids again.
+        if batch.sender.fresh_ids != self.state.fresh_ids {
+            self.table.abort(format_args!(
+                "`merges` needs timers that only send the state, but these draw a fresh id\n{}",
+                inputs(&batch.sender.origin().history())
+            ));
+        }
         Batch {
             sender: self.state.clone(),
             ..batch
