@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use wildmatch::WildMatch;
 
 use crate::Console;
-use crate::registry::Selected;
+use crate::registry::{Registry, Selected};
 
 /// The output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, ValueEnum, Serialize, Deserialize)]
@@ -157,12 +157,36 @@ pub(crate) struct BoundChange {
 
 impl BoundChange {
     /// Applies the changes to a model, and fails if it rejects one.
-    pub(crate) fn apply(changes: &[Self], subject: &mut dyn Subject) -> anyhow::Result<()> {
-        changes.iter().try_for_each(|BoundChange { name, to }| {
-            subject
-                .set_bound(name, *to)
-                .map_err(|why| anyhow::anyhow!("--bound {name}={to} changes nothing; {why}"))
+    pub(crate) fn apply(
+        changes: &[Self],
+        subject: &mut dyn Subject,
+        registry: &Registry,
+    ) -> anyhow::Result<()> {
+        changes.iter().try_for_each(|change| {
+            let result = subject.set_bound(&change.name, change.to);
+            result.map_err(|why| change.refusal(subject.name(), &why, registry))
         })
+    }
+
+    /// Returns the error for a change that `model` rejects. It names the models that accept the change, and only those
+    /// of the same system if there are any.
+    pub(crate) fn refusal(&self, model: &str, why: &str, registry: &Registry) -> anyhow::Error {
+        let BoundChange { name, to } = self;
+        let mut accepting = Vec::new();
+        for mut subject in registry.subjects() {
+            if subject.set_bound(name, *to).is_ok() {
+                accepting.push(subject.name());
+            }
+        }
+        let is_related = |other: &&str| other.split('/').next() == model.split('/').next();
+        if accepting.iter().any(is_related) {
+            accepting.retain(is_related);
+        }
+        let mut message = format!("--bound {name}={to} changes nothing; {why}");
+        if !accepting.is_empty() {
+            message += &format!("; the models that accept it are {}", accepting.join(", "));
+        }
+        anyhow::anyhow!(message)
     }
 }
 

@@ -188,7 +188,7 @@ impl RandomWalks {
             // As in `check`, a bound changes the models that have it.
             let results: Vec<_> = selected
                 .iter_mut()
-                .map(|model| BoundChange::apply(change, &mut *model.subject))
+                .map(|model| BoundChange::apply(change, &mut *model.subject, registry))
                 .collect();
             if results.iter().all(Result::is_err) {
                 results.into_iter().collect::<Result<()>>()?;

@@ -56,7 +56,7 @@ impl ModelArgs {
         console: &Console<'_>,
     ) -> Result<Specification> {
         let (mut subject, variant) = registry.select_one(&self.name)?;
-        BoundChange::apply(&self.bound, &mut *subject)?;
+        BoundChange::apply(&self.bound, &mut *subject, registry)?;
         for (name, value) in raised {
             subject
                 .set_bound(name, *value)

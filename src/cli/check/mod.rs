@@ -23,7 +23,7 @@ use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use anyhow::{Context as _, Result, anyhow, ensure};
 use clap::{Args, ValueEnum};
 use concord_checker::check::Named;
 use concord_checker::checker::watch::Working;
@@ -359,7 +359,7 @@ impl Check {
         let subjects = selected.iter().map(|it| &it.subject);
         let with_variants = subjects.filter(|it| !it.faults().is_empty());
         self.with_variants = with_variants.map(|it| it.name().to_owned()).collect();
-        self.change_bounds(&mut selected, console)?;
+        self.change_bounds(&registry, &mut selected, console)?;
         set_options(&mut selected, &self.options(), self.budget.budget())?;
         let skipped = self
             .no_comparisons
@@ -605,8 +605,13 @@ impl Check {
     }
 
     /// Applies `--bound`. Fails if no selected model has one of the bounds.
-    fn change_bounds(&self, selected: &mut [Selected], console: &mut Console<'_>) -> Result<()> {
-        for BoundChange { name, to } in &self.bound {
+    fn change_bounds(
+        &self,
+        registry: &Registry,
+        selected: &mut [Selected],
+        console: &mut Console<'_>,
+    ) -> Result<()> {
+        for change @ BoundChange { name, to } in &self.bound {
             let mut objections = Vec::new();
             for selected in selected.iter_mut() {
                 let model = selected.subject.name();
@@ -619,7 +624,7 @@ impl Check {
                 }
             }
             if objections.len() == selected.len() {
-                bail!("--bound {name}={to} changes nothing; {}", objections[0]);
+                return Err(change.refusal(selected[0].subject.name(), &objections[0], registry));
             }
             if let Some(first) = objections.first() {
                 let left = counted(objections.len(), "model");
