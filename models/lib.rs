@@ -7,6 +7,7 @@ pub mod broadcast;
 pub mod catalog;
 pub mod causal;
 pub mod counter;
+pub mod invariants;
 pub mod pullsync;
 pub mod stats;
 
@@ -29,6 +30,9 @@ pub const SYSTEMS: &[System] = &[
     catalog::SYSTEM,
 ];
 
+const WALKS: &str =
+    "Checks the current core at realistic sizes, by random walks instead of a search.";
+
 /// Returns the sampled model `SYSTEM/walks` of a built-in system, which `concord check` runs after its searches.
 ///
 /// It is not among [`System::models`], because a caller may enumerate the states of those. `stats` has none.
@@ -48,11 +52,7 @@ pub fn walks(system: &System) -> Option<check::Named> {
 }
 
 fn sampled<M: checker::Checkable>(Sample { model, walks }: Sample<M>) -> check::Named {
-    check::Named::from(model)
-        .with_summary(
-            "Checks the current core at realistic sizes, by random walks instead of a search.",
-        )
-        .sampled(walks)
+    check::Named::from(model).with_summary(WALKS).sampled(walks)
 }
 
 /// Registers models with a summary that names the core that they check.

@@ -73,7 +73,7 @@ pub mod models {
     pub use concord_models::*;
     #[doc(inline)]
     pub use concord_models::{
-        SYSTEMS, broadcast, catalog, causal, counter, pullsync, scale, stats,
+        SYSTEMS, broadcast, catalog, causal, counter, invariants, pullsync, scale, stats,
     };
 }
 

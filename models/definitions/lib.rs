@@ -32,6 +32,7 @@ pub mod sampled;
 mod shared;
 pub mod stats;
 mod subset;
+pub mod view;
 mod violation;
 
 use concord_checker::registry::Precompiled;

@@ -176,3 +176,17 @@ pub(crate) fn all_returned<P: Protocol>(cluster: &Cluster<P>, state: &State<P>) 
 pub(crate) fn machines<P: Protocol>(state: &State<P>) -> impl Iterator<Item = &P::Machine> {
     state.machines().map(|(_, machine)| machine)
 }
+
+/// The greatest number of nodes that `--bound replicas` gives a searched model.
+pub(crate) const MAX_REPLICAS: usize = 5;
+
+/// Returns the value of `--bound replicas` if it keeps the `callers`, which are the nodes that the workload uses.
+pub(crate) fn replicas(
+    count: u64,
+    callers: &mut dyn Iterator<Item = usize>,
+) -> Result<usize, String> {
+    let least = callers.fold(2, |least, node| least.max(node + 1));
+    let mut allowed = least..=MAX_REPLICAS;
+    let count = allowed.find(|allowed| *allowed as u64 == count);
+    count.ok_or_else(|| format!("expected {least} to {MAX_REPLICAS}"))
+}

@@ -19,6 +19,7 @@ use crate::check::Check;
 use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark, Walks};
 use crate::comparisons::{self, Agreement, Comparisons};
 use crate::registry::{Precompiled, Variant, VariantOf};
+use crate::view::{Events, Observable, Reader, Reading, View};
 
 /// The state of a system with its environment and its oracles.
 ///
@@ -26,6 +27,7 @@ use crate::registry::{Precompiled, Variant, VariantOf};
 pub(crate) trait World: Clone + Eq + Hash + Send + Sync + 'static {
     /// A step, which should keep its meaning when the shrinker removes earlier ones.
     type Action: Clone + Eq + Debug + Display + Serialize + DeserializeOwned + Send + Sync;
+    type Reading: Reading;
 
     const NAME: &'static str;
     /// The number of walks of a check.
@@ -65,6 +67,15 @@ pub(crate) trait World: Clone + Eq + Hash + Send + Sync + 'static {
 
     /// Returns an action's event in a sequence diagram.
     fn mark(action: &Self::Action) -> Option<Mark>;
+
+    /// Implements [`Observable::read`].
+    fn read(&self, nodes: &mut Reader<'_, Self::Reading>);
+
+    /// Implements [`Observable::events`].
+    fn events(&self, action: &Self::Action, events: &mut Events);
+
+    /// Implements [`Observable::is_current`].
+    fn is_current(&self) -> bool;
 }
 
 /// A condition on a world, whose error describes the values that violate it.
@@ -195,7 +206,7 @@ pub struct Sample<M: Checkable> {
 }
 
 /// Returns the registry entry of the sampled model for `W`.
-pub(crate) fn model<W: World>() -> Sample<impl Checkable> {
+pub(crate) fn model<W: World>() -> Sample<impl Observable<Reading = W::Reading>> {
     let variants = W::VARIANTS.iter().map(|variant| {
         let seed = |model: &mut Sampled<W>| model.setup.variant = Some(variant.name);
         VariantOf::mutant(variant.name, variant.violates, variant.statement, seed)
@@ -387,8 +398,38 @@ impl<W: World> Checkable for Sampled<W> {
         W::mark(action)
     }
 
+    fn views(&self, state: &State<W>) -> Vec<(String, String)> {
+        View::of(self, state).texts()
+    }
+
     fn claims(&self) -> Vec<Claim<Self>> {
         // The properties capture their names, so `check` adds them as closures.
         Vec::new()
+    }
+}
+
+impl<W: World> Observable for Sampled<W> {
+    type Reading = W::Reading;
+
+    const IS_SAMPLED: bool = true;
+
+    fn read(&self, state: &State<W>, nodes: &mut Reader<'_, W::Reading>) {
+        // The step that lost its reference may have left the world half changed.
+        if state.agreement != Agreement::Lost {
+            state.world.read(nodes);
+        }
+    }
+
+    fn events(&self, state: &State<W>, action: &W::Action, events: &mut Events) {
+        state.world.events(action, events);
+    }
+
+    fn is_current(&self, initial: &State<W>) -> bool {
+        initial.world.is_current()
+    }
+
+    fn violation(&self, state: &State<W>) -> Option<String> {
+        let Violation { invariant, text } = state.violation.as_ref()?;
+        Some(format!("{invariant} is violated: {text}"))
     }
 }

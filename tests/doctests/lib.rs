@@ -41,6 +41,8 @@ mod manual {
     struct Causal;
     #[doc = include_str!("../../docs/use/systems/counter.md")]
     struct Counter;
+    #[doc = include_str!("../../docs/use/systems/invariants.md")]
+    struct Invariants;
     #[doc = include_str!("../../docs/use/systems/pullsync.md")]
     struct Pullsync;
     #[doc = include_str!("../../README.md")]

@@ -83,7 +83,7 @@ fn run(page: Page) {
                     assert!(read.is_ok(), "{place}: {line}");
                 }
             }
-            "rust" => {
+            "rust" | "rust,no_run" => {
                 let is_included =
                     programs.contains(&format!("include_str!(\"../../{}\")", page.name));
                 assert!(is_included, "{place}: {PROGRAMS} does not include the page");

@@ -14,6 +14,7 @@ pub mod steps;
 mod text;
 mod threads;
 mod variants;
+mod view;
 pub mod walks;
 
 use std::num::NonZeroU64;
@@ -23,6 +24,7 @@ use concord_systems::broadcast::Strategies;
 use crate::check::Check;
 use crate::checker::Checkable;
 use crate::registry::{Budget, Precompiled};
+use crate::view::{Broadcast, Observable};
 
 use properties::properties;
 use scenarios::{ONE, TWO};
@@ -50,6 +52,12 @@ pub fn capacities() -> [Precompiled<impl Checkable>; 3] {
             vec![dropped_with_room()],
         ),
     ]
+}
+
+/// Returns the searched model to which users add invariants.
+pub fn observed() -> Precompiled<impl Observable<Reading = Broadcast>> {
+    let check = |budget| Check::precompiled(capacity_two(budget));
+    Precompiled::new("broadcast/search", check, Vec::new())
 }
 
 const THREE: NonZeroU64 = NonZeroU64::new(3).expect("three is not zero");

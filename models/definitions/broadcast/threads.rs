@@ -116,7 +116,7 @@ const SETUP: CallId = 0;
 
 impl Threads {
     /// Returns a thread's current or next call, unless the thread has ended.
-    fn call(&self, process: &Process, thread: u8) -> Option<Call> {
+    pub(super) fn call(&self, process: &Process, thread: u8) -> Option<Call> {
         let state = process.threads.get(usize::from(thread))?;
         if state.end.is_some() {
             return None;

@@ -81,7 +81,7 @@ pub(super) fn delta(delta: &Delta) -> String {
 }
 
 /// Formats an engine's version and routing table.
-pub(super) fn view(engine: &Engine) -> String {
+pub(crate) fn view(engine: &Engine) -> String {
     format!(
         "version {} {}",
         engine.version(),

@@ -360,6 +360,7 @@ impl Pair for LargeStore {
     const SETUPS: &[&str] = &["level_1", "level_2"];
     const KINDS: &[&str] = &["split", "foreign_write", "access", "register"];
     const STEPS: u8 = 2;
+    const RESTRICTIONS: &[&str] = &[super::REVISION_ONE];
 
     fn new(setup: &str, strategies: Strategies) -> Self {
         let level = if setup == "level_1" {

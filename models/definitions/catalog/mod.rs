@@ -4,10 +4,14 @@
 //! follows revision 2, as users' engines do.
 
 pub mod commits;
-mod display;
+pub(crate) mod display;
 pub mod engine;
 pub mod large_store;
 pub mod nodes;
 pub mod records;
 pub mod store;
 pub mod walks;
+
+/// The restriction of a model whose engines run with `Fixes::NONE`.
+const REVISION_ONE: &str =
+    "engines lack the corrections of revision 2, which only catalog/walks checks";

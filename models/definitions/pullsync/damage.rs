@@ -313,7 +313,10 @@ impl Checkable for DamagedServer {
     }
 
     fn restrictions(&self, _: &dyn Fn(&str) -> bool) -> Vec<String> {
-        vec!["each exchange is one step, and stamps are never damaged".to_owned()]
+        vec![
+            "each exchange is one step, and stamps are never damaged".to_owned(),
+            super::WITHOUT_VERSIONS.to_owned(),
+        ]
     }
 
     fn kind_of(&self, action: &Action) -> &'static str {

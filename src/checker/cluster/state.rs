@@ -372,7 +372,8 @@ impl<P: Protocol> Host<P> {
         Self { owner, ..self }
     }
 
-    pub(super) fn backup(&self) -> Option<&P::Disk> {
+    #[doc(hidden)]
+    pub fn backup(&self) -> Option<&P::Disk> {
         self.backup.as_deref()
     }
 

@@ -135,6 +135,27 @@ impl<M: Model + 'static> Check<M> {
         Self::with(Definition::precompiled(), model)
     }
 
+    /// Starts the [precompiled](Check::precompiled) check of a model that contains this one. It keeps only the
+    /// parameters and the restrictions.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn wrapped<W: Checkable>(
+        self,
+        wrap: impl FnOnce(M) -> W,
+        inner: fn(&mut W) -> &mut M,
+    ) -> Check<W> {
+        let mut check = Check::precompiled(wrap(self.model));
+        check.definition.restrictions = self.definition.restrictions;
+        for Parameter { name, get, set } in self.definition.parameters {
+            check.definition.parameters.push(Parameter {
+                name,
+                get: Box::new(move |model| get(inner(model))),
+                set: Box::new(move |model, to| set(inner(model), to)),
+            });
+        }
+        check
+    }
+
     fn with(definition: Definition<M>, model: M) -> Self {
         Check {
             model,

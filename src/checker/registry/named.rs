@@ -11,8 +11,8 @@ use concord_search::error::SearchError;
 use concord_search::invalid::in_model;
 use concord_search::limits::{Limits, Observer};
 use concord_search::model::{
-    Description, DynModel, NO_COMPARISONS, NO_DEADLOCK, Options, Property, SYMMETRY_WITH_LIVENESS,
-    SearchCode, Searchable, Settings,
+    Bounds, Description, DynModel, NO_COMPARISONS, NO_DEADLOCK, Options, Property,
+    SYMMETRY_WITH_LIVENESS, SearchCode, Searchable, Settings,
 };
 use concord_search::readable;
 use concord_search::watch::Working;
@@ -462,9 +462,14 @@ impl Named {
                     settings.bounds.push((name.to_owned(), count));
                 }
             }
-            let changes = changes.into_iter();
-            let changes = changes.filter_map(|(name, to)| Some((name, to.as_u64()?)));
-            settings.bounds.extend(changes);
+            let numbers = |changes: Bounds| {
+                let changes = changes.into_iter();
+                changes.filter_map(|(name, to)| Some((name, to.as_u64()?)))
+            };
+            settings.bounds.extend(numbers(changes));
+            // One bound can move another from its saved value, as `replicas` moves `faulty_nodes`.
+            let moved = differences(&source.configured(&settings));
+            settings.bounds.extend(numbers(moved));
             let configured = source.configured(&settings);
             let fits = differences(&configured).is_empty();
             fits.then(|| self.description(configured))

@@ -39,6 +39,16 @@ impl<M: Checkable> Precompiled<M> {
         }
     }
 
+    /// Returns the model that `derive` makes of this one, under the same name and without variants.
+    #[doc(hidden)]
+    pub fn map<N: Checkable>(
+        self,
+        derive: impl Fn(Check<M>) -> Check<N> + Send + Sync + 'static,
+    ) -> Precompiled<N> {
+        let check = self.check;
+        Precompiled::new(self.name, move |budget| derive(check(budget)), Vec::new())
+    }
+
     /// Also compiles the search loop for the model's state type, as [`model_with`](super::named::model_with) does.
     #[must_use]
     pub fn with_typed_search(self) -> Self {

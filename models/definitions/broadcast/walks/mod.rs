@@ -3,6 +3,7 @@
 mod action;
 mod properties;
 mod queue;
+mod view;
 
 use std::num::NonZeroU64;
 
@@ -13,11 +14,12 @@ use concord_systems::broadcast::{
 use concord_systems::machine::Machine as _;
 use serde_json::{Value, json};
 
-use crate::checker::{Checkable, Mark, MarkKind};
+use crate::checker::{Mark, MarkKind};
 use crate::registry::Variant;
 use crate::sampled::{
     self, Condition, Requirement, Sample, Setup, Size, Violation, Witnessed, World, require,
 };
+use crate::view::{Broadcast, Events, Observable, Reader};
 use action::{Action, Step};
 use properties::{
     ACCOUNTING, CALLS_RETURN, MATCHES_QUEUE, MUTUAL_EXCLUSION, NO_PANIC, ORDERLY_SHUTDOWN,
@@ -26,7 +28,7 @@ use properties::{
 use queue::Queue;
 
 /// Returns the sampled model of the broadcaster.
-pub fn model() -> Sample<impl Checkable> {
+pub fn model() -> Sample<impl Observable<Reading = Broadcast>> {
     sampled::model::<Process>()
 }
 
@@ -61,6 +63,7 @@ enum Thread {
 
 impl World for Process {
     type Action = Action;
+    type Reading = Broadcast;
 
     const NAME: &'static str = "broadcast/walks";
     const WALKS: u64 = 1_000;
@@ -200,6 +203,18 @@ impl World for Process {
             MarkKind::Local,
             format!("thread {}", action.thread),
         ))
+    }
+
+    fn read(&self, nodes: &mut Reader<'_, Broadcast>) {
+        view::read(self, nodes);
+    }
+
+    fn events(&self, action: &Action, events: &mut Events) {
+        view::events(*action, events);
+    }
+
+    fn is_current(&self) -> bool {
+        true
     }
 }
 

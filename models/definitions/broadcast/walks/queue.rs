@@ -1,19 +1,29 @@
 //! A sequential drop-oldest queue, which follows the outputs of the broadcaster and rejects those that it cannot give.
 
 use std::collections::VecDeque;
+use std::hash::{Hash, Hasher};
 
 use concord_systems::broadcast::{Counts, Taken};
 
 use super::properties::{ACCOUNTING, MATCHES_QUEUE};
 use crate::sampled::{Violation, require};
+use crate::shared::Shared;
 
-#[derive(Clone, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Default, PartialEq, Eq)]
 pub(super) struct Queue {
     pub(super) capacity: usize,
     pub(super) messages: VecDeque<u32>,
     pub(super) counts: Counts,
     /// The number of messages dropped since one was last taken.
     pub(super) missed: u64,
+    pub(super) taken: Shared<Vec<u32>>,
+}
+
+// The taken messages grow with a walk, and the other fields tell its states apart.
+impl Hash for Queue {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        (self.capacity, &self.messages, self.counts, self.missed).hash(hasher);
+    }
 }
 
 impl Queue {
@@ -40,6 +50,7 @@ impl Queue {
 
     pub(super) fn take(&mut self, Taken { message, missed }: Taken<u32>) -> Result<(), Violation> {
         self.remove(message, "returned")?;
+        self.taken.extend(message);
         let expected = std::mem::take(&mut self.missed);
         require!(
             ACCOUNTING,

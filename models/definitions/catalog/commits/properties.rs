@@ -122,6 +122,10 @@ impl Checkable for Commits {
         ])
     }
 
+    fn restrictions(&self, _: &dyn Fn(&str) -> bool) -> Vec<String> {
+        vec![crate::catalog::REVISION_ONE.to_owned()]
+    }
+
     fn kind_of(&self, action: &Action) -> &'static str {
         match action {
             Action::Begin(..) => "begin",

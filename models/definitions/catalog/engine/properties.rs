@@ -177,6 +177,10 @@ impl Checkable for Engines {
         requested(&[("registrations", self.registrations, &["register"])])
     }
 
+    fn restrictions(&self, _: &dyn Fn(&str) -> bool) -> Vec<String> {
+        vec![crate::catalog::REVISION_ONE.to_owned()]
+    }
+
     fn kind_of(&self, action: &Action) -> &'static str {
         match action {
             Action::Begin(_) => "begin",

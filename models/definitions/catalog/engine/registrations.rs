@@ -171,6 +171,10 @@ impl Checkable for Registry {
         requested(&[("restarts", self.restarts, &["restart"])])
     }
 
+    fn restrictions(&self, _: &dyn Fn(&str) -> bool) -> Vec<String> {
+        vec![crate::catalog::REVISION_ONE.to_owned()]
+    }
+
     fn kind_of(&self, action: &Action) -> &'static str {
         match action {
             Action::Register(_) => "register",

@@ -1,10 +1,12 @@
 //! The models of nodes on one store: their nodes, workloads and properties.
 
+use concord_systems::catalog::strategy::Fixes;
 use concord_systems::catalog::{Admission, Level, Settings};
 
 use crate::check::Check;
 use crate::checker::Checkable;
 use crate::registry::{Budget, Precompiled};
+use crate::view::{Catalog, Observable};
 
 use super::properties::properties;
 use super::workload::{Client, Edit, Write};
@@ -47,10 +49,26 @@ pub fn models() -> Vec<Precompiled<impl Checkable>> {
     ]
 }
 
+/// Returns the searched model to which users add invariants.
+pub fn observed() -> Precompiled<impl Observable<Reading = Catalog>> {
+    let check = |_| {
+        let mut model = nodes(2, Level::Two, &[]);
+        model.fixes = Fixes::ALL;
+        model.clients = vec![
+            client(0, &[Edit::Move("a", 2)]),
+            client(1, &[Edit::Split("b")]),
+        ];
+        model.crashes = 1;
+        Check::precompiled(model)
+    };
+    Precompiled::new("catalog/search", check, Vec::new())
+}
+
 /// Returns a model of `count` bootstrapped nodes, with watchers and without clients.
 fn nodes(count: usize, level: Level, claimed: &'static [&'static str]) -> Nodes {
     Nodes {
         settings: Settings::strict(level),
+        fixes: Fixes::NONE,
         defaults: vec![true; count],
         watchers: vec![true; count],
         batch: 1,

@@ -9,11 +9,12 @@ mod properties;
 mod state;
 mod text;
 mod variants;
+mod view;
 mod workload;
 
 use std::sync::Arc;
 
-use concord_systems::catalog::strategy::Watermark;
+use concord_systems::catalog::strategy::{Fixes, Watermark};
 use concord_systems::catalog::{
     Call, Error, Input, Node, Output, Returned, Settings, Snapshot, StateLayout as _, Store as _,
     StoreCall, Task,
@@ -33,12 +34,13 @@ use oracle::{Op, Ret};
 use state::State;
 use workload::{Client, Edit, Write};
 
-pub use families::models;
+pub use families::{models, observed};
 
 /// A model of nodes on one store, with their clients and fault budgets.
 #[derive(Clone, Debug)]
 pub struct Nodes {
     settings: Settings,
+    fixes: Fixes,
     /// Whether each node starts with the default route.
     defaults: Vec<bool>,
     /// Whether each node has a watcher.
@@ -549,7 +551,7 @@ impl Model for Nodes {
     fn init_states(&self) -> Vec<Cluster> {
         let nodes = self.defaults.len();
         let mut state = Cluster {
-            core: State::new(self.settings, nodes),
+            core: State::new(self.settings, self.fixes, nodes),
             clients: vec![Part::default(); self.clients.len()],
             booting: Part::new(Arc::new(vec![Some(0); nodes])),
             failing: Part::new(0),
@@ -666,6 +668,10 @@ impl Checkable for Nodes {
             ("rollbacks", self.rollbacks, &["roll_back"]),
             ("registrations", self.registrations, &["register"]),
         ])
+    }
+
+    fn restrictions(&self, _: &dyn Fn(&str) -> bool) -> Vec<String> {
+        Vec::from_iter((self.fixes != Fixes::ALL).then(|| super::REVISION_ONE.to_owned()))
     }
 
     fn kind_of(&self, action: &Action) -> &'static str {

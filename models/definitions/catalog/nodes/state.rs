@@ -1,5 +1,6 @@
 //! Holds the store and its nodes in separate [`Part`]s, so that a memoized step depends only on the node that takes it.
 
+use std::fmt;
 use std::sync::Arc;
 
 use concord_systems::catalog::strategy::Fixes;
@@ -10,19 +11,34 @@ use crate::processes::{Part, Parts};
 
 /// The store and its nodes, split into [`Part`]s. It runs the code of [`concord_systems::catalog::State`], and has the
 /// same `Debug` and JSON forms.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Serialize)]
 pub(super) struct State {
     settings: Settings,
+    #[serde(skip)]
+    fixes: Fixes,
     store: Part<Arc<Memory>>,
     checkpoint: Part<Option<Arc<Memory>>>,
     nodes: Vec<Part<Option<Arc<Node>>>>,
 }
 
+/// Omits the fixes, because logs are compared with this text.
+impl fmt::Debug for State {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("State")
+            .field("settings", &self.settings)
+            .field("store", &self.store)
+            .field("checkpoint", &self.checkpoint)
+            .field("nodes", &self.nodes)
+            .finish()
+    }
+}
+
 impl State {
     /// Returns a state with an empty store, in which all nodes are down.
-    pub(super) fn new(settings: Settings, nodes: usize) -> Self {
+    pub(super) fn new(settings: Settings, fixes: Fixes, nodes: usize) -> Self {
         State {
             settings,
+            fixes,
             store: Part::new(Arc::new(Memory::new(settings.strategies))),
             checkpoint: Part::default(),
             nodes: vec![Part::default(); nodes],
@@ -54,7 +70,7 @@ impl StateLayout for State {
     }
 
     fn fixes(&self) -> Fixes {
-        Fixes::NONE
+        self.fixes
     }
 
     fn store_mut(&mut self) -> &mut Arc<Memory> {

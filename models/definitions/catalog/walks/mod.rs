@@ -12,6 +12,7 @@ mod queries;
 mod reference;
 mod summary;
 mod tasks;
+mod view;
 
 use std::hash::{Hash, Hasher};
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
@@ -20,13 +21,14 @@ use concord_systems::catalog::strategy::{Fixes, Neighbours};
 use concord_systems::catalog::{Admission, Level, Settings};
 use serde_json::Value;
 
-use crate::checker::{Checkable, Mark, MarkKind};
+use crate::checker::{Mark, MarkKind};
 use crate::cluster::letter;
 use crate::comparisons::Recorded;
 use crate::registry::Variant;
 use crate::sampled::{
     self, Condition, PathHash, Requirement, Sample, Setup, Size, Witnessed, World,
 };
+use crate::view::{Catalog, Events, Observable, Reader};
 use action::{Action, Event};
 use cluster::{Cluster, Config, Hazards};
 use properties::{
@@ -36,7 +38,7 @@ use properties::{
 };
 
 /// Returns the sampled model of the catalog.
-pub fn model() -> Sample<impl Checkable> {
+pub fn model() -> Sample<impl Observable<Reading = Catalog>> {
     sampled::model::<Execution>()
 }
 
@@ -135,6 +137,7 @@ impl Hash for Execution {
 
 impl World for Execution {
     type Action = Action;
+    type Reading = Catalog;
 
     const NAME: &'static str = "catalog/walks";
     const WALKS: u64 = 500;
@@ -294,5 +297,17 @@ impl World for Execution {
             _ => (MarkKind::Write, "store".to_owned()),
         };
         Some(Mark::new(kind, participant))
+    }
+
+    fn read(&self, nodes: &mut Reader<'_, Catalog>) {
+        self.inspect(|cluster| view::read(cluster, nodes));
+    }
+
+    fn events(&self, action: &Action, events: &mut Events) {
+        view::events(*action, events);
+    }
+
+    fn is_current(&self) -> bool {
+        self.config.settings.admission == Admission::Strict
     }
 }

@@ -8,6 +8,7 @@ mod network;
 mod properties;
 mod protocol;
 pub mod transfers;
+mod view;
 pub mod wire;
 
 use concord_systems::causal::Profile;
@@ -18,9 +19,11 @@ use super::{Call, group};
 use crate::check::Check;
 use crate::checker::{Checkable, claims, set_bound};
 use crate::cluster::{self, Timers};
+use crate::predicates::replicas;
 use crate::registry::{Budget, Precompiled, VariantOf};
+use crate::view::{Causal, Observable};
 use properties::{Witness, properties};
-pub(super) use protocol::id_text;
+pub(crate) use protocol::id_text;
 use protocol::{Design, Replicas};
 
 type Cluster = cluster::Cluster<Replicas>;
@@ -76,6 +79,16 @@ pub fn models() -> [Precompiled<impl Checkable>; 7] {
         Precompiled::new("causal/writers", writers, vec![fifo_variant]),
         Precompiled::new("causal/conflicts", conflicts, vec![unfair()]),
     ]
+}
+
+/// Returns the searched model to which users add invariants.
+pub fn observed() -> Precompiled<impl Observable<Reading = Causal>> {
+    let check = |_| {
+        let mut cluster = cluster(3, &[&[create("A", "1")], &[create("B", "2")]], 0, 0);
+        cluster.bounds.faults.losses = 1;
+        checked(cluster)
+    };
+    Precompiled::new("causal/search", check, Vec::new())
 }
 
 fn handshake(violates: &'static [&'static str], statement: &'static str) -> VariantOf<Cluster> {
@@ -197,7 +210,13 @@ fn cluster(replicas: usize, programs: &[&[Call]], crashes: u8, data_losses: u8) 
 fn checked(cluster: Cluster) -> Check<Cluster> {
     let has_one_dialer = cluster.protocol.dialers == 1;
     let syncs_heads = cluster.protocol.syncs_heads;
-    let mut check = Check::precompiled(cluster).documented(properties);
+    let mut check = Check::precompiled(cluster)
+        .documented(properties)
+        .parameter_fn(
+            "replicas",
+            |cluster| cluster.bounds.replicas as u64,
+            set_replicas,
+        );
     if has_one_dialer {
         check = check.restriction("only the first node opens connections");
     }
@@ -205,4 +224,18 @@ fn checked(cluster: Cluster) -> Check<Cluster> {
         check = check.restriction("every write is synced");
     }
     check
+}
+
+/// Adds or removes members without calls. If every member dialed, so do the new ones.
+fn set_replicas(cluster: &mut Cluster, count: u64) -> Result<(), String> {
+    let Cluster {
+        protocol, bounds, ..
+    } = cluster;
+    let count = replicas(count, &mut bounds.clients.iter().map(|client| client.node))?;
+    if protocol.dialers == bounds.replicas {
+        protocol.dialers = count;
+    }
+    protocol.handshake.settings = group(Profile::Framed, count, 0).settings;
+    bounds.replicas = count;
+    Ok(())
 }

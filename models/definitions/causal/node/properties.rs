@@ -86,8 +86,8 @@ fn witness(cluster: &Cluster) -> (&'static str, Stated<Cluster>) {
         Witness::AddSurvives => named(
             "add_survives",
             |cluster, state| {
-                stores(cluster, state)
-                    .any(|store| store.clock().entries() == [1, 2] && !store.sets().is_empty())
+                let has_all = |store: &Store| store.clock().entries().starts_with(&[1, 2]);
+                stores(cluster, state).any(|store| has_all(store) && !store.sets().is_empty())
             },
             "A node has delivered both adds and the removal, and still has the element.",
         ),

@@ -159,7 +159,7 @@ pub(super) const fn request(call: &Call) -> Option<&FramedRequest> {
     }
 }
 
-pub(in crate::causal) fn id_text(id: MessageId) -> String {
+pub(crate) fn id_text(id: MessageId) -> String {
     format!("{}{}@{}", text::name(id.member), id.seq, id.incarnation)
 }
 

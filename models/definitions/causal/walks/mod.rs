@@ -17,6 +17,7 @@ mod process;
 mod properties;
 mod recovery;
 mod transition;
+mod view;
 
 use concord_systems::causal::process::Parameters;
 use concord_systems::causal::replica::Defect;
@@ -24,12 +25,13 @@ use concord_systems::causal::replica::transfer::MIN_WINDOW;
 use concord_systems::causal::{BACKLOG, Node, Profile};
 use serde_json::Value;
 
-use crate::checker::{Checkable, Mark};
+use crate::checker::Mark;
 use crate::registry::Variant;
 use crate::sampled::{
     self, Condition, Requirement, Sample, Setup, Size, Violation, Witnessed, World,
 };
 use crate::shared::Shared;
+use crate::view::{Causal, Events, Observable, Reader};
 use action::{Action, CLONE, HostStep, LinkStep, host_name};
 use calls::{Element, MAILBOXES};
 use host::Host;
@@ -45,7 +47,7 @@ const SMALL_WINDOW: usize = 128;
 const SMALL_JOURNAL: u64 = 2000;
 
 /// Returns the sampled model of the current core.
-pub fn model() -> Sample<impl Checkable> {
+pub fn model() -> Sample<impl Observable<Reading = Causal>> {
     sampled::model::<Cluster>()
 }
 
@@ -78,6 +80,7 @@ enum Releases {
 
 impl World for Cluster {
     type Action = Action;
+    type Reading = Causal;
 
     const NAME: &'static str = "causal/walks";
     const WALKS: u64 = 380;
@@ -233,6 +236,18 @@ impl World for Cluster {
 
     fn mark(action: &Action) -> Option<Mark> {
         action.mark()
+    }
+
+    fn read(&self, nodes: &mut Reader<'_, Causal>) {
+        view::read(self, nodes);
+    }
+
+    fn events(&self, action: &Action, events: &mut Events) {
+        view::events(self, *action, events);
+    }
+
+    fn is_current(&self) -> bool {
+        self.old_member.is_none() && self.each_host().all(|(_, host)| !host.has_plain_journal)
     }
 }
 

@@ -305,6 +305,15 @@ impl Protocol for Connections {
         true
     }
 
+    fn restrictions(&self) -> Vec<String> {
+        vec![
+            "a connection delivers nothing after its successor opens".to_owned(),
+            "commits are published at once".to_owned(),
+            "queued changes are sent at once".to_owned(),
+            self.0.depth_restriction(),
+        ]
+    }
+
     fn write_name(&self, _: &Disk) -> &'static str {
         "crash_write"
     }

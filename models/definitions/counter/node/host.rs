@@ -14,10 +14,11 @@ use serde::Serialize;
 
 use super::damage::FLIPPED_BIT;
 use super::{DriverBug, Transfer, block_peer};
+use crate::predicates::MAX_REPLICAS;
 
 pub(crate) type Ids = Text<u64>;
 
-pub(super) const NAMES: [&str; 4] = ["a", "b", "c", "d"];
+pub(super) const NAMES: [&str; MAX_REPLICAS] = ["a", "b", "c", "d", "e"];
 
 /// The numbers of the sums: the increments of `k0` and of `k1`, and the decrements of `k0`.
 pub(super) const KEYS: [u8; 3] = [0, 1, DECREMENTS];

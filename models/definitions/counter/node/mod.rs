@@ -16,6 +16,7 @@ pub mod network;
 mod properties;
 mod transition;
 mod variants;
+mod view;
 
 use concord_systems::counter::transfer::{Config, Defect};
 use serde::Serialize;
@@ -23,8 +24,9 @@ use serde_json::Value;
 
 use crate::check::Check;
 use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark};
-use crate::predicates::{possible_kinds, requested};
+use crate::predicates::{possible_kinds, replicas, requested};
 use crate::registry::{Budget, Precompiled, VariantOf};
+use crate::view::{Counter, Observable};
 
 use block_peer::Exchange;
 use host::{DECREMENTS, NAMES, generation};
@@ -121,14 +123,41 @@ pub fn reconnections() -> [Precompiled<impl Checkable>; 6] {
     ]
 }
 
+/// Returns the searched model to which users add invariants.
+pub fn observed() -> Precompiled<impl Observable<Reading = Counter>> {
+    let build = |_| {
+        let mut model = Transfer::new(2, &[(1, DECREMENTS), (0, 0), (0, 0)]);
+        model.has_summaries = true;
+        model.page_len = 3;
+        model.faulty_nodes = 1;
+        model.faults.crashes = 1;
+        model.faults.data_losses = 1;
+        model
+    };
+    model("counter/search", build, Vec::new())
+}
+
 fn model(
     name: &'static str,
     build: fn(Budget) -> Transfer,
     variants: Vec<VariantOf<Transfer>>,
 ) -> Precompiled<Transfer> {
     let check = move |budget| {
-        let check = Check::precompiled(build(budget)).documented(properties);
-        check.parameter_fn("writers", Transfer::writers, Transfer::set_writers)
+        let model = build(budget);
+        let is_resizable = !model.has_block_peer;
+        let check = Check::precompiled(model)
+            .documented(properties)
+            .parameter_fn("writers", Transfer::writers, Transfer::set_writers);
+        if !is_resizable {
+            return check;
+        }
+        check
+            .parameter_fn("replicas", |model| model.nodes.into(), Transfer::set_nodes)
+            .parameter_fn(
+                "faulty_nodes",
+                |model| model.faulty_nodes.into(),
+                Transfer::set_faulty_nodes,
+            )
     };
     Precompiled::new(name, check, variants).with_typed_search()
 }
@@ -356,6 +385,23 @@ impl Transfer {
         (0..=self.nodes)
             .filter(|node| self.amounts(*node).next().is_some())
             .count() as u64
+    }
+
+    /// Adds or removes nodes without calls. If every node could fail, so can the new ones.
+    fn set_nodes(&mut self, count: u64) -> Result<(), String> {
+        let callers = &mut self.calls.iter().map(|(node, _)| usize::from(*node));
+        let nodes = replicas(count, callers)? as u8;
+        if self.faulty_nodes >= self.nodes.min(nodes) {
+            self.faulty_nodes = nodes;
+        }
+        self.nodes = nodes;
+        Ok(())
+    }
+
+    fn set_faulty_nodes(&mut self, count: u64) -> Result<(), String> {
+        let count = (1..=self.nodes).find(|allowed| u64::from(*allowed) == count);
+        self.faulty_nodes = count.ok_or_else(|| format!("expected 1 to {}", self.nodes))?;
+        Ok(())
     }
 
     /// Replaces the workload with one increment per writer, and adds nodes as needed.

@@ -43,14 +43,21 @@ fn check(budget: Budget) -> Check<Cluster> {
         bounds.faults.partitions = 1;
     }
     let protocol = Connections(Transfer::new(2, &[]));
-    let depth = protocol.0.depth_restriction();
     let cluster = Cluster::new(protocol, bounds, |cluster| claims(properties(cluster)));
     Check::precompiled(cluster.with_timer_messages(1))
         .documented(properties)
-        .restriction("a connection delivers nothing after its successor opens")
-        .restriction("commits are published at once")
-        .restriction("queued changes are sent at once")
-        .restriction(depth)
+        .parameter_fn(
+            "replicas",
+            |cluster| cluster.bounds.replicas as u64,
+            set_replicas,
+        )
+}
+
+/// Changes the length of the chain.
+fn set_replicas(cluster: &mut Cluster, count: u64) -> Result<(), String> {
+    cluster.protocol.0.set_nodes(count)?;
+    cluster.bounds.replicas = cluster.protocol.0.nodes.into();
+    Ok(())
 }
 
 fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {

@@ -1,6 +1,6 @@
 //! The clusters that walks start from: their topologies, options and limits.
 
-use std::borrow::Cow;
+use std::sync::LazyLock;
 
 use concord_systems::counter::process::Budget;
 use concord_systems::counter::transfer::{Capacity, Config, Defect};
@@ -19,11 +19,21 @@ pub(super) const NAMES: [&str; 6] = [
 ];
 pub(super) const BLOCK_PEER: usize = 5;
 
+/// The maximum of the bound `keys`.
+pub(super) const MAX_KEYS: usize = 8;
+/// The number of further keys with [`Feature::ManyKeys`].
+const MANY_KEYS: usize = 64;
+
 /// The approximate size of an entry in a page, a queue or a message.
 pub(super) const ENTRY_BYTES: usize = 72;
 
 /// Returns the path of a counter. The entries of `k/b` lie between those of `k`, and the long key leaves its slot.
-pub(super) fn path(key: usize) -> Cow<'static, str> {
+pub(super) fn path(key: usize) -> &'static str {
+    static NUMBERED: LazyLock<Vec<String>> = LazyLock::new(|| {
+        (0..MAX_KEYS + MANY_KEYS)
+            .map(|key| format!("n{key}"))
+            .collect()
+    });
     let paths = [
         "k",
         "k/x",
@@ -32,9 +42,7 @@ pub(super) fn path(key: usize) -> Cow<'static, str> {
         "",
         "long/enough/to/move/out/of/its/own/slot/é",
     ];
-    paths
-        .get(key)
-        .map_or_else(|| format!("n{key}").into(), |path| (*path).into())
+    paths.get(key).copied().unwrap_or_else(|| &NUMBERED[key])
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Hash)]
@@ -108,7 +116,7 @@ impl Deployment {
             }
             for scale in 1..=3 {
                 let (keys, scale) = match feature {
-                    ManyKeys => (keys + 64, 7 * scale),
+                    ManyKeys => (keys + MANY_KEYS, 7 * scale),
                     _ => (keys.min(scale * keys.div_ceil(2)), scale),
                 };
                 all.push(Self {

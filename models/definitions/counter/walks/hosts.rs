@@ -20,7 +20,7 @@ pub(super) struct Host {
     /// The unused tickets, each with the entries at its close.
     tickets: Vec<(Ticket, Versions)>,
     /// Whether the node has counted every key. It does so only once, to keep the tables small.
-    has_counted_all: bool,
+    pub(super) has_counted_all: bool,
 }
 
 impl Cluster {
@@ -140,7 +140,7 @@ impl Cluster {
                 node.flush()?;
             }
             NodeStep::Read(key) => {
-                let is_answered = node.read(&path(key))?;
+                let is_answered = node.read(path(key))?;
                 witnessed.record("read_refused", !is_answered);
                 witnessed.record(
                     "serves_during_repair",
@@ -253,7 +253,8 @@ impl Cluster {
         self.starts += 1;
         let opened = Node::open(index, self.deployment, self.starts, resumed, store.clone());
         // A failed process drops its copy of the store, so it is killed before its first operation.
-        let node = opened.inspect_err(|_| store.file.is_killed = true)?;
+        let mut node = opened.inspect_err(|_| store.file.is_killed = true)?;
+        node.requested = self.nodes[index].requested.clone();
         let is_behind = |writer: &Shared<Node>| {
             let mut entries = node.published.iter_from("");
             writer.is_running

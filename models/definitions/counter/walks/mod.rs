@@ -18,6 +18,7 @@ mod sessions;
 mod storage;
 mod store;
 mod trials;
+mod view;
 
 use std::hash::{Hash, Hasher};
 
@@ -25,14 +26,15 @@ use concord_systems::counter::transfer::Message;
 use serde_json::{Map, Value};
 
 use super::node::block_peer::BlockPeer;
-use crate::checker::{Checkable, Mark, MarkKind};
+use crate::checker::{Mark, MarkKind};
 use crate::registry::Variant;
 use crate::sampled::{
     self, Condition, PathHash, Requirement, Sample, Setup, Size, Violation, Witnessed, World,
 };
 use crate::shared::Shared;
+use crate::view::{Counter, Events, Observable, Reader};
 use action::{Action, BlockStep, LinkStep, NodeStep, Route};
-use deployment::{BLOCK_PEER, Deployment, Feature, NAMES};
+use deployment::{BLOCK_PEER, Deployment, Feature, MAX_KEYS, NAMES};
 use hosts::Host;
 use network::{Lane, Traffic};
 use node::Node;
@@ -44,7 +46,7 @@ use store::Store;
 const BLOCK_PERIODS: usize = 5;
 
 /// Returns the sampled model of counter nodes.
-pub fn model() -> Sample<impl Checkable> {
+pub fn model() -> Sample<impl Observable<Reading = Counter>> {
     sampled::model::<Cluster>()
 }
 
@@ -84,6 +86,7 @@ impl Hash for Cluster {
 
 impl World for Cluster {
     type Action = Action;
+    type Reading = Counter;
 
     const NAME: &'static str = "counter/walks";
     const WALKS: u64 = 600;
@@ -97,7 +100,7 @@ impl World for Cluster {
         Size {
             name: "keys",
             default: 6,
-            range: 1..=8,
+            range: 1..=MAX_KEYS as u64,
         },
     ];
     const KINDS: &'static [(&'static str, u32)] = action::KINDS;
@@ -313,6 +316,18 @@ impl World for Cluster {
             Action::Link(route, _) => at(MarkKind::Local, route.from),
             Action::Blocks(_) => at(MarkKind::Local, BLOCK_PEER),
         })
+    }
+
+    fn read(&self, nodes: &mut Reader<'_, Counter>) {
+        view::read(self, nodes);
+    }
+
+    fn events(&self, action: &Action, events: &mut Events) {
+        view::events(self, *action, events);
+    }
+
+    fn is_current(&self) -> bool {
+        self.deployment.feature != Feature::BlockPeer
     }
 }
 

@@ -45,6 +45,8 @@ pub(super) struct Node {
     pub(super) has_failed_fetch: bool,
     /// The greatest height of a stored head after the last call.
     pub(super) height: u64,
+    /// The sums of the increments and decrements that clients have requested of each key, also of earlier processes.
+    pub(super) requested: Shared<Vec<[u128; 2]>>,
     counts: usize,
     /// The number of actions of users that were staged.
     actions: u8,
@@ -120,6 +122,7 @@ impl Node {
             owes_export: false,
             has_failed_fetch: false,
             height: 0,
+            requested: Shared::new(vec![[0; 2]; deployment.keys]),
             counts: 0,
             actions: 0,
             sweep: None,
@@ -168,12 +171,13 @@ impl Node {
     pub(super) fn count(&mut self, key: usize, direction: Direction) -> Outcome {
         let amount = self.deployment.amount(key, self.counts);
         self.counts += 1;
+        self.requested[key][direction as usize] += u128::from(amount);
         let path = path(key);
-        let is_admitted = match self.stage_count(direction, &path, amount) {
+        let is_admitted = match self.stage_count(direction, path, amount) {
             Err(process::Error::Overflow) => false,
             staged => staged.map(|()| true)?,
         };
-        let fits = self.expect_count(direction, &path, amount);
+        let fits = self.expect_count(direction, path, amount);
         ensure!(
             COUNTED_EXACTLY_ONCE,
             is_admitted == fits,
@@ -182,10 +186,10 @@ impl Node {
         );
         self.observe()?;
         if is_admitted && amount > 0 {
-            self.check_total(direction, &path)?;
+            self.check_total(direction, path)?;
         }
-        if let Some(sums) = self.cached_sums(&path) {
-            self.check_sums(&path, sums)?;
+        if let Some(sums) = self.cached_sums(path) {
+            self.check_sums(path, sums)?;
         }
         if self.staging.needs_commit() {
             self.commit_with(&[], false)?;

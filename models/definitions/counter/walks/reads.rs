@@ -70,8 +70,8 @@ impl Node {
         let mut stored = 0;
         let mut counted = 0;
         for path in (0..self.deployment.keys).map(path) {
-            let expected = self.published.sums(&path);
-            let key = DataKey::new(&path);
+            let expected = self.published.sums(path);
+            let key = DataKey::new(path);
             let sums = DIRECTIONS
                 .map(|direction| Replica::<u64>::exact_sum(&self.storage, direction, &key).ok());
             ensure!(
@@ -80,8 +80,8 @@ impl Node {
                 "the table of {name} does not sum /{path} to {expected:?}"
             );
             let is_stored = expected != [0; 2];
-            let is_counted = self.expected_sums(&path) != [0; 2];
-            let is_new = is_counted && self.committed.sums(&path) == [0; 2];
+            let is_counted = self.expected_sums(path) != [0; 2];
+            let is_new = is_counted && self.committed.sums(path) == [0; 2];
             let is_listed = listed.iter().any(|other| *other == path);
             let is_listed_as_new = self.cache().new_paths().any(|other| other == path);
             let is_listed_as_cached = cached.iter().any(|other| *other == path);
@@ -109,20 +109,20 @@ impl Node {
         );
         // Cached counters go first, since the other reads evict them.
         for path in (0..self.deployment.keys).map(path) {
-            if let Some(sums) = self.cached_sums(&path) {
-                self.check_sums(&path, sums)?;
+            if let Some(sums) = self.cached_sums(path) {
+                self.check_sums(path, sums)?;
             }
         }
-        (0..self.deployment.keys).try_for_each(|key| self.read(&path(key)).map(drop))
+        (0..self.deployment.keys).try_for_each(|key| self.read(path(key)).map(drop))
     }
 
     /// Counts every key in a copy of the cache, which must continue each sub-counter.
     pub(super) fn try_counts(&self) -> Outcome {
         let mut cache = self.cache().clone();
         for path in (0..self.deployment.keys).map(path) {
-            let mut cached = cache.fetch(&DataKey::new(&path), &self.storage)?;
+            let mut cached = cache.fetch(&DataKey::new(path), &self.storage)?;
             for direction in DIRECTIONS {
-                let key = store_key(direction, &path, &self.writer);
+                let key = store_key(direction, path, &self.writer);
                 let total = self.committed.get(&key).total + self.staged.get(&key).total;
                 ensure!(
                     COUNTED_EXACTLY_ONCE,

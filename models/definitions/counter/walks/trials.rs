@@ -19,7 +19,7 @@ const STRANGER: (&str, u64, Incarnation) = ("", 0, Incarnation::MAX);
 
 impl Node {
     /// Returns a copy whose process is not killed.
-    fn spare_copy(&self) -> Self {
+    pub(super) fn spare_copy(&self) -> Self {
         let mut copy = self.clone();
         copy.storage.store.file.remaining = None;
         copy
@@ -51,7 +51,7 @@ impl Node {
         _ = copy.commit(&[], true);
         _ = copy.publish_slice();
         for key in 0..self.deployment.keys {
-            _ = copy.sums(&DataKey::new(&path(key)));
+            _ = copy.sums(&DataKey::new(path(key)));
         }
         _ = copy.close();
         let after = &copy.storage.store.running;
@@ -70,9 +70,9 @@ impl Node {
     pub(super) fn try_handles(&self) -> Outcome {
         let mut copy = self.spare_copy();
         let path = path(self.incarnation as usize % self.deployment.keys);
-        let key = DataKey::new(&path);
+        let key = DataKey::new(path);
         if self
-            .expected_sums(&path)
+            .expected_sums(path)
             .iter()
             .any(|sum| *sum > u128::from(u64::MAX / 2))
         {
@@ -83,7 +83,7 @@ impl Node {
         let live = copy.staging.live().clone();
         let check = |copy: &Self| -> Outcome {
             let sums = DIRECTIONS.map(|direction| live.reader(&key).sum(direction));
-            let expected = copy.expected_sums(&path).map(saturate);
+            let expected = copy.expected_sums(path).map(saturate);
             ensure!(
                 READS_ARE_EXACT,
                 sums == expected,
@@ -94,12 +94,12 @@ impl Node {
         };
         for round in 1..=2 {
             live.handle(&key, Direction::Incr).add_one();
-            copy.expect_count(Direction::Incr, &path, 1);
+            copy.expect_count(Direction::Incr, path, 1);
             copy.commit_with(&[((Direction::Incr, key.clone()), round)], true)?;
             copy.stage(Some(((Direction::Decr, key.clone()), 1)), None)?;
-            copy.expect_count(Direction::Decr, &path, 1);
+            copy.expect_count(Direction::Decr, path, 1);
             copy.observe()?;
-            let theirs = store_key(Direction::Decr, &path, &format!("/stranger/{:032x}", 0));
+            let theirs = store_key(Direction::Decr, path, &format!("/stranger/{:032x}", 0));
             copy.receive_unchecked(&theirs, round)?;
             copy.committed
                 .0
@@ -135,7 +135,7 @@ impl Node {
         let mut copy = self.spare_copy();
         // The cache keeps no versions of the node's other generations, so this one is looked up.
         let writer = format!("/{}/{:032x}", self.name(), u128::MAX);
-        let key = store_key(Direction::Incr, &path(0), &writer);
+        let key = store_key(Direction::Incr, path(0), &writer);
         copy.receive_unchecked(&key, 1)?;
         if !copy.replica.is_logging() {
             return Ok(());

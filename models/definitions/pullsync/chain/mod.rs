@@ -9,17 +9,21 @@ mod protocol;
 mod repetition;
 mod text;
 mod variants;
+mod view;
 
 use std::sync::Arc;
 
 use concord_systems::pullsync::store::Failing;
 use concord_systems::pullsync::{Chunk, Mode, Settings, SmallData, Strategies, Worker, limits};
 
+use super::WITHOUT_VERSIONS;
 use crate::assumptions::no_duplicate;
 use crate::check::Check;
 use crate::checker::{Checkable, claims};
 use crate::cluster::{ClientProgram, ClusterBounds, Links, Order, Timers};
+use crate::predicates::replicas;
 use crate::registry::{Budget, Precompiled, VariantOf};
+use crate::view::{Observable, Pullsync};
 
 use properties::{Cluster, properties};
 
@@ -72,6 +76,25 @@ pub fn models() -> Vec<Precompiled<impl Checkable>> {
     ]
 }
 
+/// Returns the searched model to which users add invariants.
+pub fn observed() -> Precompiled<impl Observable<Reading = Pullsync>> {
+    let check = |_| {
+        let mut bounds = bounds(&[
+            (0, &[upload(X), upload(Y)]),
+            (0, &[Call::Delete(X.address)]),
+        ]);
+        bounds.replicas = 2;
+        bounds.faults.crashes = 1;
+        bounds.faults.data_losses = 1;
+        let chain = Chain {
+            epochs: true,
+            ..chain(2, 2, &[], &[])
+        };
+        checked(cluster(chain, bounds))
+    };
+    Precompiled::new("pullsync/search", check, Vec::new())
+}
+
 /// Returns the correct chain of a model with these variants.
 fn chain(
     nodes: u8,
@@ -115,6 +138,29 @@ fn declared(cluster: Cluster) -> Check<Cluster> {
     Check::precompiled(cluster)
         .documented(properties)
         .all_assume(assumption)
+        .restriction(WITHOUT_VERSIONS)
+        .parameter_fn(
+            "replicas",
+            |cluster| cluster.bounds.replicas as u64,
+            set_replicas,
+        )
+}
+
+/// Changes the length of the chain, whose new nodes only pull.
+fn set_replicas(cluster: &mut Cluster, count: u64) -> Result<(), String> {
+    let Cluster {
+        protocol, bounds, ..
+    } = cluster;
+    let callers = bounds.clients.iter().map(|client| client.node);
+    let holders = protocol.held.iter().map(|(node, ..)| *node);
+    bounds.replicas = replicas(count, &mut callers.chain(holders))?;
+    protocol.settings.truncate(bounds.replicas);
+    for overlay in protocol.settings.len()..bounds.replicas {
+        let mut settings = Settings::clone(&protocol.settings[0]);
+        settings.overlay = overlay as u8;
+        protocol.settings.push(Arc::new(settings));
+    }
+    Ok(())
 }
 
 /// Returns the model `pullsync/cancels`. Pages hold one chunk. Two chunks exist initially, and one is uploaded later.

@@ -21,17 +21,19 @@ mod store;
 mod streams;
 mod tables;
 mod versions;
+mod view;
 
 use concord_systems::pullsync::{Input, Reason};
 use serde_json::{Map, Value};
 
-use crate::checker::{Checkable, Mark, MarkKind};
+use crate::checker::{Mark, MarkKind};
 use crate::cluster::letter;
 use crate::registry::Variant;
 use crate::sampled::{
     self, Condition, Requirement, Sample, Setup, Size, Violation, Witnessed, World,
 };
 use crate::shared::Shared;
+use crate::view::{Events, Observable, Pullsync, Reader};
 use action::{Action, Call, Fault, Focus, Publication, Restart};
 use host::{Host, Release};
 use network::Link;
@@ -44,7 +46,7 @@ const SNAPSHOT_TRUSTED: &str = "A copy of a running store vouches for its IDs, a
     them after their chunks were removed.";
 
 /// Returns the sampled model of a pullsync cluster.
-pub fn model() -> Sample<impl Checkable> {
+pub fn model() -> Sample<impl Observable<Reading = Pullsync>> {
     sampled::model::<Cluster>()
 }
 
@@ -137,6 +139,7 @@ impl Cluster {
 
 impl World for Cluster {
     type Action = Action;
+    type Reading = Pullsync;
 
     const NAME: &'static str = "pullsync/walks";
     const WALKS: u64 = 650;
@@ -422,5 +425,20 @@ impl World for Cluster {
             _ => MarkKind::Local,
         };
         Some(Mark::new(kind, letter(node)))
+    }
+
+    fn read(&self, nodes: &mut Reader<'_, Pullsync>) {
+        view::read(self, nodes);
+    }
+
+    fn events(&self, action: &Action, events: &mut Events) {
+        view::events(*action, events);
+    }
+
+    fn is_current(&self) -> bool {
+        self.nodes().all(|node| {
+            let host = self.host(node);
+            host.release == Release::Current && host.store.overlay == node
+        })
     }
 }

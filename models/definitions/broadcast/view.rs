@@ -1,0 +1,33 @@
+//! The view of threads that share a broadcaster.
+
+use concord_systems::broadcast::StateLayout as _;
+
+use super::oracle::{self, Fate};
+use super::{Action, Call, Process, Threads};
+use crate::view::{Broadcast, Event, Events, Observable, Reader};
+
+impl Observable for Threads {
+    type Reading = Broadcast;
+
+    fn read(&self, process: &Process, nodes: &mut Reader<'_, Broadcast>) {
+        let channel = process.core.channel();
+        let taken = oracle::all(&process.history.events, Fate::Taken);
+        *nodes.node(0, Some(0)) = Broadcast {
+            capacity: channel.capacity(),
+            waiting: channel.pending().copied().map(u32::from).collect(),
+            delivered: taken.into_iter().map(u32::from).collect(),
+            dropped: channel.counts().dropped,
+        };
+    }
+
+    fn events(&self, process: &Process, action: &Action, events: &mut Events) {
+        let Action::Begin(thread) = *action else {
+            return;
+        };
+        match self.call(process, thread) {
+            Some(Call::Receive(_)) => events.at(0, Event::Receive),
+            Some(Call::Cancel) => events.at(0, Event::Cancel),
+            _ => {}
+        }
+    }
+}

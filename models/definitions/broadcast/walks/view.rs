@@ -1,0 +1,23 @@
+//! The view of `broadcast/walks`.
+
+use super::Process;
+use super::action::{Action, Step};
+use crate::view::{Broadcast, Event, Events, Reader};
+
+pub(super) fn read(process: &Process, nodes: &mut Reader<'_, Broadcast>) {
+    let channel = process.core.channel();
+    *nodes.node(0, Some(0)) = Broadcast {
+        capacity: channel.capacity(),
+        waiting: channel.pending().copied().collect(),
+        delivered: process.queue.taken.to_vec(),
+        dropped: channel.counts().dropped,
+    };
+}
+
+pub(super) fn events(action: Action, events: &mut Events) {
+    match action.step {
+        Step::Receive => events.at(0, Event::Receive),
+        Step::Cancel => events.at(0, Event::Cancel),
+        _ => {}
+    }
+}

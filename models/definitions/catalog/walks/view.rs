@@ -1,0 +1,37 @@
+//! The view of `catalog/walks`.
+
+use super::action::{self, Action};
+use super::cluster::Cluster;
+use crate::view::{Catalog, Event, Events, Reader};
+
+pub(super) fn read(cluster: &Cluster, nodes: &mut Reader<'_, Catalog>) {
+    for node in 0..cluster.config.nodes {
+        nodes.engine(node, cluster.core.node(node).map(|node| &node.engine));
+    }
+}
+
+pub(super) fn events(action: Action, events: &mut Events) {
+    use action::Event::{Burst, Crash, Register, Save, Split};
+    match action {
+        Action::Node(node, Save) => events.at(node.into(), Event::Save),
+        Action::Node(node, Split) => events.at(node.into(), Event::Split),
+        Action::Node(node, Burst) => {
+            events.at(node.into(), Event::Split);
+            events.at(node.into(), Event::Save);
+        }
+        Action::Node(node, Register) => events.at(node.into(), Event::Register),
+        Action::Node(node, Crash) => events.at(node.into(), Event::Crash),
+        Action::Fault(_) => events.elsewhere(Event::StoreError),
+        Action::RollBack => events.elsewhere(Event::Restore),
+        Action::SkipVersions | Action::Damage => events.elsewhere(Event::Damage),
+        Action::Node(..)
+        | Action::Reseed(_)
+        | Action::Edit(_)
+        | Action::Read
+        | Action::Index
+        | Action::Write
+        | Action::Compact
+        | Action::Checkpoint
+        | Action::Repair => {}
+    }
+}

@@ -1,0 +1,98 @@
+//! Tests the bound `replicas` of the models of the current cores.
+
+use concord::models::checker::{Limits, Reproduction, Verdict, Walks};
+use concord::models::registry::{Budget, Subject};
+use concord::models::{SYSTEMS, walks};
+
+use crate::runs::{check, limits};
+
+fn model(name: &str, bounds: &[(&str, u64)]) -> Box<dyn Subject> {
+    let sampled = SYSTEMS.iter().filter_map(walks).map(Into::into);
+    let mut models = crate::models().chain(sampled);
+    let mut model = models
+        .find(|model| model.name() == name)
+        .expect("it is registered");
+    for (bound, value) in bounds {
+        model.set_bound(bound, *value).expect("it has the bound");
+    }
+    model
+}
+
+#[test]
+fn networks_and_walks_take_two_to_five_nodes() {
+    let limits = Limits {
+        max_states: Some(common::full(100, 5_000)),
+        ..limits(1)
+    };
+    let seed = common::seed();
+    println!("seed {seed}");
+    for system in ["counter", "causal", "pullsync"] {
+        for replicas in 2..=5 {
+            let bounds = [("replicas", replicas)];
+            let network = model(&format!("{system}/network"), &bounds);
+            let (outcome, _) = check(&*network, None, &limits);
+            assert_eq!(outcome.run.bounds["replicas"], replicas);
+            assert_eq!(outcome.counterexamples, [], "{system} {replicas}");
+
+            let walks = Walks::mixed(seed, common::full(1, 5));
+            let walked = model(&format!("{system}/walks"), &bounds).simulate(
+                None,
+                Budget::Quick,
+                walks,
+                &limits,
+                &(),
+            );
+            assert_eq!(
+                walked.expect("it can be walked").outcome.counterexamples,
+                [],
+                "{system} {replicas}"
+            );
+        }
+        let mut network = model(&format!("{system}/network"), &[]);
+        for replicas in [1, 6] {
+            let refusal = format!("replicas={replicas}: expected 2 to 5");
+            assert_eq!(network.set_bound("replicas", replicas), Err(refusal));
+        }
+    }
+}
+
+#[test]
+#[ignore = "long"]
+fn added_nodes_take_part_and_converge() {
+    let faultless = [("crashes", 0), ("data_losses", 0)];
+    for (name, calls, property) in [
+        ("counter/transfer", ("writers", 1), "convergence"),
+        ("causal/restarts", ("calls", 1), "delivered_reaches_all"),
+        ("pullsync/stores", ("calls", 1), "eventual_replication"),
+    ] {
+        let mut fewer_states = 0;
+        for replicas in 2..=4 {
+            let bounds = [&faultless[..], &[calls, ("replicas", replicas)]].concat();
+            let (outcome, _) = check(&*model(name, &bounds), None, &limits(2));
+            let mut properties = outcome.run.properties.iter();
+            let verdict = properties
+                .find(|it| it.name == property)
+                .map(|it| it.verdict);
+            assert_eq!(verdict, Some(Verdict::Holds), "{name} {replicas}");
+            assert!(outcome.run.states > fewer_states, "{name} {replicas}");
+            fewer_states = outcome.run.states;
+        }
+    }
+}
+
+/// `writers` adds nodes that cannot fail, and `replicas` adds nodes that can.
+#[test]
+fn counterexamples_of_larger_clusters_replay() {
+    for (bound, faulty_nodes) in [("writers", 2), ("replicas", 3)] {
+        let larger = model("counter/transfer", &[(bound, 3)]);
+        let (outcome, _) = check(&*larger, Some("state_overwrites"), &limits(1));
+        let found = &outcome.counterexamples[0];
+        assert_eq!(found.bounds["replicas"], 3);
+        assert_eq!(found.bounds["faulty_nodes"], faulty_nodes);
+        assert_eq!(
+            model("counter/transfer", &[]).reproduce(found, None),
+            Reproduction::Confirmed,
+            "{bound}"
+        );
+    }
+}
