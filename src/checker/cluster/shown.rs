@@ -5,7 +5,7 @@ use std::fmt::{self, Debug};
 use concord_counterexample::explanation::Explanation;
 use concord_counterexample::format::Step;
 use concord_counterexample::sequence::Sequence;
-use concord_search::model::{Lane, Mark, MarkKind};
+use concord_search::model::{Checkable as _, Lane, Mark, MarkKind};
 use concord_search::readable;
 use serde_json::Value;
 
@@ -45,7 +45,8 @@ impl<P: Protocol> Cluster<P> {
             state: String::new(),
         });
         let lanes = self.all_lanes(first);
-        let explanation = Explanation::drawn(lanes, self.all_marks(&states, &actions));
+        let mut explanation = Explanation::drawn(lanes, self.all_marks(&states, &actions));
+        explanation.views = states.iter().map(|state| self.views(state)).collect();
         Sequence::new(&steps.collect::<Vec<_>>(), &explanation).to_svg()
     }
 

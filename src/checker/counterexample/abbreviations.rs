@@ -78,6 +78,31 @@ impl Abbreviations {
         }
     }
 
+    /// Replaces each short form in some texts that omits something by a name, such as `sync m1`. Returns the definitions
+    /// of the names, so that a drawing can show each value whole, but only once.
+    pub(super) fn name_long_values<'a>(
+        &mut self,
+        texts: impl Iterator<Item = &'a str>,
+    ) -> Vec<String> {
+        let mut definitions = Vec::new();
+        for mut rest in texts {
+            while let Some((_, json, value, after)) = split_at_json(rest) {
+                if let Some(short) = self.0.get_mut(json).filter(|short| short.contains('…')) {
+                    let name = format!("m{}", definitions.len() + 1);
+                    definitions.push(format!("{name} = {json}"));
+                    let kind = Message::new(json, &value).kind;
+                    *short = if kind.is_empty() || kind.contains('…') {
+                        name
+                    } else {
+                        format!("{kind} {name}")
+                    };
+                }
+                rest = after;
+            }
+        }
+        definitions
+    }
+
     /// Replaces each known value in a text by its short form.
     #[must_use]
     pub fn apply(&self, mut text: &str) -> String {
@@ -227,7 +252,7 @@ fn truncate_values(messages: &mut [Message<'_>]) {
 
 /// Truncates one of `texts` to `max` characters. If it would then look like another, it keeps its start and the place
 /// where the two differ.
-pub(super) fn truncate_among(text: &String, texts: &BTreeSet<String>, max: usize) -> String {
+fn truncate_among(text: &String, texts: &BTreeSet<String>, max: usize) -> String {
     // The longest common prefix is shared with a neighbour in sorted order.
     let before = texts.range::<String, _>(..text).next_back();
     let after = texts.range::<String, _>(text..).nth(1);

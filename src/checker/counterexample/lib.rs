@@ -18,3 +18,4 @@ mod tests;
 pub mod text;
 mod ticks;
 pub mod walk;
+pub mod wrap;

@@ -96,7 +96,23 @@ impl Sequence<'_> {
                 "  Note over {everybody}: {missing} of {all} participants {WHY}"
             )?;
         }
-        let abbreviations = self.abbreviations();
+        let write_reads = |out: &mut String, row| {
+            self.reads(row).try_for_each(|(name, value)| {
+                let value = label(value);
+                match names.clone().position(|it| it == name) {
+                    Some(lane) => writeln!(out, "  Note over p{lane}: reads {value}"),
+                    None if lanes.len() < all => Ok(()),
+                    None => writeln!(
+                        out,
+                        "  Note over {everybody}: {} reads {value}",
+                        label(name)
+                    ),
+                }
+            })
+        };
+        write_reads(out, 0)?;
+        let kept = (0..self.steps.len()).filter(|step| !omitted.contains(step));
+        let (abbreviations, definitions) = self.abbreviations(kept);
         // The start of a cycle splits the omitted steps, so that the loop begins at the right one.
         let cycle_start = self.cycle_start.unwrap_or(usize::MAX);
         for (at, step) in self.steps.iter().enumerate() {
@@ -135,9 +151,13 @@ impl Sequence<'_> {
                     writeln!(out, "  Note over {place}: {text}")?;
                 }
             }
+            write_reads(out, at + 1)?;
         }
         if self.cycle_start.is_some() {
             writeln!(out, "  end")?;
+        }
+        for definition in definitions {
+            writeln!(out, "  Note over {everybody}: {}", label(&definition))?;
         }
         if let Some(property) = self.violates {
             writeln!(out, "  Note over {everybody}: violates {}", label(property))?;

@@ -1,5 +1,6 @@
 //! A state graph with a short label and the violated invariants of each state.
 
+use concord_counterexample::wrap::wrap;
 use concord_search::model::Description;
 use concord_search::readable;
 use petgraph::algo::kosaraju_scc;
@@ -33,7 +34,7 @@ pub struct Pictured {
 
 /// Maximum number of states that are searched to draw components.
 const MAX_SEARCHED: usize = 50_000;
-/// Maximum number of differences from the initial state in a label, and the maximum length of each.
+/// Maximum number of differences from the initial state in a label, and the length at which a line is wrapped.
 const MAX_LINES: usize = 5;
 const MAX_LENGTH: usize = 48;
 
@@ -86,17 +87,16 @@ fn described(model: &Description<'_>, reached: &Reached, groups: &[Vec<NodeIndex
         let shown = model.readable(state);
         let members: Vec<_> = group.iter().map(|state| &graph[*state]).collect();
         let own_label = || model.model.label(state.value()?);
+        let violated = model.violated_in(&members);
         let label = match group.len() {
             1 => own_label().unwrap_or_else(|| match is_initial {
                 true => "initially".to_owned(),
-                false => differences(&first, &shown),
+                false if violated.is_empty() => wrapped(differences(&first, &shown, MAX_LINES)),
+                false => wrapped(violating(model.views(state), &first, &shown)),
             }),
             several => format!("{several} states that reach each other"),
         };
-        states.push(Pictured {
-            label,
-            violated: model.violated_in(&members),
-        });
+        states.push(Pictured { label, violated });
         drawing.nodes.push(Node {
             digest: model.digest(state),
             text: readable::lines(&shown).join("\n"),
@@ -120,12 +120,30 @@ fn described(model: &Description<'_>, reached: &Reached, groups: &[Vec<NodeIndex
     }
 }
 
-fn differences(first: &serde_json::Value, state: &serde_json::Value) -> String {
-    let lines = readable::first_changes(readable::changes(first, state), MAX_LINES, MAX_LENGTH);
-    match lines.is_empty() {
-        true => "as initially".to_owned(),
-        false => lines.join("\n"),
+fn differences(first: &serde_json::Value, state: &serde_json::Value, max: usize) -> Vec<String> {
+    readable::first_changes(readable::changes(first, state), max, usize::MAX)
+}
+
+/// Describes a state that violates an invariant: by the values that its nodes read, or else by all its differences.
+fn violating(
+    views: Vec<(String, String)>,
+    first: &serde_json::Value,
+    state: &serde_json::Value,
+) -> Vec<String> {
+    if views.is_empty() {
+        return differences(first, state, usize::MAX);
     }
+    views
+        .iter()
+        .map(|(name, value)| format!("{name} reads {value}"))
+        .collect()
+}
+
+fn wrapped(lines: Vec<String>) -> String {
+    if lines.is_empty() {
+        return "as initially".to_owned();
+    }
+    Vec::from_iter(lines.iter().flat_map(|line| wrap(line, MAX_LENGTH))).join("\n")
 }
 
 /// Labels each node with its digest, for a `Subject` that provides only a drawing.

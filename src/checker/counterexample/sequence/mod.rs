@@ -9,12 +9,14 @@ use std::fmt::{self, Write as _};
 use concord_search::model::{Mark, MarkKind};
 use concord_search::readable::escape;
 
-use self::layout::{Arrow, Layout, Point, width};
+use self::layout::{Arrow, Label, Layout, Point, width};
 use super::abbreviations::Abbreviations;
 use super::explanation::Explanation;
 use super::format::{Counterexample, Step};
 
 /// A sequence diagram of a path, with a vertical lane for each participant and a row for each step.
+///
+/// A box on a lane shows the value that its node reads: at the start, after each change, and at the end.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Sequence<'a> {
@@ -31,8 +33,8 @@ pub struct Sequence<'a> {
 const STYLE: &str = "\
 .sequence{font:13px system-ui,sans-serif;background:#fff}\
 .sequence text{fill:#1b1b1f}\
-.sequence .number{fill:#5c5f66}\
-.sequence .node,.sequence .sent{font:11.6px ui-monospace,monospace;white-space:pre}\
+.sequence .number,.sequence .legend{fill:#5c5f66}\
+.sequence .node,.sequence .sent,.sequence .value,.sequence .step,.sequence .cause,.sequence .definition,.sequence .legend{font:11.6px ui-monospace,monospace;white-space:pre}\
 .sequence .node{font-weight:700}\
 .sequence .lane{stroke:#6b7078;stroke-width:1.5}\
 .sequence .stopped{stroke:#b5b8be;stroke-dasharray:2 5}\
@@ -45,7 +47,8 @@ const STYLE: &str = "\
 .sequence .fault{stroke:#a51d2d;stroke-width:2.5}\
 .sequence .row rect{fill:transparent}\
 .sequence .violation rect{fill:#fbe9e9;stroke:#a51d2d}\
-.sequence .violation text{font-weight:600}\
+.sequence .violation .number,.sequence .violation .step{font-weight:600}\
+.sequence .read{fill:#fff;stroke:#1b1b1f}\
 .sequence .cycle{fill:none;stroke:#a51d2d;stroke-width:1.5}";
 
 impl<'a> Sequence<'a> {
@@ -73,7 +76,7 @@ impl<'a> Sequence<'a> {
         }
     }
 
-    /// Omits the style and the step texts, for an HTML page that includes [`Sequence::page_style`] and lists the steps.
+    /// Omits the style, the step texts and the values, for an HTML page that includes [`Sequence::page_style`] and lists them.
     #[must_use]
     pub fn embedded(mut self) -> Self {
         self.is_embedded = true;
@@ -100,21 +103,39 @@ impl<'a> Sequence<'a> {
         step.map_or(&[], |step| &step.marks)
     }
 
-    pub(super) fn abbreviations(&self) -> Abbreviations {
-        Abbreviations::of(self.steps, Some(self.explanation))
+    /// Returns the short forms of the messages, with the definitions of the names that these steps use.
+    pub(super) fn abbreviations(
+        &self,
+        steps: impl Iterator<Item = usize>,
+    ) -> (Abbreviations, Vec<String>) {
+        let mut abbreviations = Abbreviations::of(self.steps, Some(self.explanation));
+        // A page has the whole text of each step beside the diagram.
+        let texts = steps.filter(|_| !self.is_embedded).flat_map(|step| {
+            let labels = self.marks(step).iter().filter_map(|it| it.text.as_deref());
+            labels.chain([&*self.steps[step].text])
+        });
+        let definitions = abbreviations.name_long_values(texts);
+        (abbreviations, definitions)
+    }
+
+    /// Returns the names and values of the nodes whose value has changed in a row. The first and last rows have all.
+    pub(super) fn reads(&self, row: usize) -> impl Iterator<Item = &(String, String)> {
+        let views = |row: usize| {
+            self.explanation
+                .views
+                .get(row)
+                .map_or(&[][..], Vec::as_slice)
+        };
+        let is_inner = (1..self.steps.len()).contains(&row);
+        let known = if is_inner { views(row - 1) } else { &[] };
+        views(row).iter().filter(|view| !known.contains(view))
     }
 
     fn draw(&self, svg: &mut String) -> fmt::Result {
         let layout = Layout::of(self);
         let rows = self.steps.len();
-        let longest = layout.steps.iter().map(|text| text.chars().count());
-        let longest = longest.max().unwrap_or(0) + self.violates.map_or(0, |name| name.len() + 30);
-        let texts = match self.is_embedded {
-            true => 52,
-            false => layout::LETTER * longest + 50,
-        };
-        let width = layout.texts + texts;
-        let height = layout.bottom(rows) + 2;
+        let width = layout.right();
+        let height = layout.height();
         writeln!(
             svg,
             "<svg class='sequence' xmlns='http://www.w3.org/2000/svg' width='{width}' height='{height}' \
@@ -124,7 +145,7 @@ impl<'a> Sequence<'a> {
         if !self.is_embedded {
             writeln!(svg, "{}", defined())?;
         }
-        for row in 1..=rows {
+        for row in usize::from(self.is_embedded)..=rows {
             self.draw_text(svg, &layout, row, width)?;
         }
         self.draw_lanes(svg, &layout)?;
@@ -140,6 +161,20 @@ impl<'a> Sequence<'a> {
         }
         for arrow in &layout.arrows {
             draw_arrow(svg, arrow)?;
+        }
+        for read in &layout.reads {
+            let (x, y) = read.corner;
+            let (width, height) = read.size;
+            writeln!(
+                svg,
+                "<rect class='read' x='{x}' y='{y}' width='{width}' height='{height}' rx='3'/>"
+            )?;
+            read.lines
+                .iter()
+                .try_for_each(|line| draw_label(svg, line))?;
+        }
+        for line in &layout.definitions {
+            draw_label(svg, line)?;
         }
         if let Some(start) = self.cycle_start {
             let (x, top, bottom) = (
@@ -177,7 +212,7 @@ impl<'a> Sequence<'a> {
             Some(_) => "row violation",
             None => "row",
         };
-        let top = layout.bottom(row - 1);
+        let top = layout.top(row);
         write!(svg, "<g class='{class}' data-step='{row}'>")?;
         // On a page, the rectangle highlights the selected step and receives clicks.
         if violates.is_some() || self.is_embedded {
@@ -190,21 +225,15 @@ impl<'a> Sequence<'a> {
         }
         let base = layout.y(row) + 4;
         let x = layout.texts + 6;
-        match (!self.is_embedded, violates) {
-            (false, None) => write!(svg, "<text class='number' x='{x}' y='{base}'>{row}</text>")?,
-            (false, Some(_)) => write!(svg, "<text x='{x}' y='{base}'>{row} ✗</text>")?,
-            (true, _) => {
-                let text = escape::xml(&layout.steps[row - 1]);
-                write!(svg, "<text class='step' x='{x}' y='{base}'>{row}. {text}")?;
-                let is_last = row == self.steps.len();
-                if let Some(property) = self.violates.filter(|_| is_last) {
-                    if let Some(start) = self.cycle_start {
-                        write!(svg, " ↻ repeats from {}", start + 1)?;
-                    }
-                    write!(svg, " ✗ violates {}", escape::xml(property))?;
-                }
-                write!(svg, "</text>")?;
-            }
+        if self.is_embedded {
+            let mark = if violates.is_some() { " ✗" } else { "" };
+            write!(
+                svg,
+                "<text class='number' x='{x}' y='{base}'>{row}{mark}</text>"
+            )?;
+        }
+        for line in layout.captions(row) {
+            draw_label(svg, line)?;
         }
         writeln!(svg, "</g>")
     }
@@ -212,9 +241,9 @@ impl<'a> Sequence<'a> {
     /// Draws the name and line of each lane. The line is dotted while the participant is stopped.
     fn draw_lanes(&self, svg: &mut String, layout: &Layout<'_>) -> fmt::Result {
         for (lane, (x, name)) in self.explanation.lanes.iter().zip(&layout.lanes) {
-            draw_label(svg, "node", (x - width(name) / 2, 20), name)?;
+            draw_label(svg, &Label::new("node", (x - width(name) / 2, 20), name))?;
             let mut runs = lane.runs;
-            let mut from = layout.y(0) - 10;
+            let mut from = layout.y(0) - 4;
             let mut segment = |svg: &mut String, runs: bool, to: usize| {
                 let class = if runs { "lane" } else { "lane stopped" };
                 let line = writeln!(
@@ -287,14 +316,16 @@ fn draw_arrow(svg: &mut String, arrow: &Arrow) -> fmt::Result {
     if let Some(center) = arrow.cross {
         cross(svg, center)?;
     }
-    match arrow.label.is_empty() {
-        true => Ok(()),
-        false => draw_label(svg, "sent", arrow.label_start, &arrow.label),
-    }
+    arrow
+        .label
+        .iter()
+        .try_for_each(|line| draw_label(svg, line))
 }
 
 /// Draws a text at exactly the width that the layout reserved, whichever font the viewer has.
-fn draw_label(svg: &mut String, class: &str, (x, y): Point, text: &str) -> fmt::Result {
+fn draw_label(svg: &mut String, label: &Label) -> fmt::Result {
+    let Label { class, start, text } = label;
+    let (x, y) = start;
     writeln!(
         svg,
         "<text class='{class}' x='{x}' y='{y}' textLength='{}' lengthAdjust='spacingAndGlyphs'>{}</text>",
