@@ -77,6 +77,7 @@ type Node[D, V any] struct {
 	timerHandlers     map[string]func() error
 	periodic          timerDurations
 	invariants        map[string]func([]json.RawMessage) error
+	localInvariants   map[string]func(json.RawMessage) error
 	historyInvariants map[string]func([]Operation, []json.RawMessage) error
 	observers         map[string]func() any
 	start             func() error
@@ -182,6 +183,7 @@ func NewNode[D, V any]() *Node[D, V] {
 		timerHandlers:     map[string]func() error{},
 		periodic:          timerDurations{},
 		invariants:        map[string]func([]json.RawMessage) error{},
+		localInvariants:   map[string]func(json.RawMessage) error{},
 		historyInvariants: map[string]func([]Operation, []json.RawMessage) error{},
 		observers:         map[string]func() any{},
 		start:             func() error { return nil },
@@ -223,6 +225,11 @@ func (n *Node[D, V]) Ops(ops func() []Body) {
 // It returns nil if it holds, and otherwise the reason.
 func (n *Node[D, V]) Invariant(name string, predicate func(views []json.RawMessage) error) {
 	n.invariants[name] = predicate
+}
+
+// LocalInvariant registers an invariant on each view except null, which keeps a CRDT's search small.
+func (n *Node[D, V]) LocalInvariant(name string, predicate func(view json.RawMessage) error) {
+	n.localInvariants[name] = predicate
 }
 
 // HistoryInvariant registers an invariant on the calls so far, in the order of invocation, and the views.
@@ -393,7 +400,13 @@ func (n *Node[D, V]) respond(request nodeRequest) (answer Body) {
 
 func (n *Node[D, V]) check(request nodeRequest) Body {
 	var err error
-	if request.Calls != nil {
+	if local, isLocal := n.localInvariants[*request.Invariant]; isLocal {
+		for _, view := range request.Views {
+			if err == nil && string(view) != "null" {
+				err = local(view)
+			}
+		}
+	} else if request.Calls != nil {
 		err = n.historyInvariants[*request.Invariant](request.Calls, request.Views)
 	} else {
 		err = n.invariants[*request.Invariant](request.Views)
@@ -425,6 +438,9 @@ func (n *Node[D, V]) answer(request nodeRequest) Body {
 	}
 	if len(n.resets) > 0 {
 		answer["reset"] = sortedKeys(n.resets)
+	}
+	if len(n.localInvariants) > 0 {
+		answer["local_invariants"] = sortedKeys(n.localInvariants)
 	}
 	if len(n.historyInvariants) > 0 {
 		answer["history_invariants"] = sortedKeys(n.historyInvariants)

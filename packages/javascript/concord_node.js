@@ -56,6 +56,8 @@ class Node {
   #periodic = new Map();
   /** @type {Map<string, (views: any[]) => boolean | string>} */
   #invariants = new Map();
+  /** @type {Map<string, (view: any) => boolean | string>} */
+  #localInvariants = new Map();
   /** @type {Map<string, (calls: Operation[], views: any[]) => boolean | string>} */
   #historyInvariants = new Map();
   /** @type {Map<string, () => unknown>} */
@@ -155,6 +157,15 @@ class Node {
    */
   invariant(name, predicate) {
     this.#invariants.set(name, predicate);
+  }
+
+  /**
+   * Registers an invariant on each view except null, which keeps a CRDT's search small.
+   * @param {string} name
+   * @param {(view: any) => boolean | string} predicate
+   */
+  localInvariant(name, predicate) {
+    this.#localInvariants.set(name, predicate);
   }
 
   /**
@@ -276,6 +287,14 @@ class Node {
   /** @param {Body} request */
   #check({ invariant, calls, views }) {
     try {
+      const local = this.#localInvariants.get(invariant);
+      if (local) {
+        for (const view of views) {
+          const result = view === null || local(view);
+          if (result !== true) return verdict(result);
+        }
+        return verdict(true);
+      }
       const result = calls ? this.#historyInvariants.get(invariant)?.(calls, views) : this.#invariants.get(invariant)?.(views);
       return verdict(result);
     } catch (error) {
@@ -320,6 +339,7 @@ class Node {
         sends: this.#sends,
         replies: this.#replies,
         invariants: [...this.#invariants.keys()].sort(),
+        ...(this.#localInvariants.size > 0 && { local_invariants: [...this.#localInvariants.keys()].sort() }),
         ...(reset.length > 0 && { reset }),
         fresh_ids: this.#freshIds || undefined,
         view_reads_clock: (isLive && this.#hasReadClock) || undefined,

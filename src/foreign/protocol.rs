@@ -389,6 +389,15 @@ fn parse_fields(
         let names: Option<Vec<String>> = fields.take(field, "a list of names")?;
         invariants.extend(names.into_iter().flatten().map(|name| (name, reads_calls)));
     }
+    let local: Option<Vec<String>> = fields.take("local_invariants", "a list of names")?;
+    let local_invariants = local.unwrap_or_default();
+    if let Some((name, _)) = invariants
+        .iter()
+        .find(|it| local_invariants.contains(&it.0))
+    {
+        return Err(fields.invalid(format_args!("two invariants have the name {name:?}")));
+    }
+    invariants.extend(local_invariants.iter().map(|name| (name.clone(), false)));
     let ops = match fields.0.remove("ops").unwrap_or_default() {
         Value::Null => None,
         Value::Array(ops) => Some(Vec::from_iter(ops.into_iter().map(Json::new))),
@@ -423,6 +432,7 @@ fn parse_fields(
         replies: fields.take("replies", "a list of [id, body]")?,
         resets,
         invariants,
+        local_invariants,
         ..Answer::default()
     };
     fields.finish()?;

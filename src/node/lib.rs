@@ -107,7 +107,6 @@ pub mod internal {
     pub use crate::ordered::Ordered;
     pub use crate::pairs::defects::{Defect, with as with_defect};
     pub use crate::pairs::{NOT_INDUCTIVE, with_prover};
-    pub use crate::properties::table::with_facts;
     pub use crate::properties::{Features, Predicate, check};
     pub use crate::scenario::{CrdtOptions, Delivery, SPECIFICATIONS};
     pub use crate::simulation::{Instance, LiveRuntime, Machine, Moment, NodeSimulator, Wanted};

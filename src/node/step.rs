@@ -182,6 +182,8 @@ pub struct Answer {
     pub choices: Vec<u8>,
     /// The names of the node's own invariants, each with whether it reads the calls.
     pub invariants: Vec<(String, bool)>,
+    /// The names of those that hold for several views exactly if they hold for each.
+    pub local_invariants: Vec<String>,
 }
 
 impl Answer {

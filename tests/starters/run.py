@@ -48,6 +48,8 @@ class Language:
     forgets: Edit
     # A merge takes only the sender's own counts, and drops those that it relays.
     drops_relayed: Edit
+    # A local invariant forbids a negative value.
+    never_negative: Edit
     # Whether snapshots keep order and aliasing. Otherwise the audit must refuse such a node.
     restores_exactly: bool = True
     # The command that compiles the node to `./node`, which starts faster than `command`.
@@ -62,6 +64,10 @@ LANGUAGES = [
         keeps_smaller=('max(ours["removed"]', 'min(ours["removed"]'),
         forgets=("if not node.durable:", "if True:"),
         drops_relayed=("for name in node.node_ids:", "for name in [msg.src]:"),
+        never_negative=(
+            "node.run()",
+            'node.local_invariant("never_negative")(lambda view: view >= 0 or "short")\nnode.run()',
+        ),
     ),
     Language(
         "javascript",
@@ -70,6 +76,10 @@ LANGUAGES = [
         keeps_smaller=("max(ours.removed", "min(ours.removed"),
         forgets=("??=", "="),
         drops_relayed=("name of node.nodeIds) {", "name of [msg.src]) {"),
+        never_negative=(
+            "node.run();",
+            'node.localInvariant("never_negative", (view) => view >= 0 || "short");\nnode.run();',
+        ),
     ),
     Language(
         "go",
@@ -78,6 +88,13 @@ LANGUAGES = [
         keeps_smaller=('theirs["removed"] >', 'theirs["removed"] <'),
         forgets=("if n.Durable == nil {", "if true {"),
         drops_relayed=("name := range body.Counts {", "_, name := range []string{msg.Src} {"),
+        never_negative=(
+            "if err := n.Run()",
+            'n.LocalInvariant("never_negative", func(view json.RawMessage) error {\n'
+            'if view[0] == "-"[0] { return &json.UnsupportedValueError{Str: "short"} }\n'
+            "return nil })\n"
+            "if err := n.Run()",
+        ),
         restores_exactly=False,
         build="go build -o node .",
     ),
@@ -263,6 +280,21 @@ def check_counter(project: Project) -> Counts:
         project.check("drops_relayed", 1, scenario, "node/crdt")
         project.holds("drops_relayed, two nodes", scenario, "--bound=replicas=2")
     return counts
+
+
+def check_local_invariant(project: Project) -> None:
+    """Checks that the searches and the walks of both models evaluate a local invariant."""
+    with project.edited(project.language.never_negative):
+        built = project.built()
+        scenario = built.scenario(
+            calls=[[{"type": "add", "delta": -1}], []], crashes=1, crdt={"merges": 1}
+        )
+        for model in ["node/cluster", "node/crdt"]:
+            for subcommand in ["check", "simulate"]:
+                title = f"local invariant, {subcommand} {model}"
+                report = built.run(subcommand, title, 1, scenario, model, "--out=found")
+                project.require("short (" in report, f"{title}: the reason is missing", report)
+                check_rerun(built, title, scenario)
 
 
 def check_mistakes(project: Project) -> None:
@@ -499,6 +531,7 @@ def check_language(concord: Path, language: Language) -> Counts:
         printed = subprocess.check_output(init, text=True)
         project.require(language.command in printed, "init prints another command", printed)
         counts = check_counter(project)
+        check_local_invariant(project)
         check_mistakes(project)
         check_simulated_counter(project)
         if language.name == "python":

@@ -43,6 +43,7 @@ class Message:
 Handler = Callable[[Message], None]
 Hook = Callable[[], None]
 Invariant = Callable[[list[Any]], "bool | str"]
+LocalInvariant = Callable[[Any], "bool | str"]
 HistoryInvariant = Callable[[list[Body], list[Any]], "bool | str"]
 _Path = list[Any]
 # A simulated node: its durable and volatile state, timers, time and number of fresh ids.
@@ -79,6 +80,7 @@ class Node:
         self._timer_handlers: dict[str, Hook] = {}
         self._periodic: dict[str, float | None] = {}
         self._invariants: dict[str, Invariant] = {}
+        self._local_invariants: dict[str, LocalInvariant] = {}
         self._history_invariants: dict[str, HistoryInvariant] = {}
         self._start: Hook = lambda: None
         self._observers: dict[str, Callable[[], Any]] = {}
@@ -139,6 +141,10 @@ class Node:
         It returns True if it holds, and otherwise False or a reason.
         """
         return _registrar(self._invariants, name)
+
+    def local_invariant(self, name: str) -> Callable[[LocalInvariant], LocalInvariant]:
+        """Registers an invariant on each view except None, which keeps a CRDT's search small."""
+        return _registrar(self._local_invariants, name)
 
     def history_invariant(self, name: str) -> Callable[[HistoryInvariant], HistoryInvariant]:
         """Registers an invariant on the calls so far, in the order of invocation, and the views.
@@ -233,7 +239,10 @@ class Node:
     def _check(self, request: Body) -> Body:
         name, calls, views = request["invariant"], request.get("calls"), request["views"]
         try:
-            if calls is None:
+            if name in self._local_invariants:
+                results = (self._local_invariants[name](it) for it in views if it is not None)
+                result = next((it for it in results if it is not True), True)
+            elif calls is None:
                 result = self._invariants[name](views)
             else:
                 result = self._history_invariants[name](calls, views)
@@ -284,6 +293,7 @@ class Node:
             self._instances[instance] = kept
         optional = {
             "reset": sorted(name for name in self._resets if self._timers.get(name) is not None),
+            "local_invariants": sorted(self._local_invariants),
             "history_invariants": sorted(self._history_invariants),
             "fresh_ids": self._fresh_ids,
         }

@@ -3,6 +3,7 @@
 use std::fmt::{self, Display};
 
 use concord_search::readable::counted;
+use serde::Serialize;
 use serde_json::{Map, Value};
 
 pub(super) use crate::engine::plan::OVERTAKEN;
@@ -21,7 +22,8 @@ const FRESH: &[u8; OPERATION_SLOTS] =
 /// The order in which a replica receives the messages that [`apply`](super::Replicated::apply) returns.
 ///
 /// States, deltas and replies arrive in any order under every setting.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize)]
+#[serde(rename_all = "snake_case")]
 pub enum Delivery {
     /// Causal delivery: an operation arrives after every operation that its author had applied or received.
     #[default]
@@ -37,6 +39,11 @@ pub enum Delivery {
 impl Delivery {
     /// All delivery orders from strongest to weakest, followed by `Never`.
     pub(super) const ALL: [Delivery; 4] = [Self::Causal, Self::PerSender, Self::Any, Self::Never];
+
+    /// Returns whether an operation can arrive before one of its dependencies.
+    pub(super) fn has_gaps(self) -> bool {
+        matches!(self, Delivery::PerSender | Delivery::Any)
+    }
 
     /// Returns the name of this delivery order in reports and counterexamples.
     pub(super) fn name(self) -> &'static str {
@@ -78,6 +85,9 @@ pub(super) struct Bounds {
     pub(super) requests: Option<usize>,
     pub(super) sessions: Option<usize>,
     pub(super) reloads: Option<usize>,
+    /// Whether the specifications that use visibility are evaluated in every state, even if a replica or an author lacks a
+    /// dependency.
+    pub(super) checks_gaps: bool,
 }
 
 impl Default for Bounds {
@@ -95,6 +105,7 @@ impl Default for Bounds {
             requests: None,
             sessions: None,
             reloads: None,
+            checks_gaps: false,
         }
     }
 }

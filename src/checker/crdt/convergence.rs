@@ -12,6 +12,7 @@ use concord_search::simulator::Simulator;
 
 use super::bounds::{Bounds, Delivery};
 use super::executor::Callbacks;
+use super::invariant::{self, InvariantInfo};
 use super::live::{Reach, WalkOptions};
 use super::model::ConvergenceModel;
 use super::networks::NetworkTable;
@@ -22,7 +23,7 @@ use super::spec::Specification;
 use super::{Replicated, Violation};
 use crate::engine::check::Check;
 
-/// Checks that a [`Replicated`] type converges, does not panic, and satisfies its specifications.
+/// Checks that a [`Replicated`] type converges, does not panic, and satisfies its specifications and invariants.
 ///
 /// Pass the type's constructor to [`new`](Convergence::new), set the bounds and the ways in which replicas synchronize,
 /// and call [`run`](Convergence::run). The manual is `docs/use/code/data-type.md`.
@@ -279,10 +280,84 @@ impl<R: Replicated + 'static> Convergence<R> {
     }
 
     /// Adds a [specification](super::spec) of the values that replicas must read. A check can have at most 8.
+    ///
+    /// It applies only while a replica's operations are causally closed. For a condition on every state, use
+    /// [`local_invariant`](Convergence::local_invariant).
     #[must_use]
     pub fn satisfies(mut self, specification: Specification<R::Op, R::Value>) -> Self {
         self.callbacks.specifications.push(specification);
         self
+    }
+
+    /// Adds an invariant that the value of each replica satisfies in every reachable state, even while the replica lacks
+    /// a dependency of an operation. Walks then read a replica after every input.
+    ///
+    /// # Example
+    ///
+    /// A replica takes an item only if it sees one, but two replicas can take the same item.
+    ///
+    /// ```
+    /// # use concord_checker as concord;
+    /// use concord::crdt::{Convergence, Replicated};
+    ///
+    /// struct Stock(i64);
+    ///
+    /// impl Replicated for Stock {
+    ///     type Op = i64;
+    ///     type Message = i64;
+    ///     type Value = i64;
+    ///
+    ///     fn ops(&self, _fresh: char) -> Vec<i64> {
+    ///         if self.0 > 0 { vec![1, -1] } else { vec![1] }
+    ///     }
+    ///     fn apply(&mut self, change: &i64) -> Option<i64> {
+    ///         self.0 += change;
+    ///         Some(*change)
+    ///     }
+    ///     fn receive(&mut self, change: &i64) {
+    ///         self.0 += change;
+    ///     }
+    ///     fn value(&self) -> i64 {
+    ///         self.0
+    ///     }
+    /// }
+    ///
+    /// let check = Convergence::new(|_| Stock(0)).operations(3);
+    /// let report = check.local_invariant("never_negative", |level| *level >= 0).run();
+    /// assert_eq!(report.violation().map(|it| it.property()), Some("never_negative"));
+    /// ```
+    #[must_use]
+    pub fn local_invariant(
+        self,
+        name: &'static str,
+        holds: impl Fn(&R::Value) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        self.explained_invariant(name, true, move |values| {
+            (!holds(values[0])).then(String::new)
+        })
+    }
+
+    /// Adds an invariant that the values of all replicas, in the order of their indices, satisfy in every reachable
+    /// state.
+    ///
+    /// The search must then visit every interleaving, so prefer [`local_invariant`](Convergence::local_invariant) for a
+    /// condition on one value.
+    ///
+    /// ```
+    /// # use concord_checker::crdt::{Convergence, Replicated};
+    /// # fn add<R: Replicated<Value = bool> + 'static>(check: Convergence<R>) -> Convergence<R> {
+    /// check.invariant("one_holder", |holds| holds.iter().filter(|it| ***it).count() <= 1)
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn invariant(
+        self,
+        name: &'static str,
+        holds: impl Fn(&[&R::Value]) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        self.explained_invariant(name, false, move |values| {
+            (!holds(values)).then(String::new)
+        })
     }
 
     /// Sets the maximum time of a run.
@@ -371,6 +446,9 @@ impl<R: Replicated + 'static> Convergence<R> {
 
     /// Runs the check under causal, per-sender and arbitrary delivery order, each with and without duplicates. These
     /// runs share the timeout. Under [`Delivery::Never`], only duplicates vary.
+    ///
+    /// Under the orders weaker than causal, it first evaluates the specifications in every state, and repeats the run
+    /// in the usual way unless that passes. See [`NetworkTable::unchecked`].
     #[must_use]
     pub fn networks(&self) -> NetworkTable {
         NetworkTable::new(&self.model(), &self.settings)
@@ -404,6 +482,7 @@ impl<R: Replicated + 'static> Convergence<R> {
     #[must_use]
     pub fn model(&self) -> ConvergenceModel {
         let specifications = self.callbacks.specifications.iter();
+        let invariants = Vec::from_iter(self.callbacks.invariants.iter().map(|(info, _)| *info));
         ConvergenceModel {
             name: self.name.clone(),
             data_type: Arc::new(self.callbacks.clone()),
@@ -411,7 +490,8 @@ impl<R: Replicated + 'static> Convergence<R> {
             bounds: self.bounds,
             options: self.options.clone(),
             overtaken_type: None,
-            is_reduced: true,
+            is_reduced: !invariant::has_global(&invariants),
+            invariants,
             reactions: Arc::default(),
         }
     }
@@ -427,15 +507,16 @@ impl<R: Replicated + 'static> Convergence<R> {
         self
     }
 
-    /// Lets walks check an invariant on the values of all replicas. `violation` explains why it does not hold.
+    /// Adds an invariant whose function returns why it does not hold. A local one gets one value at a time.
     #[must_use]
-    pub fn walk_invariant(
+    pub fn explained_invariant(
         mut self,
         name: &'static str,
+        is_local: bool,
         violation: impl Fn(&[&R::Value]) -> Option<String> + Send + Sync + 'static,
     ) -> Self {
-        self.options.invariants.push(name);
-        self.callbacks.invariants.push((name, Arc::new(violation)));
+        let info = InvariantInfo { name, is_local };
+        self.callbacks.invariants.push((info, Arc::new(violation)));
         self
     }
 

@@ -17,6 +17,9 @@ use super::reduction::{are_deliverable, reaches};
 use super::spec::SpecificationInfo;
 use super::state::State;
 
+/// The restriction of executions that skip no read.
+pub(super) const EVERY_READ: &str = "a read after every input";
+
 /// Returns the ways in which the model is smaller than a real system.
 pub(super) fn restrictions(model: &ConvergenceModel) -> Vec<String> {
     let mut bounds = model.bounds;
@@ -26,7 +29,7 @@ pub(super) fn restrictions(model: &ConvergenceModel) -> Vec<String> {
     let limits = format!("at most {}", Vec::from_iter(limits).join(", "));
     let mut restrictions = Vec::from_iter((bounds.operations > 0).then_some(limits));
     restrictions.extend(network_restrictions(&bounds, &model.specifications));
-    restrictions.push("a read after every input".to_owned());
+    restrictions.push(EVERY_READ.to_owned());
     restrictions.extend(model.options.restrictions());
     restrictions
 }
@@ -38,7 +41,7 @@ pub(super) fn network_restrictions(
 ) -> Vec<String> {
     let allows = |kind: Kind| kind.budget(bounds) > 0;
     let delivery = bounds.delivery;
-    let has_gaps = matches!(delivery, Delivery::PerSender | Delivery::Any);
+    let has_gaps = delivery.has_gaps();
     let uses_visibility = specifications.iter().any(|it| it.uses_visibility);
     let restrictions = [
         (delivery == Delivery::Causal, "causal delivery"),
@@ -61,7 +64,7 @@ pub(super) fn network_restrictions(
         (allows(Kind::Reply), "one reply per request"),
         (has_gaps, "only causally closed states are compared"),
         (
-            has_gaps && uses_visibility,
+            has_gaps && uses_visibility && !bounds.checks_gaps,
             "specifications skip operations of unknown visibility",
         ),
     ];

@@ -6,6 +6,7 @@ use concord_search::simulator::Execution as _;
 
 use super::action::{Action, Kind, MessageName};
 use super::history::{Histories, HistoryId};
+use super::invariant;
 use super::live::LiveExecution;
 use super::model::ConvergenceModel;
 use super::properties::{Divergence, divergence};
@@ -54,6 +55,8 @@ pub(super) fn confirm(
 pub(super) fn causes(model: &ConvergenceModel, state: &State) -> Vec<String> {
     let mut causes = vec![panic(state)];
     causes.extend((0..model.specifications.len()).map(|index| mismatch(model, state, index)));
+    let invariants = 0..model.invariants.len();
+    causes.extend(invariants.filter_map(|index| invariant::violation(model, state, index)));
     causes.push(diverging_values(state));
     causes
         .iter()
@@ -187,7 +190,7 @@ impl Healing {
         let text = match (are_equal, has_failure) {
             (true, false) => format!("{method} heals it: all read {value}"),
             (true, true) => format!(
-                "{method} does not heal it: all read {value}, which violates a specification or follows a failed call"
+                "{method} does not heal it: all read {value}, which violates a property or follows a failed call"
             ),
             (false, _) => {
                 let reads = (0..)

@@ -22,6 +22,7 @@ use foldhash::quality::FixedState;
 use super::history::{
     Failure, Histories, History, HistoryId, Input, Inputs, OpSet, Value, ValueId,
 };
+use super::invariant::InvariantInfo;
 use super::live::{Replicas, TypedReplicas};
 use super::spec::{Event, Read, Specification};
 use super::{Replicated, diagnosis};
@@ -31,7 +32,7 @@ const CONFIGURED: &str = "the bounds enable only inputs that have a callback";
 type Callback<F> = Option<Arc<F>>;
 type CachedExecutor = GuardedCache<Box<dyn Executor>>;
 
-/// The user's closures that were passed to a `Convergence`: the constructor, the sync callbacks and the specifications.
+/// The user's closures that were passed to a `Convergence`: the constructor, the sync callbacks and the properties.
 #[expect(clippy::type_complexity, reason = "each signature occurs once")]
 pub(super) struct Callbacks<R: Replicated> {
     /// Takes the index of a replica and the number of replicas.
@@ -51,9 +52,19 @@ pub(super) struct Callbacks<R: Replicated> {
     pub(super) flush: Callback<dyn Fn(&R) + Send + Sync>,
     pub(super) specifications: Vec<Specification<R::Op, R::Value>>,
     pub(super) invariants: Vec<(
-        &'static str,
+        InvariantInfo,
         Arc<dyn Fn(&[&R::Value]) -> Option<String> + Send + Sync>,
     )>,
+}
+
+impl<R: Replicated> Callbacks<R> {
+    /// Returns why some values violate the invariant with this index, if they do.
+    pub(super) fn invariant(&self, index: usize, values: &[&R::Value]) -> Option<String> {
+        let (InvariantInfo { name, .. }, violation) = &self.invariants[index];
+        catch_panic(|| violation(values)).unwrap_or_else(|panic| {
+            refuse(format_args!("the invariant `{name}` panicked: {panic}"))
+        })
+    }
 }
 
 impl<R: Replicated> Clone for Callbacks<R> {
@@ -93,6 +104,9 @@ pub(super) trait Executor {
     /// Gives the last of `inputs` to a replica, and memoizes the resulting history. Replays it `repeats` times, and
     /// unwinds if a replay differs.
     fn execute(&mut self, table: &Histories, inputs: Inputs, repeats: usize) -> HistoryId;
+
+    /// Returns why some values violate the invariant with this index, if they do.
+    fn invariant(&mut self, table: &Histories, index: usize, values: &[ValueId]) -> Option<String>;
 }
 
 thread_local! {
@@ -100,13 +114,12 @@ thread_local! {
     static CURRENT: RefCell<Option<(u64, CachedExecutor)>> = const { RefCell::new(None) };
 }
 
-/// Calls [`Executor::execute`] on this thread's executor.
-pub(super) fn execute(
+/// Passes this thread's executor for a table to `call`.
+pub(super) fn with<T>(
     data_type: &Arc<dyn DataType>,
     table: &Histories,
-    inputs: Inputs,
-    repeats: usize,
-) -> HistoryId {
+    call: impl FnOnce(&mut dyn Executor) -> T,
+) -> T {
     let current = CURRENT.take().filter(|(id, _)| *id == table.id);
     let (_, mut executor) = current.unwrap_or_else(|| {
         (
@@ -114,9 +127,9 @@ pub(super) fn execute(
             GuardedCache::new(Arc::clone(data_type).executor()),
         )
     });
-    let id = executor.execute(table, inputs, repeats);
+    let result = call(&mut **executor);
     CURRENT.set(Some((table.id, executor)));
-    id
+    result
 }
 
 /// Drops this thread's cached replicas and messages if they belong to the [`Histories`] table with this id.
@@ -230,6 +243,12 @@ impl<R: Replicated> Executor for TypedExecutor<R> {
             self.live = live;
         }
         id
+    }
+
+    fn invariant(&mut self, table: &Histories, index: usize, values: &[ValueId]) -> Option<String> {
+        let values = Vec::from_iter(values.iter().map(|id| self.value(table, *id)));
+        let values = Vec::from_iter(values.iter().map(|value| &***value));
+        self.callbacks.invariant(index, &values)
     }
 }
 
@@ -471,7 +490,8 @@ impl<R: Replicated> TypedExecutor<R> {
         value: &R::Value,
     ) -> Option<Failure> {
         let inputs = &table[id].inputs;
-        if self.callbacks.specifications.is_empty() || !inputs.is_closed() {
+        let checks_gaps = table.bounds.checks_gaps;
+        if self.callbacks.specifications.is_empty() || !(inputs.is_closed() || checks_gaps) {
             return None;
         }
         let case = self.case(table, id);
@@ -511,8 +531,10 @@ impl<R: Replicated> TypedExecutor<R> {
         let (events, mut violated) = (Vec::from_iter(events), Vec::new());
         let mut constrained = 0;
         for (index, specification) in self.callbacks.specifications.iter().enumerate() {
-            // An author with a gap may have buffered an operation, so its visibility is unknown.
-            if inputs.is_causal || !specification.info.uses_visibility {
+            if specification
+                .info
+                .applies(inputs.is_closed(), inputs.is_causal, checks_gaps)
+            {
                 let result = catch_panic(|| (specification.check)(&events, &reads, value));
                 let result = result.unwrap_or_else(|panic| {
                     let name = specification.info.name;
@@ -548,8 +570,10 @@ impl<R: Replicated> TypedExecutor<R> {
             reads.sort_unstable();
             reads.dedup();
         }
+        let mut operations = table.operations(id);
+        operations.retain(|op| table[id].inputs.seen & table.operation(&table[*op].inputs) != 0);
         Case {
-            operations: table.operations(id),
+            operations,
             value: table[id].value.get().copied(),
             reads,
         }

@@ -48,6 +48,7 @@ mod coverage;
 mod diagnosis;
 mod executor;
 mod history;
+mod invariant;
 mod live;
 mod model;
 mod networks;

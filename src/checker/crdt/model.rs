@@ -18,13 +18,15 @@ use super::action::{Action, Kind};
 use super::bounds::{Bounds, Delivery, MAX_BUDGET, OVERTAKEN};
 use super::executor::{self, DataType};
 use super::history::{Histories, HistoryId, Input};
+use super::invariant::InvariantInfo;
 use super::live::{LiveExecution, LiveSimulator, Reach, WalkOptions};
-use super::properties::{COMPARED, NO_PANIC, SPECIFICATIONS, properties};
+use super::properties::{COMPARED, INVARIANTS, NO_PANIC, SPECIFICATIONS, properties};
 use super::spec::SpecificationInfo;
 use super::state::{State, Step};
 use super::{coverage, diagnosis, reduction};
 use crate::cluster::letter;
 use crate::engine::check::Check;
+use crate::engine::simulation::recording::session_marks;
 
 /// The maximum number of times that the determinism audit repeats a new input. It is lower than for other models,
 /// because most inputs are replayed later anyway.
@@ -39,6 +41,7 @@ pub struct ConvergenceModel {
     /// The type that replaces `data_type` if the bounds allow overtaken operations.
     pub(super) overtaken_type: Option<Arc<dyn DataType>>,
     pub(super) specifications: Vec<SpecificationInfo>,
+    pub(super) invariants: Vec<InvariantInfo>,
     pub(super) bounds: Bounds,
     pub(super) options: WalkOptions,
     /// Whether partial-order reduction is enabled.
@@ -68,7 +71,7 @@ impl ConvergenceModel {
         self
     }
 
-    fn current_type(&self) -> &Arc<dyn DataType> {
+    pub(super) fn current_type(&self) -> &Arc<dyn DataType> {
         let other = self
             .overtaken_type
             .as_ref()
@@ -80,6 +83,7 @@ impl ConvergenceModel {
         LiveSimulator {
             data_type: Arc::clone(self.current_type()),
             specifications: self.specifications.clone(),
+            invariants: self.invariants.clone(),
             bounds: self.bounds,
             options: self.options.clone(),
             reach,
@@ -114,11 +118,17 @@ impl ConvergenceModel {
     }
 
     pub(super) fn validate(&self) -> Result<(), String> {
-        let (count, max) = (self.specifications.len(), SPECIFICATIONS.len());
-        if count > max {
-            return Err(format!(
-                "at most {max} specifications are supported, got {count}"
-            ));
+        for (name, count, max) in [
+            (
+                "specifications",
+                self.specifications.len(),
+                SPECIFICATIONS.len(),
+            ),
+            ("invariants", self.invariants.len(), INVARIANTS.len()),
+        ] {
+            if count > max {
+                return Err(format!("at most {max} {name} are supported, got {count}"));
+            }
         }
         self.bounds.validate()
     }
@@ -150,12 +160,9 @@ impl ConvergenceModel {
     fn execute(&self, table: &Histories, parent: HistoryId, input: Input) -> HistoryId {
         let count = self.reactions.fetch_add(1, Ordering::Relaxed);
         let repeats = audit::repeats(count, count).min(MAX_REPEATS);
-        let id = executor::execute(
-            self.current_type(),
-            table,
-            table.extend(parent, input),
-            repeats,
-        );
+        let id = executor::with(self.current_type(), table, |executor| {
+            executor.execute(table, table.extend(parent, input), repeats)
+        });
         if matches!(input, Input::Apply(_)) && table[id].has_message {
             self.options.has_messages.get_or_init(|| ());
         }
@@ -321,23 +328,23 @@ impl Checkable for ConvergenceModel {
     }
 
     fn marks(&self, _: &[State], actions: &[Action]) -> Vec<Vec<Mark>> {
-        let mark = |action: &Action| {
+        let marks = |action: &Action| {
             let lane = letter(action.replica);
             match (action.kind, action.receives, action.peer) {
                 (_, Some(name), _) => {
                     let sent = actions.iter().position(|it| it.sends == Some(name));
                     let mark = Mark::new(MarkKind::Message, lane).from(letter(name.sender));
-                    mark.saying(name.to_string())
-                        .sent(sent.map_or(0, |at| at + 1))
+                    vec![
+                        mark.saying(name.to_string())
+                            .sent(sent.map_or(0, |at| at + 1)),
+                    ]
                 }
-                (Kind::Session, _, Some(peer)) => {
-                    Mark::new(MarkKind::Answer, lane).from(letter(peer))
-                }
-                (Kind::Reload, ..) => Mark::new(MarkKind::Write, lane),
-                _ => Mark::new(MarkKind::Local, lane),
+                (Kind::Session, _, Some(peer)) => session_marks(action.replica, peer),
+                (Kind::Reload, ..) => vec![Mark::new(MarkKind::Write, lane)],
+                _ => vec![Mark::new(MarkKind::Local, lane)],
             }
         };
-        actions.iter().map(|action| vec![mark(action)]).collect()
+        actions.iter().map(marks).collect()
     }
 
     fn conclusion(&self, states: &[State], actions: &[Action]) -> Vec<String> {

@@ -4,6 +4,8 @@ use std::fmt::{self, Debug, Display};
 
 use concord_search::model::Verdict;
 use concord_search::readable::counted;
+use serde::{Serialize, Serializer};
+use serde_json::{Value, json};
 
 use super::bounds::Delivery;
 use super::model::ConvergenceModel;
@@ -11,7 +13,7 @@ use super::report::Report;
 use super::run::{Settings, run};
 
 /// An assumption about the network: its delivery order, and whether it duplicates messages.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
 #[non_exhaustive]
 pub struct Network {
     pub delivery: Delivery,
@@ -36,9 +38,26 @@ impl Display for Network {
 
 /// The reports on a replicated type under each network assumption.
 /// [`Convergence::networks`](super::Convergence::networks) returns it.
+///
+/// It displays as a table. It serializes with the fields `name`, `replicas`, `rows` and `weakest`. A row has the
+/// `delivery` and `duplicates` of its network, `sufficient`, [`unchecked`](NetworkTable::unchecked), and the `verdict`,
+/// `summary`, `exhaustive`, `sampled`, `violation`, `restrictions`, `warnings` and `cuts` of its [`Report`].
+///
+/// ```
+/// # fn print(table: concord_checker::crdt::NetworkTable) -> serde_json::Result<()> {
+/// for (network, report) in table.rows() {
+///     println!("{network} & {:?} & {}", report.verdict(), table.is_sufficient(*network));
+/// }
+/// println!("{}", serde_json::to_string(&table)?);
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Clone)]
 pub struct NetworkTable {
     rows: Vec<(Network, Report)>,
+    specifications: Vec<&'static str>,
+    /// The networks under which the specifications hold, but not in the states that they usually skip.
+    with_gaps: Vec<Network>,
 }
 
 impl NetworkTable {
@@ -47,7 +66,9 @@ impl NetworkTable {
             Delivery::Never => &[Delivery::Never],
             _ => &Delivery::ALL[..3],
         };
+        let runs = 2 * orders.len() as u32;
         let mut rows = Vec::new();
+        let mut with_gaps = Vec::new();
         for (delivery, duplicates) in orders.iter().flat_map(|it| [(*it, false), (*it, true)]) {
             let mut model = model.clone();
             model.bounds.delivery = delivery;
@@ -57,7 +78,9 @@ impl NetworkTable {
                 delivery,
                 duplicates,
             };
-            rows.push((network, run(&model, settings, 2 * orders.len() as u32)));
+            let (report, skips_states) = run_row(&model, settings, runs);
+            with_gaps.extend(skips_states.then_some(network));
+            rows.push((network, report));
         }
         // Under a time budget, one row can miss an execution that another row found.
         let found = Vec::from_iter(rows.iter().map(|(_, report)| report.clone()));
@@ -70,7 +93,11 @@ impl NetworkTable {
                 report.outcome = other.outcome.clone();
             }
         }
-        NetworkTable { rows }
+        NetworkTable {
+            rows,
+            specifications: skipping(model),
+            with_gaps,
+        }
     }
 
     /// Returns each network with its report, strongest first.
@@ -79,14 +106,103 @@ impl NetworkTable {
         &self.rows
     }
 
-    /// Returns the weakest networks under which the type holds. There can be several, because tolerating reordering and
-    /// tolerating duplicates are independent.
+    /// Returns the specifications that a network's report has checked only in some states.
+    ///
+    /// A specification skips a replica that lacks a dependency, and the operations that such a replica applies. If one
+    /// does not pass in these states, all count as unchecked under that network, although its report can hold.
+    ///
+    /// The specifications [`counter`](super::spec::counter), [`list`](super::spec::list()) and
+    /// [`non_interleaving`](super::spec::non_interleaving) are never unchecked. They define a value only for a causally
+    /// closed set of operations, and skip no such set.
+    #[must_use]
+    pub fn unchecked(&self, network: Network) -> &[&'static str] {
+        if self.with_gaps.iter().any(|other| network.includes(*other)) {
+            &self.specifications
+        } else {
+            &[]
+        }
+    }
+
+    /// Returns whether the type holds under a network, and no property is [unchecked](NetworkTable::unchecked) there.
+    #[must_use]
+    pub fn is_sufficient(&self, network: Network) -> bool {
+        let holds = |(other, report): &(Network, Report)| *other == network && report.holds();
+        self.rows.iter().any(holds) && self.unchecked(network).is_empty()
+    }
+
+    /// Returns the weakest [sufficient](NetworkTable::is_sufficient) networks. There can be several, because tolerating
+    /// reordering and tolerating duplicates are independent.
     #[must_use]
     pub fn weakest(&self) -> Vec<Network> {
-        let holding = self.rows.iter().filter(|(_, report)| report.holds());
-        let holding = holding.map(|(network, _)| *network);
+        let networks = self.rows.iter().map(|(network, _)| *network);
+        let holding = networks.filter(|network| self.is_sufficient(*network));
         let has_weaker = |it: &Network| holding.clone().any(|o| o != *it && o.includes(*it));
         holding.clone().filter(|it| !has_weaker(it)).collect()
+    }
+
+    fn row_json(&self, network: Network, report: &Report) -> Value {
+        let violation = report.violation().map(|violation| {
+            let steps = violation.counterexample().steps.iter();
+            json!({
+                "property": violation.property(),
+                "operations": violation.operations(),
+                "steps": Vec::from_iter(steps.map(|step| &step.text)),
+                "values": violation.values(),
+            })
+        });
+        json!({
+            "delivery": network.delivery,
+            "duplicates": network.duplicates,
+            "sufficient": self.is_sufficient(network),
+            "unchecked": self.unchecked(network),
+            "verdict": report.verdict(),
+            "summary": report.summary(),
+            "exhaustive": report.exhaustive(),
+            "sampled": report.sampled(),
+            "violation": violation,
+            "restrictions": report.restrictions(),
+            "warnings": report.warnings(),
+            "cuts": report.cuts(),
+        })
+    }
+}
+
+/// Returns the specifications that may skip a state in which they are meant to hold. The others are built in, and define
+/// a value for exactly the states in which they are checked.
+fn skipping(model: &ConvergenceModel) -> Vec<&'static str> {
+    let skipping = model.specifications.iter().filter(|it| it.uses_visibility);
+    skipping.map(|it| it.name).collect()
+}
+
+/// Returns the report under one network, and whether it holds only because the specifications skip some states.
+fn run_row(model: &ConvergenceModel, settings: &Settings, runs: u32) -> (Report, bool) {
+    if skipping(model).is_empty() || !model.bounds.delivery.has_gaps() {
+        return (run(model, settings, runs), false);
+    }
+    let mut stricter = model.clone();
+    stricter.bounds.checks_gaps = true;
+    let everywhere = run(&stricter, settings, runs);
+    if everywhere.holds() && everywhere.warnings().is_empty() {
+        return (everywhere, false);
+    }
+    // A specification promises nothing in the further states, so its failure or panic there is no violation.
+    let report = run(model, settings, runs);
+    let agrees = everywhere.holds() && everywhere.warnings() == report.warnings();
+    let skips_states = report.holds() && !agrees;
+    (report, skips_states)
+}
+
+impl Serialize for NetworkTable {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let first = &self.rows[0].1;
+        let rows = self.rows.iter();
+        let table = json!({
+            "name": first.name,
+            "replicas": first.bounds.replicas,
+            "rows": Vec::from_iter(rows.map(|(network, report)| self.row_json(*network, report))),
+            "weakest": self.weakest(),
+        });
+        table.serialize(serializer)
     }
 }
 
@@ -97,6 +213,13 @@ impl Display for NetworkTable {
         writeln!(f, "{} ({replicas})", first.name)?;
         for (network, report) in &self.rows {
             writeln!(f, "  {network:<35} {}", report.summary())?;
+            let unchecked = self.unchecked(*network).join(", ");
+            if report.holds() && !unchecked.is_empty() {
+                writeln!(
+                    f,
+                    "    not sufficient: {unchecked} skipped replicas that lack a dependency; an invariant covers them"
+                )?;
+            }
             report.write_caveats(f, "    ")?;
         }
         let weakest = self.weakest();

@@ -1,11 +1,11 @@
-//! The properties that every CRDT check has: convergence, absence of panics, and the user's specifications.
+//! The properties that every CRDT check has: convergence, absence of panics, and the user's specifications and invariants.
 
 use concord_search::model::{Claim, Predicate, Stated};
 
-use super::diagnosis;
 use super::history::Input;
 use super::model::ConvergenceModel;
 use super::state::State;
+use super::{diagnosis, invariant};
 
 pub(super) const CONVERGES: &str = "converges";
 pub(super) const NO_PANIC: &str = "no_panic";
@@ -15,18 +15,22 @@ pub const COMPARED: &str = "replicas_compared";
 
 type Explainer = fn(&ConvergenceModel, &State) -> String;
 
-/// The predicate and the explainer for each specification index. Both are function pointers, so the index must be a
-/// const parameter.
-pub(super) const SPECIFICATIONS: [(Predicate<ConvergenceModel>, Explainer); 8] = [
-    (satisfies::<0>, mismatch::<0>),
-    (satisfies::<1>, mismatch::<1>),
-    (satisfies::<2>, mismatch::<2>),
-    (satisfies::<3>, mismatch::<3>),
-    (satisfies::<4>, mismatch::<4>),
-    (satisfies::<5>, mismatch::<5>),
-    (satisfies::<6>, mismatch::<6>),
-    (satisfies::<7>, mismatch::<7>),
-];
+/// Lists a predicate and an explainer for each index. Both are function pointers, so the index must be a const parameter.
+macro_rules! indexed {
+    ($predicate:ident, $explainer:ident: $($index:literal)*) => {
+        &[$(($predicate::<$index>, $explainer::<$index>)),*]
+    };
+}
+
+pub(super) const SPECIFICATIONS: &[(Predicate<ConvergenceModel>, Explainer)] =
+    indexed!(satisfies, mismatch: 0 1 2 3 4 5 6 7);
+
+/// As many as a search can check.
+pub(super) const INVARIANTS: &[(Predicate<ConvergenceModel>, Explainer)] = indexed!(
+    preserves, breach:
+    0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30 31
+    32 33 34 35 36 37 38 39 40 41 42 43 44 45 46 47 48 49 50 51 52 53 54 55 56 57 58 59 60 61 62 63
+);
 
 pub(super) fn properties(model: &ConvergenceModel) -> Vec<Stated<ConvergenceModel>> {
     let invariant = |name, statement, predicate| {
@@ -45,19 +49,23 @@ pub(super) fn properties(model: &ConvergenceModel) -> Vec<Stated<ConvergenceMode
         }).explains(|_, state| diagnosis::panic(state)),
     ];
     for (info, (predicate, explain)) in model.specifications.iter().zip(SPECIFICATIONS) {
-        properties.push(invariant(info.name, info.statement, predicate).explains(explain));
+        properties.push(invariant(info.name, info.statement, *predicate).explains(*explain));
     }
     let compared = Claim::sometimes(COMPARED, |_, state| is_compared(state));
     let statement = "Two replicas have the same operations after an exchange.";
     properties.push(compared.stated(statement));
+    for (info, (predicate, explain)) in model.invariants.iter().zip(INVARIANTS) {
+        let claim = Claim::always(info.name, *predicate);
+        properties.push(claim.stated(info.statement()).explains(*explain));
+    }
     properties
 }
 
 /// A set of properties: one bit each, with [`CONVERGES`] lowest.
-pub(super) type PropertySet = u16;
+pub(super) type PropertySet = u128;
 
 /// Returns the set of invariants that a state violates, plus [`COMPARED`] if the state satisfies that property.
-pub(super) fn decided(state: &State) -> PropertySet {
+pub(super) fn decided(model: &ConvergenceModel, state: &State) -> PropertySet {
     let flags = [
         divergence(state).is_some(),
         state.has_panicked(),
@@ -65,9 +73,13 @@ pub(super) fn decided(state: &State) -> PropertySet {
     ];
     let specifications = state.replicas().flat_map(|r| state.history(r).violated());
     let specifications = specifications.map(|(index, _)| flags.len() + index);
+    let invariants = (0..model.invariants.len())
+        .filter(|index| invariant::violation(model, state, *index).is_some())
+        .map(|index| flags.len() + SPECIFICATIONS.len() + index);
     let indices = (0..flags.len())
         .filter(|at| flags[*at])
-        .chain(specifications);
+        .chain(specifications)
+        .chain(invariants);
     indices.fold(0, |set, index| set | 1 << index)
 }
 
@@ -121,4 +133,12 @@ fn satisfies<const INDEX: usize>(_: &ConvergenceModel, state: &State) -> bool {
 
 fn mismatch<const INDEX: usize>(model: &ConvergenceModel, state: &State) -> String {
     diagnosis::mismatch(model, state, INDEX)
+}
+
+fn preserves<const INDEX: usize>(model: &ConvergenceModel, state: &State) -> bool {
+    invariant::violation(model, state, INDEX).is_none()
+}
+
+fn breach<const INDEX: usize>(model: &ConvergenceModel, state: &State) -> String {
+    invariant::violation(model, state, INDEX).unwrap_or_default()
 }

@@ -1,7 +1,9 @@
 //! The partial-order reduction of the search. It preserves every verdict within the bounds.
 //!
 //! **Receipts are postponed.** A local step commutes with the steps of other replicas, so any execution can be
-//! reordered until each replica takes its local steps just before it sends, or at the end. That keeps every history.
+//! reordered until each replica takes its local steps just before it sends, or at the end. That keeps every history,
+//! and so every value that a local invariant reads. It does not keep every combination of values, so a check with an
+//! invariant on all replicas is not reduced.
 //!
 //! **Only one replica finishes in every order.** A divergence needs two replicas with the same operations. Dropping all
 //! steps outside their causal past leaves an execution in which both have every operation. If operations are
@@ -31,7 +33,7 @@ pub(super) fn actions(model: &ConvergenceModel, state: &State, actions: &mut Vec
         model,
         messages: &state.messages(),
         fuel: MAX_LOOKAHEAD,
-        decided: decided(state),
+        decided: decided(model, state),
         path: Vec::new(),
         found: BTreeMap::new(),
     };
@@ -168,9 +170,10 @@ impl Lookahead<'_> {
     fn take(&mut self, state: &State, step: Step) -> State {
         self.path.push((state.id(step.replica), step));
         let next = self.model.take(state, step);
-        let new = decided(&next) & !self.decided;
+        let new = decided(self.model, &next) & !self.decided;
         let action = |(id, step): &(_, Step)| Action::new(&state.table, step.kind, *id, step.input);
-        for bit in (0..PropertySet::BITS).filter(|bit| new >> bit & 1 == 1) {
+        let bits = 0..PropertySet::BITS - new.leading_zeros();
+        for bit in bits.filter(|bit| new >> bit & 1 == 1) {
             let followers = &self.path[1..];
             if (self.found.get(&bit)).is_none_or(|found| followers.len() < found.followers.len()) {
                 let mut first = action(&self.path[0]);

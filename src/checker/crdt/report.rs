@@ -5,6 +5,7 @@ use std::fmt::{self, Debug, Display};
 use concord_search::model::Verdict;
 use concord_search::readable::counted;
 use concord_search::sampling::Sampling;
+use serde::Serialize;
 
 use super::bounds::Bounds;
 use super::model::ConvergenceModel;
@@ -38,7 +39,7 @@ pub(super) enum Outcome {
 }
 
 /// The size of the largest exhaustive search that finished without a violation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Exhaustive {
     /// The search covered every execution with at most this number of operations.
@@ -51,7 +52,7 @@ pub struct Exhaustive {
 }
 
 /// Statistics of the random walks that followed the exhaustive search. Walks can find violations, but prove nothing.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Sampled {
     pub walks: u64,

@@ -100,7 +100,7 @@ impl Violation {
         (self.property(), panic.map(|(_, panic)| summarize(panic)))
     }
 
-    /// Returns the name of the violated property: `converges`, `no_panic`, or that of a specification.
+    /// Returns the name of the violated property: `converges`, `no_panic`, or that of a specification or an invariant.
     #[must_use]
     pub fn property(&self) -> &str {
         &self.0.counterexample.property

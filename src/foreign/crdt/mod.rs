@@ -8,8 +8,7 @@ mod table;
 
 use std::sync::{Arc, Once};
 
-use concord_checker::checker::{Checkable as _, Limits, abort_check};
-use concord_checker::cluster::letter;
+use concord_checker::checker::{Limits, abort_check};
 use concord_checker::crdt::{self, Convergence, ConvergenceModel};
 use concord_checker::registry::{Budget, Subject as _};
 use concord_checker::simulator::{
@@ -18,7 +17,6 @@ use concord_checker::simulator::{
 use concord_checker::{Check, model};
 use concord_node::internal::{
     CrdtOptions, Delivery, Evaluation, Features, Json, LiveRuntime as _, Table, update_warning,
-    with_facts,
 };
 
 use self::live::Live;
@@ -55,23 +53,27 @@ pub(crate) fn check(
         };
         convergence(start, table, scenario, options, fixed_ops.clone())
     };
-    let searched = memoized(Some(side_messages));
+    let with_searched_invariants = |check| {
+        let table = Arc::clone(table);
+        with_invariants(check, features, move |it| table.violation(it))
+    };
+    let searched = with_searched_invariants(memoized(Some(Arc::clone(&side_messages))));
     // The user has not asked for overtaken operations, so a response to one is no reason to refuse the node.
-    let searched_model = searched.model().overtaken_as(memoized(None).model());
+    let overtaken = with_searched_invariants(memoized(None));
+    let searched_model = searched.model().overtaken_as(overtaken.model());
+    // Explicit settings keep overtaken operations out of the validation.
+    let small = memoized(Some(side_messages))
+        .operations(VALIDATED_OPERATIONS)
+        .delivery(delivery(options))
+        .duplicates(options.duplicates.unwrap_or(0))
+        .model();
     let memoized = searched.simulator();
     let processes = Arc::clone(sessions);
     let start = move |node, nodes| Live::start(&processes, node, nodes);
     let live = convergence(start, table, scenario, options, fixed_ops);
-    let mut live = live::with_walk_steps(live, options).audit(scenario.audit);
-    for name in invariants(features) {
-        let sessions = Arc::clone(sessions);
-        live = live.walk_invariant(name, move |views| {
-            let views = views.iter().map(|view| Live::json(view).clone());
-            violation(name, views.collect(), |evaluation| {
-                sessions.violation(&evaluation)
-            })
-        });
-    }
+    let live = live::with_walk_steps(live, options).audit(scenario.audit);
+    let processes = Arc::clone(sessions);
+    let live = with_invariants(live, features, move |it| processes.violation(&it));
     let timers = if options.merges.or(options.requests).is_some() {
         "timers fire only to sync, all at once"
     } else {
@@ -90,19 +92,16 @@ pub(crate) fn check(
     if features.has_machine {
         restrictions.push("random numbers and clocks depend only on a node and its inputs");
     }
-    let mut check = with_invariants(searched_model, table, features);
+    if features.predicates.iter().any(|it| it.reads_calls) {
+        restrictions.push("history invariants are not checked");
+    }
+    let mut check = searched_model.check();
     for restriction in &restrictions {
         check = check.restriction(*restriction);
     }
     for steps in live.walk_only_steps() {
         check = check.restriction(steps);
     }
-    // Explicit settings keep overtaken operations out of the validation.
-    let small = searched
-        .operations(VALIDATED_OPERATIONS)
-        .delivery(delivery(options))
-        .duplicates(options.duplicates.unwrap_or(0))
-        .model();
     let validated = Arc::clone(table);
     let validate = move || {
         let limits = Limits {
@@ -189,56 +188,24 @@ fn convergence<S: Source>(
     check
 }
 
-/// Returns the names of the node's invariants that read only the views.
-fn invariants(features: &Features) -> Vec<&'static str> {
-    let predicates = features.predicates.iter();
-    let invariants = predicates.filter(|predicate| !predicate.reads_calls);
-    invariants.map(|predicate| predicate.name).collect()
-}
-
-/// Returns why the views violate an invariant, if `evaluate` says that they do.
-fn violation(
-    name: &'static str,
-    views: Vec<Json>,
-    evaluate: impl FnOnce(Evaluation) -> Option<String>,
-) -> Option<String> {
-    let why = evaluate(Evaluation {
-        name,
-        views: views.iter().cloned().map(Some).collect(),
-        operations: None,
-    })?;
-    let readings = (0..).zip(views);
-    let readings = readings.map(|(node, view)| format!("{} reads {view}", letter(node)));
-    Some(with_facts(&why, Vec::from_iter(readings).join(", ")))
-}
-
-/// Returns the check of the model and of the node's invariants.
-fn with_invariants(
-    mut model: ConvergenceModel,
-    table: &Arc<Table>,
+/// Adds the node's invariants that read only the views. `evaluate` returns why one does not hold.
+fn with_invariants<S: Source>(
+    mut check: Convergence<Replica<S>>,
     features: &Features,
-) -> Check<ConvergenceModel> {
-    let names = invariants(features);
-    if !names.is_empty() {
-        // An invariant reads all nodes at once, so it needs every interleaving.
-        model = model.unreduced();
-    }
-    let mut check = model.check();
-    for name in names {
-        let table = Arc::clone(table);
-        let violation = move |model: &ConvergenceModel, state: &_| {
-            // A node that has failed has no view, and violates `no_panic` instead.
-            let views = model.views(state).into_iter();
-            let views = views.map(|(_, text)| serde_json::from_str(&text).ok());
-            violation(name, views.collect::<Option<_>>()?, |evaluation| {
-                table.violation(evaluation)
+    evaluate: impl Fn(Evaluation) -> Option<String> + Clone + Send + Sync + 'static,
+) -> Convergence<Replica<S>> {
+    for predicate in features.predicates.iter().filter(|it| !it.reads_calls) {
+        let name = predicate.name;
+        let evaluate = evaluate.clone();
+        let is_local = features.local_invariants.contains(name);
+        check = check.explained_invariant(name, is_local, move |views| {
+            let views = views.iter().map(|view| Some(S::json(view).clone()));
+            evaluate(Evaluation {
+                name,
+                views: views.collect(),
+                operations: None,
             })
-        };
-        let explanation = violation.clone();
-        check = check
-            .always(name, move |model, state| violation(model, state).is_none())
-            .stated("This invariant of the node holds for the views of all nodes.")
-            .explains(move |model, state| explanation(model, state).unwrap_or_default());
+        });
     }
     check
 }

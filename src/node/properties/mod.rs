@@ -60,6 +60,8 @@ pub struct Features {
     /// The ways in which the nodes' own environment is gentler than reality.
     pub(crate) restrictions: Vec<String>,
     pub predicates: Vec<Predicate>,
+    /// The names of the predicates that can be evaluated on one view at a time.
+    pub local_invariants: BTreeSet<String>,
 }
 
 impl Features {
@@ -86,6 +88,8 @@ impl Features {
             features.has_machine |= start.has_machine;
             restrictions.extend(start.restrictions.iter().map(|text| excerpt(text)));
             invariants.extend(start.invariants.iter().cloned());
+            let local = start.local_invariants.iter().cloned();
+            features.local_invariants.extend(local);
         }
         restrictions.extend(
             features

@@ -264,7 +264,7 @@ pub(crate) fn failure(node: u8, failure: &Failure) -> (&'static str, String) {
 }
 
 /// Returns the explanation of a predicate, which may be empty, with the values that it has read.
-pub fn with_facts(why: &str, facts: String) -> String {
+fn with_facts(why: &str, facts: String) -> String {
     if why.is_empty() || facts.is_empty() {
         why.to_owned() + &facts
     } else {

@@ -6,6 +6,7 @@ extern crate concord_checker as concord;
 mod command;
 mod coverage;
 mod diagnosis;
+mod invariants;
 mod overtaking;
 mod reductions;
 mod runs;

@@ -3,16 +3,19 @@
 
 use std::collections::{BTreeSet, HashSet};
 use std::hash::{BuildHasher, Hash};
+use std::sync::{Arc, Mutex};
 
 use concord::checker::{Counterexample, Walks};
 use concord::crdt::{COMPARED, Convergence, ConvergenceModel, Delivery, Replicated};
 use concord::{Check, Verdict};
 use foldhash::quality::FixedState;
-use fuzzer::soak;
+use fuzzer::{sized, soak};
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 
 const CONVERGES: &str = "converges";
+/// The rarity of a set that never becomes corrupt, and whose value shows its input history instead.
+const TRANSPARENT: u64 = 0;
 
 fn mix(value: impl Hash) -> u64 {
     FixedState::default().hash_one(value)
@@ -55,7 +58,7 @@ impl Trapped {
 impl Replicated for Trapped {
     type Op = (char, bool);
     type Message = Trapped;
-    type Value = (BTreeSet<char>, bool);
+    type Value = (BTreeSet<char>, u64);
 
     fn ops(&self, fresh: char) -> Vec<(char, bool)> {
         let count = 1 + usize::from(self.history.is_multiple_of(4));
@@ -81,7 +84,12 @@ impl Replicated for Trapped {
     }
 
     fn value(&self) -> Self::Value {
-        (self.items.clone(), self.is_corrupt)
+        let detail = if self.rarity == TRANSPARENT {
+            self.history
+        } else {
+            self.is_corrupt.into()
+        };
+        (self.items.clone(), detail)
     }
 }
 
@@ -218,6 +226,81 @@ fn reductions_and_walks_preserve_verdicts_on_random_types() {
     assert!(expected.contains(&violated), "{violated}");
     println!("walks found {walked} of {violated} divergences");
     assert!(walked > 0);
+}
+
+/// Returns the histories of the replicas in each state of the brute-force search.
+fn reachable(first: World, bounds: Bounds) -> BTreeSet<Vec<u64>> {
+    let mut histories = BTreeSet::new();
+    let mut visited = HashSet::new();
+    let mut pending = vec![first];
+    while let Some(world) = pending.pop() {
+        histories.insert(world.replicas.iter().map(|it| it.data.history).collect());
+        for next in world.successors(bounds) {
+            if visited.insert(mix(&next)) {
+                pending.push(next);
+            }
+        }
+    }
+    histories
+}
+
+#[test]
+fn invariants_see_every_reachable_value_of_random_types() {
+    const NAMES: [&str; 4] = ["first", "second", "third", "fourth"];
+    for seed in 0..sized(6, 24, 2_000) {
+        let mut random = ChaCha8Rng::seed_from_u64(seed);
+        let mut bounds = random_bounds(&mut random);
+        bounds.operations = bounds
+            .operations
+            .min(sized(1, 2, 4) + usize::from(bounds.replicas == 2));
+        let context = format!("seed {seed}: {bounds:?}");
+        let check = || check(seed, TRANSPARENT, bounds);
+        // Returns the histories that an invariant gets to see.
+        let seen = |is_local, adapt: fn(ConvergenceModel) -> ConvergenceModel| {
+            let seen = Arc::new(Mutex::new(BTreeSet::<Vec<u64>>::new()));
+            let shared = Arc::clone(&seen);
+            let record = move |values: &[&(Operations, u64)]| {
+                shared
+                    .lock()
+                    .unwrap()
+                    .insert(values.iter().map(|it| it.1).collect());
+                true
+            };
+            let check = if is_local {
+                check().local_invariant("seen", move |value| record(&[value]))
+            } else {
+                check().invariant("seen", record)
+            };
+            let checked = Check::new(adapt(check.model())).run();
+            assert_eq!(checked.verdict("seen"), Verdict::Holds, "{context}");
+            seen.lock().unwrap().clone()
+        };
+        let states = seen(false, |model| model);
+        let values = BTreeSet::from_iter(states.iter().flatten().map(|history| vec![*history]));
+        assert!(seen(true, |model| model) == values, "{context}");
+        assert!(
+            seen(true, ConvergenceModel::unreduced) == values,
+            "{context}"
+        );
+        // The brute-force search has fewer states: it takes a state that equals an earlier reply for a duplicate.
+        let first = World::new(bounds, |index| new(seed, TRANSPARENT, index));
+        assert!(reachable(first, bounds).is_subset(&states), "{context}");
+
+        // A value that only the lookahead sees must become a counterexample too.
+        let values = Vec::from_iter(values);
+        let forbidding = NAMES.into_iter().fold(check(), |check, name| {
+            let forbidden = values[random.random_range(0..values.len())][0];
+            check.local_invariant(name, move |value| value.1 != forbidden)
+        });
+        let checked = Check::new(forbidding.model()).run();
+        for name in NAMES {
+            assert_eq!(
+                checked.verdict(name),
+                Verdict::Violated,
+                "{context}\n{checked}"
+            );
+        }
+    }
 }
 
 /// Returns whether a walk has kept the bounds on syncs, which its final fair steps may exceed.

@@ -84,7 +84,8 @@ pub(super) fn answer(request: &Value, variant: &str) -> Value {
         "sends": sends,
         "timer": variant == "timer_writes" || variant == "gossips" || variant.starts_with("syncs"),
         "ops": Vec::from_iter((!is_passive).then_some(1)),
-        "invariants": Vec::from_iter((variant == "invariant").then_some("at_most_two")),
+        "invariants": Vec::from_iter(variant.ends_with("invariant").then_some("at_most_two")),
+        "local_invariants": Vec::from_iter(variant.starts_with("local").then_some("at_most_two")),
     })
 }
 
@@ -193,6 +194,16 @@ fn invariants_of_the_node_are_checked() {
     assert_checks("invariant", "operations = 2", "--strict", 0, &[]);
     let parts = ["at_most_two is violated", "3 is too much (a reads 3"];
     assert_checks("invariant", "operations = 3", "", 1, &parts);
+    assert_checks("local", "operations = 2", "--strict", 0, &[]);
+    assert_checks(
+        "local",
+        "operations = 3",
+        "",
+        1,
+        &["3 is too much (a reads 3)"],
+    );
+    let parts = ["two invariants have the name"];
+    assert_checks("local_and_invariant", "operations = 2", "", 2, &parts);
 }
 
 #[test]

@@ -21,6 +21,7 @@ use super::{LiveSimulator, WalkOptions};
 use crate::cluster::letter;
 use crate::crdt::bounds::{Bounds, Delivery};
 use crate::crdt::diagnosis;
+use crate::crdt::invariant::InvariantInfo;
 use crate::crdt::properties::{COMPARED, CONVERGES, NO_PANIC};
 use crate::crdt::spec::SpecificationInfo;
 
@@ -40,6 +41,7 @@ pub(in crate::crdt) struct LiveExecution {
     pub(super) bounds: Bounds,
     pub(super) options: WalkOptions,
     specifications: Vec<SpecificationInfo>,
+    invariants: Vec<InvariantInfo>,
     properties: Vec<&'static str>,
     observer: Observer,
     /// The number of indices that [`OperationSet`]s have used.
@@ -66,6 +68,8 @@ pub(super) struct Member {
     pub(super) reading: Option<Rc<Reading>>,
     /// Whether the specifications were evaluated on that reading.
     is_checked: bool,
+    /// Whether the invariants were evaluated on that reading.
+    has_checked_invariants: bool,
     /// Whether the replica has offered no operation since its last input.
     pub(super) is_stuck: bool,
     /// Whether the replica has collected garbage since its last operation or receipt.
@@ -83,6 +87,7 @@ impl LiveExecution {
             transaction: None,
             reading: None,
             is_checked: false,
+            has_checked_invariants: false,
             is_stuck: false,
             has_collected: false,
             has_received: false,
@@ -96,6 +101,7 @@ impl LiveExecution {
             budgets,
             options: simulator.options.clone(),
             specifications: simulator.specifications.clone(),
+            invariants: simulator.invariants.clone(),
             properties: setup.scope.properties.clone(),
             observer: Observer::default(),
             issued: 0,
@@ -189,6 +195,7 @@ impl LiveExecution {
         });
         member.reading = Some(Rc::clone(&reading));
         member.is_checked = false;
+        member.has_checked_invariants = false;
         self.observer.pending.push_back(Rc::clone(&reading));
         if self.uses_reads() {
             self.observer.readings[usize::from(replica)].push(Rc::clone(&reading));
@@ -262,7 +269,9 @@ impl LiveExecution {
     fn check_specifications(&mut self, replica: u8) {
         let member = &self.members[usize::from(replica)];
         let reading = member.reading.clone();
-        let Some(reading) = reading.filter(|it| it.is_comparable && !member.is_checked) else {
+        let checks_gaps = self.bounds.checks_gaps && member.transaction.is_none();
+        let is_due = |it: &Rc<Reading>| (it.is_comparable || checks_gaps) && !member.is_checked;
+        let Some(reading) = reading.filter(is_due) else {
             return;
         };
         for (index, specification) in self.specifications.iter().enumerate() {
@@ -275,6 +284,7 @@ impl LiveExecution {
                 (index, specification),
                 &reading,
                 &member.knowledge,
+                checks_gaps,
             );
             self.log.activity.add(Fact::Specified(name.into()));
             if result == Ok(true) {
@@ -283,7 +293,7 @@ impl LiveExecution {
             if let Err(why) = result {
                 let value = format!("{:?}", reading.value);
                 if let Some(record) = &mut self.record {
-                    record.mismatched(name, &reading, &why);
+                    record.mismatched(name, std::slice::from_ref(&reading), &why);
                 }
                 self.log.fail(
                     name,
@@ -295,8 +305,8 @@ impl LiveExecution {
         self.member_mut(replica).is_checked = true;
     }
 
-    fn check_invariants(&mut self) {
-        if self.options.invariants.is_empty() {
+    pub(super) fn check_invariants(&mut self) {
+        if self.invariants.is_empty() {
             return;
         }
         let readings = (0..self.count()).map(|replica| self.read(replica));
@@ -305,12 +315,27 @@ impl LiveExecution {
         let Some(readings) = readings.filter(|_| !self.log.has_ended) else {
             return;
         };
-        let values = Vec::from_iter(readings.iter().map(|reading| &*reading.value));
-        for (index, name) in self.options.invariants.iter().enumerate() {
-            let violation = || self.replicas.invariant(index, &values);
-            if let Some(why) = self.is_open(name).then(violation).flatten() {
-                self.log.fail(name, "", why);
+        for (index, invariant) in self.invariants.iter().enumerate() {
+            for group in invariant.groups(self.count()) {
+                let is_known = |replica| self.member(replica).has_checked_invariants;
+                if group.clone().all(is_known) || !self.is_open(invariant.name) {
+                    continue;
+                }
+                let read = &readings[group.start.into()..group.end.into()];
+                let values = Vec::from_iter(read.iter().map(|reading| &*reading.value));
+                let Some(why) = self.replicas.invariant(index, &values) else {
+                    continue;
+                };
+                let value = |replica| format!("{:?}", readings[usize::from(replica)].value);
+                let cause = invariant.cause(group, value, &why);
+                if let Some(record) = &mut self.record {
+                    record.mismatched(invariant.name, read, &cause);
+                }
+                self.log.fail(invariant.name, "", cause);
             }
+        }
+        for member in &mut self.members {
+            member.has_checked_invariants = true;
         }
     }
 
@@ -669,8 +694,7 @@ impl LiveExecution {
             }
         }
         self.spend(event);
-        event.is_unread &=
-            self.member(node).reading.is_none() && self.options.invariants.is_empty();
+        event.is_unread &= self.member(node).reading.is_none() && self.invariants.is_empty();
         if !event.is_unread {
             self.read(node);
             if kind == EventKind::Session {
@@ -687,12 +711,13 @@ impl LiveExecution {
         Effect::Visible
     }
 
-    /// Clears the failures, so that the specifications are checked again, and returns the log with them.
+    /// Clears the failures, so that the specifications and invariants are checked again, and returns the log with them.
     pub(super) fn reset_failures(&mut self) -> Log {
         self.observer.pending.clear();
-        self.members
-            .iter_mut()
-            .for_each(|member| member.is_checked = false);
+        for member in &mut self.members {
+            member.is_checked = false;
+            member.has_checked_invariants = false;
+        }
         self.properties.retain(|name| *name != CONVERGES);
         std::mem::take(&mut self.log)
     }

@@ -16,6 +16,7 @@ pub(super) use replicas::{Replicas, TypedReplicas};
 
 use super::bounds::{Bounds, Delivery, OPERATIONS, OVERTAKEN};
 use super::executor::DataType;
+use super::invariant::{self, InvariantInfo};
 use super::overtaking;
 use super::properties::{COMPARED, CONVERGES, NO_PANIC};
 use super::spec::SpecificationInfo;
@@ -56,7 +57,6 @@ pub(super) struct WalkOptions {
     /// Whether the constructor takes the number of replicas, which the user has not set.
     pub(super) has_open_replicas: bool,
     pub(super) skips_audit: bool,
-    pub(super) invariants: Vec<&'static str>,
     /// Set once an operation of a search or a walk has returned a message.
     pub(super) has_messages: Arc<OnceLock<()>>,
 }
@@ -87,6 +87,7 @@ impl WalkOptions {
 pub(super) struct LiveSimulator {
     pub(super) data_type: Arc<dyn DataType>,
     pub(super) specifications: Vec<SpecificationInfo>,
+    pub(super) invariants: Vec<InvariantInfo>,
     pub(super) bounds: Bounds,
     pub(super) options: WalkOptions,
     pub(super) reach: Reach,
@@ -131,7 +132,7 @@ impl Simulator for LiveSimulator {
     fn checks(&self, property: &str) -> bool {
         [CONVERGES, NO_PANIC, COMPARED].contains(&property)
             || self.specifications.iter().any(|it| it.name == property)
-            || self.options.invariants.contains(&property)
+            || self.invariants.iter().any(|it| it.name == property)
     }
 
     fn open_bound(&self, scope: &Scope) -> Option<(&'static str, u64)> {
@@ -142,9 +143,8 @@ impl Simulator for LiveSimulator {
     fn work(&self) -> Work {
         // Each state includes all orders of the final receipts, and each of these settings multiplies those orders.
         let bounds = &self.bounds;
-        let is_unordered = matches!(bounds.delivery, Delivery::PerSender | Delivery::Any);
         let factors = [
-            usize::from(is_unordered),
+            usize::from(bounds.delivery.has_gaps()),
             bounds.duplicates,
             bounds.reloads.unwrap_or(0),
         ];
@@ -202,6 +202,11 @@ impl Simulator for LiveSimulator {
         if !options.is_unicode && budgets.operations > ASCII_FRESH {
             restrictions.push(format!("at most {ASCII_FRESH} fresh characters"));
         }
+        if !self.invariants.is_empty() {
+            restrictions.push(super::coverage::EVERY_READ.to_owned());
+        }
+        let depends_on_count =
+            self.data_type.takes_count() || invariant::has_global(&self.invariants);
         Profile {
             recorded_bound: None,
             has_crash_points: false,
@@ -210,8 +215,8 @@ impl Simulator for LiveSimulator {
             } else {
                 replicas
             },
-            // A replica without inputs makes no difference, unless the others wait for it.
-            min_nodes: if options.collects || !is_open && self.data_type.takes_count() {
+            // A replica without inputs makes no difference, unless the others wait for it or an invariant reads it.
+            min_nodes: if options.collects || !is_open && depends_on_count {
                 replicas
             } else {
                 1

@@ -71,16 +71,16 @@ impl Observer {
         counterpart
     }
 
-    /// Returns why a comparable reading violates the specification with this index, or else whether that constrains it.
+    /// Returns why a reading violates the specification with this index, or else whether that constrains it.
     pub(super) fn evaluate(
         &self,
         replicas: &dyn Replicas,
         (index, specification): (usize, &SpecificationInfo),
         reading: &Reading,
         knowledge: &Knowledge,
+        checks_gaps: bool,
     ) -> Result<bool, String> {
-        // An author with a gap may have buffered an operation, so its visibility is unknown.
-        if specification.uses_visibility && !knowledge.is_causal {
+        if !specification.applies(knowledge.is_closed(), knowledge.is_causal, checks_gaps) {
             return Ok(false);
         }
         let operations = self.operations.iter();

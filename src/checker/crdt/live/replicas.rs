@@ -86,7 +86,7 @@ pub(in crate::crdt) trait Replicas {
         value: &dyn Value,
     ) -> Result<bool, String>;
 
-    /// Evaluates an invariant on the values of all replicas. Returns why it is violated, if it is.
+    /// Evaluates an invariant on some values. Returns why it is violated, if it is.
     fn invariant(&self, index: usize, values: &[&dyn Value]) -> Option<String>;
 }
 
@@ -252,7 +252,7 @@ impl<R: Replicated + 'static> Replicas for TypedReplicas<R> {
 
     fn invariant(&self, index: usize, values: &[&dyn Value]) -> Option<String> {
         let values = Vec::from_iter(values.iter().map(|value| get::<R::Value>(*value)));
-        self.callbacks.invariants[index].1(&values)
+        self.callbacks.invariant(index, &values)
     }
 }
 

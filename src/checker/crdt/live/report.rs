@@ -248,11 +248,18 @@ impl Record {
         self.operation_names(&one.seen)
     }
 
-    pub(super) fn mismatched(&mut self, property: &'static str, reading: &Reading, why: &str) {
-        let variable = variable(reading.replica, reading.step);
-        let wrong = format!("{:?}", reading.value);
-        let assertion =
-            format!("assert_ne!(format!(\"{{{variable}:?}}\"), {wrong:?}, \"{{}}\", {why:?});");
+    /// Records that these readings together violate a property.
+    pub(super) fn mismatched(
+        &mut self,
+        property: &'static str,
+        readings: &[Rc<Reading>],
+        why: &str,
+    ) {
+        let list =
+            |text: fn(&Rc<Reading>) -> String| Vec::from_iter(readings.iter().map(text)).join(", ");
+        let actual = list(|it| format!("{{{}:?}}", variable(it.replica, it.step)));
+        let wrong = list(|it| format!("{:?}", it.value));
+        let assertion = format!("assert_ne!(format!({actual:?}), {wrong:?}, \"{{}}\", {why:?});");
         self.assertions.push((property, assertion));
     }
 
@@ -393,6 +400,7 @@ impl LiveExecution {
             }
         }
         let readings = Vec::from_iter(replicas.map(|replica| self.read(replica)));
+        self.check_invariants();
         self.check(true);
         let readings: Option<Vec<_>> = readings.into_iter().collect();
         let readings = readings.filter(|_| !self.log.has_ended);

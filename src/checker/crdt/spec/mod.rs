@@ -73,6 +73,19 @@ pub(super) struct SpecificationInfo {
     pub(super) uses_reads: bool,
 }
 
+impl SpecificationInfo {
+    /// Returns whether the specification is evaluated on a replica's operations. `is_causal` says that no author of
+    /// them lacked a dependency.
+    pub(super) fn applies(&self, is_closed: bool, is_causal: bool, checks_gaps: bool) -> bool {
+        if self.uses_visibility {
+            // An author with a gap may have buffered an operation, so its visibility is unknown.
+            is_closed && is_causal || checks_gaps
+        } else {
+            is_closed
+        }
+    }
+}
+
 /// A condition on a replica's value, given its operations as [`Event`]s in an order that respects visibility.
 ///
 /// A replica that received operations out of causal order may have buffered some, so the visibility of its own

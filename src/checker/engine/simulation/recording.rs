@@ -354,13 +354,10 @@ impl Recording {
             EventKind::Start => MarkKind::Start,
             EventKind::Partition => MarkKind::Fault,
             EventKind::Reload | EventKind::Collect => MarkKind::Write,
-            EventKind::Session => MarkKind::Answer,
+            EventKind::Session => return session_marks(event.node, event.peer),
             _ => MarkKind::Local,
         };
         let mark = Mark::new(kind, letter(event.node));
-        if kind == MarkKind::Answer {
-            return vec![mark.from(letter(event.peer))];
-        }
         if event.messages.is_empty() || kind == MarkKind::Fault {
             return vec![mark];
         }
@@ -371,6 +368,12 @@ impl Recording {
         });
         arrows.collect()
     }
+}
+
+/// Returns the arrows of a sync session, which transfers operations in both directions.
+pub(crate) fn session_marks(initiator: u8, peer: u8) -> Vec<Mark> {
+    let arrow = |from, to| Mark::new(MarkKind::Answer, letter(to)).from(letter(from));
+    vec![arrow(initiator, peer), arrow(peer, initiator)]
 }
 
 /// An event with its index in the recording, which files omit.
