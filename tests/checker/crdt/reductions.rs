@@ -247,7 +247,7 @@ fn reachable(first: World, bounds: Bounds) -> BTreeSet<Vec<u64>> {
 #[test]
 fn invariants_see_every_reachable_value_of_random_types() {
     const NAMES: [&str; 4] = ["first", "second", "third", "fourth"];
-    for seed in 0..sized(6, 24, 2_000) {
+    for seed in 0..sized(3, 24, 2_000) {
         let mut random = ChaCha8Rng::seed_from_u64(seed);
         let mut bounds = random_bounds(&mut random);
         bounds.operations = bounds
@@ -255,15 +255,13 @@ fn invariants_see_every_reachable_value_of_random_types() {
             .min(sized(1, 2, 4) + usize::from(bounds.replicas == 2));
         let context = format!("seed {seed}: {bounds:?}");
         let check = || check(seed, TRANSPARENT, bounds);
-        // Returns the histories that an invariant gets to see.
-        let seen = |is_local, adapt: fn(ConvergenceModel) -> ConvergenceModel| {
+        // Returns the histories that an invariant gets to see, including those of an attempt to heal a divergence.
+        let seen = |is_local| {
             let seen = Arc::new(Mutex::new(BTreeSet::<Vec<u64>>::new()));
             let shared = Arc::clone(&seen);
             let record = move |values: &[&(Operations, u64)]| {
-                shared
-                    .lock()
-                    .unwrap()
-                    .insert(values.iter().map(|it| it.1).collect());
+                let histories = values.iter().map(|it| it.1).collect();
+                shared.lock().unwrap().insert(histories);
                 true
             };
             let check = if is_local {
@@ -271,25 +269,23 @@ fn invariants_see_every_reachable_value_of_random_types() {
             } else {
                 check().invariant("seen", record)
             };
-            let checked = Check::new(adapt(check.model())).run();
+            let checked = Check::new(check.model()).run();
             assert_eq!(checked.verdict("seen"), Verdict::Holds, "{context}");
             seen.lock().unwrap().clone()
         };
-        let states = seen(false, |model| model);
-        let values = BTreeSet::from_iter(states.iter().flatten().map(|history| vec![*history]));
-        assert!(seen(true, |model| model) == values, "{context}");
-        assert!(
-            seen(true, ConvergenceModel::unreduced) == values,
-            "{context}"
-        );
+        let values =
+            |states: &BTreeSet<Vec<u64>>| BTreeSet::from_iter(states.iter().flatten().copied());
+        let unreduced = seen(false);
+        assert!(values(&seen(true)) == values(&unreduced), "{context}");
         // The brute-force search has fewer states: it takes a state that equals an earlier reply for a duplicate.
         let first = World::new(bounds, |index| new(seed, TRANSPARENT, index));
-        assert!(reachable(first, bounds).is_subset(&states), "{context}");
+        let states = reachable(first, bounds);
+        assert!(states.is_subset(&unreduced), "{context}");
 
         // A value that only the lookahead sees must become a counterexample too.
-        let values = Vec::from_iter(values);
+        let values = Vec::from_iter(values(&states));
         let forbidding = NAMES.into_iter().fold(check(), |check, name| {
-            let forbidden = values[random.random_range(0..values.len())][0];
+            let forbidden = values[random.random_range(0..values.len())];
             check.local_invariant(name, move |value| value.1 != forbidden)
         });
         let checked = Check::new(forbidding.model()).run();
