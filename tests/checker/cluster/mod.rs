@@ -738,7 +738,7 @@ fn a_path_is_drawn_as_a_sequence_diagram() {
     assert_eq!(count("class='node'"), 2);
     assert_eq!(count("class='message'"), 1);
     // Sent by the third step, delivered by the fourth.
-    assert!(svg.contains("<polyline class='message' points='30,134 42,142 42,164 "));
+    assert!(svg.contains("<polyline class='message' points='30,120 42,128 42,150 "));
     assert_eq!(count("class='answer'"), 1);
     assert_eq!(count("class='fault'"), 1);
     assert_eq!(count("class='start'"), 1);
