@@ -52,7 +52,7 @@ pub fn causal() -> Invariants<Causal> {
 
 /// Returns the models of pullsync nodes, without any property.
 ///
-/// In the search, `b` pulls from `a`, which uploads two chunks and deletes one, with one crash that may lose the disk.
+/// In the search, `b` pulls from `a`, which uploads two chunks and deletes one, with a crash, a shutdown and a lost disk.
 #[inline]
 pub fn pullsync() -> Invariants<Pullsync> {
     Invariants::new(|added| named(pullsync::chain::observed(), pullsync::walks::model(), added))
@@ -113,6 +113,8 @@ impl<R: Reading> Invariants<R> {
     }
 
     /// Rules out a call or a fault. The verdict lists this among its restrictions.
+    ///
+    /// Most faults of a disk strike only while its node is down, so they need [`Event::Crash`] or [`Event::Shutdown`].
     ///
     /// Prefer this to a premise such as `view.count(event) == 0`, which most walks would falsify within a few steps.
     pub fn without(mut self, event: Event) -> Self {

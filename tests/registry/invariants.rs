@@ -5,7 +5,7 @@ use concord::models::checker::{Counterexample, Limits, Outcome, Reproduction, Ve
 use concord::models::invariants::{self, Counter, Event, Invariants, View};
 use concord::models::registry::{Budget, Subject as _};
 
-use crate::runs::limits;
+use crate::runs::{check, limits};
 
 fn search(model: &Named, max_states: usize) -> Outcome {
     let limits = Limits {
@@ -137,6 +137,37 @@ fn broadcaster_loses_only_the_messages_that_it_drops() {
     assert_no_violation(broadcast.models());
 }
 
+#[test]
+fn search_warns_if_an_exclusion_disables_another_fault() {
+    let pullsync = invariants::pullsync()
+        .without(Event::Upload)
+        .without(Event::Crash);
+    let pullsync = pullsync.always("keeps_disk", |view| view.count(Event::DiskLoss) == 0);
+    let (outcome, _) = check(&pullsync.models()[0], None, &limits(1));
+    assert_eq!(verdict(&outcome, "keeps_disk"), Verdict::Violated);
+
+    let (_, warnings) = check(
+        &pullsync.without(Event::Shutdown).models()[0],
+        None,
+        &limits(1),
+    );
+    assert_eq!(warnings, ["fault never injected: data_losses=1"]);
+}
+
+#[test]
+fn panic_of_a_predicate_names_its_property() {
+    let counter = increments().always("indexed", |view| {
+        view.faults() == 0 || view.nodes[9].is_running()
+    });
+    let [model, _] = counter.models();
+    let found = &search(&model, 300).counterexamples[0];
+    let text = serde_json::to_string(found).expect("it has a JSON form");
+    assert!(
+        text.contains("in the property `indexed`: index out of bounds"),
+        "{text}"
+    );
+}
+
 /// A fault that the view does not list would still end a process.
 #[test]
 fn no_process_ends_without_faults() {
@@ -203,8 +234,8 @@ fn every_documented_event_occurs() {
         search: [Broadcast, NetworkFault],
         walks: [Shutdown, Crash, PowerFailure, DiskLoss, Restore, Copy, Damage]);
     assert_occur!(pullsync, |view| view.running().any(|node| !node.waiting.is_empty() && !node.synced.is_empty()),
-        search: [Upload, Delete, Crash, DiskLoss],
-        walks: [Shutdown, PowerFailure, Restore, Damage, StoreError, NetworkFault]);
+        search: [Upload, Delete, Shutdown, Crash, DiskLoss],
+        walks: [PowerFailure, Restore, Damage, StoreError, NetworkFault]);
     assert_occur!(catalog, |view| view.running().any(|node| node.version() > 1 && node.routes().len() > 1),
         search: [Save, Split, Crash],
         walks: [Register, Restore, Damage, StoreError]);

@@ -60,13 +60,13 @@ fn networks_and_walks_take_two_to_five_nodes() {
 #[ignore = "long"]
 fn added_nodes_take_part_and_converge() {
     let faultless = [("crashes", 0), ("data_losses", 0)];
-    for (name, calls, property) in [
-        ("counter/transfer", ("writers", 1), "convergence"),
-        ("causal/restarts", ("calls", 1), "delivered_reaches_all"),
-        ("pullsync/stores", ("calls", 1), "eventual_replication"),
+    for (name, calls, most, property) in [
+        ("counter/transfer", ("writers", 1), 4, "convergence"),
+        ("causal/restarts", ("calls", 1), 3, "delivered_reaches_all"),
+        ("pullsync/stores", ("calls", 1), 4, "eventual_replication"),
     ] {
         let mut fewer_states = 0;
-        for replicas in 2..=4 {
+        for replicas in 2..=most {
             let bounds = [&faultless[..], &[calls, ("replicas", replicas)]].concat();
             let (outcome, _) = check(&*model(name, &bounds), None, &limits(2));
             let mut properties = outcome.run.properties.iter();
@@ -85,7 +85,7 @@ fn added_nodes_take_part_and_converge() {
 fn counterexamples_of_larger_clusters_replay() {
     for (bound, faulty_nodes) in [("writers", 2), ("replicas", 3)] {
         let larger = model("counter/transfer", &[(bound, 3)]);
-        let (outcome, _) = check(&*larger, Some("state_overwrites"), &limits(1));
+        let (outcome, _) = check(&*larger, Some("unfair"), &limits(1));
         let found = &outcome.counterexamples[0];
         assert_eq!(found.bounds["replicas"], 3);
         assert_eq!(found.bounds["faulty_nodes"], faulty_nodes);

@@ -54,6 +54,18 @@ impl Event {
     pub fn is_fault(self) -> bool {
         self >= Event::Shutdown
     }
+
+    /// Returns the event that a searched model's budget of this name limits.
+    pub(super) fn of_bound(bound: &str) -> Self {
+        match bound {
+            "registrations" => Event::Register,
+            "closes" => Event::Shutdown,
+            "crashes" | "deaths" => Event::Crash,
+            "data_losses" => Event::DiskLoss,
+            "backups" | "restores" | "rollbacks" => Event::Restore,
+            _ => Event::NetworkFault,
+        }
+    }
 }
 
 /// The number of times that each event has occurred. The order is left out, because it would multiply the states.

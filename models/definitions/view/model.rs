@@ -4,6 +4,7 @@
 //! in the step that creates a view, so the previous view is not stored.
 
 use std::fmt::{self, Debug};
+use std::panic::resume_unwind;
 use std::sync::Arc;
 
 use serde::{Serialize, Serializer};
@@ -12,7 +13,7 @@ use stateright::Model;
 
 use super::{Event, Events, Observable, View};
 use crate::check::Check;
-use crate::checker::{Bound, Bounds, Checkable, Claim, Lane, Mark};
+use crate::checker::{Bound, Bounds, Checkable, Claim, Lane, Mark, catch_panic};
 use crate::cluster::letter;
 use crate::violation::joined;
 
@@ -33,7 +34,13 @@ pub struct Properties<R> {
 impl<R> Properties<R> {
     fn evaluate(&self, view: &View<R>) -> Vec<bool> {
         let all = self.always.iter().chain(&self.sometimes);
-        all.map(|(_, holds)| holds(view)).collect()
+        let evaluate = |(name, holds): &(&str, Predicate<R>)| {
+            // The checker would blame only the step that has created the view.
+            catch_panic(|| holds(view)).unwrap_or_else(|why| {
+                resume_unwind(Box::new(format!("in the property `{name}`: {why}")))
+            })
+        };
+        all.map(evaluate).collect()
     }
 
     fn has_exclusions(&self) -> bool {
@@ -215,11 +222,11 @@ impl<M: Observable> Checkable for Observed<M> {
         true
     }
 
+    /// Keeps the faults that are not ruled out, so that a search warns if an exclusion has disabled one of them too.
     fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)> {
-        if self.properties.has_exclusions() {
-            return Vec::new();
-        }
-        self.inner.requested_faults()
+        let mut faults = self.inner.requested_faults();
+        faults.retain(|(bound, _)| !self.properties.excludes(Event::of_bound(bound)));
+        faults
     }
 
     fn restrictions(&self, occurred: &dyn Fn(&str) -> bool) -> Vec<String> {
