@@ -1,4 +1,4 @@
-//! Times counters under a workload that the environment describes: see `docs/use/systems/benchmark.md`.
+//! Times counters under a workload that the environment describes: see `docs/use/start/benchmark.md`.
 //!
 //! To add a counter, implement [`Counter`] in `workload/counters.rs`, and add a line to `workloads`.
 

@@ -247,7 +247,7 @@ impl<N: Node> Context<N> {
 /// The methods for connections, which deliver in order and without gaps, or break, as TCP does.
 ///
 /// They need [`Node::USES_CONNECTIONS`], and their events arrive at [`Node::connection`]. Using an end that is released
-/// ends the check with an error. The rules are in `docs/use/reference/connections.md`.
+/// ends the check with an error. The rules are in `docs/spec/connections.md`.
 impl<N: Node> Context<N> {
     /// Begins to open a connection to a node, which is told the `port`, and returns this node's end.
     ///

@@ -25,7 +25,7 @@ mod manual {
     struct Prove;
     #[doc = include_str!("../../docs/use/code/wrap.md")]
     struct Wrap;
-    #[doc = include_str!("../../docs/use/reference/specifications.md")]
+    #[doc = include_str!("../../docs/spec/data-types.md")]
     struct Specifications;
     #[doc = include_str!("../../docs/use/running/histories.md")]
     struct Histories;
@@ -41,7 +41,7 @@ mod manual {
     struct Causal;
     #[doc = include_str!("../../docs/use/systems/counter.md")]
     struct Counter;
-    #[doc = include_str!("../../docs/use/systems/invariants.md")]
+    #[doc = include_str!("../../docs/use/start/invariant.md")]
     struct Invariants;
     #[doc = include_str!("../../docs/use/systems/pullsync.md")]
     struct Pullsync;

@@ -1,4 +1,4 @@
-"""The rules of docs/use/reference/connections.md, written from that page alone.
+"""The rules of docs/spec/connections.md, written from that page alone.
 
 These rules are part of the explorer, so they must not follow concord's code either.
 """

@@ -1,4 +1,4 @@
-"""A naive explorer of docs/use/reference/scenarios.md, written from that page alone.
+"""A naive explorer of docs/spec/scenarios.md, written from that page alone.
 
 It is the oracle for concord's cluster model, so it must not follow that code. Nodes are live
 objects, and each step runs on a deep copy. Every outcome of a step is one transition.

@@ -1,4 +1,4 @@
-"""Serves a test node on the protocol of docs/use/reference/protocol.md.
+"""Serves a test node on the protocol of docs/spec/protocol.md.
 
 Usage: server.py MODULE CLASS SEED LOG [OBSERVER [ALLOWED]]
 

@@ -1,5 +1,5 @@
 //! Connections between nodes. The search and the simulation share [their rules](streams), which
-//! `docs/use/reference/connections.md` specifies.
+//! `docs/spec/connections.md` specifies.
 
 mod searched;
 mod streams;

@@ -50,7 +50,7 @@ const UNRECORDED_KEYS: [&str; 3] = ["audit", "timeout", "nodes"];
 ///
 /// Begin with [`Scenario::standard`] or [`Scenario::without_faults`], and pass the result to [`Nodes`](crate::Nodes). You
 /// can also [read](Scenario::read) a scenario from a file, whose keys have the names of these methods. The manual lists the
-/// keys in `docs/use/reference/scenarios.md`.
+/// keys in `docs/spec/scenarios.md`.
 ///
 /// # Example
 ///

@@ -1,4 +1,4 @@
-//! The faults and the dates of programs that simulate a whole machine, as `docs/use/reference/machines.md` specifies.
+//! The faults and the dates of programs that simulate a whole machine, as `docs/spec/machines.md` specifies.
 //!
 //! A program reads its date at its start, so that start cannot be moved into the past afterwards, as that of another
 //! node is. The first start of a machine is therefore an event, of the kind [`EventKind::Clock`].

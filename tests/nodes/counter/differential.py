@@ -1,6 +1,6 @@
 """Sends random requests to `counter node --resp` and to Valkey, and compares the replies' bytes.
 
-The generator avoids the differences that docs/use/systems/redis.md lists.
+The generator avoids the differences that docs/spec/redis.md lists.
 `DIFFERENCES` checks those.
 """
 

@@ -1,6 +1,6 @@
 //! Eventual consistency of counters and sets.
 //!
-//! `docs/use/reference/consistency.md` has the definition: each read must have a *view*, a set of updates that explains its result.
+//! `docs/spec/consistency.md` has the definition: each read must have a *view*, a set of updates that explains its result.
 //! A single pass over each key checks the rules that need no choice of views. It reaches an update at its invocation and
 //! a read at its completion. A search then decides the rest, within a budget.
 

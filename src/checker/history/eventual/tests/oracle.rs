@@ -1,4 +1,4 @@
-//! The definition in `docs/use/reference/consistency.md`, as a brute-force oracle that tries every view for every read.
+//! The definition in `docs/spec/consistency.md`, as a brute-force oracle that tries every view for every read.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! Serves a counter node's clients over the Redis protocol: see `docs/use/systems/redis.md`.
+//! Serves a counter node's clients over the Redis protocol: see `docs/spec/redis.md`.
 
 mod commands;
 mod keys;
