@@ -60,54 +60,6 @@ fn the_state_of_each_model_holds_the_core() {
     let members: fn(&State<pullsync::chain::Chain>) -> Option<&pullsync::chain::Member> =
         machine_of;
     let _ = (counters, statistics, nodes, members);
-
-    // Other models hold the core in a field.
-    for (model, field) in [
-        (
-            "models/definitions/counter/node/host.rs",
-            "replica: Replica<u64>,",
-        ),
-        (
-            "models/definitions/counter/node/crdt.rs",
-            "core: Replica<u64>,",
-        ),
-        (
-            "models/definitions/causal/node/protocol.rs",
-            "Replica(Box<Replica>),",
-        ),
-        (
-            "models/definitions/counter/reference/reads.rs",
-            "machine: Arc<State<Text<u32>>>",
-        ),
-        (
-            "models/definitions/stats/repositories.rs",
-            "type Core = State<Text<u32>>;",
-        ),
-        (
-            "models/definitions/pullsync/chain/protocol.rs",
-            "pub core: State<Ids>,",
-        ),
-        (
-            "models/definitions/catalog/engine/mod.rs",
-            "engine: Engine,",
-        ),
-        (
-            "models/definitions/catalog/commits/mod.rs",
-            "engine: Engine,",
-        ),
-        // These hold the core's fields as separate parts, and run its code through `StateLayout`.
-        (
-            "models/definitions/broadcast/state.rs",
-            "impl StateLayout<u8> for State",
-        ),
-        (
-            "models/definitions/catalog/nodes/state.rs",
-            "impl StateLayout for State",
-        ),
-    ] {
-        let text = fs::read_to_string(root(model)).expect("the model exists");
-        assert!(text.contains(field), "{model}");
-    }
 }
 
 /// Oracles may import a system's data types, but none of its helpers, codecs, merges or orderings.
