@@ -15,6 +15,23 @@ use crate::{Connection, ConnectionEvent, Context};
 /// and [`Context::fresh_id`] instead. A panic violates the property `no_exception`.
 ///
 /// Calls, replies, messages and views travel as JSON. Use `()` for a type that the node does not need.
+///
+/// # Values
+///
+/// If JSON would change a value that a handler or a property reads, the check ends with an error that names the value and
+/// the changed part. A saved value is checked when it is loaded. In a scenario, such a value makes the scenario invalid.
+///
+/// | refused | remedy |
+/// |---|---|
+/// | `Some(None)` and `Some(())`, which return as `None` | Use an enum, such as `Keep`, `Clear` and `Set(T)`. |
+/// | NaN, and infinity in a value that a handler or a predicate gets, which become null | Use an `Option`, or `to_bits`. |
+/// | a variant of an untagged enum that returns as another | Give the enum tags. |
+///
+/// Tuples, integer keys and skipped fields are accepted. If you save one type and load another, only the first two rows
+/// apply, even with a custom `Deserialize`.
+///
+/// `converges` and `expect` compare infinite numbers exactly, and reports show them as `"$infinity"` and `"-$infinity"`.
+/// A consistency level reads an infinite number as null, and refuses one inside `Some`.
 pub trait Node: Sized + 'static {
     /// A client's request.
     type Call: Serialize + DeserializeOwned + 'static;
@@ -34,6 +51,9 @@ pub trait Node: Sized + 'static {
     fn start(context: &mut Context<Self>) -> Self;
 
     /// Handles a client's call. The client waits until this or a later step [replies](Context::reply) to `id`.
+    ///
+    /// Any node can answer any call, so a replicated log should reply only at the node that was called. A node that
+    /// refuses a call, such as a follower, replies `{"type":"error","code":11}`, which says that the call had no effect.
     fn call(&mut self, _id: u32, _call: Self::Call, _context: &mut Context<Self>) {}
 
     /// Handles a message from the node with the index `from`.

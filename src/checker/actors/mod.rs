@@ -62,6 +62,10 @@ impl<A: SearchableActor, C: 'static, H: SearchableHistory> Check<ActorModel<A, C
     ///
     /// If a search in memory takes two seconds or more, a hint names any expensive property that is not memoized.
     ///
+    /// All networks, losses, timers, crashes, storage, random choices and histories are supported, but handlers must have
+    /// no side effects. Memoization gains most with many actors, and little with two actors whose long queues rarely
+    /// recur. A model with more than 30 actors may be searched without it.
+    ///
     /// ```
     /// # use concord_checker as concord;
     /// use std::borrow::Cow;

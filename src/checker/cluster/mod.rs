@@ -17,6 +17,19 @@
 //!   [`Cluster::with_one_way_links`] and [`Cluster::with_restarts`].
 //!
 //! That network is simplified, and a pass lists its restrictions. [`Cluster::with_real_network`] lifts them.
+//!
+//! # Which trait to implement
+//!
+//! Most nodes should implement `concord::node::Node`, which runs on this model with built-in properties. With the two
+//! traits of this module, you state the properties and the fairness yourself:
+//!
+//! - [`Protocol`] supports a crash between the writes of one step, writes that are not synced, queries that any peer may
+//!   answer, and history variables. The built-in systems implement it.
+//! - [`Replica`] supports symmetry reduction for a node that has one timer and whose whole state is durable.
+//!
+//! `Check::new` and `concord::model` recognize a cluster, unless another type wraps it. They check the properties that
+//! you gave to [`Cluster::new`], and memoize each node's steps, so predicates and nodes must have no side effects.
+//! `--bound` changes `replicas`, `calls` and the maximum number of each fault.
 
 use std::sync::atomic::{AtomicBool, AtomicU32};
 use std::time::Duration;
@@ -54,8 +67,6 @@ mod transition;
 
 pub use actions::{Action, ActionOf, letter};
 pub use bounds::{ClientProgram, ClusterBounds, Faults, Links, Order, Publications, Timers};
-#[doc(hidden)]
-pub use environment::ATOMIC_WRITES;
 pub use network::{Network, Packet};
 pub use protocol::{Cause, Effect, Event, Protocol, Seen, call_of, changing, token};
 pub use replica::{Outbox, Replica, Replicas, replicas};

@@ -272,7 +272,7 @@ impl<R: Replicated + 'static> Convergence<R> {
     }
 
     /// Lets walks offer characters beyond ASCII as [`fresh`](Replicated::ops), so that any number of operations can
-    /// insert one.
+    /// insert one. Your indices must then count characters instead of bytes.
     #[must_use]
     pub fn unicode(mut self) -> Self {
         self.options.is_unicode = true;
@@ -404,7 +404,8 @@ impl<R: Replicated + 'static> Convergence<R> {
     /// Sets the maximum number of operations of a walk.
     ///
     /// With [`operations`](Convergence::operations), the default is 64 divided by the number of replicas. Otherwise only
-    /// the length of a walk limits its operations, syncs, duplicates and reloads.
+    /// the length of a walk limits its operations, syncs, duplicates and reloads. It can then have over a thousand
+    /// operations, which overflows a counter of type `u8`.
     ///
     /// A count of 0 for a kind of sync, for duplicates or for reloads disables that step in walks too.
     #[must_use]

@@ -600,6 +600,9 @@ impl<M: Model + 'static> Check<M> {
     /// [keep the model](Check::keep_model). If it then finds a violation or exceeds [`Check::max_states`], it starts
     /// again. If it passes, its text omits the depth, and [`Checked::depth`] and [`Checked::path`] search again. This
     /// option avoids each of these second searches, and changes no verdict, count or path.
+    ///
+    /// Use it if you expect a violation. Otherwise, [`Check::fail_fast`] can visit about 30 times as many states as a
+    /// breadth-first search needs. A check with a time or memory limit always keeps its graph, and so does the command.
     #[must_use]
     pub fn breadth_first(mut self) -> Self {
         self.options.is_breadth_first = true;
@@ -901,6 +904,12 @@ impl<M: Model + 'static> Check<M> {
 impl<M: Searchable> Check<M> {
     /// Runs the check in memory, and returns its result. Explores every reachable state, unless a limit is reached or
     /// the model panics.
+    ///
+    /// Once every property is violated or reached, a search of more than about a million states ends early, so that an
+    /// unbounded model gets its result. Without [`Check::max_states`], a smaller search that has found a violation ends
+    /// about a minute after every property is decided, so its counts can depend on the machine. If all properties are
+    /// `sometimes`, the early end is a pass, although [`Checked::is_complete`] is false. To visit every state, add
+    /// `always("all", |_, _| true)`.
     ///
     /// A CRDT without `operations`, or nodes without `calls`, are then searched with larger bounds and
     /// [simulated](Check::simulate) until the [timeout](Check::timeout) or 10 seconds of CPU time have passed. A maximum number of

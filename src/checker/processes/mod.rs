@@ -1,7 +1,8 @@
 //! Memoized search for processes that share memory or a store.
 //!
 //! Wrap each field of the state that changes in a [`Part`], and implement [`Processes`]. The checker records the parts
-//! that each step and each property reads, and runs the model's code once for each combination of their values.
+//! that each step and each property reads, and runs the model's code once for each combination of their values. A step
+//! or a property that loops over all threads therefore gains little.
 //!
 //! ```
 //! # mod concord { pub use concord_checker::{self as advanced, *}; }

@@ -23,6 +23,9 @@ pub const NO_SYMMETRY: &str = "it declares no interchangeable nodes";
 /// A [`Model`] that also declares liveness properties with fairness, its action kinds, and its bounds. Check it with
 /// `Check::declared`.
 ///
+/// For a plain [`Model`], a report counts the transitions of each case of the action enum, but cannot list a case that
+/// was never taken. Declare the kinds of actions here to detect such a case.
+///
 /// An action is enabled if `next_state` returns a state within the boundary. A self-loop is an ordinary step, and can
 /// repeat forever. A state without enabled actions is terminal: paths end there. The properties of one model can have
 /// at most 64 predicates.
