@@ -181,7 +181,7 @@ fn checker_folders_import_only_from_lower_layers() {
         "registry",
     ];
     // `compat` is imported only to re-export its items under their old paths.
-    const SHARED: [&str; 2] = ["compat", "conformance"];
+    const SHARED: [&str; 3] = ["compat", "conformance", "restriction"];
     for (at, layer) in LAYERS.iter().enumerate() {
         let folder = root("src/checker").join(layer);
         for (path, text) in sources(&folder) {

@@ -24,6 +24,8 @@ pub mod laws;
 pub mod processes;
 #[cfg(feature = "registry")]
 pub mod registry;
+#[doc(hidden)]
+pub mod restriction;
 
 #[cfg(feature = "logs")]
 #[doc(inline)]

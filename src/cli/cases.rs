@@ -22,7 +22,8 @@ pub struct Cases {
     #[command(flatten)]
     model: ModelArgs,
 
-    /// The coverage goal of the schedules.
+    /// The coverage goal of the schedules. The shortest schedules come first, and their number is small but not
+    /// minimal.
     #[arg(long, value_enum, default_value_t)]
     cover: CoverTarget,
 

@@ -24,6 +24,14 @@ Each box shows how its state differs from the initial state, and its tooltip sho
 Parallel transitions share one arrow.";
 
 /// Draw a model's state graph, or a counterexample as a sequence diagram.
+///
+/// A sequence diagram shows what each node reads at the start, after each change and at the end. A long message gets a
+/// name, which is defined below the steps. In SVG, no label is truncated, an arrow begins at the step that sent its
+/// message, and `↻` marks a duplicate. Mermaid shows only the step at which a message arrives or is lost, and cuts a
+/// label after 1,000 characters.
+///
+/// In a state graph, a state that violates an invariant is an octagon. As Mermaid, the graph is cut to 50,000
+/// characters and 500 edges. It then reports its omissions, and keeps a shortest path to a violation.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Graph {

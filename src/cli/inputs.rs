@@ -16,7 +16,8 @@ use crate::{Console, files};
 
 #[derive(Args)]
 pub(crate) struct InputArgs {
-    /// Maximum size of standard input or another pipe, which is copied to a temporary file.
+    /// Maximum size of standard input or another pipe, which is copied to a temporary file. The file is in TMPDIR. A
+    /// larger input is refused with exit code 2.
     #[arg(long, value_name = "SIZE", value_parser = parse_size, default_value = "1GiB")]
     max_pipe: usize,
 }

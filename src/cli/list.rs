@@ -21,6 +21,9 @@ Examples:
   concord list 'catalog/*'           several models";
 
 /// List all models, or describe the properties and variants of the named ones.
+///
+/// The description of a model has its core, bounds, properties and variants. That of a system adds the known defects
+/// that no model can express.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub struct List {

@@ -96,7 +96,8 @@ impl StatesShown {
 /// The options that select the printed parts of states.
 #[derive(Args, Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct StateFilter {
-    /// Print only this part of each state, such as `a.disk` or `*.clock`. May be repeated.
+    /// Print only this part of each state, such as `a.disk` or `*.clock`. May be repeated. A path can index a list, as
+    /// in `*.log[0]`.
     #[arg(long, value_name = "PATH")]
     show: Vec<String>,
 

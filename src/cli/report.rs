@@ -21,7 +21,8 @@ pub struct Page {
     #[arg(value_name = "NAME", requires = "html")]
     names: Vec<String>,
 
-    /// Write an HTML page with verdicts and counterexamples to FILE instead of the other reports.
+    /// Write an HTML page with verdicts and counterexamples to FILE instead of the other reports. It is the page of
+    /// `explore` as one self-contained file, without manual steps.
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
 }

@@ -48,7 +48,8 @@ pub struct Rerun {
     #[arg(value_name = "COUNTEREXAMPLE", required = true)]
     files: Vec<PathBuf>,
 
-    /// The expected result.
+    /// The expected result. `holds` also checks the model again with the saved bounds, depth and seed, because other
+    /// steps may still violate the property.
     #[arg(long, value_enum, default_value_t)]
     expect: Expected,
 

@@ -44,8 +44,8 @@ pub struct RandomWalks {
     #[arg(long, value_name = "N", default_value_t = 10_000, value_parser = value_parser!(u64).range(1..))]
     walks: u64,
 
-    /// Maximum number of steps in a walk (default: 60 to 2000 for a CRDT or a node, as in `check` for a sampled
-    /// model, and otherwise 100).
+    /// Maximum number of steps in a walk (default: 60 to 2000 for a CRDT or a node, as in `check` for a sampled model,
+    /// and otherwise 100). D is at most 100,000.
     #[arg(long, value_name = "D", value_parser = value_parser!(u32).range(1..=100_000))]
     depth: Option<u32>,
 
@@ -61,7 +61,7 @@ pub struct RandomWalks {
     #[arg(long, value_name = "NAME=N")]
     bound: Vec<BoundChange>,
 
-    /// Check only this property. May be repeated.
+    /// Check only this property. May be repeated. An exception in a node is still reported, but ends only its walk.
     #[arg(long, value_name = "NAME")]
     property: Vec<String>,
 
@@ -74,7 +74,9 @@ pub struct RandomWalks {
     #[arg(long)]
     deadlock: bool,
 
-    /// Fail on warnings, such as a property that no walk has decided, and if the timeout cuts the walks short.
+    /// Fail on warnings, such as a property that no walk has decided, and if the timeout cuts the walks short. The exit
+    /// code is then 1. With the default number of walks, it suffices to take as many steps as the walks of a strict
+    /// `check` do.
     #[arg(long)]
     strict: bool,
 

@@ -46,11 +46,12 @@ pub struct Validate {
     #[arg(long, value_name = "N", requires = "hidden", default_value_t = 3)]
     max_hidden: u16,
 
-    /// Treat each LOG as a separate run.
+    /// Treat each LOG as a separate run. Without this flag, the files are the nodes of one run.
     #[arg(long)]
     apart: bool,
 
-    /// Make a run inconclusive if it checks nothing, or skips a line that the mapping does not ignore.
+    /// Make a run inconclusive if it checks nothing, or skips a line that the mapping does not ignore. An empty file
+    /// beside others, an unused rule and a repeated copy of a span remain warnings.
     #[arg(long)]
     strict: bool,
 
@@ -58,11 +59,13 @@ pub struct Validate {
     #[arg(long)]
     exhaustive: bool,
 
-    /// Enable symmetry reduction, for logs whose lines name only action kinds.
+    /// Enable symmetry reduction, for logs whose lines name only action kinds. The kinds must name no node.
     #[arg(long)]
     symmetry: bool,
 
-    /// Also report which parts of the model the runs covered and missed.
+    /// Also report which parts of the model the runs covered and missed. Each run contributes the explanation that was
+    /// found with the fewest hidden steps. The HTML page and the JSON document list up to 1,000 unvisited items in each
+    /// row.
     #[arg(long)]
     coverage: bool,
 
@@ -70,11 +73,13 @@ pub struct Validate {
     #[arg(long, value_enum, default_value_t)]
     format: Format,
 
-    /// Save the accepted prefix of each refused run in this directory, for `rerun` and `graph`.
+    /// Save the accepted prefix of each refused run in this directory, for `rerun` and `graph`. A prefix of more than
+    /// 100,000 steps is not saved. `rerun` confirms the refusal until the model explains the next line.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
 
-    /// Also write an HTML page with verdicts, counterexamples and coverage.
+    /// Also write an HTML page with verdicts, counterexamples and coverage. It shows explained prefixes of at most
+    /// 2,000 steps.
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
 

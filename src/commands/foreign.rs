@@ -17,15 +17,18 @@ const SUBCOMMANDS: [&str; 6] = ["check", "resume", "simulate", "explore", "rerun
 #[derive(Args)]
 #[command(next_help_heading = "A node in any language", about = None, long_about = None)]
 pub(super) struct NodeArgs {
-    /// Check this program instead of any built-in model. It speaks the node protocol; `init` writes an example.
+    /// Check this program instead of any built-in model. It speaks the node protocol; `init` writes an example. COMMAND
+    /// is the program with its arguments. Quotes group words, but no shell runs. On Windows, a backslash escapes
+    /// nothing. Without a name, `simulate` takes the scenario's models in turn, and they share the timeout.
     #[arg(long, value_name = "COMMAND")]
     node: Option<String>,
 
-    /// A TOML or JSON file with the node's workload, faults and properties.
+    /// A TOML or JSON file with the node's workload, faults and properties. For --bound, its number of nodes is called
+    /// `replicas`, and must include every node that has calls.
     #[arg(long, value_name = "FILE", requires = "node")]
     scenario: Option<PathBuf>,
 
-    /// Maximum time for one answer of the node, in seconds (by default 10).
+    /// Maximum time for one answer of the node, in seconds (by default 10). Replaces the scenario's `timeout`.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds, requires = "node")]
     node_timeout: Option<Duration>,
 

@@ -25,8 +25,6 @@ pub const NEEDS_TIME: &str = "the node reads the time, which searches and the CR
 /// The error for a program whose count of fresh ids falls, so that it would draw an id again.
 pub(crate) const FORGOTTEN_IDS: &str =
     "the answer's `fresh_ids` must count all ids that the node has drawn, but it has decreased";
-/// The restriction of a check in which a node has drawn a fresh id.
-pub(crate) const ONE_ID_ORDER: &str = "one order of fresh ids";
 
 /// Converts a number of milliseconds, unless it is negative or more than ten years.
 #[must_use]

@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use concord_checker::checker::abort_check;
 use concord_checker::cluster::letter;
+use concord_checker::restriction;
 use concord_checker::simulator::Activity;
 use foldhash::HashMap;
 use foldhash::fast::RandomState;
@@ -17,7 +18,7 @@ use serde::{Serialize, Serializer};
 
 use crate::executor::{Driver, Evaluation, Executor, Runtime};
 use crate::json::{Json, excerpt, stable_hash};
-use crate::step::{Answer, Event, FORGOTTEN_IDS, Input, MAX_CHOICES, ONE_ID_ORDER, Status};
+use crate::step::{Answer, Event, FORGOTTEN_IDS, Input, MAX_CHOICES, Status};
 use crate::timer_coverage::TimerCoverage;
 use crate::{Error, Node};
 
@@ -165,7 +166,7 @@ impl Table {
     /// Returns the restriction on the order of fresh ids, if any node has drawn one.
     pub(crate) fn id_restriction(&self) -> Option<String> {
         let has_ids = self.memo().states.values().any(|state| state.fresh_ids > 0);
-        has_ids.then(|| ONE_ID_ORDER.to_owned())
+        has_ids.then(|| restriction::ONE_ID_ORDER.to_owned())
     }
 
     /// Returns the text of a message in counterexamples.

@@ -196,8 +196,8 @@ fn sigint_exits_130_with_partial_results() {
     send_signal("INT", &child.id().to_string());
     let rest: Vec<_> = output.lines().map(Result::unwrap).collect();
     assert_eq!(child.wait().unwrap().code(), Some(130));
-    let last = rest.last().unwrap();
-    assert!(last.starts_with("INCONCLUSIVE"), "{last}");
+    let has_verdict = rest.iter().any(|line| line.starts_with("INCONCLUSIVE"));
+    assert!(has_verdict, "{rest:?}");
 }
 
 /// Starts the command with SIGHUP ignored, as `nohup` does.
@@ -216,8 +216,8 @@ fn ignored_sighup_does_not_stop_the_run() {
     let mut output = BufReader::new(child.stdout.take().unwrap());
     output.read_line(&mut String::new()).unwrap();
     send_signal("HUP", &child.id().to_string());
-    let last = output.lines().map(Result::unwrap).last().unwrap();
-    assert!(last.starts_with("PASS"), "{last}");
+    let rest: Vec<_> = output.lines().map(Result::unwrap).collect();
+    assert!(rest.iter().any(|line| line.starts_with("PASS")), "{rest:?}");
     assert_eq!(child.wait().unwrap().code(), Some(0));
 }
 

@@ -11,13 +11,10 @@ use super::bounds::{Links, Order, Publications, Timers};
 use super::network::Timer;
 use super::protocol::Protocol;
 use super::state::State;
+use crate::restriction;
 
 /// The name of the bound on the messages of one timer on one link.
 pub(super) const TIMER_MESSAGES: &str = "timer_messages";
-
-/// The restriction that a crash cannot fall between two writes of a step, nor between an output and a later write.
-#[doc(hidden)]
-pub const ATOMIC_WRITES: &str = "a step's writes precede its crash";
 
 /// The network of a cluster.
 #[derive(Clone, Copy, Debug, Default)]
@@ -162,7 +159,10 @@ impl<P: Protocol> Cluster<P> {
         let crashes = bounds.faults.crashes > 0;
         let max = self.environment.timer_messages;
         let plural = if max == 1 { "" } else { "s" };
-        let throttled = format!("at most {max} message{plural} of a timer per link");
+        let throttled = format!(
+            "at most {max} message{plural} {}",
+            restriction::TIMER_MESSAGES
+        );
         // A resumed search may not repeat a merge.
         let may_merge = is_simplified
             && bounds.order == Order::Unordered
@@ -185,7 +185,7 @@ impl<P: Protocol> Cluster<P> {
             ),
             (
                 may_merge || self.has_merged.load(Ordering::Relaxed),
-                "equal messages merged",
+                restriction::MERGED_MESSAGES,
             ),
             (
                 bounds.links == Links::InTurn && bounds.replicas > 2,
@@ -195,17 +195,17 @@ impl<P: Protocol> Cluster<P> {
                 bounds.publications == Publications::AtOnce && self.protocol.has_publications(),
                 "atomic publications",
             ),
-            (is_simplified && crashes, "atomic sends"),
+            (is_simplified && crashes, restriction::ATOMIC_SENDS),
             (
                 is_simplified && occurred("partition"),
-                "partitions isolate single nodes",
+                restriction::SINGLE_NODE_PARTITIONS,
             ),
             (
                 is_simplified && (crashes || occurred("partition")),
-                "crashes and partitions drop no messages",
+                restriction::LOSSLESS_FAULTS,
             ),
-            (self.is_real() && crashes, ATOMIC_WRITES),
-            (has_atomic_start, "no crash during a first start"),
+            (self.is_real() && crashes, restriction::ATOMIC_WRITES),
+            (has_atomic_start, restriction::ATOMIC_START),
         ];
         let applying = restrictions.iter().filter(|(applies, _)| *applies);
         applying.map(|(_, text)| (*text).to_owned()).collect()

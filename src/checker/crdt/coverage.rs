@@ -11,14 +11,11 @@ use super::action::Kind;
 use super::bounds::{Bounds, Delivery};
 use super::history::{Histories, HistoryId, Input};
 use super::model::ConvergenceModel;
-use super::overtaking;
 use super::properties::{CONVERGES, comparable};
 use super::reduction::{are_deliverable, reaches};
 use super::spec::SpecificationInfo;
 use super::state::State;
-
-/// The restriction of executions that skip no read.
-pub(super) const EVERY_READ: &str = "a read after every input";
+use crate::restriction;
 
 /// Returns the ways in which the model is smaller than a real system.
 pub(super) fn restrictions(model: &ConvergenceModel) -> Vec<String> {
@@ -29,7 +26,7 @@ pub(super) fn restrictions(model: &ConvergenceModel) -> Vec<String> {
     let limits = format!("at most {}", Vec::from_iter(limits).join(", "));
     let mut restrictions = Vec::from_iter((bounds.operations > 0).then_some(limits));
     restrictions.extend(network_restrictions(&bounds, &model.specifications));
-    restrictions.push(EVERY_READ.to_owned());
+    restrictions.push(restriction::EVERY_READ.to_owned());
     restrictions.extend(model.options.restrictions());
     restrictions
 }
@@ -44,28 +41,25 @@ pub(super) fn network_restrictions(
     let has_gaps = delivery.has_gaps();
     let uses_visibility = specifications.iter().any(|it| it.uses_visibility);
     let restrictions = [
-        (delivery == Delivery::Causal, "causal delivery"),
-        (delivery == Delivery::PerSender, "FIFO delivery"),
-        (
-            delivery == Delivery::Never,
-            "operations travel only by sync",
-        ),
+        (delivery == Delivery::Causal, restriction::CAUSAL_DELIVERY),
+        (delivery == Delivery::PerSender, restriction::FIFO_DELIVERY),
+        (delivery == Delivery::Never, restriction::ONLY_SYNCS),
         (
             delivery != Delivery::Never && bounds.has_sync(),
-            "operations without a message travel only by sync",
+            restriction::SILENT_OPERATIONS,
         ),
-        (bounds.duplicates == 0, "no duplicates"),
+        (bounds.duplicates == 0, restriction::NO_DUPLICATES),
         (
             !allows(Kind::Duplicate) && delivery != Delivery::Never && bounds.has_sync(),
-            overtaking::RESTRICTION,
+            restriction::NO_OVERTAKING,
         ),
-        (!allows(Kind::Reload), "no restarts"),
-        (allows(Kind::Session), "atomic sessions"),
-        (allows(Kind::Reply), "one reply per request"),
-        (has_gaps, "only causally closed states are compared"),
+        (!allows(Kind::Reload), restriction::NO_RESTARTS),
+        (allows(Kind::Session), restriction::ATOMIC_SESSIONS),
+        (allows(Kind::Reply), restriction::ONE_REPLY),
+        (has_gaps, restriction::CLOSED_STATES),
         (
             has_gaps && uses_visibility && !bounds.checks_gaps,
-            "specifications skip operations of unknown visibility",
+            restriction::UNKNOWN_VISIBILITY,
         ),
     ];
     let applying = restrictions.into_iter().filter(|(applies, _)| *applies);

@@ -7,8 +7,7 @@ use concord_search::model;
 use concord_search::simulator::{Probe, SEED, Scope};
 
 use super::bounds::{Bounds, DUPLICATES, OPERATIONS, OVERTAKEN};
-
-pub(super) const RESTRICTION: &str = "no operation arrives after a sync has carried it";
+use crate::restriction;
 
 /// Returns the probe of a check, unless its bounds rule out overtaken operations or already allow them.
 pub(super) fn probe(bounds: &Bounds, scope: &Scope, has_messages: bool) -> Option<Probe> {
@@ -17,8 +16,8 @@ pub(super) fn probe(bounds: &Bounds, scope: &Scope, has_messages: bool) -> Optio
     (bounds.may_overtake() && bounds.has_sync() && !is_chosen).then_some(Probe {
         bound: OVERTAKEN,
         workload: OPERATIONS,
-        step: "overtaken operation",
-        restriction: RESTRICTION,
+        step: restriction::ONE_OVERTAKING,
+        restriction: restriction::NO_OVERTAKING,
         is_relevant: has_messages,
         warning,
     })

@@ -19,6 +19,7 @@ use super::plan::Change;
 use super::report::{PropertyVerdict, Reference, Run, Strategy};
 use super::simulation::Coverage;
 use super::vacuity::NO_WARNINGS;
+use crate::restriction;
 
 /// The result of a run: its report, its counterexamples, and the limit that ended it.
 #[derive(Clone, Debug)]
@@ -319,9 +320,7 @@ impl Findings {
             assurance.checked_by = checked_by;
             assurance.sampled.clone_from(&self.sampled);
             if self.sampled.as_ref().is_some_and(|it| it.walks == 0) {
-                assurance
-                    .restrictions
-                    .push("no walk has ended in time".to_owned());
+                assurance.restrictions.push(restriction::NO_WALK.to_owned());
             }
         }
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use concord_checker::checker::{Assurance, Comparison, Judgement, Run, Strategy, Verdict};
 use concord_checker::readable::{MAX_COLUMNS, wrap_list};
 
-use super::{Check, Finished, Verbosity};
+use super::{Check, Finished, Verbosity, restrictions};
 use crate::text::{self, DIM, MAX_NAMES, counted};
 
 /// The maximum number of runs of built-in models whose claims are printed without `--verbose`.
@@ -127,6 +127,20 @@ pub(super) fn text(
         }
         lines.extend(audits(done));
     }
+    render(&lines, terminal)
+}
+
+/// Renders the meaning and the remedy of the restrictions that the claims list.
+pub(super) fn explanations(done: &[Finished], terminal: Option<usize>) -> String {
+    let claims = Vec::from_iter(done.iter().filter_map(|it| Claim::of(it, true, true)));
+    let searched = claims.iter().flat_map(Claim::restrictions);
+    let samples = claims.iter().filter_map(|it| it.assurance.sampled.as_ref());
+    let listed = searched.chain(samples.flat_map(|it| &it.restrictions));
+    let listed = Vec::from_iter(listed.map(String::as_str));
+    render(&restrictions::explain(&listed), terminal)
+}
+
+fn render(lines: &[String], terminal: Option<usize>) -> String {
     let width = terminal.map_or(MAX_COLUMNS, |width| width.min(MAX_COLUMNS));
     let lines = lines.iter().map(|line| wrap_list(line, width));
     lines.map(|line| format!("{DIM}{line}{DIM:#}\n")).collect()

@@ -11,6 +11,7 @@ mod github;
 pub(crate) mod junit;
 #[cfg(feature = "prove")]
 pub(crate) mod prove;
+mod restrictions;
 pub(crate) mod resume;
 mod runner;
 pub(crate) mod saved;
@@ -91,11 +92,13 @@ pub struct Check {
     #[arg(long, value_name = "M/N")]
     partition: Option<Partition>,
 
-    /// Preset bounds.
+    /// Preset bounds. Variants always use the quick bounds.
     #[arg(long, value_enum, default_value_t)]
     budget: BudgetName,
 
-    /// Change a bound in the models that have it, for example `calls=4`.
+    /// Change a bound in the models that have it, for example `calls=4`. May be repeated. A variant may escape under
+    /// smaller bounds. If no selected model has the bound, the error names those that do. If only the quick model has
+    /// it, `--budget full` warns, which is an error under --strict.
     #[arg(long, value_name = "NAME=N")]
     bound: Vec<BoundChange>,
 
@@ -103,15 +106,20 @@ pub struct Check {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
     threads: Option<u16>,
 
-    /// Maximum number of states in one run. The cutoff is deterministic.
+    /// Maximum number of states in one run. The cutoff is deterministic. A run never holds more than 4,294,967,294
+    /// states. Cannot be combined with a search on disk or across processes.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     max_states: Option<u64>,
 
-    /// Maximum time for all runs together, in seconds. The smallest models finish first.
+    /// Maximum time for all runs together, in seconds. The smallest models finish first. The audit of a node can take
+    /// as long again, and the hint about growing state and the audit of the walks can each take a further quarter. A
+    /// running handler ends first, and a counterexample is still replayed. A Rust model that does not return is
+    /// reported as inconclusive after five more seconds, or a twentieth of the running time if that is longer.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
     timeout: Option<Duration>,
 
-    /// Maximum memory of the process, for example 500M or 2GiB.
+    /// Maximum memory of the process, for example 500M or 2GiB. The runs then take turns. On Linux, a search also ends,
+    /// as inconclusive, at about two thirds of `ulimit -v` or `ulimit -d`.
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     memory: Option<usize>,
 
@@ -120,7 +128,9 @@ pub struct Check {
     #[arg(long, value_name = "SIZE", value_parser = parse_size, conflicts_with = "max_states")]
     disk: Option<usize>,
 
-    /// Search on disk in this directory, so that `resume DIR` can continue after any interruption.
+    /// Search on disk in this directory, so that `resume DIR` can continue after any interruption. The search saves
+    /// after each breadth-first layer, when memory is full, and on a signal or --timeout. The directory is never
+    /// deleted.
     #[arg(long, value_name = "DIR", conflicts_with = "max_states")]
     #[serde(skip)]
     checkpoint: Option<PathBuf>,
@@ -147,7 +157,8 @@ pub struct Check {
     #[arg(hide = !cfg!(feature = "distributed"))]
     workers: Option<u16>,
 
-    /// Method by which nodes are checked (default: auto).
+    /// Method by which nodes are checked (default: auto). The default is `search` with --max-states, a maximum depth, a
+    /// disk or several processes.
     #[arg(long, value_enum)]
     method: Option<MethodName>,
 
@@ -157,12 +168,14 @@ pub struct Check {
     safety_only: bool,
 
     /// Check only the specification's invariants and convergence. Skips the comparisons with a second implementation,
-    /// which a valid change of a built-in protocol can violate.
+    /// which a valid change of a built-in protocol can violate. Also skips the variants, unless you ask for them.
+    /// Counterexamples record this flag as the bound `no_comparisons`.
     #[arg(long)]
     #[serde(default)]
     no_comparisons: bool,
 
-    /// Enable symmetry reduction.
+    /// Enable symmetry reduction. States count as one if they differ only by a permutation of interchangeable nodes.
+    /// Liveness properties are refused, so skip them with --safety-only.
     #[arg(long)]
     #[serde(default)]
     symmetry: bool,
@@ -172,12 +185,15 @@ pub struct Check {
     #[serde(default)]
     property: Vec<String>,
 
-    /// Also check that every state has an enabled action, unless the system has terminated.
+    /// Also check that every state has an enabled action, unless the system has terminated. This also applies with
+    /// --property.
     #[arg(long)]
     #[serde(default)]
     deadlock: bool,
 
-    /// Fail on warnings, such as a `leads_to` that is never triggered, and if a limit cuts the check short.
+    /// Fail on warnings, such as a `leads_to` that is never triggered, and if a limit cuts the check short. A strict
+    /// check counts work instead of time, so it requires the same extent on every machine. It waives nothing that
+    /// --bound has made unreachable.
     #[arg(long)]
     #[serde(default)]
     strict: bool,
@@ -196,16 +212,19 @@ pub struct Check {
     #[serde(default)]
     seed: u64,
 
-    /// Use 128-bit instead of 64-bit fingerprints.
+    /// Use 128-bit instead of 64-bit fingerprints. They take 8 more bytes for each state.
     #[arg(long)]
     #[serde(default)]
     wide_fingerprints: bool,
 
-    /// End a search at its first safety violation, and the check at the first run that fails.
+    /// End a search at its first safety violation, and the check at the first run that fails. The search still finishes
+    /// the depth of that violation.
     #[arg(long)]
     fail_fast: bool,
 
-    /// Print every run and its restrictions. Also explains every failure, and why a method did not apply.
+    /// Print every run and its restrictions. Also explains every failure, and why a method did not apply. Below the
+    /// verdict, it gives the meaning and the remedy of each restriction. Without this flag, only the simplest failure
+    /// of each system is shown in full.
     #[arg(short, long, conflicts_with = "quiet")]
     verbose: bool,
 
@@ -213,7 +232,9 @@ pub struct Check {
     #[arg(short, long)]
     quiet: bool,
 
-    /// How much of each state to print in a counterexample. `full` also prints whole messages.
+    /// How much of each state to print in a counterexample. `full` also prints whole messages. Otherwise a JSON message
+    /// shows its type and the fields that distinguish it from the other messages, and `…` stands for the rest.
+    /// Different messages that would still look equal are numbered, as in `#2`.
     #[arg(long, value_enum, default_value_t)]
     states: StatesShown,
 
@@ -225,11 +246,15 @@ pub struct Check {
     #[arg(long, value_enum, default_value_t)]
     format: Format,
 
-    /// Also write a JUnit report to this file.
+    /// Also write a JUnit report to this file. It has a suite for each model and a case for each run. To protect
+    /// inputs, an existing file is replaced only if it is empty, holds XML or HTML, or is plain text named `*.xml` or
+    /// `*.html`.
     #[arg(long, value_name = "FILE")]
     junit: Option<PathBuf>,
 
-    /// Also save every counterexample in this directory, for `concord rerun`.
+    /// Also save every counterexample in this directory, for `concord rerun`. An earlier file of the same name with
+    /// other steps is moved to `DIR/.replaced`, which `rerun DIR` skips. A symbolic link inside the directory is
+    /// replaced or refused, so its target stays unchanged.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
 
@@ -468,6 +493,9 @@ impl Check {
                 }
                 console.print(summary::without_comparisons(skipped.as_deref()))?;
                 console.print(summary::text(&report, all.sum()))?;
+                if verbosity == Verbosity::All {
+                    console.print(claims::explanations(&done, console.width))?;
+                }
             }
         }
         if console.owns_process {

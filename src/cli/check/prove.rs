@@ -48,7 +48,7 @@ pub struct Prove {
     #[arg(long)]
     no_faults: bool,
 
-    /// Do not pass a proof that has warnings.
+    /// Do not pass a proof that has warnings. Its verdict is then `unknown`, and the exit code is 3.
     #[arg(long)]
     strict: bool,
 
@@ -60,11 +60,13 @@ pub struct Prove {
     #[arg(long, value_name = "PROGRAM")]
     solver: Option<PathBuf>,
 
-    /// Maximum CPU time of the solver for one query, in seconds (default: 10, unless a proof sets it).
+    /// Maximum CPU time of the solver for one query, in seconds (default: 10, unless a proof sets it). A lower hard
+    /// limit of the shell still applies.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
     query_timeout: Option<Duration>,
 
-    /// Save every query in this directory, as SMT-LIB with the solver's answer.
+    /// Save every query in this directory, as SMT-LIB with the solver's answer. Another solver then fails on a query if
+    /// it disagrees.
     #[arg(long, value_name = "DIR")]
     save_queries: Option<PathBuf>,
 

@@ -41,7 +41,7 @@ pub struct Resume {
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     disk: Option<usize>,
 
-    /// The index of this process, for a check with --hosts.
+    /// The index of this process, for a check with --hosts. Every process of a distributed search needs it.
     #[arg(long, value_name = "I")]
     process: Option<usize>,
 

@@ -34,6 +34,11 @@ Examples:
 Runs until interrupted.";
 
 /// Explore a model in the browser: verdicts, counterexamples and manual walks.
+///
+/// Checks a model and its variants, and serves the results. Name a variant to open on its counterexample.
+///
+/// You can also take steps by hand, from an initial state or from any step of a counterexample. The URL records these
+/// steps. "Save as file" downloads them for `graph` and, if they violate a property, for `rerun`.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Explore {

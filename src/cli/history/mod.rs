@@ -51,6 +51,9 @@ enum Consistency {
 }
 
 /// Check histories of client operations, such as Jepsen's, against a built-in data type.
+///
+/// The folder of a Jepsen or Maelstrom run stands for its `history.edn`, or else its `history.txt` or `jepsen.log`. The
+/// folders `store` and `store/TEST` stand for all their runs.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub struct HistoryCommand {
@@ -58,11 +61,13 @@ pub struct HistoryCommand {
     #[arg(value_name = "FILE", required = true)]
     files: Vec<PathBuf>,
 
-    /// The data type that the operations act on. By default, it is inferred from their functions.
+    /// The data type that the operations act on. By default, it is inferred from their functions. A history that fits
+    /// several data types is unusable.
     #[arg(long, value_parser = model_parser())]
     model: Option<Model>,
 
-    /// The value of every object before its first update, in JSON or EDN.
+    /// The value of every object before its first update, in JSON or EDN. By default, a register or key is null, a set
+    /// is empty, and a count is 0.
     #[arg(long, value_name = "VALUE", value_parser = parse_initial, allow_negative_numbers = true)]
     initial: Option<Value>,
 
@@ -70,7 +75,8 @@ pub struct HistoryCommand {
     #[arg(long, value_name = "FILE")]
     mapping: Option<PathBuf>,
 
-    /// Treat the files as the clients of one history, and order their events by time.
+    /// Treat the files as the clients of one history, and order their events by time. The clients must share a clock.
+    /// Process names are local to each file, and a file's records without a process belong to one process.
     #[arg(long)]
     merge: bool,
 
@@ -94,7 +100,8 @@ pub struct HistoryCommand {
     #[arg(long)]
     strict: bool,
 
-    /// Maximum time to check one history after it is read, in seconds.
+    /// Maximum time to check one history after it is read, in seconds. Deciding linearizability is NP-complete, so set
+    /// this in CI.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
     timeout: Option<Duration>,
 
@@ -106,7 +113,8 @@ pub struct HistoryCommand {
     #[arg(long, value_enum, default_value_t)]
     format: Format,
 
-    /// Also write an HTML page with a timeline of each history.
+    /// Also write an HTML page with a timeline of each history. It draws at most 60 operations of a refused
+    /// sub-history, with one lane per process. Arrows connect at most 24 operations.
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
 

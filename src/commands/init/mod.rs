@@ -20,6 +20,9 @@ use source::Source;
 use starter::Starter;
 
 /// Write a starter project: a replicated counter, with everything needed to check it. No file is overwritten.
+///
+/// The starter joins a Go module, or a Cargo workspace whose `members` match its folder. In a package of ES modules,
+/// the JavaScript files end in `.cjs`. Nothing is written if a subfolder that the starter needs is a symbolic link.
 #[derive(Args)]
 pub(super) struct Init {
     /// The folder, which is created if it is missing.

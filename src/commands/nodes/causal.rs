@@ -63,7 +63,8 @@ pub(crate) struct NodeArguments {
     #[arg(long, value_name = "ADDRESS")]
     listen: String,
 
-    /// Another member of the group. SERVER_NAME is the name in its certificate, if that differs from HOST.
+    /// Another member of the group. SERVER_NAME is the name in its certificate, if that differs from HOST. Name every
+    /// other member with its own --peer.
     #[arg(
         long = "peer",
         value_name = "NAME=HOST:PORT[,SERVER_NAME]",
@@ -76,7 +77,8 @@ pub(crate) struct NodeArguments {
     #[arg(long, value_name = "DIRECTORY")]
     dir: PathBuf,
 
-    /// Root certificates, one of which signed each member's certificate (PEM).
+    /// Root certificates, one of which signed each member's certificate (PEM). The file may hold several roots, and
+    /// text outside them is ignored. It is read when the node starts.
     #[arg(long, value_name = "FILE")]
     ca: PathBuf,
 

@@ -18,11 +18,15 @@ use crate::adapters::{ClusterName, Error};
 /// The options that protect a node's store.
 #[derive(Args, Clone)]
 pub(super) struct StoreOptions {
-    /// Replicate only with peers of this cluster. The name is stored, and stays in effect without the flag.
+    /// Replicate only with peers of this cluster. The name is stored, and stays in effect without the flag. Keep
+    /// passing it, because damage can destroy the stored name. NAME has 1 to 64 ASCII letters, digits, `.`, `_` or `-`,
+    /// and does not authenticate peers. A named node refuses peers with another name or none, and the store of another
+    /// cluster.
     #[arg(long, value_name = "NAME")]
     pub(super) cluster: Option<ClusterName>,
 
-    /// Start from the intact records of a damaged store and serve them, even if no peer can supply the rest.
+    /// Start from the intact records of a damaged store and serve them, even if no peer can supply the rest. Their
+    /// values may be lower than before. Pass this flag for one start only.
     #[arg(long)]
     accept_loss: bool,
 }

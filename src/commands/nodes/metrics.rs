@@ -18,7 +18,9 @@ const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 /// The command-line option that enables the metrics endpoint.
 #[derive(Args, Clone)]
 pub(super) struct Metrics {
-    /// Serve Prometheus metrics at this address, under /metrics; port 0 picks a free port.
+    /// Serve Prometheus metrics at this address, under /metrics; port 0 picks a free port. The endpoint has no
+    /// authentication or encryption, so use an address that only your monitoring can reach. A connection serves one GET
+    /// or HEAD request, and is closed after 10 idle seconds.
     #[arg(long = "metrics", value_name = "ADDRESS")]
     address: Option<String>,
 }

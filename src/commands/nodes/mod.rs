@@ -52,7 +52,8 @@ impl Command {
 /// Optional TLS certificates of a node.
 #[derive(Args, Clone)]
 struct Certificates {
-    /// Root certificates, one of which signed each node's certificate (PEM).
+    /// Root certificates, one of which signed each node's certificate (PEM). The file may hold several roots, and text
+    /// outside them is ignored. It is read when the node starts.
     #[arg(long, value_name = "FILE", requires_all = ["cert", "key"])]
     ca: Option<PathBuf>,
 

@@ -71,7 +71,7 @@ pub(super) struct Replay {
     ///
     /// Equal clocks must imply equal sets, every received operation must have been submitted, and some interleaving
     /// must respect all messages. The overall verdict comes last (`concord.together/1` in JSON) and determines the exit
-    /// code.
+    /// code. The traces are held in memory, and some nodes may be omitted.
     #[arg(long, conflicts_with = "follow")]
     together: bool,
 

@@ -64,11 +64,15 @@ const FLAGS_OF_WALKS: [&str; 9] = [
 #[command(next_help_heading = "Many replicas")]
 #[group(requires = "replicas", conflicts_with_all = FLAGS_OF_WALKS)]
 struct Replicas {
-    /// Run N replicas of `counter`, `causal` or `pullsync` until they converge, once for each N.
+    /// Run N replicas of `counter`, `causal` or `pullsync` until they converge, once for each N. N is at most 100,000
+    /// for `counter`, 20,000 for `pullsync` and 10,000 for `causal`. `causal` is quadratic in time and memory: at its
+    /// maximum, it needs more than 8 GB and accepts at most 5 operations. A run fails if it has not converged 600
+    /// simulated seconds after the last write or fault. --seed determines each run, and --timeout limits the real time
+    /// of all runs together.
     #[arg(long, value_name = "N,...", value_delimiter = ',')]
     replicas: Vec<usize>,
 
-    /// Number of client writes (the default depends on the system).
+    /// Number of client writes (the default depends on the system). N is at most 10,000.
     #[arg(long, value_name = "N")]
     operations: Option<u64>,
 
@@ -81,7 +85,7 @@ struct Replicas {
     )]
     loss: f64,
 
-    /// Percentage of replicas that crash and restart.
+    /// Percentage of replicas that crash and restart. Each of them crashes once.
     #[arg(
         long,
         value_name = "PERCENT",
@@ -90,7 +94,7 @@ struct Replicas {
     )]
     churn: f64,
 
-    /// Number of times that the network splits in half.
+    /// Number of times that the network splits in half. The halves are random, and N is at most 100.
     #[arg(long, value_name = "N", default_value_t = 2)]
     partitions: u64,
 

@@ -11,6 +11,7 @@ use std::sync::{Arc, Once};
 use concord_checker::checker::{Limits, abort_check};
 use concord_checker::crdt::{self, Convergence, ConvergenceModel};
 use concord_checker::registry::{Budget, Subject as _};
+use concord_checker::restriction;
 use concord_checker::simulator::{
     Activity, Execution, Fact, Probe, Profile, Scope, Setup, Simulator, Work,
 };
@@ -75,25 +76,18 @@ pub(crate) fn check(
     let processes = Arc::clone(sessions);
     let live = with_invariants(live, features, move |it| processes.violation(&it));
     let timers = if options.merges.or(options.requests).is_some() {
-        "timers fire only to sync, all at once"
+        restriction::SYNC_TIMERS
     } else {
-        "no timers"
+        restriction::NO_TIMERS
     };
-    let mut restrictions = vec![
-        "atomic sends, which arrive together",
-        "messages of starts and restarts are lost",
-    ];
-    restrictions.extend(
-        options
-            .merges
-            .map(|_| "a merge leaves its sender unchanged"),
-    );
+    let mut restrictions = vec![restriction::JOINED_SENDS, restriction::LOST_START_MESSAGES];
+    restrictions.extend(options.merges.map(|_| restriction::UNCHANGED_SENDER));
     restrictions.push(timers);
     if features.has_machine {
         restrictions.push("random numbers and clocks depend only on a node and its inputs");
     }
     if features.predicates.iter().any(|it| it.reads_calls) {
-        restrictions.push("history invariants are not checked");
+        restrictions.push(restriction::NO_HISTORY_INVARIANTS);
     }
     let mut check = searched_model.check();
     for restriction in &restrictions {
@@ -252,7 +246,7 @@ impl Simulator for Validated {
         let restrictions = self
             .restrictions
             .iter()
-            .chain(&["messages sent on receipt are lost"]);
+            .chain(&[restriction::LOST_RESPONSES]);
         profile
             .restrictions
             .extend(restrictions.map(|text| (*text).to_owned()));

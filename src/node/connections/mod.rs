@@ -15,9 +15,6 @@ use crate::json::Json;
 
 /// The error for a command of a node that has not declared its use of connections.
 pub(crate) const UNDECLARED: &str = "the node uses connections without declaring so: list `connections` in the answer to its start, or set `Node::USES_CONNECTIONS` in Rust";
-/// The ways in which connections are gentler than real ones.
-pub(crate) const RESTRICTION: &str =
-    "connections have unlimited buffers, and are accepted before they are connected";
 
 /// A node's end of a connection; see [`Context::connect`](crate::Context::connect).
 ///

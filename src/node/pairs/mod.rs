@@ -21,7 +21,8 @@ use std::time::{Duration, Instant};
 
 use concord_checker::Check;
 use concord_checker::checker::{Attempt, Bounds, Checkable as _, Limits, Proof, Prover};
-use concord_checker::cluster::{ATOMIC_WRITES, ClusterBounds};
+use concord_checker::cluster::ClusterBounds;
+use concord_checker::restriction;
 use concord_checker::simulator::Activity;
 
 use self::pause::Pause;
@@ -193,7 +194,7 @@ impl Pairs {
         let audit = diagnostics.run_audit(limits);
         proof.audited_steps = audit.map_err(|error| first_line(&error))?.repeated;
         let crashes = self.bounds.faults.crashes > 0;
-        restrictions.extend(crashes.then(|| ATOMIC_WRITES.to_owned()));
+        restrictions.extend(crashes.then(|| restriction::ATOMIC_WRITES.to_owned()));
         Ok(Attempt::Proved(proof, restrictions))
     }
 }

@@ -10,10 +10,10 @@ use std::sync::Arc;
 use concord_checker::Check;
 use concord_checker::checker::{Bounds, Checkable, Kind, set_bound};
 use concord_checker::cluster::{ActionOf, ClientProgram, Cluster, ClusterBounds, Order, Timers};
+use concord_checker::restriction;
 
 use crate::clocks::MILLION;
 use crate::cluster::{Adapter, Call, Tick};
-use crate::connections;
 use crate::consistency::Level;
 use crate::json::{Json, excerpt};
 use crate::paths::ended_timers;
@@ -94,7 +94,7 @@ impl Features {
         restrictions.extend(
             features
                 .has_connections
-                .then(|| connections::RESTRICTION.to_owned()),
+                .then(|| restriction::IDEAL_CONNECTIONS.to_owned()),
         );
         features.restrictions = restrictions.into_iter().collect();
         for (name, reads_calls) in invariants {

@@ -11,6 +11,7 @@ use super::Scenario;
 use crate::clocks::{MILLION, Timing};
 use crate::json::excerpt;
 use crate::step::duration_from_millis;
+use concord_checker::restriction;
 
 /// The name in `timer_firings` that stands for all other timers.
 pub(super) const OTHERS: &str = "*";
@@ -190,22 +191,24 @@ impl Scenario {
         let mut restrictions = Vec::new();
         if has_durations {
             restrictions.push(match self.timing().drift_ppm {
-                0 => "timers fire exactly after their durations".to_owned(),
+                0 => restriction::EXACT_TIMERS.to_owned(),
                 ppm => format!(
-                    "timers fire within {}% of their durations",
-                    ppm as f64 / 1e4
+                    "timers fire within {}% {}",
+                    ppm as f64 / 1e4,
+                    restriction::DRIFTING_TIMERS
                 ),
             });
         }
         if has_durations && self.delays_timeouts() {
-            restrictions.push("no time passes while a due timer waits for messages".to_owned());
+            restrictions.push(restriction::WAITING_TIMERS.to_owned());
         }
         if let Some(delay) = self.timing().max_delay {
             restrictions.push(format!("no message takes longer than {delay:?}"));
         }
         if !self.timer_firings.is_empty() {
             restrictions.push(format!(
-                "maximum firings per timer and start of a node: {}",
+                "{}: {}",
+                restriction::TIMER_FIRINGS,
                 self.timer_firings
             ));
         }

@@ -20,8 +20,9 @@ mod transcript;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use concord_checker::checker::Bounds;
-use concord_checker::cluster::{ATOMIC_WRITES, ClientProgram, Faults};
+use concord_checker::cluster::{ClientProgram, Faults};
 use concord_checker::readable::counted;
+use concord_checker::restriction;
 use concord_checker::simulator::{
     Activity, EventKind, Execution, Profile, Purpose, Scope, Setup, Simulator, Work,
 };
@@ -315,7 +316,7 @@ impl Simulator for NodeSimulator {
         let mut restrictions =
             Vec::from_iter((!limits.is_empty()).then(|| format!("at most {}", limits.join(", "))));
         restrictions.push(match scenario.clients_per_node {
-            1 => "one open call per node".to_owned(),
+            1 => restriction::ONE_OPEN_CALL.to_owned(),
             count => format!("{count} open calls per node"),
         });
         restrictions.extend_from_slice(&self.features.restrictions);
@@ -323,15 +324,17 @@ impl Simulator for NodeSimulator {
         if let Some(machine) = plan.machine {
             restrictions.extend(machine.restrictions(scenario, has_crashes));
         } else if has_crashes {
-            restrictions.push(ATOMIC_WRITES.to_owned());
+            restrictions.push(restriction::ATOMIC_WRITES.to_owned());
         }
         restrictions.extend(scenario.walk_restrictions(plan.drift_ppm, self.table.has_durations()));
         restrictions.extend(self.table.id_restriction());
         restrictions.push(format!(
-            "a walk ends once its liveness properties have held for up to {MAX_CALM_TIMEOUTS} timeouts, or after an idle year"
+            "{} for up to {MAX_CALM_TIMEOUTS} timeouts, or after an idle year",
+            restriction::SETTLED_WALK
         ));
         restrictions.push(format!(
-            "a livelock is suspected after {} (settle_steps)",
+            "{} {} (settle_steps)",
+            restriction::SUSPECTED_LIVELOCK,
             counted(settle_steps, "fair step")
         ));
         let premises = plan.premises.iter();

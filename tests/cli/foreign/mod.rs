@@ -143,6 +143,26 @@ fn proof_and_its_absence_match_the_schema() {
 }
 
 #[test]
+fn restrictions_are_explained_below_the_verdict_only_if_verbose() {
+    let project = Project::new("calls = [[2], [1]]\ncrashes = 1\ntimer_messages = 1\n");
+    let below_verdict = |flags| {
+        let output = project.check("snapshot", flags).output;
+        let lines = output.lines().skip_while(|line| !line.starts_with("PASS"));
+        Vec::from_iter(lines.skip(1)).join("\n")
+    };
+    assert_eq!(below_verdict("--method search"), "");
+    let explained = below_verdict("--method search -v");
+    for part in [
+        "restriction: at most 1 message of a timer per link\n  meaning: More rounds",
+        "\n  remedy: Raise `timer_messages`.",
+        "restriction: a step's writes precede its crash\n  meaning: A real crash",
+    ] {
+        assert!(explained.contains(part), "{explained}");
+    }
+    assert_eq!(explained.matches("remedy:").count(), 2, "{explained}");
+}
+
+#[test]
 fn pass_names_its_method_and_explains_a_failed_one_only_if_verbose() {
     let project = Project::new(SMALL);
     let verified = project.check("snapshot", "--threads 1").output;

@@ -20,6 +20,7 @@ use super::invariant::{self, InvariantInfo};
 use super::overtaking;
 use super::properties::{COMPARED, CONVERGES, NO_PANIC};
 use super::spec::SpecificationInfo;
+use crate::restriction;
 use concord_search::readable::counted;
 use concord_search::simulator::{
     ASCII_FRESH, Activity, EventKind, Execution, Fact, Probe, Profile, REPLICAS, Scope, Setup,
@@ -77,7 +78,7 @@ impl WalkOptions {
     pub(super) fn restrictions(&self) -> Vec<String> {
         let steps = self.steps().into_iter();
         steps
-            .map(|steps| format!("{steps} only in walks"))
+            .map(|steps| format!("{steps} {}", restriction::ONLY_IN_WALKS))
             .collect()
     }
 }
@@ -200,10 +201,13 @@ impl Simulator for LiveSimulator {
             &self.specifications,
         ));
         if !options.is_unicode && budgets.operations > ASCII_FRESH {
-            restrictions.push(format!("at most {ASCII_FRESH} fresh characters"));
+            restrictions.push(format!(
+                "at most {ASCII_FRESH} {}",
+                restriction::FRESH_CHARACTERS
+            ));
         }
         if !self.invariants.is_empty() {
-            restrictions.push(super::coverage::EVERY_READ.to_owned());
+            restrictions.push(restriction::EVERY_READ.to_owned());
         }
         let depends_on_count =
             self.data_type.takes_count() || invariant::has_global(&self.invariants);

@@ -22,6 +22,7 @@ use crate::engine::report::Strategy;
 use crate::engine::run::Search;
 use crate::engine::simulation::witnesses;
 use crate::engine::vacuity;
+use crate::restriction;
 
 /// The time that the prover gets before the search, and the minimum time for finding witnesses.
 const FIRST_SLICE: Duration = Duration::from_millis(300);
@@ -156,8 +157,10 @@ impl Decision<'_> {
             let states = second.run.states;
             assurance.partial_states = Some(states);
             assurance.restrictions.push(format!(
-                "{}={} searched only up to {states} states",
-                deepening.bound, deepening.to
+                "{}={} {} {states} states",
+                deepening.bound,
+                deepening.to,
+                restriction::PARTIAL_SEARCH
             ));
         }
         Ok(first)

@@ -25,6 +25,7 @@ use super::diagnostics::apply_diagnosis;
 use super::findings::{Extent, Findings};
 use super::run::Search;
 use super::simulation::{Simulation, Walks};
+use crate::restriction;
 
 pub(crate) const DEFAULT_MEMORY: usize = 4 << 30;
 pub(crate) const DEFAULT_WALKS: u64 = 10_000;
@@ -452,15 +453,15 @@ impl<'a> Execution<'a, '_, '_> {
 
     /// Adds a restriction if a limit that depends on the machine has prevented a larger search.
     fn report_shortage(&mut self, stop: Option<Stop>, (name, value): Change) {
-        let resource = match stop {
-            Some(Stop::Time) => "time",
-            Some(Stop::Memory) => "memory",
+        let shortage = match stop {
+            Some(Stop::Time) => restriction::NO_TIME,
+            Some(Stop::Memory) => restriction::NO_MEMORY,
             _ => return,
         };
         if let Some(assurance) = self.searched.as_mut().and_then(|it| it.assurance.as_mut()) {
             assurance
                 .restrictions
-                .push(format!("not enough {resource} to search {name}={value}"));
+                .push(format!("{shortage} {name}={value}"));
         }
     }
 
@@ -581,7 +582,7 @@ impl<'a> Execution<'a, '_, '_> {
                     let count = self.plan.walks.count;
                     sampled
                         .restrictions
-                        .push(format!("not enough time for all {count} walks"));
+                        .push(format!("{} {count} walks", restriction::UNFINISHED_WALKS));
                 }
                 // The walks are meant to use up the time, which does not make the search incomplete.
                 walked.stop.take_if(|stop| *stop != Stop::Interrupt);

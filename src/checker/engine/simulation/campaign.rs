@@ -29,6 +29,7 @@ use super::shrinking::Shrinking;
 use super::{Simulation, recording};
 use crate::engine::plan::Plan;
 use crate::engine::vacuity;
+use crate::restriction;
 
 /// The maximum number of groups of findings for one property. Further causes count as the last one.
 const MAX_GROUPS: usize = 8;
@@ -193,13 +194,13 @@ impl Campaign<'_> {
             .restrictions
             .extend(tally.latest_timeout.map(|nanos| {
                 let time = Duration::from_nanos(nanos);
-                format!("the depth lets timers fire only in the first {time:.1?} of virtual time")
+                format!("{} {time:.1?} of virtual time", restriction::EARLY_TIMERS)
             }));
         if let Some(advice) = tally.advice {
             sample
                 .sampling
                 .restrictions
-                .push(format!("a walk is undecided if {advice}"));
+                .push(format!("{} {advice}", restriction::UNDECIDED_WALK));
         }
         if self.simulation.is_alone {
             sample.sampling.warnings = self.warnings(system, &sample);

@@ -86,7 +86,7 @@ pub(crate) struct NodeArguments {
     listen: String,
 
     /// A peer to replicate with, in both directions. SERVER_NAME is the name in its certificate, if that differs from
-    /// HOST.
+    /// HOST. May be repeated.
     #[arg(long = "peer", value_name = "NAME=HOST:PORT[,SERVER_NAME]")]
     #[arg(value_parser = parse_peer)]
     peers: Vec<(String, Peer)>,
@@ -96,12 +96,15 @@ pub(crate) struct NodeArguments {
     store: PathBuf,
 
     /// When counts are synced: `each` (before the response), `every=MS` (periodically, in milliseconds) or `on-demand`
-    /// (on `commit`). They survive a kill of the process in any case.
+    /// (on `commit`). They survive a kill of the process in any case. A power failure loses at most the unanswered
+    /// counts with `each`, the last interval and the sync in progress with `every`, and the counts since the last
+    /// `commit` with `on-demand`.
     #[arg(long, value_name = "WHEN", default_value = "each")]
     #[arg(value_parser = parse_durability)]
     durability: Durability,
 
-    /// Maximum memory for keys and pages of the store [default: 256MiB].
+    /// Maximum memory for keys and pages of the store [default: 256MiB]. Allow 165 bytes for each key, and more for
+    /// keys longer than about 30 bytes. Allow 30 bytes more for each peer and direction in which a key is counted.
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     cache: Option<usize>,
 
@@ -111,15 +114,19 @@ pub(crate) struct NodeArguments {
     #[command(flatten)]
     certificates: Certificates,
 
-    /// Reuse the store's generation (its writer id) if that is provably safe, so that restarts add no entries.
+    /// Reuse the store's generation (its writer id) if that is provably safe, so that restarts add no entries. This
+    /// needs the one-time ticket that a graceful shutdown leaves in /dev/shm, which must be a memory file system that
+    /// does not hold the store. After a crash, a reboot or a restore, the node begins a new generation.
     #[arg(long)]
     resume: bool,
 
-    /// Write a block for every change and never prune, so that the store stays readable as storage format 2.
+    /// Write a block for every change and never prune, so that the store stays readable as storage format 2. The node
+    /// then syncs every count. A repair ignores this flag.
     #[arg(long)]
     keep_blocks: bool,
 
-    /// Write a trace to this file, for `concord replay counter`.
+    /// Write a trace to this file, for `concord replay counter`. The trace continues across restarts, so back it up and
+    /// restore it with the store.
     #[arg(long, value_name = "FILE")]
     trace: Option<PathBuf>,
 

@@ -83,7 +83,8 @@ pub(crate) struct NodeArguments {
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:0")]
     listen: String,
 
-    /// A peer to stay connected to. SERVER_NAME is the name in its certificate, if that differs from HOST.
+    /// A peer to stay connected to. SERVER_NAME is the name in its certificate, if that differs from HOST. May be
+    /// repeated.
     #[arg(long = "peer", value_name = "HOST:PORT[,SERVER_NAME]")]
     peers: Vec<String>,
 
@@ -92,19 +93,23 @@ pub(crate) struct NodeArguments {
     #[arg(value_parser = clap::value_parser!(u8).range(..i64::from(BINS)))]
     depth: u8,
 
-    /// Accept stamps of this batch: 64 hex digits. Nodes without this option share a default batch.
+    /// Accept stamps of this batch: 64 hex digits. Nodes without this option share a default batch. That batch is 64
+    /// zeros. May be repeated.
     #[arg(long = "batch", value_name = "HEX", value_parser = parse_hash)]
     batches: Vec<[u8; 32]>,
 
-    /// Size of the store's page cache.
+    /// Size of the store's page cache (default: 64MiB).
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     cache: Option<usize>,
 
-    /// Timeout for reading or writing one message, after which the exchange is aborted.
+    /// Timeout for reading or writing one message, after which the exchange is aborted. The default is 30 seconds. It
+    /// ends no wait while other chunks arrive on the same connection.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
     deadline: Option<Duration>,
 
-    /// Timeout for the offer of a live exchange (default: none).
+    /// Timeout for the offer of a live exchange (default: none). Without it, a request for new chunks occupies its
+    /// server until a chunk arrives, or until the puller cancels it or disconnects. It ends no wait while other chunks
+    /// arrive on the same connection.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
     live_deadline: Option<Duration>,
 

@@ -33,7 +33,8 @@ pub(super) struct Resp {
     #[arg(long, value_name = "ADDRESS")]
     resp: Option<String>,
 
-    /// Maximum number of connections to --resp.
+    /// Maximum number of connections to --resp. A further client gets an error. If `ulimit -n` is too low, the node
+    /// lowers this maximum with a warning. A limit of 1,024 suffices for 900 clients and four peers.
     // The default leaves room for peers within the usual limit of 1,024 open files.
     #[arg(long, value_name = "N", default_value_t = 900, requires = "resp")]
     #[arg(value_parser = clap::value_parser!(u32).range(1..))]
