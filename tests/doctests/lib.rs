@@ -15,6 +15,12 @@ mod prove {
 }
 
 mod manual {
+    #[doc = include_str!("../../docs/spec/data-types.md")]
+    struct Specifications;
+    #[doc = include_str!("../../docs/spec/libraries.md")]
+    struct Libraries;
+    #[doc = include_str!("../../docs/spec/wrap.md")]
+    struct Wrap;
     #[doc = include_str!("../../docs/use/code/data-type.md")]
     struct DataType;
     #[doc = include_str!("../../docs/use/code/model.md")]
@@ -23,14 +29,10 @@ mod manual {
     struct Node;
     #[doc = include_str!("../../docs/use/code/prove.md")]
     struct Prove;
-    #[doc = include_str!("../../docs/use/code/wrap.md")]
-    struct Wrap;
-    #[doc = include_str!("../../docs/spec/data-types.md")]
-    struct Specifications;
-    #[doc = include_str!("../../docs/use/running/histories.md")]
-    struct Histories;
     #[doc = include_str!("../../docs/use/running/logs.md")]
     struct Logs;
+    #[doc = include_str!("../../docs/use/start/invariant.md")]
+    struct Invariants;
     #[doc = include_str!("../../docs/use/start/rust.md")]
     struct Rust;
     #[doc = include_str!("../../docs/use/systems/broadcast.md")]
@@ -41,8 +43,6 @@ mod manual {
     struct Causal;
     #[doc = include_str!("../../docs/use/systems/counter.md")]
     struct Counter;
-    #[doc = include_str!("../../docs/use/start/invariant.md")]
-    struct Invariants;
     #[doc = include_str!("../../docs/use/systems/pullsync.md")]
     struct Pullsync;
     #[doc = include_str!("../../README.md")]

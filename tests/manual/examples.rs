@@ -40,6 +40,14 @@ fn guides_to_built_in_systems_produce_the_documented_output() {
 #[ignore = "needs python3"]
 fn reference_produces_the_documented_output() {
     Page::of("docs/use/reference").into_iter().for_each(run);
+    run(Page::read("docs/upgrading.md"));
+    run(Page::read("docs/internals/limits.md"));
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn protocols_and_formats_produce_the_documented_output() {
+    Page::interfaces().into_iter().for_each(run);
 }
 
 #[test]

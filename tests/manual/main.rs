@@ -1,5 +1,5 @@
-//! Tests the manual. The examples in `README.md` and `docs/use/` run verbatim and print the output shown, and
-//! everything that the pages refer to exists.
+//! Tests the manual. The examples in `README.md`, `docs/use/` and the pages on protocols, formats, upgrades and limits
+//! run verbatim and print the output shown, and everything that the pages refer to exists.
 
 #![cfg(unix)]
 

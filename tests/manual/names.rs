@@ -7,12 +7,33 @@ use std::process::Command;
 use crate::page::{Page, root};
 use crate::session::Session;
 
-/// Returns all pages except specifications and reports.
+/// Returns the pages that describe this repository. Specifications also name the files of other projects.
 fn pages() -> Vec<Page> {
-    let names = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md"];
+    let names = [
+        "README.md",
+        "ARCHITECTURE.md",
+        "CONTRIBUTING.md",
+        "docs/upgrading.md",
+    ];
     let mut pages: Vec<Page> = names.map(Page::read).into();
     pages.extend(Page::of("docs/use"));
     pages.extend(Page::of("docs/internals"));
+    pages.extend(Page::interfaces());
+    pages
+}
+
+/// Returns the pages whose links must resolve.
+fn linking_pages() -> Vec<Page> {
+    let names = [
+        "README.md",
+        "ARCHITECTURE.md",
+        "CONTRIBUTING.md",
+        "CHANGELOG.md",
+        "models/plain/README.md",
+        "reports/benchmarks.md",
+    ];
+    let mut pages: Vec<Page> = names.map(Page::read).into();
+    pages.extend(Page::of("docs"));
     pages
 }
 
@@ -34,27 +55,34 @@ fn has_heading(page: &Page, wanted: &str) -> bool {
 
 #[test]
 fn manual_links_resolve() {
-    for page in pages() {
+    let mut broken = Vec::new();
+    for page in linking_pages() {
         let prose = page.prose();
         let folder = root().join(&page.name);
         let folder = folder.parent().expect("a page is in a folder");
         for link in prose.split("](").skip(1) {
             let (link, _) = link.split_once(')').expect("a link ends");
+            if link.contains("://") {
+                continue;
+            }
             let (file, heading) = link.split_once('#').unwrap_or((link, ""));
             let place = format!("{}: {link}", page.name);
             let file = match file {
                 "" => root().join(&page.name),
                 file => folder.join(file),
             };
-            assert!(file.exists(), "{place} leads nowhere");
-            if !heading.is_empty() {
+            if !file.exists() {
+                broken.push(format!("{place} leads nowhere"));
+            } else if !heading.is_empty() {
                 let text = fs::read_to_string(file).expect("a page");
                 let name = place.clone();
-                let is_there = has_heading(&Page { name, text }, heading);
-                assert!(is_there, "{place}: there is no such heading");
+                if !has_heading(&Page { name, text }, heading) {
+                    broken.push(format!("{place}: there is no such heading"));
+                }
             }
         }
     }
+    assert!(broken.is_empty(), "{}", broken.join("\n"));
 }
 
 #[test]
@@ -82,42 +110,45 @@ fn files_named_in_the_manual_exist() {
 }
 
 #[test]
-fn every_flag_is_documented() {
-    for (subcommand, pages) in [
-        ("list", "reference/command"),
-        ("init", "reference/command"),
-        ("check", "reference/command"),
-        ("prove", "reference/command"),
-        ("resume", "reference/command"),
-        ("simulate", "reference/command systems/benchmark"),
-        ("validate", "running/logs"),
-        ("history", "running/histories"),
-        ("cases", "running/logs"),
-        ("rerun", "reference/command"),
-        ("explore", "reference/command"),
-        ("graph", "reference/command"),
-        ("report", "reference/command"),
-        ("replay", "running/traces"),
-        (
-            "counter node",
-            "systems/counter systems/redis systems/nodes",
-        ),
-        ("causal node", "systems/causal systems/nodes"),
-        ("causal certificates", "systems/causal systems/nodes"),
-        ("pullsync node", "systems/pullsync systems/nodes"),
-    ] {
-        let read = |page| Page::read(&format!("docs/use/{page}.md")).text;
-        let text: String = pages.split(' ').map(read).collect();
+fn every_flag_of_every_subcommand_has_a_help_text() {
+    let mut pending = vec![Vec::<String>::new()];
+    let mut seen = 0;
+    while let Some(path) = pending.pop() {
         let mut command = Command::new(env!("CARGO_BIN_EXE_concord"));
-        command.args(subcommand.split(' ')).arg("--help");
-        let output = command.output().expect("the command starts");
-        let help = String::from_utf8(output.stdout).expect("text");
-        let flags = help.lines().map(str::trim_start);
-        let flags = flags.filter(|line| line.starts_with("--"));
-        for flag in flags.filter_map(|line| line.split_whitespace().next()) {
-            assert!(text.contains(flag), "{pages}: {subcommand} {flag}");
+        let output = command
+            .args(&path)
+            .arg("--help")
+            .env("NO_COLOR", "1")
+            .output();
+        let help = String::from_utf8(output.expect("the command starts").stdout).expect("text");
+        let lines = Vec::from_iter(help.lines());
+        for (at, line) in lines.iter().enumerate() {
+            if !line.starts_with("  -") && !line.starts_with("      --") {
+                continue;
+            }
+            // The text follows the flag on its line or on the next one. A default or a list of values is no text.
+            let beside = line.trim().split_once("  ").map(|(_, text)| text.trim());
+            let below = lines
+                .get(at + 1)
+                .and_then(|it| it.strip_prefix("          "));
+            let text = beside.or(below).unwrap_or_default();
+            let is_described =
+                text.starts_with(char::is_alphabetic) && !text.starts_with("Possible values");
+            assert!(is_described, "{path:?}: {line}");
+            seen += 1;
+        }
+        let listed = lines
+            .iter()
+            .skip_while(|line| **line != "Commands:")
+            .skip(1);
+        for line in listed.take_while(|line| !line.is_empty()) {
+            let name = line[2..].split(' ').next().unwrap_or_default();
+            if !matches!(name, "" | "help") {
+                pending.push([&path[..], &[name.to_owned()]].concat());
+            }
         }
     }
+    assert!(seen > 200, "{seen} flags");
 }
 
 #[test]

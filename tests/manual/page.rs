@@ -48,11 +48,20 @@ impl Page {
             let name = format!("{folder}/{}", entry.file_name().display());
             if entry.path().is_dir() {
                 pages.extend(Self::of(&name));
-            } else {
+            } else if entry.path().extension().is_some_and(|it| it == "md") {
                 pages.push(Self::read(&name));
             }
         }
         pages.sort_by(|a, b| a.name.cmp(&b.name));
+        pages
+    }
+
+    /// Returns the pages of `docs/spec` that specify concord's own protocols and formats, and not a built-in system.
+    pub(crate) fn interfaces() -> Vec<Self> {
+        let systems = concord::models::SYSTEMS.iter();
+        let excluded = Vec::from_iter(systems.map(|it| format!("docs/spec/{}.md", it.name)));
+        let mut pages = Self::of("docs/spec");
+        pages.retain(|page| !excluded.contains(&page.name));
         pages
     }
 
