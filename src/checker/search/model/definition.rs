@@ -386,6 +386,7 @@ impl<M: Model + 'static> Definition<M> {
         let mut bounds = setup.map_or_else(Vec::new, |setup| (setup.changeable)(model));
         // The error for an unknown name lists the parameters too.
         let parameters = self.parameters.iter();
+        bounds.retain(|(bound, _)| parameters.clone().all(|known| known.name != *bound));
         bounds.extend(parameters.map(|parameter| (parameter.name, Bound::by(|_| Ok(())))));
         set_by_name(bounds, name, to)
     }
