@@ -316,7 +316,8 @@ func (n *Node[D, V]) FreshID() string {
 	drawn := *n.freshIDs
 	*n.freshIDs = drawn + 1
 	// The ids go down and up in turn, so that no node can rely on their order.
-	return fmt.Sprintf("id%d%d", (drawn^1)+1, sort.SearchStrings(n.ids, n.id))
+	// The dash keeps one id from being a prefix of another.
+	return fmt.Sprintf("id%03d-%d", (drawn^1)+1, sort.SearchStrings(n.ids, n.id))
 }
 
 // Now returns the virtual time since the first start. A search has no later time, so Now then ends

@@ -246,7 +246,8 @@ class Node {
     const drawn = this.#freshIds ?? this.#need({ unsupported: "`freshId` needs a newer release of `concord`" });
     this.#freshIds = drawn + 1;
     // The ids go down and up in turn, so that no node can rely on their order.
-    return `id${(drawn ^ 1) + 1}${this.nodeIds.indexOf(this.nodeId)}`;
+    // The dash keeps one id from being a prefix of another.
+    return `id${String((drawn ^ 1) + 1).padStart(3, "0")}-${this.nodeIds.indexOf(this.nodeId)}`;
   }
 
   /**

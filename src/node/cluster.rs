@@ -581,9 +581,7 @@ impl Protocol for Adapter {
     }
 
     fn restrictions(&self) -> Vec<String> {
-        let mut restrictions = self.scenario.restrictions(self.table.has_durations());
-        restrictions.extend(self.table.id_restriction());
-        restrictions
+        self.scenario.restrictions(self.table.has_durations())
     }
 
     fn deepenings(&self) -> Vec<Deepening> {

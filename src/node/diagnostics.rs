@@ -118,6 +118,10 @@ impl Diagnostics {
 }
 
 impl checker::Diagnostics for Diagnostics {
+    fn restrictions(&self) -> Vec<String> {
+        Vec::from_iter(self.table.id_restriction())
+    }
+
     fn export_facts(&self) -> String {
         let activity = self.table.activity();
         json!([activity, self.table.memo().timer_coverage]).to_string()

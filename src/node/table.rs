@@ -164,7 +164,7 @@ impl Table {
     }
 
     /// Returns the restriction on the order of fresh ids, if any node has drawn one.
-    pub(crate) fn id_restriction(&self) -> Option<String> {
+    pub fn id_restriction(&self) -> Option<String> {
         let has_ids = self.memo().states.values().any(|state| state.fresh_ids > 0);
         has_ids.then(|| restriction::ONE_ID_ORDER.to_owned())
     }

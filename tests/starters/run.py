@@ -377,6 +377,15 @@ def check_nondeterministic_walks(project: Project) -> None:
         project.require(is_explained, f"the error does not name {source}", error)
 
 
+def check_order_of_ids_is_stated(project: Project) -> None:
+    scenario = project.scenario(nodes=2, calls=1, crdt={"operations": 1, "merges": 1})
+    with project.edited(('"add_ok"}', '"add_ok", "tag": node.fresh_id()}')):
+        for model in ["node/cluster", "node/crdt"]:
+            report = " ".join(project.check(model, 0, scenario, model).split())
+            is_stated = report.count("one order of fresh ids") == 1
+            project.require(is_stated, f"{model} does not state its order of ids once", report)
+
+
 def check_simulated_timers(project: Project) -> None:
     calls = [[GENERATE, {"type": "disarm"}, GENERATE]]
     scenario = project.scenario(calls=calls, crashes=1, settle_steps=20)
@@ -395,9 +404,9 @@ def check_fresh_ids(project: Project) -> None:
     check_exchanges(
         project,
         [
-            ({"inputs": [draw], "fresh_ids": 0}, '"id20"'),
-            ({"inputs": [draw], "fresh_ids": 0}, '"id10"'),
-            ({"inputs": [draw], "fresh_ids": 2, "node": 1, "nodes": 2}, '"id41"'),
+            ({"inputs": [draw], "fresh_ids": 0}, '"id002-0"'),
+            ({"inputs": [draw], "fresh_ids": 0}, '"id001-0"'),
+            ({"inputs": [draw], "fresh_ids": 2, "node": 1, "nodes": 2}, '"id004-1"'),
             ({"inputs": [restart, draw], "fresh_ids": 0, "instance": 0}, {"fresh_ids": 8}),
             ({"inputs": [draw], "instance": 0, "resume": True}, {"fresh_ids": 10}),
             # An older command neither sends nor accepts the field.
@@ -536,6 +545,7 @@ def check_language(concord: Path, language: Language) -> Counts:
         check_simulated_counter(project)
         if language.name == "python":
             check_nondeterministic_walks(project)
+            check_order_of_ids_is_stated(project)
         untimed = project.with_fixture(FIXTURES)
         counts |= check_fixture(untimed, CASES)
         check_simulated_choices(untimed)

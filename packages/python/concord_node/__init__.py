@@ -205,7 +205,8 @@ class Node:
             raise _Needed({"unsupported": "`fresh_id` needs a newer release of `concord`"})
         self._fresh_ids = drawn + 1
         # The ids go down and up in turn, so that no node can rely on their order.
-        return f"id{(drawn ^ 1) + 1}{self.node_ids.index(self.node_id)}"
+        # The dash keeps one id from being a prefix of another.
+        return f"id{(drawn ^ 1) + 1:03}-{self.node_ids.index(self.node_id)}"
 
     def now(self) -> float:
         """Returns the virtual milliseconds since the first start. A search has no later time."""

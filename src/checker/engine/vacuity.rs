@@ -169,6 +169,12 @@ pub(super) fn with_own_restrictions(
     mut restrictions: Vec<String>,
 ) -> Vec<String> {
     let schema = model.schema();
+    for revealed in schema.diagnostics.iter().flat_map(|it| it.restrictions()) {
+        // A prover reports those of its own steps.
+        if !restrictions.contains(&revealed) {
+            restrictions.push(revealed);
+        }
+    }
     restrictions.extend(schema.restrictions.iter().cloned());
     if !schema.skipped.is_empty() {
         restrictions.push("only the selected properties".to_owned());

@@ -34,6 +34,11 @@ pub trait Diagnostics: Send + Sync {
     /// Returns a hint if a running search has become large and seems endless.
     fn early_growth(&self, bounds: &Bounds, progress: &Progress) -> Option<String>;
 
+    /// Returns the restrictions that only the steps so far reveal.
+    fn restrictions(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Serializes the facts about the steps so far from which warnings follow, for a checkpoint or another process.
     fn export_facts(&self) -> String {
         String::new()

@@ -250,6 +250,7 @@ impl Simulator for Validated {
         profile
             .restrictions
             .extend(restrictions.map(|text| (*text).to_owned()));
+        profile.restrictions.extend(self.table.id_restriction());
         profile
     }
 

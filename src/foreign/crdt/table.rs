@@ -194,7 +194,7 @@ impl Source for Memoized {
         // The timers' effect on the sender is discarded, so it would draw their ids again.
         if batch.sender.fresh_ids != self.state.fresh_ids {
             self.table.abort(format_args!(
-                "`merges` needs timers that only send the state, but these draw a fresh id\n{}",
+                "`merges` needs timers that only send the state, but these draw a fresh id; remove the scenario's table `crdt`, and `node/cluster` checks such a node\n{}",
                 inputs(&batch.sender.origin().history())
             ));
         }
