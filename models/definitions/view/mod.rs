@@ -189,10 +189,10 @@ impl<R: Reading> View<R> {
         }
     }
 
-    /// Returns each node's name with its reading as text.
+    /// Returns the name of each running node with its reading as text.
     pub(crate) fn texts(&self) -> Vec<(String, String)> {
-        let nodes = (0..).zip(&self.nodes);
-        nodes
+        let running = (0..).zip(&self.nodes).filter(|(_, node)| node.is_running());
+        running
             .map(|(index, node)| (letter(index).to_string(), node.to_string()))
             .collect()
     }

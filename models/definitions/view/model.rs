@@ -254,8 +254,8 @@ impl<M: Observable> Checkable for Observed<M> {
 
     fn displayed(&self, state: &Self::State) -> Value {
         let mut displayed = self.inner.displayed(&state.inner);
-        for (name, text) in state.view.texts() {
-            displayed[format!("view of {name}")] = text.into();
+        for (index, node) in (0..).zip(&state.view.nodes) {
+            displayed[format!("view of {}", letter(index))] = node.to_string().into();
         }
         displayed
     }
