@@ -372,6 +372,7 @@ impl<P: Protocol> Host<P> {
         Self { owner, ..self }
     }
 
+    /// Returns the disk that the latest backup saved.
     #[doc(hidden)]
     pub fn backup(&self) -> Option<&P::Disk> {
         self.backup.as_deref()
