@@ -52,7 +52,7 @@ pub fn causal() -> Invariants<Causal> {
 
 /// Returns the models of pullsync nodes, without any property.
 ///
-/// In the search, `b` pulls from `a`, which uploads two chunks and deletes one, with a crash, a shutdown and a lost disk.
+/// In the search, `b` pulls from `a`, which uploads two chunks and deletes one, with one crash that may lose the disk.
 #[inline]
 pub fn pullsync() -> Invariants<Pullsync> {
     Invariants::new(|added| named(pullsync::chain::observed(), pullsync::walks::model(), added))

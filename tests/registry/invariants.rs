@@ -139,19 +139,38 @@ fn broadcaster_loses_only_the_messages_that_it_drops() {
 
 #[test]
 fn search_warns_if_an_exclusion_disables_another_fault() {
-    let pullsync = invariants::pullsync()
-        .without(Event::Upload)
-        .without(Event::Crash);
+    let pullsync = invariants::pullsync().without(Event::Upload);
     let pullsync = pullsync.always("keeps_disk", |view| view.count(Event::DiskLoss) == 0);
     let (outcome, _) = check(&pullsync.models()[0], None, &limits(1));
     assert_eq!(verdict(&outcome, "keeps_disk"), Verdict::Violated);
 
     let (_, warnings) = check(
-        &pullsync.without(Event::Shutdown).models()[0],
+        &pullsync.without(Event::Crash).models()[0],
         None,
         &limits(1),
     );
     assert_eq!(warnings, ["fault never injected: data_losses=1"]);
+}
+
+/// A user's first true invariant must get its verdict without a change of bounds.
+#[test]
+#[ignore = "long"]
+fn every_search_finishes_with_all_its_faults() {
+    for [model, _] in [
+        invariants::counter().always("true", |_| true).models(),
+        invariants::causal().always("true", |_| true).models(),
+        invariants::pullsync().always("true", |_| true).models(),
+        invariants::catalog().always("true", |_| true).models(),
+        invariants::broadcast().always("true", |_| true).models(),
+    ] {
+        let outcome = search(&model, 150_000);
+        assert_eq!(
+            verdict(&outcome, "true"),
+            Verdict::Holds,
+            "{}",
+            outcome.run.model
+        );
+    }
 }
 
 #[test]
@@ -234,8 +253,8 @@ fn every_documented_event_occurs() {
         search: [Broadcast, NetworkFault],
         walks: [Shutdown, Crash, PowerFailure, DiskLoss, Restore, Copy, Damage]);
     assert_occur!(pullsync, |view| view.running().any(|node| !node.waiting.is_empty() && !node.synced.is_empty()),
-        search: [Upload, Delete, Shutdown, Crash, DiskLoss],
-        walks: [PowerFailure, Restore, Damage, StoreError, NetworkFault]);
+        search: [Upload, Delete, Crash, DiskLoss],
+        walks: [Shutdown, PowerFailure, Restore, Damage, StoreError, NetworkFault]);
     assert_occur!(catalog, |view| view.running().any(|node| node.version() > 1 && node.routes().len() > 1),
         search: [Save, Split, Crash],
         walks: [Register, Restore, Damage, StoreError]);

@@ -85,7 +85,6 @@ pub fn observed() -> Precompiled<impl Observable<Reading = Pullsync>> {
         ]);
         bounds.replicas = 2;
         bounds.faults.crashes = 1;
-        bounds.faults.closes = 1;
         bounds.faults.data_losses = 1;
         let chain = Chain {
             epochs: true,
