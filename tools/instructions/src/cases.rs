@@ -48,6 +48,8 @@ pub(crate) const CASES: &[Case] = &[
     case("counter/read", 20_000, 1, read),
     // Runs for each message that a node receives.
     case("counter/merge", 20, SUB_COUNTERS as u64, merge),
+    // Runs for each increment that a node serves.
+    case("counter/increment", 20_000, 1, increment),
     // Runs for each commit of a node.
     case("counter/commit", 1_000, 1, commit),
     // Runs for each received message.
@@ -145,6 +147,17 @@ fn merge(calls: u64) {
         cache.get("k0").map(|cached| cached.sums()),
         Some([calls.into(), 0])
     );
+}
+
+/// Stages an increment of a cached key.
+fn increment(calls: u64) {
+    let (_, mut cache) = counter_node();
+    let key = data_key();
+    let Ok(_) = cache.fetch(&key, &Memtable::default());
+    for total in 1..=calls {
+        let mut cached = cache.get(black_box(key.as_str())).expect("it is cached");
+        assert_eq!(cached.add(Direction::Incr, black_box(1)), total);
+    }
 }
 
 /// Stages an increment of a cached key, and commits it into a log record.
