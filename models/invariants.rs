@@ -114,7 +114,8 @@ impl<R: Reading> Invariants<R> {
 
     /// Rules out a call or a fault. The verdict lists this among its restrictions.
     ///
-    /// Most faults of a disk strike only while its node is down, so they need [`Event::Crash`] or [`Event::Shutdown`].
+    /// [`Event::DiskLoss`] and [`Event::Restore`] usually occur only while a node is down. Ruling out [`Event::Crash`]
+    /// and [`Event::Shutdown`] can therefore rule them out too, and a search then warns.
     ///
     /// Prefer this to a premise such as `view.count(event) == 0`, which most walks would falsify within a few steps.
     pub fn without(mut self, event: Event) -> Self {

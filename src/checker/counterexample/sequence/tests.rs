@@ -14,7 +14,8 @@ fn random_diagram(draw: &mut impl FnMut(usize) -> usize) -> (String, usize) {
     ];
     let names =
         Vec::from_iter((0..=draw(5)).map(|at| format!("{at}{}", "n".repeat(draw(3) * draw(20)))));
-    let (mut steps, mut labels) = (Vec::new(), 0);
+    let mut steps = Vec::new();
+    let mut characters = 0;
     for row in 0..draw(25) {
         let mut marks = Vec::new();
         for _ in 0..draw(4) {
@@ -25,7 +26,7 @@ fn random_diagram(draw: &mut impl FnMut(usize) -> usize) -> (String, usize) {
                 let length = 1 + draw(3) * draw(25);
                 mark["text"] = json!(["ä", "é", "漢"][draw(3)].repeat(length));
                 mark["sent"] = json!((draw(3) > 0).then(|| draw(row + 3)));
-                labels += length;
+                characters += length;
             }
             marks.push(mark);
         }
@@ -49,7 +50,7 @@ fn random_diagram(draw: &mut impl FnMut(usize) -> usize) -> (String, usize) {
     };
     (
         Sequence::new(&vec![step; steps.len()], &explanation).to_svg(),
-        labels,
+        characters,
     )
 }
 
