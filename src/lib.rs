@@ -97,6 +97,7 @@ pub mod prove {
 pub mod reports {
     pub use concord_checker::check::Path;
     pub use concord_checker::checker::{
-        Assurance, Counterexample, Rerun, RerunVerdict, Sampling, Saved, SearchError, Step,
+        Assurance, Counterexample, Omission, Rerun, RerunVerdict, Sampling, Saved, SearchError,
+        Step,
     };
 }

@@ -65,6 +65,7 @@ pub use concord_search::model::{
 };
 #[doc(hidden)]
 pub use concord_search::model::{COMPARISON_HINT, Deepening, NO_COMPARISONS, is_comparison};
+pub use concord_search::omission::{self, Omission};
 #[doc(hidden)]
 pub use concord_search::panics::catch_panic;
 pub use concord_search::progress::Estimate;

@@ -7,7 +7,7 @@ use clap::{Arg, Command};
 const HEADINGS: [(&str, &str); 7] = [
     (
         "What to check",
-        "faults no-faults partition budget bound property deadlock safety-only no-comparisons may-stop strict \
+        "faults no-faults partition budget bound property deadlock safety-only no-comparisons may-stop allow strict \
          model consistency read-your-writes monotonic-reads only-marked-final expect",
     ),
     (
@@ -33,7 +33,7 @@ const HEADINGS: [(&str, &str); 7] = [
 
 /// The flags that `-h` only names, if a subcommand has more than [`MAX_FLAGS`].
 const RARE: &str = "\
-    faults no-faults partition deadlock safety-only no-comparisons may-stop strict only-marked-final monotonic-reads initial hidden \
+    faults no-faults partition deadlock safety-only no-comparisons may-stop allow strict only-marked-final monotonic-reads initial hidden \
     max-hidden method symmetry exact exhaustive fingerprint-seed wide-fingerprints seed keep-going fail-fast checkpoint hosts process workers \
     query-timeout max-states disk threads max-pipe max-clients cache deadline live-deadline states show hide \
     save-queries trace resume keep-blocks accept-loss cluster batch depth node-timeout operations loss churn partitions \

@@ -47,7 +47,9 @@ pub mod internal {
     pub use crate::files::{is_stream, write as write_file, write_in_folder};
     pub use crate::http::{Reply, Server};
     pub use crate::list::List;
-    pub use crate::options::{Format, cores, limit_replay_memory, parse_seconds, parse_size};
+    pub use crate::options::{
+        Allowed, Format, cores, limit_replay_memory, parse_seconds, parse_size,
+    };
     pub use crate::program::{EXIT_CODES, execute, refuse, renamed};
     pub use crate::registry::{Registry, Which};
     pub use crate::report::{Page, check_quick};

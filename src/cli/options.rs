@@ -93,6 +93,15 @@ impl StatesShown {
     }
 }
 
+/// The omissions that the user intends.
+#[derive(Args, Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Allowed {
+    /// Pass in spite of the omission with this name. May be repeated. A check that has not exercised something is
+    /// inconclusive, and prints the name of that omission.
+    #[arg(long = "allow", id = "allow", value_name = "NAME")]
+    pub names: Vec<String>,
+}
+
 /// The options that select the printed parts of states.
 #[derive(Args, Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct StateFilter {

@@ -36,6 +36,7 @@ pub mod memory;
 pub mod model;
 pub mod notes;
 pub(crate) mod numbers;
+pub mod omission;
 pub mod panics;
 pub mod pool;
 pub(crate) mod predicates;
