@@ -14,4 +14,4 @@ pub mod walks;
 
 /// The restriction of a model whose engines run with `Fixes::NONE`.
 const REVISION_ONE: &str =
-    "engines lack the corrections of revision 2, which only catalog/walks checks";
+    "engines lack the corrections of revision 2 (catalog/walks covers the shipped engine)";

@@ -10,6 +10,7 @@ pub mod stream;
 pub mod walks;
 pub mod wire;
 
-/// The restriction of a model that runs `Node::new`. Only `pullsync/bins` and the walks run the core with versions.
+/// The restriction of a model that runs `Node::new` or its parts. Only `pullsync/bins` and the walks run the core with
+/// versions.
 const WITHOUT_VERSIONS: &str =
-    "each address has one payload and one stamp, so nodes neither merge versions nor defer offers";
+    "nodes neither merge versions nor defer offers (pullsync/walks covers the shipped node)";

@@ -246,7 +246,10 @@ impl Checkable for Stream {
     }
 
     fn restrictions(&self, _: &dyn Fn(&str) -> bool) -> Vec<String> {
-        vec!["reads end only next to the boundaries of a frame's length and body".to_owned()]
+        vec![
+            "reads end only next to the boundaries of a frame's length and body".to_owned(),
+            super::WITHOUT_VERSIONS.to_owned(),
+        ]
     }
 
     fn kind_of(&self, action: &Action) -> &'static str {
