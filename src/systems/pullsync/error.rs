@@ -3,27 +3,28 @@
 use std::fmt::Debug;
 
 use serde::{Deserialize, Serialize};
-use smol_str::{SmolStr, format_smolstr};
+use smol_str::SmolStr;
 
-/// A failed storage operation, which had no effect.
+/// Why a storage operation had no effect.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, thiserror::Error)]
-#[error("the storage failed: {0}; nothing was changed")]
-pub struct StoreError(pub SmolStr);
+#[serde(untagged)]
+pub enum StoreError {
+    /// The storage failed for this reason.
+    #[error("the storage failed: {0}; nothing was changed")]
+    Failed(SmolStr),
+    /// An upload was refused, because its address holds a newer payload. The storage is intact, and the text names the
+    /// serial to exceed.
+    #[error("{0}; nothing was changed")]
+    Superseded(Box<str>),
+}
 
 impl StoreError {
-    const SUPERSEDED: &str = "the upload is superseded";
-
     pub(crate) fn superseded(address: &dyn Debug, serial: &[u8]) -> Self {
         let serial = data_encoding::HEXLOWER.encode(serial);
-        Self(format_smolstr!(
-            "{}, because the address {address:?} holds a newer payload; expected a stamp with a higher serial than {serial}",
-            Self::SUPERSEDED
-        ))
-    }
-
-    /// Returns whether an upload was refused because its address holds a newer payload. The storage is then intact.
-    pub fn is_superseded(&self) -> bool {
-        self.0.starts_with(Self::SUPERSEDED)
+        let text = format!(
+            "the upload is superseded, because the address {address:?} holds a newer payload; expected a stamp with a higher serial than {serial}"
+        );
+        Self::Superseded(text.into())
     }
 }
 

@@ -159,7 +159,7 @@ fn duplicate_hash_is_wanted_once() {
 #[test]
 fn a_store_that_fails_ends_the_exchange() {
     let mut exchange = open(1, 9);
-    let failure = StoreError("no disk".into());
+    let failure = StoreError::Failed("no disk".into());
     let answer = exchange.offer(9, &[0x11], |_| Err(failure.clone()), &CORRECT);
     assert_eq!(answer, Err(ExchangeError::Store(failure)));
     assert!(exchange.is_ended());

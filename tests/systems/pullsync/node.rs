@@ -225,7 +225,7 @@ fn exchanged(purpose: Purpose, stored: &[u8], result: Result<u64, Failure>) -> O
 }
 
 fn store_failed() -> Failure {
-    let error = StoreError("a put fails on demand".into());
+    let error = StoreError::Failed("a put fails on demand".into());
     Failure::Exchange(ExchangeError::Store(error))
 }
 
@@ -490,7 +490,7 @@ fn step_unreadable(rig: &Rig, input: Input<Net>) -> (Outputs, Option<WorkerState
 fn worker_fails_if_its_range_cannot_be_sealed() {
     let (rig, stream) = Rig::pulling(CORRECT);
     let message = offer(3, &[]);
-    let failure = Failure::Seal(SealError::Store(StoreError("unreadable".into())));
+    let failure = Failure::Seal(SealError::Store(StoreError::Failed("unreadable".into())));
     let outputs = vec![
         Output::Finish { stream },
         exchanged(hist(1, 3), &[], Err(failure)),
@@ -511,7 +511,9 @@ fn worker_fails_if_its_exchange_cannot_begin() {
         stream,
         ruid: 7,
     };
-    let failure = Failure::Exchange(ExchangeError::Store(StoreError("unreadable".into())));
+    let failure = Failure::Exchange(ExchangeError::Store(StoreError::Failed(
+        "unreadable".into(),
+    )));
     let outputs = vec![
         Output::Reset { stream },
         exchanged(hist(1, 3), &[], Err(failure)),
@@ -1006,7 +1008,7 @@ impl Storage<Net> for UnreadableSets {
         Ok(true)
     }
     fn intervals(&self, _: &u8, _: u8) -> Result<Option<IntervalSet>, StoreError> {
-        Err(StoreError("unreadable".into()))
+        Err(StoreError::Failed("unreadable".into()))
     }
     fn set_intervals(&mut self, _: &u8, _: u8, _: &IntervalSet) -> Result<(), StoreError> {
         Ok(())

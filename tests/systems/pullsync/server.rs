@@ -206,7 +206,7 @@ fn chunks_deleted_since_the_offer_are_reported_missing() {
 pub(crate) struct Unreadable;
 
 fn unreadable<T>() -> Result<T, StoreError> {
-    Err(StoreError("unreadable".into()))
+    Err(StoreError::Failed("unreadable".into()))
 }
 
 impl<S: Space> Storage<S> for Unreadable {
@@ -244,7 +244,7 @@ impl<S: Space> Storage<S> for Unreadable {
 
 #[test]
 fn a_storage_that_fails_finishes_the_handler() {
-    let failure = || HandlerError::Page(PageError::Store(StoreError("unreadable".into())));
+    let failure = || HandlerError::Page(PageError::Store(StoreError::Failed("unreadable".into())));
     let mut server = busy(&two());
     assert_eq!(
         server.range(&Unreadable, A, (1, 1, 2), false),

@@ -367,7 +367,7 @@ fn injected_failure_occurs_once_and_changes_nothing() {
     recorder.act(|to| assert!(to.scan(1, 1, 9, 9).is_ok()));
     recorder.act(|to| assert!(to.delete(&0x11).is_ok()));
     let put = |to: &mut Recording<'_, Small>| to.put(Mode::Sync, &[chunk(0x11)]);
-    assert!(matches!(recorder.act(put), (Err(StoreError(_)), 0)));
+    assert!(matches!(recorder.act(put), (Err(StoreError::Failed(_)), 0)));
     assert_eq!(recorder.act(put), (Ok(vec![new_in(1, 1)]), 1));
 
     recorder.failing.set(Some(Failing::Scan));

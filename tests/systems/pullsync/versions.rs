@@ -87,19 +87,25 @@ fn highest_serial_wins_whatever_its_batch() {
 }
 
 #[test]
+fn store_errors_serialize_as_their_text() {
+    let failed = StoreError::Failed("text".into());
+    let superseded = StoreError::Superseded("text".into());
+    for error in [failed, superseded] {
+        assert_eq!(serde_json::to_value(error).unwrap(), "text");
+    }
+}
+
+#[test]
 fn superseded_upload_fails_and_changes_nothing() {
     let mut disk = Disk::of(OVERLAY);
     let error = upload(&mut disk, &[signed(1, 0, 2), signed(2, 0, 1)]).unwrap_err();
-    assert!(error.is_superseded(), "{error}");
+    assert!(matches!(error, StoreError::Superseded(_)), "{error}");
     assert_eq!(disk, Disk::of(OVERLAY));
 
     upload(&mut disk, &[signed(2, 0, 1), signed(1, 0, 2)]).unwrap();
     let before = disk.clone();
-    assert!(
-        upload(&mut disk, &[signed(2, 1, 1)])
-            .unwrap_err()
-            .is_superseded()
-    );
+    let error = upload(&mut disk, &[signed(2, 1, 1)]).unwrap_err();
+    assert!(matches!(error, StoreError::Superseded(_)), "{error}");
     assert_eq!(
         upload(&mut disk, &[signed(1, 0, 1)]),
         Ok(()),

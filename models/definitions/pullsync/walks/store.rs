@@ -286,7 +286,7 @@ impl<'a> Access<'a> {
 
     /// Returns the contents, unless the operation fails. After a crash, every operation fails.
     fn attempt(&self, operation: Operation) -> Result<&Shared<Contents>, StoreError> {
-        let failure = || Err(StoreError("injected".into()));
+        let failure = || Err(StoreError::Failed("injected".into()));
         if self.struck.get().is_some_and(|fault| fault.crashes) {
             return failure();
         }

@@ -408,7 +408,7 @@ impl Requests {
     /// Stores chunks without validating them. They are durable when this returns.
     ///
     /// # Errors
-    /// If the storage fails, or an upload [is superseded](StoreError::is_superseded): nothing was put.
+    /// If the storage fails, or an upload [is superseded](StoreError::Superseded): nothing was put.
     pub fn put(&self, mode: Mode, chunks: Vec<Chunk<Real>>) -> Result<Vec<Placed>, Undone> {
         self.0.shell.put(mode, chunks)
     }

@@ -390,7 +390,7 @@ impl ChunkStore {
     /// Returns the error for the damage that a read has found, if any.
     fn damage(&self) -> Option<StoreError> {
         let damage = self.monitor.damage()?;
-        Some(StoreError(format_smolstr!("{damage}")))
+        Some(StoreError::Failed(format_smolstr!("{damage}")))
     }
 
     fn told(&self, flaw: Flaw) -> StoreError {
@@ -398,7 +398,7 @@ impl ChunkStore {
             return damage;
         }
         let file = &self.file;
-        StoreError(match flaw {
+        StoreError::Failed(match flaw {
             Flaw::Database(error) => format_smolstr!("{file}: {error}"),
             Flaw::Record(record) => format_smolstr!("{file}: {record}"),
         })

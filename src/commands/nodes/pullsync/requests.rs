@@ -37,10 +37,9 @@ impl From<Undone> for Failure {
 
 impl From<StoreError> for Failure {
     fn from(error: StoreError) -> Self {
-        if error.is_superseded() {
-            Self::new("superseded", format!("{}; nothing was changed", error.0))
-        } else {
-            Self::new("store_failed", error)
+        match error {
+            StoreError::Failed(_) => Self::new("store_failed", error),
+            StoreError::Superseded(_) => Self::new("superseded", error),
         }
     }
 }

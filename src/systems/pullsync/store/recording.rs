@@ -39,7 +39,7 @@ impl<S: Space> Recording<'_, S> {
             return Ok(());
         }
         self.failing.set(None);
-        Err(StoreError(SmolStr::new_static(match failing {
+        Err(StoreError::Failed(SmolStr::new_static(match failing {
             Failing::Put => "a put fails on demand",
             Failing::Scan => "a scan fails on demand",
         })))

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use super::code;
 use super::json::{self, address, addresses, bytes};
 use super::node::{HOW, Read, Replica, call};
+use crate::error::StoreError;
 use crate::server::{Ending, process_want};
 use crate::space::{Address, Real};
 use crate::store::{self, Mode, Page, Placed, Storage};
@@ -41,7 +42,7 @@ pub(super) fn reader(op: &str) -> Option<Read> {
             let chunks = json::chunks(args, "chunks")?;
             call(move |node| match node.put(mode, &chunks) {
                 Ok(placed) => Ok(Answer::Returns(placed.iter().map(place).collect())),
-                Err(error) if error.is_superseded() => Ok(Answer::Fails("superseded")),
+                Err(StoreError::Superseded(_)) => Ok(Answer::Fails("superseded")),
                 Err(error) => Err(code::store(error)),
             })
         },
