@@ -1,5 +1,5 @@
 //! Tests that data stored by earlier releases still opens completely. `tests/cli/saved` holds their files and the values
-//! that they read back (`expected.json`). `format5` is from 0.1.2, and the rest from the first release.
+//! that they read back (`expected.json`). `format5` is from 0.1.2, `mappings` from 0.1.3, and the rest from the first release.
 //! Databases and long files are compressed with gzip.
 
 use std::collections::BTreeSet;
@@ -12,12 +12,15 @@ use concord::adapters::catalog::MvccStore;
 use concord::adapters::causal::{Durable, DurableReplica, Folder};
 use concord::adapters::pullsync::ChunkStore;
 use concord::adapters::{Counter, Database, Durability, Offline, SharedCounter, StatsTables};
+use concord::processes::Part;
 use concord::systems::catalog::durable::{
     Changes, changes_since, delta_floor, next_route_id, routes_at, snapshot,
 };
 use concord::systems::catalog::{KeyRange, Level, Route, Store, delta::Delta};
 use concord::systems::causal::trace::live::Look;
 use concord::systems::causal::{self, Clock, Group, Name, Profile};
+use concord::systems::counter::Generation;
+use concord::systems::map::SortedMap;
 use concord::systems::merkle::driver::Backend as _;
 use concord::systems::merkle::value;
 use concord::systems::pullsync::limits::{BINS, MAX};
@@ -310,4 +313,30 @@ fn saved_trace_still_conforms() {
     let ran = concord(&["replay", "catalog", &trace], b"");
     assert_eq!(ran.code, 0, "{ran:?}");
     assert!(ran.output.contains("conforms, 60 steps"), "{ran:?}");
+}
+
+#[test]
+fn saved_mappings_still_read_their_histories() {
+    for (mapping, history) in [
+        ("events.toml", "events.txt"),
+        ("operations.toml", "operations.jsonl"),
+    ] {
+        let mapping = format!("{SAVED}/mappings/{mapping}");
+        let history = format!("{SAVED}/mappings/{history}");
+        let ran = concord(
+            &["history", "--strict", "--mapping", &mapping, &history],
+            b"",
+        );
+        assert_eq!(ran.code, 0, "{ran:?}");
+    }
+}
+
+/// These types implement `Serialize` by hand, and users' saved states and actions can contain them.
+#[test]
+fn parts_of_saved_states_keep_their_json() {
+    assert_eq!(json!(Address([0xab; 32])), json!("ab".repeat(32)));
+    assert_eq!(json!(Generation([0xab; 16])), json!("ab".repeat(16)));
+    let map = SortedMap::from_iter([(2_u64, 20_u64), (1, 10)]);
+    assert_eq!(json!(map), json!([[1, 10], [2, 20]]));
+    assert_eq!(json!(Part::new(7)), json!(7));
 }

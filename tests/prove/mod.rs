@@ -22,6 +22,7 @@ mod records;
 mod scope;
 #[cfg(unix)]
 mod solvers;
+mod syntax;
 mod types;
 mod verdicts;
 

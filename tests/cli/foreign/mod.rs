@@ -12,6 +12,7 @@ mod descendants;
 mod init;
 mod mistakes;
 mod node;
+mod protocol;
 mod store;
 mod time;
 

@@ -1,6 +1,6 @@
 """A grow-only counter that uses every field of version 1 of the node protocol.
 
-It appends each request to saved/requests.jsonl. Its argument selects a variant:
+It appends each request to requests.jsonl. Its argument selects a variant:
 
 - `correct`: has a snapshot, durable state, a named timer and an invariant.
 - `keyed`: has a key, an unnamed timer and a random choice.
@@ -146,7 +146,7 @@ def answer(request: Json) -> Json:
 
 
 assert "CONCORD_NODE" in os.environ, "the node libraries need this variable"
-with open("saved/requests.jsonl", "a") as log:
+with open("requests.jsonl", "a") as log:
     for line in sys.stdin:
         print(line, end="", file=log, flush=True)
         print(json.dumps(answer(json.loads(line))), flush=True)

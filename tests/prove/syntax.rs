@@ -1,14 +1,18 @@
-//! Provable modules as the last release accepted them.
-//!
-//! The generated baseline cannot cover the syntax of `#[provable]`, nor the hidden items that its expansion uses. Add
-//! to these modules at a release, and do not change them otherwise.
+//! Tests that `#[provable]` accepts the documented syntax: every module here must compile, in each of its forms.
 
-use concord::prove::{Proof, op_replica, provable, state_replica};
+#![allow(
+    dead_code,
+    clippy::all,
+    reason = "these modules cover syntax, and most of their code never runs"
+)]
+
+use concord_checker::crdt::Convergence;
+use concord_prove::{Proof, op_replica, provable, state_replica};
 
 #[provable(pub const LIMIT: u64 = 9;)]
 #[variant(keeps_less, "A merge keeps the smaller count.", { max } => { min })]
 mod state_based {
-    use concord::prove::prelude::*;
+    use concord_prove::prelude::*;
 
     #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
     pub struct Counter(Map<u64, u64>);
@@ -30,7 +34,7 @@ mod state_based {
 
 #[provable]
 mod op_based {
-    use concord::prove::prelude::*;
+    use concord_prove::prelude::*;
 
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
     pub enum Edit {
@@ -63,7 +67,7 @@ mod op_based {
 mod state_machine {
     use std::cmp::Ordering;
 
-    use concord::prove::prelude::*;
+    use concord_prove::prelude::*;
 
     use super::state_based::Counter;
 
@@ -119,7 +123,7 @@ mod state_machine {
 #[provable]
 #[variant(needs_both, "A merge drops a flag that one side lacks.", { || other.is_read } => { && other.is_read })]
 mod record {
-    use concord::prove::prelude::*;
+    use concord_prove::prelude::*;
 
     #[derive(Clone, Copy, Default, PartialEq)]
     pub enum Folder {
@@ -162,7 +166,7 @@ mod record {
 /// The expansion calls each query, and must still compile if a proof cannot call one.
 #[provable]
 mod queries {
-    use concord::prove::prelude::*;
+    use concord_prove::prelude::*;
 
     #[derive(Clone, Default, PartialEq)]
     pub struct Tags(Set<u64>);
@@ -221,15 +225,21 @@ mod queries {
     }
 }
 
-fn proofs() -> [Proof; 6] {
-    concord::crdt::Convergence::new(state_replica::<state_based::Counter>);
-    concord::crdt::Convergence::new(op_replica::<op_based::Edits>);
-    [
+#[test]
+fn modules_yield_proofs_with_their_variants() {
+    let _ = Convergence::new(state_replica::<state_based::Counter>);
+    let _ = Convergence::new(op_replica::<op_based::Edits>);
+    let proofs = [
         Proof::new::<state_based::Counter>("state_based"),
         Proof::new::<state_based::keeps_less::Counter>("variant"),
         Proof::new::<op_based::Edits>("op_based"),
         Proof::new::<state_machine::Machine>("state_machine"),
         Proof::new::<record::Mail>("record"),
         Proof::new::<queries::Tags>("queries"),
-    ]
+    ];
+    let variants = Vec::from_iter(proofs.iter().flat_map(Proof::variants));
+    assert_eq!(
+        Vec::from_iter(variants.iter().map(Proof::name)),
+        ["state_based@keeps_less", "record@needs_both"]
+    );
 }
