@@ -18,7 +18,7 @@ use std::ops::RangeInclusive;
 use concord_broadcast::{
     Channel, Choice, Choices, Next, NextStep, Progress, Receive, ReceiveStep, Strategies,
 };
-use stateright::{Checker, Expectation, Model, Property};
+use stateright::{Checker, Expectation, HasDiscoveries, Model, Property};
 
 /// The numbers of producers that the model supports.
 pub const SIZES: RangeInclusive<usize> = 1..=MESSAGES.len();
@@ -250,29 +250,34 @@ impl fmt::Display for State {
 
 /// The program, if this file is copied to `src/main.rs`.
 pub fn main() {
-    println!("All properties hold in {} states.", check());
+    let states = check(Broadcast::new(DEFAULT_SIZE, false));
+    println!("All properties hold in {states} states.");
 }
 
 /// Returns the number of states, or panics if a property fails.
-fn check() -> usize {
-    let model = Broadcast::new(DEFAULT_SIZE, false);
-    for property in model.properties() {
-        let is_liveness = property.expectation == Expectation::Eventually;
-        assert!(!is_liveness, "stateright misses violations on cycles");
+pub fn check(model: Broadcast) -> usize {
+    // A broken core can have infinitely many states, so the search must stop at a violation.
+    let builder = model.checker().finish_when(HasDiscoveries::AnyFailures);
+    let checker = builder.spawn_bfs().join();
+    // Violations come first, because a search that has stopped can leave `sometimes` properties unreached.
+    for property in checker.model().properties() {
+        match property.expectation {
+            Expectation::Always => checker.assert_no_discovery(property.name),
+            Expectation::Eventually => panic!("stateright misses violations on cycles"),
+            Expectation::Sometimes => {}
+        }
     }
-    let checker = model.checker().spawn_bfs().join();
     checker.assert_properties();
     checker.unique_state_count()
 }
 
 #[test]
 fn channel_drops_only_the_oldest_of_a_full_queue() {
-    assert_eq!(check(), 1421);
+    assert_eq!(check(Broadcast::new(DEFAULT_SIZE, false)), 1421);
 }
 
 #[test]
+#[should_panic(expected = r#"Unexpected "drops_only_when_full" counterexample"#)]
 fn upstream_drops_from_a_queue_with_room() {
-    let model = Broadcast::new(DEFAULT_SIZE, true);
-    let checker = model.checker().spawn_bfs().join();
-    checker.assert_any_discovery("drops_only_when_full");
+    check(Broadcast::new(DEFAULT_SIZE, true));
 }

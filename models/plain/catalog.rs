@@ -19,7 +19,7 @@ use std::ops::RangeInclusive;
 use concord_catalog::durable::{self, Step};
 use concord_catalog::{CommitAt, Error, Memory, Mutation, RouteTable, Store};
 use concord_catalog::{Level, Route, SavePlan, Settings, Snapshot, SplitPlan, Strategies};
-use stateright::{Checker, Expectation, Model, Property};
+use stateright::{Checker, Expectation, HasDiscoveries, Model, Property};
 
 /// The numbers of clients that the model supports.
 pub const SIZES: RangeInclusive<usize> = 1..=CHANGES.len();
@@ -304,29 +304,34 @@ impl fmt::Display for State {
 
 /// The program, if this file is copied to `src/main.rs`.
 pub fn main() {
-    println!("All properties hold in {} states.", check());
+    let states = check(Catalog::new(DEFAULT_SIZE, false));
+    println!("All properties hold in {states} states.");
 }
 
 /// Returns the number of states, or panics if a property fails.
-fn check() -> usize {
-    let model = Catalog::new(DEFAULT_SIZE, false);
-    for property in model.properties() {
-        let is_liveness = property.expectation == Expectation::Eventually;
-        assert!(!is_liveness, "stateright misses violations on cycles");
+pub fn check(model: Catalog) -> usize {
+    // A broken core can have infinitely many states, so the search must stop at a violation.
+    let builder = model.checker().finish_when(HasDiscoveries::AnyFailures);
+    let checker = builder.spawn_bfs().join();
+    // Violations come first, because a search that has stopped can leave `sometimes` properties unreached.
+    for property in checker.model().properties() {
+        match property.expectation {
+            Expectation::Always => checker.assert_no_discovery(property.name),
+            Expectation::Eventually => panic!("stateright misses violations on cycles"),
+            Expectation::Sometimes => {}
+        }
     }
-    let checker = model.checker().spawn_bfs().join();
     checker.assert_properties();
     checker.unique_state_count()
 }
 
 #[test]
 fn catalog_keeps_every_acknowledged_change() {
-    assert_eq!(check(), 1067);
+    assert_eq!(check(Catalog::new(DEFAULT_SIZE, false)), 1067);
 }
 
 #[test]
+#[should_panic(expected = r#"Unexpected "no_lost_change" counterexample"#)]
 fn upstream_loses_a_concurrent_change() {
-    let model = Catalog::new(DEFAULT_SIZE, true);
-    let checker = model.checker().spawn_bfs().join();
-    checker.assert_any_discovery("no_lost_change");
+    check(Catalog::new(DEFAULT_SIZE, true));
 }

@@ -16,7 +16,7 @@ use std::fmt;
 use std::ops::RangeInclusive;
 
 use concord_causal::{CausalBuffer, Stamped};
-use stateright::{Checker, Expectation, Model, Property};
+use stateright::{Checker, Expectation, HasDiscoveries, Model, Property};
 
 /// The numbers of nodes that the model supports.
 pub const SIZES: RangeInclusive<usize> = 2..=NAMES.len();
@@ -248,29 +248,34 @@ fn labels(ids: &[Id]) -> String {
 
 /// The program, if this file is copied to `src/main.rs`.
 pub fn main() {
-    println!("All properties hold in {} states.", check());
+    let states = check(Causal::new(DEFAULT_SIZE, false));
+    println!("All properties hold in {states} states.");
 }
 
 /// Returns the number of states, or panics if a property fails.
-fn check() -> usize {
-    let model = Causal::new(DEFAULT_SIZE, false);
-    for property in model.properties() {
-        let is_liveness = property.expectation == Expectation::Eventually;
-        assert!(!is_liveness, "stateright misses violations on cycles");
+pub fn check(model: Causal) -> usize {
+    // A broken core can have infinitely many states, so the search must stop at a violation.
+    let builder = model.checker().finish_when(HasDiscoveries::AnyFailures);
+    let checker = builder.spawn_bfs().join();
+    // Violations come first, because a search that has stopped can leave `sometimes` properties unreached.
+    for property in checker.model().properties() {
+        match property.expectation {
+            Expectation::Always => checker.assert_no_discovery(property.name),
+            Expectation::Eventually => panic!("stateright misses violations on cycles"),
+            Expectation::Sometimes => {}
+        }
     }
-    let checker = model.checker().spawn_bfs().join();
     checker.assert_properties();
     checker.unique_state_count()
 }
 
 #[test]
 fn buffers_deliver_in_causal_order() {
-    assert_eq!(check(), 289);
+    assert_eq!(check(Causal::new(DEFAULT_SIZE, false)), 289);
 }
 
 #[test]
+#[should_panic(expected = r#"Unexpected "causal_order" counterexample"#)]
 fn delivery_on_arrival_breaks_causal_order() {
-    let model = Causal::new(DEFAULT_SIZE, true);
-    let checker = model.checker().spawn_bfs().join();
-    checker.assert_any_discovery("causal_order");
+    check(Causal::new(DEFAULT_SIZE, true));
 }

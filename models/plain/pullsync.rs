@@ -18,7 +18,7 @@ use std::sync::Arc;
 use concord_base::machine::Machine;
 use concord_pullsync::{self as pullsync, Input, Neighbour, Output, Settings, Small, Strategies};
 use concord_pullsync::{Chunk, Disk, Message, Mode, SmallData, Write};
-use stateright::{Checker, Expectation, Model, Property};
+use stateright::{Checker, Expectation, HasDiscoveries, Model, Property};
 
 /// Small integers in place of hashes and signatures, with two bins.
 type Space = Small<2>;
@@ -318,29 +318,34 @@ fn describe(input: &Input<Space>) -> String {
 
 /// The program, if this file is copied to `src/main.rs`.
 pub fn main() {
-    println!("All properties hold in {} states.", check());
+    let states = check(Pullsync::new(DEFAULT_SIZE, false));
+    println!("All properties hold in {states} states.");
 }
 
 /// Returns the number of states, or panics if a property fails.
-fn check() -> usize {
-    let model = Pullsync::new(DEFAULT_SIZE, false);
-    for property in model.properties() {
-        let is_liveness = property.expectation == Expectation::Eventually;
-        assert!(!is_liveness, "stateright misses violations on cycles");
+pub fn check(model: Pullsync) -> usize {
+    // A broken core can have infinitely many states, so the search must stop at a violation.
+    let builder = model.checker().finish_when(HasDiscoveries::AnyFailures);
+    let checker = builder.spawn_bfs().join();
+    // Violations come first, because a search that has stopped can leave `sometimes` properties unreached.
+    for property in checker.model().properties() {
+        match property.expectation {
+            Expectation::Always => checker.assert_no_discovery(property.name),
+            Expectation::Eventually => panic!("stateright misses violations on cycles"),
+            Expectation::Sometimes => {}
+        }
     }
-    let checker = model.checker().spawn_bfs().join();
     checker.assert_properties();
     checker.unique_state_count()
 }
 
 #[test]
 fn puller_seals_only_stored_chunks() {
-    assert_eq!(check(), 2623);
+    assert_eq!(check(Pullsync::new(DEFAULT_SIZE, false)), 2623);
 }
 
 #[test]
+#[should_panic(expected = r#"Unexpected "sealed_chunks_are_stored" counterexample"#)]
 fn reordered_writes_seal_a_missing_chunk() {
-    let model = Pullsync::new(DEFAULT_SIZE, true);
-    let checker = model.checker().spawn_bfs().join();
-    checker.assert_any_discovery("sealed_chunks_are_stored");
+    check(Pullsync::new(DEFAULT_SIZE, true));
 }

@@ -53,6 +53,18 @@ pub(crate) fn properties<M: Plain>(model: &M, out: &mut dyn Write) -> io::Result
         return Ok(Outcome::Failed);
     }
 
+    // Stateright also ends such a search as soon as it has reached every `sometimes` property.
+    if !properties
+        .iter()
+        .any(|it| it.expectation.discovery_is_failure())
+    {
+        writeln!(
+            out,
+            "  NOT CHECKED: nothing can be violated; add an `always` property"
+        )?;
+        return Ok(Outcome::Inconclusive);
+    }
+
     // A broken core can have infinitely many states, so the search must stop at a violation.
     let builder = model.clone().checker();
     let checker = search(builder.finish_when(HasDiscoveries::AnyFailures));
@@ -61,6 +73,15 @@ pub(crate) fn properties<M: Plain>(model: &M, out: &mut dyn Write) -> io::Result
         property.expectation.discovery_is_failure() && discoveries.contains_key(property.name)
     };
     let violated = Vec::from_iter(properties.iter().filter(is_violated));
+
+    // The initial states have depth 1.
+    if violated.is_empty() && checker.max_depth() <= 1 {
+        writeln!(
+            out,
+            "  NOT CHECKED: no step leads to a new state; see `init_states`, `actions` and `within_boundary`"
+        )?;
+        return Ok(Outcome::Inconclusive);
+    }
 
     let states = checker.unique_state_count();
     if violated.is_empty() {

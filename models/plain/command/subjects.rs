@@ -7,6 +7,7 @@ use std::ops::RangeInclusive;
 use concord_plain_models::{broadcast, catalog, causal, counter, pullsync};
 use stateright::Expectation;
 
+use crate::explorer;
 use crate::report::{self, Outcome, Plain};
 
 pub(crate) struct Subject {
@@ -97,6 +98,6 @@ impl<M: Plain> AnyModel for M {
     }
 
     fn serve(&self, address: SocketAddr) {
-        self.clone().checker().serve(address);
+        explorer::serve(self, address);
     }
 }

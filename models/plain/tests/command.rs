@@ -1,10 +1,15 @@
 //! Runs the command as a user does.
 
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::process::{Child, Command, Stdio};
-use std::thread;
 use std::time::Duration;
+use std::{env, thread};
+
+use stateright::Property;
+
+use crate::explorer;
+use crate::verdicts::Digit;
 
 fn plain(arguments: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_plain"));
@@ -140,10 +145,36 @@ fn explorer_serves_the_model_at_the_largest_size() {
         ("catalog explore 8", "client 7: reads version 1"),
         ("broadcast explore 26", "producer 25: locks"),
     ] {
-        let explorer = Explorer::start(arguments);
+        let explorer = Explorer::start(&mut plain(&format!("{arguments} 127.0.0.1:0")));
         assert!(explorer.get("/").contains("Stateright Explorer"));
         assert!(explorer.get("/.states/0").contains(step), "{arguments}");
     }
+}
+
+#[test]
+fn panic_during_the_search_ends_the_explorer() {
+    if env::var_os("PLAIN_EXPLORER").is_some() {
+        let free = TcpListener::bind("127.0.0.1:0").and_then(|it| it.local_addr());
+        let address = free.unwrap();
+        println!("http://{address}/");
+        let panics = Property::<Digit>::always("panics", |_, digit| *digit < 5 || panic!("a bug"));
+        return explorer::serve(&Digit(vec![panics]), address);
+    }
+    let mut command = Command::new(env::current_exe().unwrap());
+    command.args([
+        "--exact",
+        "command::panic_during_the_search_ends_the_explorer",
+        "--nocapture",
+    ]);
+    let mut explorer = Explorer::start(command.env("PLAIN_EXPLORER", "1").stderr(Stdio::piped()));
+    let _connection = explorer.send("POST", "/.runtocompletion");
+    let status = (0..6000).find_map(|_| {
+        thread::sleep(Duration::from_millis(10));
+        explorer.process.try_wait().unwrap()
+    });
+    assert_eq!(status.expect("the Explorer ends").code(), Some(101));
+    let errors = io::read_to_string(explorer.process.stderr.take().unwrap()).unwrap();
+    assert!(errors.contains("a bug"), "{errors}");
 }
 
 /// An Explorer on a free port, which stops when it is dropped.
@@ -153,8 +184,7 @@ struct Explorer {
 }
 
 impl Explorer {
-    fn start(arguments: &str) -> Self {
-        let mut command = plain(&format!("{arguments} 127.0.0.1:0"));
+    fn start(command: &mut Command) -> Self {
         let mut explorer = Self {
             process: command
                 .stdout(Stdio::piped())
@@ -172,16 +202,21 @@ impl Explorer {
     }
 
     fn get(&self, path: &str) -> String {
+        let mut response = String::new();
+        let mut stream = self.send("GET", path);
+        stream.read_to_string(&mut response).expect("a response");
+        response
+    }
+
+    fn send(&self, method: &str, path: &str) -> TcpStream {
         // The URL is printed just before the server listens.
         let stream = (0..1000).find_map(|_| {
             thread::sleep(Duration::from_millis(10));
             TcpStream::connect(&self.address).ok()
         });
         let mut stream = stream.expect("the Explorer listens");
-        write!(stream, "GET {path} HTTP/1.0\r\n\r\n").expect("an open connection");
-        let mut response = String::new();
-        stream.read_to_string(&mut response).expect("a response");
-        response
+        write!(stream, "{method} {path} HTTP/1.0\r\n\r\n").expect("an open connection");
+        stream
     }
 }
 

@@ -12,6 +12,9 @@ pub mod counter;
 pub mod pullsync;
 
 mod command;
+mod copies;
+#[path = "../command/explorer.rs"]
+mod explorer;
 #[path = "../command/report.rs"]
 mod report;
 mod verdicts;

@@ -6,9 +6,9 @@ use stateright::{Model, Property};
 
 use crate::report::{self, Outcome};
 
-/// Counts from 0 to 9, or stands still.
+/// Counts from 0 to 9, or stands still. With a property named `confined`, it stays at 0.
 #[derive(Clone)]
-struct Digit(Vec<Property<Digit>>);
+pub(crate) struct Digit(pub(crate) Vec<Property<Digit>>);
 
 impl Model for Digit {
     type State = u8;
@@ -26,6 +26,10 @@ impl Model for Digit {
 
     fn next_state(&self, digit: &u8, step: u8) -> Option<u8> {
         Some(digit + step)
+    }
+
+    fn within_boundary(&self, digit: &u8) -> bool {
+        *digit == 0 || self.0.iter().all(|it| it.name != "confined")
     }
 
     fn format_step(&self, _: &u8, step: u8) -> Option<String> {
@@ -90,5 +94,22 @@ fn missed_bug_fails() {
     for name in ["true", "renamed"] {
         let outcome = report::seeded_bug(&model, name, &mut Vec::new()).unwrap();
         assert_eq!(outcome, Outcome::Failed);
+    }
+}
+
+#[test]
+fn model_without_a_step_is_inconclusive_unless_it_is_violated() {
+    let (outcome, text) = check(Property::always("confined", |_, _| true));
+    assert_eq!(outcome, Outcome::Inconclusive);
+    assert!(text.starts_with("  NOT CHECKED: no step"), "{text}");
+    let (outcome, _) = check(Property::always("confined", |_, _| false));
+    assert_eq!(outcome, Outcome::Failed);
+}
+
+#[test]
+fn model_without_an_invariant_is_inconclusive() {
+    for properties in [vec![], vec![Property::sometimes("true", |_, _| true)]] {
+        let outcome = report::properties(&Digit(properties), &mut Vec::new()).unwrap();
+        assert_eq!(outcome, Outcome::Inconclusive);
     }
 }
