@@ -215,6 +215,9 @@ fn counterexamples_with_similar_names_get_separate_files() {
         "p\\q",
         "p_q",
         "p q",
+        "p:q",
+        "p?q",
+        "\"<>|*\r\n",
         &format!("{long}1"),
         &format!("{long}2"),
     ]
@@ -236,6 +239,51 @@ fn counterexamples_with_similar_names_get_separate_files() {
         assert_eq!(files(folder.path()).len(), 2 * properties.len());
     }
     assert!(folder.path().join("a-b-correct-p q.json").is_file());
+    // GitHub's `upload-artifact` refuses these characters.
+    for file in fs::read_dir(folder.path()).unwrap() {
+        let name = file.unwrap().file_name().into_string().unwrap();
+        assert!(!name.contains(|c| "\":<>|*?\r\n".contains(c)), "{name}");
+    }
+}
+
+#[test]
+fn counterexample_with_a_name_of_an_earlier_release_reruns_until_a_check_replaces_it() {
+    let folder = tempfile::tempdir().unwrap();
+    let run = |arguments: &[&str]| {
+        let check = Check::new(Hostile).always("p: q", |_, state| state.is_empty());
+        let arguments = arguments.iter().map(OsString::from);
+        let arguments = arguments.chain([folder.path().into()]).collect();
+        run_own(vec![concord::model("a", check)], arguments)
+    };
+    assert_eq!(run(&["check", "--out"]).code, 1);
+    let new = fs::read_dir(folder.path()).unwrap().next();
+    let new = new.unwrap().unwrap().path();
+    let saved: Value = serde_json::from_slice(&fs::read(&new).unwrap()).unwrap();
+    let old = folder.path().join("a-correct-p: q.json");
+    fs::rename(&new, &old).unwrap();
+    assert_eq!(run(&["rerun"]).code, 0);
+
+    // Neither a file that the user has named nor another property's is a twin.
+    let renamed = folder.path().join("bug: 1.json");
+    fs::copy(&old, &renamed).unwrap();
+    let other = folder.path().join("a-correct-p? q.json");
+    let mut changed = saved.clone();
+    changed["property"] = "p? q".into();
+    fs::write(&other, changed.to_string()).unwrap();
+    assert_eq!(run(&["check", "--out"]).code, 1);
+    let replaced = folder.path().join(".replaced");
+    assert!(new.exists() && renamed.exists() && other.exists());
+    assert!(!old.exists() && !replaced.exists());
+
+    // A twin with other steps may be a regression test.
+    let mut changed = saved;
+    changed["steps"][0]["text"] = "another step".into();
+    fs::write(&old, changed.to_string()).unwrap();
+    assert_eq!(run(&["check", "--out"]).code, 1);
+    let kept = fs::read_dir(replaced).unwrap();
+    let kept = kept.map(|file| fs::read_to_string(file.unwrap().path()).unwrap());
+    assert_eq!(Vec::from_iter(kept), [changed.to_string()]);
+    assert!(!old.exists());
 }
 
 #[test]

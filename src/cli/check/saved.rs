@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::PoisonError;
 
@@ -62,7 +63,35 @@ impl<'a> Out<'a> {
             // If the copy has failed, the next attempt must not overwrite the earlier file.
             files.written.insert(name.clone());
         }
-        write(&file, &saved).map(|()| name)
+        write(&file, &saved)?;
+        for twin in self.twins(&name, &saved.counterexample) {
+            files
+                .notes
+                .extend(self.set_aside(&twin, &saved.counterexample)?);
+            let twin = self.directory.join(twin);
+            // Another process of the search may have removed it.
+            if let Err(error) = fs::remove_file(&twin)
+                && error.kind() != ErrorKind::NotFound
+            {
+                return Err(error).with_context(|| format!("cannot remove {}", twin.display()));
+            }
+        }
+        Ok(name)
+    }
+
+    /// Returns the files that `name` replaces although their names differ: releases up to 0.1.4 kept most reserved
+    /// characters, where `name` has `_`.
+    fn twins(self, name: &str, found: &Counterexample) -> Vec<String> {
+        let is_twin = |other: &String| {
+            let parts = other.split_once(escape::is_reserved);
+            parts.is_some_and(|(start, _)| name.starts_with(&format!("{start}_")))
+                && other.ends_with(".json")
+                && Saved::read(&read_earlier(&self.directory.join(other)))
+                    .is_ok_and(|other| identity(&other.counterexample) == identity(found))
+        };
+        let entries = fs::read_dir(self.directory).into_iter().flatten().flatten();
+        let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
+        names.filter(is_twin).collect()
     }
 
     /// Copies an existing file into a subfolder, unless it has the steps of `found`. It may be a regression test. Returns
@@ -104,8 +133,6 @@ impl<'a> Out<'a> {
         if earlier > 0 {
             stem += &format!("-{}", earlier + 1);
         }
-        let identity =
-            |it: &Counterexample| format!("{}\0{}\0{}", it.model, it.variant, it.property);
         let bytes = read_earlier(&self.directory.join(format!("{stem}.json")));
         if Saved::read(&bytes).is_ok_and(|other| identity(&other.counterexample) != identity(found))
         {
@@ -113,6 +140,11 @@ impl<'a> Out<'a> {
         }
         stem + ".json"
     }
+}
+
+/// Returns a text that is equal for the counterexamples of one property in one run.
+fn identity(found: &Counterexample) -> String {
+    format!("{}\0{}\0{}", found.model, found.variant, found.property)
 }
 
 /// Returns the content that a new counterexample would replace. The target of a link counts only if it is a

@@ -119,6 +119,9 @@ pub fn hashed_file_stem(name: &str, identity: &str) -> String {
     name.replace(is_reserved, "_") + &hash
 }
 
-fn is_reserved(char: char) -> bool {
-    is_hidden(char) || "/\\".contains(char) || cfg!(windows) && "<>:\"|?*".contains(char)
+/// Returns whether a file's name must not have this character. Those of Windows are reserved everywhere, because files
+/// travel in repositories, and GitHub's `upload-artifact` refuses a whole folder for one such name.
+#[must_use]
+pub fn is_reserved(char: char) -> bool {
+    is_hidden(char) || "/\\<>:\"|?*".contains(char)
 }
