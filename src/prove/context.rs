@@ -50,6 +50,8 @@ pub(crate) struct Context<'a> {
     pub(crate) unknowns: Vec<Term>,
     /// The name and the text of each native input.
     pub(crate) shown: Vec<(String, String)>,
+    /// The arguments after the state with which the obligation of a query has called it.
+    pub(crate) arguments: Vec<Value>,
     /// The distinct shapes of the inputs.
     shapes: Vec<Shape>,
 }
@@ -65,6 +67,7 @@ impl<'a> Context<'a> {
             checked: IndexSet::default(),
             unknowns: Vec::new(),
             shown: Vec::new(),
+            arguments: Vec::new(),
             shapes: Vec::new(),
         }
     }

@@ -5,7 +5,7 @@ use std::cell::{Cell, RefCell};
 use std::marker::PhantomData;
 use std::ptr;
 
-use concord_checker::checker::{abort_check, catch_panic};
+use concord_checker::checker::{Omission, abort_check, catch_panic};
 
 use crate::data::Data;
 use crate::prover::catch_abort;
@@ -131,8 +131,10 @@ fn short_name(path: &str) -> &str {
 pub(crate) struct Coverage {
     /// The reason why the native form does not run the proved code, if it does not.
     pub(crate) objection: Option<String>,
-    /// A warning for each destructor, because only the native form runs it.
-    pub(crate) warnings: Vec<String>,
+    /// The queries that were not proved, and the destructors, which only the native form runs.
+    pub(crate) omissions: Vec<Omission>,
+    /// The warning about a module that was built without overflow checks.
+    pub(crate) warning: Option<&'static str>,
     /// The functions that can run, but are not proved.
     unproved: IndexSet<String>,
     /// The public functions that have run, but only with the arguments that their callers pass.
@@ -177,9 +179,11 @@ impl Coverage {
                 let name = format!("`{owner}::{member}` outside of the module");
                 self.unproved.insert(name);
                 if member == "drop" {
-                    self.warnings.push(format!(
+                    let message = format!(
                         "`no_panic` is not proved for the `Drop` of `{owner}`; implement it for a wrapper outside of the module"
-                    ));
+                    );
+                    let name = format!("unproved:{owner}::drop");
+                    self.omissions.push(Omission::new(name, message));
                 }
             }
         }
@@ -199,7 +203,7 @@ impl Coverage {
         let all = &mut self.assumptions;
         all.extend(module.assumptions.iter().map(|it| (*it).to_owned()));
         if catch_panic(module.overflow).is_ok() {
-            all.insert(UNCHECKED_OVERFLOW.to_owned());
+            self.warning = Some(UNCHECKED_OVERFLOW);
         }
         for name in LAYOUT_DEPENDENT {
             if module.called.contains(name) && !defines(name) {
@@ -209,12 +213,23 @@ impl Coverage {
         }
     }
 
-    /// Records that a query is proved for all states and arguments, unless there is a reason why not.
-    pub(crate) fn add_query(&mut self, name: &str, reason: Option<&str>) {
+    /// Records that a query is proved for all states and arguments.
+    pub(crate) fn add_query(&mut self, name: &str) {
         self.called.shift_remove(&format!("`{name}`"));
-        if let Some(reason) = reason {
-            self.unproved.insert(format!("`{name}` ({reason})"));
-        }
+    }
+
+    /// Records that the type's own hints put a query outside the scope of the proof.
+    pub(crate) fn exclude_query(&mut self, name: &str, reason: &str) {
+        self.add_query(name);
+        self.unproved.insert(format!("`{name}` ({reason})"));
+    }
+
+    /// Records that the attempt to prove a query has failed.
+    pub(crate) fn omit_query(&mut self, name: &str, reason: &str) {
+        self.add_query(name);
+        let message = format!("the query `{name}` is not proved: {reason}");
+        let omission = Omission::new(format!("unproved:{name}"), message);
+        self.omissions.push(omission);
     }
 
     /// Returns the restrictions of the verdict.

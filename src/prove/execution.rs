@@ -14,7 +14,7 @@ use serde_json::Value as Json;
 use crate::context::Context;
 use crate::property::{self, Property};
 use crate::symbolic::term::Term;
-use crate::text::{Program, Rule};
+use crate::text::{Program, Rule, find};
 use crate::value::Value;
 use crate::world::{Step, World};
 
@@ -126,7 +126,17 @@ impl Execution {
 
     /// Returns the execution that a counterexample records, or `None` if its ids or steps have other types.
     #[cfg(feature = "registry")]
-    pub(crate) fn recorded(program: &Arc<Program>, recorded: &Counterexample) -> Option<Self> {
+    pub(crate) fn recorded(mut program: Program, recorded: &Counterexample) -> Option<Self> {
+        let calls = recorded.bounds.get("calls").and_then(Json::as_object);
+        for (query, arguments) in calls.into_iter().flatten() {
+            let function = program.native.iter().find(|it| it.name == query)?;
+            let mut arguments = arguments.as_array()?.iter();
+            let shapes = function.shapes().skip(1);
+            let parsed = shapes.map(|shape| shape.parse(arguments.next()?));
+            let parsed = parsed.collect::<Option<_>>()?;
+            program.add_call(query, parsed);
+        }
+        let program = &Arc::new(program);
         let ids = match recorded.bounds.get("ids") {
             Some(ids) => {
                 let ids = ids.as_array()?.iter().map(|id| program.id.parse(id));
@@ -247,7 +257,14 @@ impl Checkable for Execution {
     fn bounds(&self) -> Bounds {
         let ids = self.ids.iter().map(|id| self.program.id.to_json(id));
         let is_replicated = self.program.rule != Rule::StateMachine;
-        checker::bounds(is_replicated.then(|| ("ids", Json::from_iter(ids))))
+        let mut bounds = checker::bounds(is_replicated.then(|| ("ids", Json::from_iter(ids))));
+        for (query, arguments) in &self.program.solved_calls {
+            let shapes = find(&self.program.native, query).shapes().skip(1);
+            let arguments = shapes.zip(arguments).map(|(shape, it)| shape.to_json(it));
+            let calls = bounds.entry("calls".to_owned()).or_insert(Json::Null);
+            calls[*query] = arguments.collect();
+        }
+        bounds
     }
 
     fn kinds(&self) -> Vec<&'static str> {

@@ -6,6 +6,7 @@ use crate::rules::Obligation;
 use crate::smt::{Answer, Solver, instantiate};
 use crate::symbolic::term::IndexSet;
 use crate::text::Program;
+use crate::value::Value;
 
 /// The maximum number of rounds of instantiation, and of entries in a map of a counterexample to induction.
 const MAX_EFFORT: usize = 4;
@@ -16,8 +17,14 @@ pub(crate) enum Conclusion {
     Proved {
         vacuous: Vec<&'static str>,
     },
-    /// A check fails natively on the inputs with these names and values.
-    NotInductive(String, Vec<(String, String)>),
+    /// A check fails natively.
+    NotInductive {
+        reason: String,
+        /// The names and values of the inputs.
+        states: Vec<(String, String)>,
+        /// The arguments after the state, if the check is that of a query.
+        arguments: Vec<Value>,
+    },
     Unknown(String),
 }
 
@@ -93,7 +100,11 @@ fn decide(
                 "{name} violates {} on these inputs, which may be unreachable: {}",
                 failure.property, failure.cause
             );
-            return Ok(Some(Conclusion::NotInductive(reason, native.shown)));
+            return Ok(Some(Conclusion::NotInductive {
+                reason,
+                states: native.shown,
+                arguments: native.arguments,
+            }));
         }
         cause = match check.property {
             NO_OVERFLOW => {

@@ -32,6 +32,7 @@ pub struct Proof {
     pub(crate) queries: Option<PathBuf>,
     pub(crate) seed: u64,
     pub(crate) effort: usize,
+    pub(crate) allowed: Vec<String>,
     pub(crate) is_strict: bool,
 }
 
@@ -50,6 +51,7 @@ impl Proof {
             queries: None,
             seed: 0,
             effort: 1,
+            allowed: Vec::new(),
             is_strict: false,
         }
     }
@@ -105,6 +107,13 @@ impl Proof {
     #[must_use]
     pub fn effort(mut self, factor: usize) -> Self {
         self.effort = factor.clamp(1, 1_000_000);
+        self
+    }
+
+    /// Says that the [omission](Report::omissions) with this name is intended, so that the type can be proved with it.
+    #[must_use]
+    pub fn allow(mut self, name: impl Into<String>) -> Self {
+        self.allowed.push(name.into());
         self
     }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use concord_checker::Check;
-use concord_checker::checker::{CORRECT, Limits, Saved, catch_mistake};
+use concord_checker::checker::{CORRECT, Limits, Saved, catch_mistake, omission};
 use rand::SeedableRng as _;
 use rand_chacha::ChaCha8Rng;
 
@@ -16,7 +16,7 @@ use crate::proof::Proof;
 use crate::property::EQUIVALENT;
 use crate::report::{Report, Verdict};
 use crate::rules::{CONCURRENT, Obligation};
-use crate::search::{self, Walks};
+use crate::search::{self, NONDETERMINISTIC, Walks};
 use crate::smt::Solver;
 use crate::symbolic::paths;
 use crate::text::Program;
@@ -29,6 +29,7 @@ const WALKS: usize = 8;
 const SAMPLES: usize = 100;
 
 const STOPPED: &str = "a timeout or an interrupt has ended the proof";
+const OMITTED: &str = "the induction succeeds, but not everything was checked";
 const CONTRADICTION: &str =
     "the solver has proved what this execution violates; please report that as a bug in concord";
 
@@ -121,10 +122,7 @@ impl<'a> Prover<'a> {
             Ok(_) => Execution::bounded(&self.program),
             Err(_) => Execution::scripted(&self.program, self.program.small_ids(), Vec::new()),
         };
-        let (checked, found) = model.search(STATES * effort);
-        if let Some(why) = checked.error() {
-            return Err(why.to_owned());
-        }
+        let (checked, found) = model.search(STATES * effort)?;
         self.report.induction.searched = checked.states();
         self.report.assurance = checked.assurance().cloned();
         self.report.transitions = checked.transitions();
@@ -149,7 +147,7 @@ impl<'a> Prover<'a> {
         let mut coverage = Coverage::of(self.proof.text.module);
         if lawfulness == Lawfulness::UsedKeys {
             for (name, _) in &self.program.queries {
-                coverage.add_query(name, Some("it may use a key on which `Ord` is wrong"));
+                coverage.exclude_query(name, "it may use a key on which `Ord` is wrong");
             }
         }
         let difference = coverage.objection.clone().or(compared.err());
@@ -158,7 +156,7 @@ impl<'a> Prover<'a> {
             return Ok(());
         }
         let count = WALKS * self.proof.effort;
-        let mut walks = search::walk(&self.program, count, &mut self.random);
+        let mut walks = search::walk(&self.program, count, &mut self.random)?;
         self.report.induction.walked = walks.steps;
         self.found = walks.found.take().map(|found| (found, "a random walk"));
         if let Some(difference) = difference {
@@ -176,7 +174,7 @@ impl<'a> Prover<'a> {
         match self.induce(&self.program.obligations())? {
             Conclusion::Proved { vacuous } => return self.confirm(&walks, &vacuous, coverage),
             Conclusion::Unknown(reason) => self.report.conclude(Verdict::Unknown, reason),
-            Conclusion::NotInductive(reason, states) => {
+            Conclusion::NotInductive { reason, states, .. } => {
                 self.report.conclude(Verdict::NotInductive, reason);
                 self.report.induction.states = states;
             }
@@ -209,14 +207,30 @@ impl<'a> Prover<'a> {
     fn confirm(&mut self, walks: &Walks, vacuous: &[&str], mut coverage: Coverage) -> Done {
         let program = Arc::clone(&self.program);
         for name in &program.skipped {
-            coverage.add_query(name, Some("it has too many paths"));
+            coverage.omit_query(name, "it has too many paths; merge them with `joined`");
         }
         let mut has_open_query = false;
+        let mut calls = Vec::new();
         for (name, _) in &program.queries {
             let conclusion = self.induce(&[Obligation::query(name)])?;
-            let is_open = !matches!(conclusion, Conclusion::Proved { .. });
-            coverage.add_query(name, is_open.then_some("it may panic or overflow"));
-            has_open_query |= is_open;
+            if let Conclusion::Proved { .. } = conclusion {
+                coverage.add_query(name);
+                continue;
+            }
+            let reason = "it may panic or overflow; fix it, or add an `invariant`";
+            coverage.omit_query(name, reason);
+            has_open_query = true;
+            if let Conclusion::NotInductive { arguments, .. } = conclusion {
+                calls.push((name, arguments));
+            }
+        }
+        // Executions call a query with a few samples, which need not include the arguments on which it fails.
+        if !calls.is_empty() {
+            let mut extended = Program::new(&self.proof.text);
+            for (name, arguments) in calls {
+                extended.add_call(name, arguments);
+            }
+            self.program = Arc::new(extended);
         }
         if has_open_query && self.refute()? {
             return Ok(());
@@ -226,17 +240,17 @@ impl<'a> Prover<'a> {
             report.warnings.push(CONTRADICTION.to_owned());
             return Ok(());
         }
-        let warnings = vacuity::check_operations(&program, &mut self.solver, &walks.applied)?;
+        let mut omissions = vacuity::check_operations(&program, &mut self.solver, &walks.applied)?;
         if let Some(name) = vacuous.iter().find(|name| **name != CONCURRENT) {
             return Err(format!("the assumptions about {name} are contradictory"));
         }
-        report.warnings.extend(warnings);
-        report.warnings.append(&mut coverage.warnings);
+        omissions.append(&mut coverage.omissions);
         if !walks.has_changed_state {
-            report
-                .warnings
-                .extend(vacuity::check_progress(&program, &mut self.solver)?);
+            omissions.extend(vacuity::check_progress(&program, &mut self.solver)?);
         }
+        omission::allow(&mut omissions, &self.proof.allowed);
+        report.omissions = omissions;
+        report.warnings.extend(coverage.warning.map(str::to_owned));
         let restrictions = &mut report.restrictions;
         if program.written.contains(&"precondition") {
             restrictions.push("clients respect `precondition`".to_owned());
@@ -245,7 +259,9 @@ impl<'a> Prover<'a> {
             restrictions.push(vacuity::check_equivalence(&program, &mut self.solver)?);
         }
         restrictions.extend(coverage.into_restrictions());
-        if self.proof.is_strict && !report.warnings.is_empty() {
+        if !omission::are_allowed(&report.omissions) {
+            report.conclude(Verdict::Unknown, OMITTED);
+        } else if self.proof.is_strict && !report.warnings.is_empty() {
             report.conclude(Verdict::Unknown, "a strict proof allows no warning");
         } else {
             report.conclude(Verdict::Proved, program.scope(vacuous.is_empty()));
@@ -258,8 +274,7 @@ impl<'a> Prover<'a> {
         let property = found.property;
         let check = Check::declared(found.clone()).named(self.proof.name);
         let replayed = check.threads(1).run().counterexample(property).cloned();
-        let mut counterexample =
-            replayed.ok_or("the code is not deterministic: a violation does not replay")?;
+        let mut counterexample = replayed.ok_or(NONDETERMINISTIC)?;
         self.proof.variant.clone_into(&mut counterexample.variant);
         self.report.properties.insert(property);
         self.report.violation = Some(Saved {

@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Debug, Display};
 
-use concord_checker::checker::{Assurance, Induction, Saved, States, Stop, tell};
+use concord_checker::checker::{Assurance, Induction, Omission, Saved, States, Stop, tell};
 use concord_checker::readable::{MAX_COLUMNS, visible, wrap_list};
 
 use crate::proof::Proof;
@@ -20,8 +20,8 @@ pub enum Verdict {
     /// A step violates a property in states that satisfy the hints. Either the hints are too weak, or the violation
     /// needs a long execution.
     NotInductive,
-    /// There is neither a proof nor a counterexample, because of a limit or an [error](Report::error), or a
-    /// [strict](Proof::strict) proof has warnings.
+    /// There is neither a proof nor a counterexample, because of a limit, an [error](Report::error), an
+    /// [omission](Report::omissions) that is not allowed, or a warning of a [strict](Proof::strict) proof.
     Unknown,
 }
 
@@ -36,6 +36,7 @@ pub struct Report {
     pub(crate) error: Option<String>,
     pub(crate) stop: Option<Stop>,
     pub(crate) restrictions: Vec<String>,
+    pub(crate) omissions: Vec<Omission>,
     pub(crate) warnings: Vec<String>,
     /// The settings, the number of transitions and the depth of the bounded search.
     pub(crate) assurance: Option<Assurance>,
@@ -56,6 +57,7 @@ impl Report {
             error: None,
             stop: None,
             restrictions: proof.restrictions.clone(),
+            omissions: Vec::new(),
             warnings: Vec::new(),
             assurance: None,
             transitions: 0,
@@ -115,7 +117,14 @@ impl Report {
         &self.restrictions
     }
 
-    /// Returns the warnings, such as an operation that no known execution allows, or a difference between the two forms.
+    /// Returns what the proof has not exercised, such as an operation that no known execution allows. Unless each
+    /// omission is [allowed](Proof::allow), the verdict is `unknown`.
+    #[must_use]
+    pub fn omissions(&self) -> &[Omission] {
+        &self.omissions
+    }
+
+    /// Returns the warnings, such as a build without overflow checks, or a difference between the two forms.
     #[must_use]
     pub fn warnings(&self) -> &[String] {
         &self.warnings
@@ -131,6 +140,9 @@ impl Display for Report {
         if self.verdict == Verdict::Proved && !self.restrictions.is_empty() {
             let line = format!("  restrictions: {}", self.restrictions.join("; "));
             writeln!(f, "{}", wrap_list(&line, MAX_COLUMNS))?;
+        }
+        for omission in &self.omissions {
+            writeln!(f, "  {}", omission.to_string().replace('\n', "\n  "))?;
         }
         for warning in &self.warnings {
             writeln!(f, "  warning: {warning}")?;

@@ -90,6 +90,7 @@ fn query(context: &mut Context<'_>, name: &str) {
     let shapes = find(&context.program.native, name).shapes().skip(1);
     let arguments: Vec<_> = shapes.map(|shape| context.any("", shape)).collect();
     context.call_query(name, &state, &arguments);
+    context.arguments = arguments;
 }
 
 fn initial(context: &mut Context<'_>, _: &str) {

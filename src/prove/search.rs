@@ -21,6 +21,9 @@ const STEPS_PER_REPLICA: usize = 14;
 /// The number of random actions that a step of a walk tries.
 const ATTEMPTS: usize = 20;
 
+pub(crate) const NONDETERMINISTIC: &str =
+    "the code is not deterministic: a violation does not replay";
+
 /// The result of the random walks.
 #[derive(Default)]
 pub(crate) struct Walks {
@@ -91,19 +94,30 @@ impl Execution {
     }
 
     /// Searches breadth-first, up to the first violation.
-    pub(crate) fn search(&self, max_states: usize) -> (Checked<Self>, Option<Self>) {
+    pub(crate) fn search(
+        &self,
+        max_states: usize,
+    ) -> Result<(Checked<Self>, Option<Self>), String> {
         let check = Check::declared(self.clone()).threads(1);
         let checked = check.max_states(max_states).fail_fast().run();
-        let found = checked.path(self.property).and_then(|path| {
+        if let Some(why) = checked.error() {
+            return Err(why.to_owned());
+        }
+        let found = checked.path(self.property).map(|path| {
             let script: Vec<_> = path.steps.iter().map(|step| step.0.clone()).collect();
-            self.shrink(&script)
+            self.shrink(&script).ok_or(NONDETERMINISTIC)
         });
-        (checked, found)
+        let found = found.transpose()?;
+        Ok((checked, found))
     }
 }
 
 /// Takes random walks until one violates a property.
-pub(crate) fn walk(program: &Arc<Program>, count: usize, random: &mut ChaCha8Rng) -> Walks {
+pub(crate) fn walk(
+    program: &Arc<Program>,
+    count: usize,
+    random: &mut ChaCha8Rng,
+) -> Result<Walks, String> {
     let mut walks = Walks::default();
     for (index, replicas) in WALK_REPLICAS.into_iter().cycle().take(count).enumerate() {
         let spread = match index % 3 {
@@ -137,11 +151,11 @@ pub(crate) fn walk(program: &Arc<Program>, count: usize, random: &mut ChaCha8Rng
         }
         walks.steps += script.len();
         if state.failure.is_some() {
-            walks.found = model.shrink(&script);
+            walks.found = Some(model.shrink(&script).ok_or(NONDETERMINISTIC)?);
             break;
         }
     }
-    walks
+    Ok(walks)
 }
 
 /// Returns an action that may be possible, and the tag of its operation.

@@ -60,8 +60,8 @@ impl Registered {
 
     fn execution(&self, recorded: &Counterexample) -> Result<Execution, String> {
         let text = self.proof(Some(&recorded.variant))?.text;
-        let program = Arc::new(catch_abort(|| Program::new(&text))?);
-        Execution::recorded(&program, recorded)
+        let program = catch_abort(|| Program::new(&text))?;
+        Execution::recorded(program, recorded)
             .ok_or_else(|| "the saved ids or operations do not have the current types".to_owned())
     }
 }

@@ -75,6 +75,8 @@ pub(crate) struct Program {
     pub(crate) op: Shape,
     /// The name of each query, and the arguments after the state with which executions call it.
     pub(crate) queries: Vec<(&'static str, BTreeSet<Vec<Value>>)>,
+    /// The calls among those whose arguments the solver has found. A counterexample has to record them.
+    pub(crate) solved_calls: Vec<(&'static str, Vec<Value>)>,
     /// The queries that have too many paths.
     pub(crate) skipped: Vec<&'static str>,
 }
@@ -99,6 +101,7 @@ impl Program {
             id,
             op,
             queries: Vec::new(),
+            solved_calls: Vec::new(),
             skipped: Vec::new(),
         };
         // A provided method is a constant, but decoding its arguments would multiply their paths.
@@ -118,6 +121,15 @@ impl Program {
             program.symbolic.push(symbolic);
         }
         program
+    }
+
+    /// Makes executions also call a query with these arguments.
+    pub(crate) fn add_call(&mut self, query: &str, arguments: Vec<Value>) {
+        if let Some((name, samples)) = self.queries.iter_mut().find(|(name, _)| *name == query)
+            && samples.insert(arguments.clone())
+        {
+            self.solved_calls.push((name, arguments));
+        }
     }
 
     /// Returns whether replicas have no ids to tell them apart.

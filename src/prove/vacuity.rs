@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use concord_checker::checker::Omission;
+
 use crate::context::{Context, Inputs};
 use crate::property::EQUIVALENT;
 use crate::smt::Solver;
@@ -33,19 +35,25 @@ pub(crate) fn check_equivalence(program: &Program, solver: &mut Solver) -> Resul
     Ok(restriction)
 }
 
-/// Returns a warning for each kind of operation that no execution is known to allow, and fails if none can. The random
+/// Returns an omission for each kind of operation that no execution is known to allow, and fails if none can. The random
 /// walks have `applied` the operations with these tags.
 pub(crate) fn check_operations(
     program: &Arc<Program>,
     solver: &mut Solver,
     applied: &BTreeSet<usize>,
-) -> Result<Vec<String>, String> {
-    let any = (None, "any operation".to_owned());
+) -> Result<Vec<Omission>, String> {
+    let any = (None, "no_update".to_owned(), "any operation".to_owned());
     let names = program.op.variants().iter().map(|it| it.name).enumerate();
     let missing = names.filter(|(tag, _)| !applied.contains(tag));
-    let missing = missing.map(|(tag, name)| (Some(Term::index(tag)), format!("`{name}`")));
-    let mut warnings = Vec::new();
-    for (tag, name) in applied.is_empty().then_some(any).into_iter().chain(missing) {
+    let missing = missing.map(|(tag, name)| {
+        (
+            Some(Term::index(tag)),
+            format!("no_action:{name}"),
+            format!("`{name}`"),
+        )
+    });
+    let mut omissions = Vec::new();
+    for (tag, omitted, name) in applied.is_empty().then_some(any).into_iter().chain(missing) {
         let has_tag = |op: &_| tag.map_or(Term::TRUE, |tag| program.op.flatten(op)[0].equals(tag));
         let mut context = Context::new(program, Inputs::Unbounded);
         // A kind of operation may need a long execution. Without a first operation, no execution leaves the start.
@@ -65,19 +73,20 @@ pub(crate) fn check_operations(
             Term::all([context.assumed, step.is_operation, has_tag(&step.op)])
         };
         if unrolling::find(program, solver, MAX_STEPS, &applies)?.is_none() {
-            warnings.push(format!(
-                "no short execution allows {name}; the proof covers the long ones, if there are any"
-            ));
+            let message = format!(
+                "no short execution allows {name}, and perhaps no long one does; check `precondition`"
+            );
+            omissions.push(Omission::new(omitted, message));
         }
     }
-    Ok(warnings)
+    Ok(omissions)
 }
 
-/// Returns a warning if the solver shows that no step leaves the initial state.
+/// Returns an omission if the solver shows that no step leaves the initial state.
 pub(crate) fn check_progress(
     program: &Program,
     solver: &mut Solver,
-) -> Result<Option<String>, String> {
+) -> Result<Option<Omission>, String> {
     // A machine without data is the way to prove a function for all of its arguments.
     if program.rule == Rule::StateMachine && program.state.cardinality() == 1 {
         return Ok(None);
@@ -99,6 +108,6 @@ pub(crate) fn check_progress(
         stays = stays.and(context.equal(&program.state, &initial, &merged));
     }
     let is_stuck = solver.refutes("a second state", context.assumed.and(stays.not()))?;
-    let warning = "only the initial state is reachable, because no allowed operation changes it";
-    Ok(is_stuck.then(|| warning.to_owned()))
+    let message = "only the initial state is reachable, because no allowed operation changes it; check the operations and `precondition`";
+    Ok(is_stuck.then(|| Omission::new("no_change", message)))
 }

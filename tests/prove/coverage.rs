@@ -1,7 +1,8 @@
 //! Tests that all code that can run is proved, or named as unproved.
 
-use concord_prove::{Verdict, provable};
+use concord_prove::{Proof, Verdict, provable};
 
+use crate::command::command;
 #[cfg(unix)]
 use crate::solvers::run_undecided;
 use crate::{assert_contains, assert_report, proof, variant};
@@ -90,12 +91,15 @@ mod queried {
 #[test]
 #[ignore = "needs z3"]
 fn functions_that_a_proof_does_not_run_are_named() {
-    let report = proof::<queried::Cell>().run();
+    let cell = proof::<queried::Cell>();
+    let message = "not checked: the query `Cell::digits` is not proved: it has too many paths";
+    assert_report(&cell.run(), Verdict::Unknown, message);
+    let report = cell.allow("unproved:Cell::digits").run();
     report.assert_proved();
     let restrictions = [
         "proved only as this proof calls them: `Cell::store`",
         "not covered by this proof: `Cell::before`, `Cell::is_in`, `Cell::test`, `Cell::reset`, \
-         `<Cell as From>::from`, `Cell::digits` (it has too many paths)",
+         `<Cell as From>::from`",
     ];
     assert_eq!(report.restrictions(), restrictions);
 }
@@ -115,14 +119,59 @@ fn queries_are_proved() {
             "<Cell as Shift>::shifted(",
         ),
         ("divides_by_zero", Verdict::Violated, "parts = 0) panics"),
-        (
-            "rare_argument",
-            Verdict::Proved,
-            "`Cell::share` (it may panic or overflow)",
-        ),
+        ("rare_argument", Verdict::Violated, "parts = 77777) panics"),
     ] {
         assert_report(&variant::<queried::Cell>(name).run(), verdict, part);
     }
+}
+
+#[test]
+#[ignore = "needs z3"]
+fn panic_for_a_rare_argument_cannot_be_allowed_and_reruns() {
+    let folder = tempfile::tempdir().unwrap();
+    let found = folder.path().display();
+    let broken = || Proof::new::<queried::rare_argument::Cell>("cell");
+    let arguments = format!("prove --allow unproved:Cell::share --out {found}");
+    command(broken(), &arguments, 1);
+    let confirmed = command(broken(), &format!("rerun {found}"), 0);
+    assert_contains(&confirmed, "confirmed");
+}
+
+#[provable]
+#[variant(hinted, "An invariant rules out the state.", { true } => { self.0 <= 9 })]
+mod capped {
+    use concord_prove::prelude::*;
+
+    #[derive(Clone, Default, PartialEq)]
+    pub struct Level(u64);
+
+    impl Level {
+        #[allow(dead_code, reason = "only the prover calls it")]
+        pub fn room(&self) -> u64 {
+            9 - self.0
+        }
+    }
+
+    impl StateMachine for Level {
+        type Op = u64;
+
+        fn update(&mut self, value: &u64) {
+            self.0 = (*value).min(9);
+        }
+
+        fn invariant(&self) -> bool {
+            true
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs z3"]
+fn query_that_may_panic_is_an_omission_until_a_hint_proves_it() {
+    let report = proof::<capped::Level>().run();
+    assert_report(&report, Verdict::Unknown, "it may panic or overflow");
+    assert_eq!(report.omissions()[0].name, "unproved:Level::room");
+    variant::<capped::Level>("hinted").run().assert_proved();
 }
 
 /// Declares a module with a maximum `Inner`, and `Outer`, which merges it by this statement.
@@ -277,14 +326,13 @@ impl Drop for extended::Items {
 #[test]
 #[ignore = "needs z3"]
 fn outside_method_that_no_proved_code_calls_is_only_named() {
-    let report = proof::<extended::Items>().run();
+    let items = proof::<extended::Items>();
+    let message = "not proved for the `Drop` of `Items`";
+    assert_report(&items.run(), Verdict::Unknown, message);
+    let report = items.allow("unproved:Items::drop").run();
     report.assert_proved();
     let unproved = "not covered by this proof: `Items::merge` outside of the module, `Items::drop` outside of the module";
     assert_eq!(report.restrictions(), [unproved]);
-    assert_contains(
-        &report.warnings()[0],
-        "not proved for the `Drop` of `Items`",
-    );
 }
 
 #[provable]
@@ -356,7 +404,8 @@ mod assumed {
 #[test]
 #[ignore = "needs z3"]
 fn unchecked_assumptions_are_restrictions() {
-    let report = proof::<assumed::Inbox>().run();
+    let inbox = proof::<assumed::Inbox>().allow("no_change");
+    let report = inbox.allow("unproved:Items::drop").run();
     for part in [
         "the `serde` attributes of `Inbox` lose no data",
         "no `impl Items` outside of its module defines `clear`",
@@ -422,6 +471,8 @@ fn imported_modules_add_their_restrictions() {
         &report.to_string(),
         "not covered by this proof: `Cell::half`",
     );
+    let strict = proof::<imports::Wrapper<u8>>().strict().run();
+    assert_report(&strict, Verdict::Unknown, "allows no warning");
 }
 
 #[provable]

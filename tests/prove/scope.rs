@@ -179,16 +179,16 @@ mod late {
 
 #[test]
 #[ignore = "needs z3"]
-fn operation_that_no_search_reaches_is_a_warning() {
-    let report = proof::<late::Timer>().run();
-    assert_report(
-        &report,
-        Verdict::Proved,
-        "warning: no short execution allows `Ring`",
-    );
-    let report = variant::<late::Timer>("large_first_operation").run();
-    report.assert_proved();
-    assert_contains(&report.warnings()[0], "allows any operation");
+fn operation_that_no_search_reaches_is_an_omission() {
+    let timer = proof::<late::Timer>();
+    let message = "not checked: no short execution allows `Ring`";
+    assert_report(&timer.run(), Verdict::Unknown, message);
+    let report = timer.allow("no_action:Ring").strict().run();
+    assert_report(&report, Verdict::Proved, "allowed no_action:Ring");
+    let late = variant::<late::Timer>("large_first_operation");
+    let report = late.allow("no_action:Ring").run();
+    assert_report(&report, Verdict::Unknown, "allows any operation");
+    assert_eq!(report.omissions()[0].name, "no_update");
 }
 
 #[provable]
@@ -230,8 +230,12 @@ mod stuck {
 
 #[test]
 #[ignore = "needs z3"]
-fn proof_that_never_leaves_the_initial_state_warns_and_fails_if_strict() {
-    for (arguments, code) in [("prove --no-faults", 0), ("prove --no-faults --strict", 3)] {
+fn proof_that_never_leaves_the_initial_state_is_inconclusive_unless_that_is_allowed() {
+    for (arguments, code) in [
+        ("prove --no-faults", 3),
+        ("prove --no-faults --allow no_update", 3),
+        ("prove --no-faults --allow no_change --strict", 0),
+    ] {
         let output = command(proof::<stuck::Items>(), arguments, code);
         assert_contains(&output, "only the initial state is reachable");
     }

@@ -11,7 +11,7 @@ use concord_prove::Proof;
 
 use super::Check;
 use crate::command::SYSTEMS;
-use crate::options::{BudgetName, Format, Partition, StatesShown, parse_seconds};
+use crate::options::{Allowed, BudgetName, Format, Partition, StatesShown, parse_seconds};
 use crate::registry::Registry;
 use crate::text::{BOLD, wrap};
 use crate::{Console, console, exit, program, rerun};
@@ -47,6 +47,9 @@ pub struct Prove {
     /// Run only the proofs of the correct code.
     #[arg(long)]
     no_faults: bool,
+
+    #[command(flatten)]
+    allowed: Allowed,
 
     /// Do not pass a proof that has warnings. Its verdict is then `unknown`, and the exit code is 3.
     #[arg(long)]
@@ -154,6 +157,7 @@ impl Prove {
         if self.strict {
             proof = proof.strict();
         }
+        proof = self.allowed.names.iter().fold(proof, Proof::allow);
         proof = self.solver.iter().fold(proof, Proof::solver);
         proof = self
             .query_timeout
@@ -165,19 +169,21 @@ impl Prove {
 
     /// Returns the flags that reproduce a run, beyond those of `check`.
     fn flags(&self) -> Vec<String> {
-        let quoted = |program: &PathBuf| program.to_string_lossy().replace('\'', r"'\''");
+        let quoted = |text: &str| text.replace('\'', r"'\''");
         let solver = self
             .solver
             .as_ref()
-            .map(|program| format!("--solver '{}'", quoted(program)));
+            .map(|program| format!("--solver '{}'", quoted(&program.to_string_lossy())));
         let timeout = self
             .query_timeout
             .map(|timeout| format!("--query-timeout {}", timeout.as_secs_f64()));
         let seed = self.seed.map(|seed| format!("--seed {seed}"));
         let strict = self.strict.then(|| "--strict".to_owned());
+        let allowed = self.allowed.names.iter();
         [solver, timeout, seed, strict]
             .into_iter()
             .flatten()
+            .chain(allowed.map(|name| format!("--allow '{}'", quoted(name))))
             .collect()
     }
 }
