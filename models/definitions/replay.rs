@@ -4,34 +4,34 @@
 use std::io;
 
 use concord_checker::registry::Source;
-use concord_systems::replay::Replayed;
+use concord_systems::replay::{Reference, Replayed};
 
 /// Replays a trace of `counter`.
-pub fn counter(source: &mut dyn Source) -> io::Result<Replayed> {
-    concord_systems::counter::trace::replay(source)
+pub fn counter(source: &mut dyn Source, reference: Reference) -> io::Result<Replayed> {
+    concord_systems::counter::trace::replay_against(source, reference)
 }
 
 /// Replays a trace of `stats`.
-pub fn stats(source: &mut dyn Source) -> io::Result<Replayed> {
-    concord_systems::stats::trace::replay(source)
+pub fn stats(source: &mut dyn Source, reference: Reference) -> io::Result<Replayed> {
+    concord_systems::stats::trace::replay_against(source, reference)
 }
 
 /// Replays a trace of `broadcast`.
-pub fn broadcast(source: &mut dyn Source) -> io::Result<Replayed> {
-    concord_systems::broadcast::trace::replay(source)
+pub fn broadcast(source: &mut dyn Source, reference: Reference) -> io::Result<Replayed> {
+    concord_systems::broadcast::trace::replay_against(source, reference)
 }
 
-/// Replays a trace of `causal`.
-pub fn causal(source: &mut dyn Source) -> io::Result<Replayed> {
+/// Replays a trace of `causal`, which has only the correct reference.
+pub fn causal(source: &mut dyn Source, _: Reference) -> io::Result<Replayed> {
     concord_systems::causal::trace::replay(source)
 }
 
-/// Replays a trace of `pullsync`.
-pub fn pullsync(source: &mut dyn Source) -> io::Result<Replayed> {
+/// Replays a trace of `pullsync`, which has only the correct reference.
+pub fn pullsync(source: &mut dyn Source, _: Reference) -> io::Result<Replayed> {
     concord_systems::pullsync::trace::replay(source)
 }
 
-/// Replays a trace of `catalog`.
-pub fn catalog(source: &mut dyn Source) -> io::Result<Replayed> {
+/// Replays a trace of `catalog`, which has only the correct reference.
+pub fn catalog(source: &mut dyn Source, _: Reference) -> io::Result<Replayed> {
     concord_systems::catalog::trace::replay(source)
 }

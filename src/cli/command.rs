@@ -19,7 +19,7 @@ pub(crate) const SYSTEMS: &[System] = &[System {
     name: "models",
     summary: "the models of this program",
     models: Vec::new,
-    replay: |_| Err(io::Error::other("models of this program replay no traces")),
+    replay: |_, _| Err(io::Error::other("models of this program replay no traces")),
     not_expressible: &[],
 }];
 

@@ -8,7 +8,7 @@ const HEADINGS: [(&str, &str); 7] = [
     (
         "What to check",
         "faults no-faults partition budget bound property deadlock safety-only no-comparisons may-stop allow strict \
-         model consistency read-your-writes monotonic-reads only-marked-final expect",
+         model consistency read-your-writes monotonic-reads only-marked-final expect upstream",
     ),
     (
         "Input",

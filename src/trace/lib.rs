@@ -8,6 +8,7 @@
 //! Input may be UTF-16 or gzip, have any line endings and blank lines, and be truncated by a killed writer.
 
 mod args;
+mod defects;
 mod line;
 mod lines;
 mod live;
@@ -33,6 +34,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 pub use args::{Args, Exact, Integer};
+pub use defects::{Defect, Injection, Reference, References};
 pub use line::JsonLines;
 pub use lines::LONGEST_LINE;
 pub use live::Live;
@@ -68,6 +70,12 @@ pub trait Interpreter {
     /// # Errors
     /// If the step is invalid in a way that only execution shows, such as an impossible choice, or if a store fails.
     fn perform(&mut self, step: <Self::Vocabulary as Vocabulary>::Step) -> Result<Answer, Flaw>;
+
+    /// Returns whether the arguments of a step show the implementation's state, which [`perform`](Self::perform) checks.
+    /// Such a step counts as a read although it returns null.
+    fn shows_state(_step: &<Self::Vocabulary as Vocabulary>::Step) -> bool {
+        false
+    }
 
     /// Receives the line number of the step that is performed next.
     #[doc(hidden)]
@@ -141,7 +149,7 @@ impl fmt::Display for Flaw {
 /// The outcome of replaying one trace.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Outcome {
-    /// Every result matches the trace.
+    /// Every result matches the trace. [`Replayed::conforms`] also demands that there were results to compare.
     Conforms,
     /// A result differs from the trace.
     Diverges(Divergence),
@@ -165,6 +173,36 @@ pub struct Divergence {
     pub expected: Value,
     /// The result that the replay produced.
     pub actual: Value,
+    /// The known defects of upstream with which the replay gives the results of the trace, up to this one. Empty if they
+    /// do not explain the divergence.
+    pub defects: Vec<Defect>,
+}
+
+/// What a trace lacks for a verdict.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Missing {
+    /// The trace has no step.
+    Steps,
+    /// Every step returns null, so an implementation that does nothing would give the same trace.
+    Read,
+}
+
+impl Missing {
+    /// Returns the name that [allows](Replayed::allow) the omission.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Steps => "no_steps",
+            Self::Read => "no_read",
+        }
+    }
+
+    /// Says what is missing, and how to get it.
+    pub fn message(self) -> &'static str {
+        match self {
+            Self::Steps => "the trace has no step; record the operations after its header",
+            Self::Read => "every step returns null, so no value is compared; record a read",
+        }
+    }
 }
 
 /// The verdict on one file.
@@ -174,14 +212,30 @@ pub struct Replayed {
     pub steps: u64,
     /// The outcome of the replay.
     pub outcome: Outcome,
+    /// What the steps lack for a verdict, if all of them match.
+    pub missing: Option<Missing>,
 }
 
 impl Replayed {
-    fn unusable(line: u64, flaw: Flaw) -> Self {
+    /// Returns the verdict on a file with an invalid line.
+    pub fn unusable(line: u64, flaw: Flaw) -> Self {
         Self {
             steps: 0,
             outcome: Outcome::Unusable { line, flaw },
+            missing: None,
         }
+    }
+
+    /// Returns whether every result matches, and nothing is [missing](Self::missing).
+    pub fn conforms(&self) -> bool {
+        self.outcome == Outcome::Conforms && self.missing.is_none()
+    }
+
+    /// Says that the omission with this [name](Missing::name) is intended.
+    #[must_use]
+    pub fn allow(mut self, name: impl Into<String>) -> Self {
+        self.missing.take_if(|it| it.name() == name.into());
+        self
     }
 
     /// Returns whether all complete lines match but the last line is truncated, as a killed or running writer leaves
@@ -190,10 +244,11 @@ impl Replayed {
         matches!(&self.outcome, Outcome::Unusable { flaw, .. } if flaw.is_torn())
     }
 
-    /// Returns the verdict's name: `conforms`, `diverges`, `unusable` or `incomplete`.
+    /// Returns the verdict's name: `conforms`, `diverges`, `unusable`, `incomplete` or `inconclusive`.
     pub fn verdict(&self) -> &'static str {
         match self.outcome {
-            Outcome::Conforms => "conforms",
+            Outcome::Conforms if self.conforms() => "conforms",
+            Outcome::Conforms => "inconclusive",
             Outcome::Diverges(_) => "diverges",
             Outcome::Unusable { .. } if self.is_incomplete() => "incomplete",
             Outcome::Unusable { .. } => "unusable",
@@ -214,10 +269,11 @@ impl Replayed {
                     op,
                     expected,
                     actual,
+                    defects,
                 } = divergence;
                 document["divergence"] = json!({
                     "line": line, "op": op, "expected": expected, "actual": actual,
-                    "trace": expected, "reference": actual,
+                    "trace": expected, "reference": actual, "defects": defects,
                 });
             }
             Outcome::Unusable { line, flaw } => {
@@ -254,25 +310,40 @@ pub fn replay<T: Interpreter>(
         }
     };
     drop(first);
-    let mut interpreter = match interpreter {
+    let interpreter = match interpreter {
         Ok(interpreter) => interpreter,
         Err((line, flaw)) => return Ok(Replayed::unusable(line, flaw)),
     };
     source.seek(SeekFrom::Start(start))?;
-    let mut second = match Pass::<T::Vocabulary>::begin(&mut source)? {
-        Ok(pass) => pass,
-        Err((line, flaw)) => return Ok(Replayed::unusable(line, flaw)),
+    match Pass::begin(&mut source)? {
+        Ok(second) => perform(second, interpreter, u64::MAX),
+        Err((line, flaw)) => Ok(Replayed::unusable(line, flaw)),
+    }
+}
+
+/// Performs up to `max_steps` steps, and compares their results.
+fn perform<T: Interpreter>(
+    mut pass: Pass<'_, T::Vocabulary>,
+    mut interpreter: T,
+    max_steps: u64,
+) -> io::Result<Replayed> {
+    let mut replayed = Replayed {
+        steps: 0,
+        outcome: Outcome::Conforms,
+        missing: Some(Missing::Steps),
     };
-    let mut steps = 0;
-    while let Some(next) = second.next()? {
+    while replayed.steps < max_steps
+        && let Some(next) = pass.next()?
+    {
         let step = match next {
             Ok(step) => step,
-            Err((line, flaw)) => {
-                let steps = if flaw.is_torn() { steps } else { 0 };
-                let outcome = Outcome::Unusable { line, flaw };
-                return Ok(Replayed { steps, outcome });
+            Err((line, flaw)) if flaw.is_torn() => {
+                replayed.outcome = Outcome::Unusable { line, flaw };
+                break;
             }
+            Err((line, flaw)) => return Ok(Replayed::unusable(line, flaw)),
         };
+        let shows_state = T::shows_state(&step.step);
         interpreter.set_line(step.line);
         let answer = match interpreter.perform(step.step) {
             Ok(answer) => answer,
@@ -280,18 +351,24 @@ pub fn replay<T: Interpreter>(
         };
         let actual = answer.to_json();
         if actual != step.expected && !number::same(&actual, &step.expected) {
-            let outcome = Outcome::Diverges(Divergence {
+            replayed.missing = None;
+            replayed.outcome = Outcome::Diverges(Divergence {
                 line: step.line,
                 op: step.op,
                 expected: step.expected,
                 actual,
+                defects: Vec::new(),
             });
-            return Ok(Replayed { steps, outcome });
+            break;
         }
-        steps += 1;
+        replayed.steps += 1;
+        if shows_state || answer != Answer::Returns(Value::Null) {
+            replayed.missing = None;
+        } else if replayed.missing.is_some() {
+            replayed.missing = Some(Missing::Read);
+        }
     }
-    let outcome = Outcome::Conforms;
-    Ok(Replayed { steps, outcome })
+    Ok(replayed)
 }
 
 /// Returns a member of the `config` in a trace's header, if the header is readable. Restores the position of `source`.

@@ -8,6 +8,9 @@ use super::lines::LONGEST_LINE;
 use super::memory::check_room;
 use super::text::Text;
 
+/// The number of bytes that are kept after the header, to find the defects that explain a divergence.
+const MAX_KEPT: usize = 16 << 20;
+
 /// A log that is checked while it is being written.
 ///
 /// [`replay`](super::replay()) reads a log twice, to validate all steps before performing the first. On the first pass,
@@ -15,9 +18,11 @@ use super::text::Text;
 /// and checked as soon as it arrives.
 pub struct Live<'a> {
     text: Text<'a>,
-    /// The text up to the end of the first line that is not blank.
-    header: Vec<u8>,
-    /// The read position within the header.
+    /// The text that was read so far. At first, it ends with the header: the first line that is not blank.
+    kept: Vec<u8>,
+    /// The number of further bytes that can be kept, or `None` once some were not.
+    room: Option<usize>,
+    /// The read position within the kept text.
     at: usize,
     /// Whether the first pass has reached the end of the header.
     was_read: bool,
@@ -51,7 +56,8 @@ impl<'a> Live<'a> {
         }
         Ok(Self {
             text,
-            header,
+            kept: header,
+            room: Some(MAX_KEPT),
             at: 0,
             was_read: false,
             goes_on: false,
@@ -61,8 +67,8 @@ impl<'a> Live<'a> {
 
 impl BufRead for Live<'_> {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
-        if self.at < self.header.len() {
-            return Ok(&self.header[self.at..]);
+        if self.at < self.kept.len() {
+            return Ok(&self.kept[self.at..]);
         }
         if self.goes_on {
             return self.text.reader.fill_buf();
@@ -72,9 +78,18 @@ impl BufRead for Live<'_> {
     }
 
     fn consume(&mut self, read: usize) {
-        if self.at < self.header.len() {
+        if self.at < self.kept.len() {
             self.at += read;
-        } else if self.goes_on {
+        } else if self.goes_on && read > 0 {
+            self.room = self.room.and_then(|room| room.checked_sub(read));
+            if self.room.is_some() {
+                // The bytes are still buffered, so this does not wait.
+                match self.text.reader.fill_buf() {
+                    Ok(bytes) => self.kept.extend_from_slice(&bytes[..read]),
+                    Err(_) => self.room = None,
+                }
+                self.at = self.kept.len();
+            }
             self.text.reader.consume(read);
         }
     }
@@ -88,7 +103,7 @@ impl Read for Live<'_> {
     }
 }
 
-/// Seeks only within the header, and only until reading has passed it.
+/// Seeks only within the text that was read, and only while all of it is kept.
 impl Seek for Live<'_> {
     fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
         let place = match to {
@@ -96,7 +111,7 @@ impl Seek for Live<'_> {
             SeekFrom::Current(0) => Some(self.at),
             SeekFrom::Current(_) | SeekFrom::End(_) => None,
         };
-        let place = place.filter(|place| !self.goes_on && *place <= self.header.len());
+        let place = place.filter(|place| self.room.is_some() && *place <= self.kept.len());
         let place = place.ok_or_else(|| {
             let message = "cannot seek in a log that is still being written";
             io::Error::new(ErrorKind::Unsupported, message)

@@ -12,7 +12,7 @@ use concord::systems::causal::{
     Clock, FramedRequest, Group, Name, Node, Profile, Settings, Strategies, framed,
 };
 use concord::systems::counter::{DataKey, Generation, Text};
-use concord::systems::replay::Outcome;
+use concord::systems::replay::{Outcome, Reference};
 use fuzzer::Fuzzer;
 
 fn fuzzer(samples: impl IntoIterator<Item: AsRef<[u8]>>) -> Fuzzer {
@@ -34,7 +34,7 @@ fn fuzz_traces_of_every_system() {
         let (root, name) = (env!("CARGO_MANIFEST_DIR"), system.name);
         let sample = std::fs::read(format!("{root}/tests/{name}/traces/{name}-sample.jsonl"));
         fuzzer([sample.unwrap()]).rounds(150).run(|bytes| {
-            (system.replay)(&mut Cursor::new(bytes))
+            (system.replay)(&mut Cursor::new(bytes), Reference::Upstream)
                 .is_ok_and(|it| matches!(it.outcome, Outcome::Conforms))
         });
     }

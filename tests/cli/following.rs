@@ -20,7 +20,7 @@ fn incomplete_log_exits_3_unless_another_log_fails() {
         fs::write(&path, text).unwrap();
         path.to_str().unwrap().to_owned()
     };
-    let right = file("right", format!("{HEADER}\n{START}\n"));
+    let right = file("right", format!("{HEADER}\n{START}\n{READ}0}}\n"));
     let torn = file("torn", format!("{HEADER}\n{START}\n{READ}"));
     let wrong = file("wrong", format!("{HEADER}\n{START}\n{READ}7}}\n{READ}"));
     let foreign = file("foreign", "op,args\n".into());
@@ -95,16 +95,30 @@ fn follow_stops_at_end_of_standard_input() {
 
 #[test]
 #[cfg(unix)]
-fn follow_stops_on_interrupt() {
+fn follow_checks_all_complete_lines_before_it_stops_on_interrupt() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("log");
-    // The writer is in the middle of a line.
-    fs::write(&path, format!("{HEADER}\n{START}\n{READ}")).unwrap();
-    let (child, _errors) = follow(path.to_str().unwrap());
-    crate::support::send_signal("INT", &child.id().to_string());
-    let (code, output) = ended(child);
-    assert_eq!(code, 0, "{output}");
-    assert!(output.contains("conforms, 1 step\n"), "{output}");
+    let read = format!("{READ}0}}\n");
+    let backlog = read.repeat(5_000);
+    for (lines, expected, text) in [
+        (String::new(), 3, "inconclusive, 0 steps"),
+        (format!("{HEADER}\n"), 3, "inconclusive, 0 steps"),
+        (format!("{HEADER}\n{START}\n"), 3, "inconclusive, 1 step"),
+        (format!("{HEADER}\n{START}\n{read}"), 0, "conforms, 2 steps"),
+        (
+            format!("{HEADER}\n{START}\n{backlog}{READ}7}}\n"),
+            1,
+            "line 5003",
+        ),
+    ] {
+        // The writer is in the middle of a line.
+        fs::write(&path, format!("{lines}{READ}")).unwrap();
+        let (child, _errors) = follow(path.to_str().unwrap());
+        crate::support::send_signal("INT", &child.id().to_string());
+        let (code, output) = ended(child);
+        assert_eq!(code, expected, "{output}");
+        assert!(output.contains(text), "{output}");
+    }
 }
 
 #[test]

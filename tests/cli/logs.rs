@@ -5,7 +5,7 @@ use std::io::{Cursor, Write};
 
 use concord::models::SYSTEMS;
 use concord::models::registry::System;
-use concord::systems::replay::{Live, Outcome, Replayed};
+use concord::systems::replay::{Live, Outcome, Reference, Replayed};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use serde_json::Value;
@@ -25,7 +25,7 @@ fn steps(sample: &str) -> u64 {
 }
 
 fn replay(system: &System, log: impl AsRef<[u8]>) -> Replayed {
-    (system.replay)(&mut Cursor::new(log)).unwrap()
+    (system.replay)(&mut Cursor::new(log), Reference::Upstream).unwrap()
 }
 
 /// Returns the verdict, the number of steps, and the line and message of a parse error.
@@ -224,7 +224,7 @@ fn growing_log_is_checked_incrementally() {
     for (system, sample) in samples() {
         let follow = |log: &str| {
             let mut live = Live::new(log.as_bytes()).unwrap();
-            told(&(system.replay)(&mut live).unwrap())
+            told(&(system.replay)(&mut live, Reference::Upstream).unwrap())
         };
         let all = steps(&sample);
         assert_eq!(follow(&sample), ("conforms", all, 0, String::new()));
@@ -259,7 +259,7 @@ fn line_length_and_nesting_depth_are_limited() {
             "]".repeat(levels)
         ))
     };
-    assert_eq!(told(&replay(system, nested(126))).0, "conforms");
+    assert_eq!(replay(system, nested(126)).outcome, Outcome::Conforms);
     let (verdict, _, line, message) = told(&replay(system, nested(127)));
     assert_eq!((verdict, line), ("unusable", 2));
     assert!(message.contains("the maximum depth is 127"), "{message}");
@@ -267,7 +267,7 @@ fn line_length_and_nesting_depth_are_limited() {
     let longest = 64 << 20;
     let short = with(r#","x":"""#).lines().nth(1).unwrap().len();
     let long = |length: usize| with(&format!(r#","x":"{}""#, "x".repeat(length - short)));
-    assert_eq!(told(&replay(system, long(longest))).0, "conforms");
+    assert_eq!(replay(system, long(longest)).outcome, Outcome::Conforms);
     let (verdict, _, line, message) = told(&replay(system, long(longest + 1)));
     assert_eq!((verdict, line), ("unusable", 2));
     assert!(message.contains("longer than 64 MiB"), "{message}");

@@ -27,6 +27,7 @@ mod parameters;
 mod process;
 #[cfg(feature = "proofs")]
 mod prove;
+mod references;
 mod report;
 mod rerun;
 mod resume;

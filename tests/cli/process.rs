@@ -16,7 +16,7 @@ use crate::support::send_signal;
 use crate::support::{command, concord};
 
 const HEADER: &str = r#"{"trace":"concord/1","system":"counter","config":{"nodes":["a"]}}"#;
-const CONFORMS: &str = r#"{"op":"start","args":{"generation":"000102030405060708090a0b0c0d0e0f","node":"a"},"returns":null}"#;
+const CONFORMS: &str = r#"{"op":"heads","args":{"node":"a"},"fails":"not_running"}"#;
 const DIVERGES: &str = r#"{"op":"start","args":{"generation":"000102030405060708090a0b0c0d0e0f","node":"a"},"returns":7}"#;
 const UNUSABLE: &str = r#"{"op":"start","args":{"node":"a"},"returns":null}"#;
 
@@ -58,14 +58,13 @@ fn divergence_shows_expected_and_actual_results() {
     );
     let divergence = json!({
         "line": 2, "op": "start", "expected": {"returns": 7}, "actual": {"returns": null},
-        "trace": {"returns": 7}, "reference": {"returns": null},
+        "trace": {"returns": 7}, "reference": {"returns": null}, "defects": [],
     });
     assert_eq!(ran.document()["divergence"], divergence);
     let people = concord(&["replay", "counter", path(&trace)], b"").output;
     let text = "diverges at line 2: start\n  the trace says       {\"returns\":7}\n  the reference gives  {\"returns\":null}";
     assert!(people.contains(text), "{people}");
-    let judge = "\ncounter is compared with upstream's behaviour, known defects included\n";
-    assert!(people.ends_with(judge), "{people}");
+    assert!(!people.contains("upstream"), "{people}");
 }
 
 #[test]

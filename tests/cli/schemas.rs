@@ -60,7 +60,7 @@ fn every_json_document_matches_its_schema() {
     let header = r#"{"trace":"concord/1","system":"counter","config":{"nodes":["a"]}}"#;
     let start = r#"{"op":"start","args":{"generation":"000102030405060708090a0b0c0d0e0f","node":"a"},"returns":"#;
     for (result, verdict) in [
-        ("null}\n", "conforms"),
+        ("null}\n", "inconclusive"),
         ("7}\n", "diverges"),
         ("\n", "unusable"),
         ("", "incomplete"),

@@ -46,7 +46,7 @@ fn together_reports_the_combined_verdict_and_exit_code() {
     let header = b.lines().next().unwrap();
     let torn = b[..b.find("receive").unwrap()].to_owned();
     for (other, code, verdict, rule) in [
-        (header.to_owned(), 0, "conforms", None),
+        (header.to_owned(), 3, "inconclusive", None),
         (b.clone(), 1, "diverges", Some("equal_sets")),
         (b.replace("M1", "M0"), 1, "diverges", None),
         (a, 2, "unusable", Some("one_log_each")),
@@ -70,6 +70,15 @@ fn together_reports_the_combined_verdict_and_exit_code() {
         let found = json!([exit, whole["verdict"], whole["finding"]["rule"]]);
         assert_eq!(found, json!([code, verdict, rule]), "{whole}");
     }
+}
+
+#[test]
+fn together_is_inconclusive_with_one_log_unless_that_is_allowed() {
+    let ran = concord(&["replay", "causal", "--together", A], b"");
+    assert_eq!(ran.code, 3);
+    assert!(ran.output.contains("--allow \"one_log\""), "{ran:?}");
+    let arguments = ["replay", "causal", "--together", A, "--allow", "one_log"];
+    assert_eq!(concord(&arguments, b"").code, 0);
 }
 
 #[test]

@@ -6,7 +6,6 @@ use concord::models::checker::{Bounds, Checkable, Claim, Fairness, Goal, Mark, M
 use concord::models::registry::{
     Budget, Family, NotExpressible, Origin, Property, Status, Subject, System, Variant,
 };
-use concord::systems::replay::{Outcome, Replayed};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
@@ -45,10 +44,7 @@ const fn system(name: &'static str, models: fn() -> Vec<Box<dyn Subject>>) -> Sy
         name,
         summary: "tanks that are filled and drained",
         models,
-        replay: |_| {
-            let outcome = Outcome::Conforms;
-            Ok(Replayed { steps: 0, outcome })
-        },
+        replay: |_, _| Err(std::io::Error::other("tanks leave no trace")),
         not_expressible: &[NotExpressible {
             id: "T-9",
             reason: "rust is not modelled",

@@ -52,3 +52,15 @@ pub fn verdict(replayed: Replayed) -> String {
         }
     }
 }
+
+/// Returns the ids of the known defects that explain a divergence.
+///
+/// # Panics
+/// If the trace does not diverge.
+#[track_caller]
+pub fn defects(replayed: &Replayed) -> Vec<&'static str> {
+    let Outcome::Diverges(divergence) = &replayed.outcome else {
+        panic!("no divergence: {replayed:?}");
+    };
+    divergence.defects.iter().map(|defect| defect.id).collect()
+}

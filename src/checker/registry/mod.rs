@@ -25,7 +25,7 @@ use concord_search::limits::{Limits, Observer};
 use concord_search::model::baseline::Peer;
 use concord_search::model::{Bounds, FairKinds, Kind, Verdict};
 use concord_search::proof::Method;
-use concord_trace::Replayed;
+use concord_trace::{Reference, Replayed};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -101,22 +101,9 @@ pub struct System {
     /// The function that builds the system's models.
     pub models: fn() -> Vec<Box<dyn Subject>>,
     /// Replays a trace on the system.
-    pub replay: fn(&mut dyn Source) -> io::Result<Replayed>,
+    pub replay: fn(&mut dyn Source, Reference) -> io::Result<Replayed>,
     /// The specification's defects that no variant reproduces, each with the reason.
     pub not_expressible: &'static [NotExpressible],
-}
-
-impl System {
-    /// Returns the behavior that traces are replayed against: `upstream`, which includes the original's known defects,
-    /// or `correct`.
-    #[must_use]
-    #[deprecated(note = "use `judged_by` of `replay --format json`")]
-    pub fn judge(&self) -> &'static str {
-        match self.name {
-            "counter" | "stats" | "broadcast" => "upstream",
-            _ => "correct",
-        }
-    }
 }
 
 /// The input of a trace. It must be seekable, because a trace is read twice.

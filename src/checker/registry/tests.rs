@@ -22,7 +22,7 @@ const SYSTEMS: &[System] = &[System {
     name: "lamp",
     summary: "A lamp with a switch",
     models: || vec![Box::new(family())],
-    replay: |_| Err(io::Error::other("a lamp leaves no trace")),
+    replay: |_, _| Err(io::Error::other("a lamp leaves no trace")),
     not_expressible: &[NotExpressible {
         id: "L-9",
         reason: "Heat is not modelled",

@@ -1,4 +1,6 @@
 //! Readers for logs that are still being written. They wait for more data until the user interrupts.
+//!
+//! What was written before the interrupt is still read, because it may hold a divergence.
 
 use std::fs::File;
 use std::io::{self, Cursor, ErrorKind, Read, Seek};
@@ -11,12 +13,15 @@ use std::time::Duration;
 /// The interval between polls for new data or an interrupt.
 const PAUSE: Duration = Duration::from_millis(50);
 
+/// The number of blocks that wait between a pipe and the replay.
+const QUEUED_BLOCKS: usize = 16;
+
 /// A reader that follows a growing file, like `tail -f`.
 pub(super) struct GrowingFile {
     file: File,
     interrupt: Arc<AtomicBool>,
-    /// Whether any data was read. Until then an interrupt is deferred, so that the file is not reported as empty.
-    was_read: bool,
+    /// The length of the file when the interrupt was noticed.
+    end: Option<u64>,
 }
 
 impl GrowingFile {
@@ -24,7 +29,7 @@ impl GrowingFile {
         Self {
             file,
             interrupt,
-            was_read: false,
+            end: None,
         }
     }
 }
@@ -32,18 +37,17 @@ impl GrowingFile {
 impl Read for GrowingFile {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         loop {
-            let is_interrupted = self.interrupt.load(Ordering::Relaxed);
-            if is_interrupted && self.was_read {
-                return Ok(0);
+            if self.end.is_none() && self.interrupt.load(Ordering::Relaxed) {
+                self.end = Some(self.file.metadata()?.len());
+            }
+            if let Some(end) = self.end {
+                let left = end.saturating_sub(self.file.stream_position()?);
+                return (&self.file).take(left).read(buffer);
             }
             match self.file.read(buffer) {
-                Ok(0) if is_interrupted => return Ok(0),
                 Ok(0) => {}
                 Err(error) if error.kind() == ErrorKind::Interrupted => continue,
-                read => {
-                    self.was_read = true;
-                    return read;
-                }
+                read => return read,
             }
             if self.file.metadata()?.len() < self.file.stream_position()? {
                 return Err(io::Error::other("it was truncated while being followed"));
@@ -57,12 +61,14 @@ impl Read for GrowingFile {
 pub(super) struct PipeReader {
     blocks: Receiver<io::Result<Vec<u8>>>,
     block: Cursor<Vec<u8>>,
+    /// The number of blocks that may still be read after an interrupt.
+    late_blocks: usize,
     interrupt: Arc<AtomicBool>,
 }
 
 impl PipeReader {
     pub(super) fn new(mut pipe: impl Read + Send + 'static, interrupt: Arc<AtomicBool>) -> Self {
-        let (sender, blocks) = sync_channel(16);
+        let (sender, blocks) = sync_channel(QUEUED_BLOCKS);
         thread::spawn(move || {
             let mut block = vec![0; 1 << 16];
             loop {
@@ -81,6 +87,8 @@ impl PipeReader {
         Self {
             blocks,
             block: Cursor::default(),
+            // The thread and the pipe itself each hold one more.
+            late_blocks: QUEUED_BLOCKS + 2,
             interrupt,
         }
     }
@@ -88,17 +96,21 @@ impl PipeReader {
 
 impl Read for PipeReader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        while !self.interrupt.load(Ordering::Relaxed) {
-            match self.block.read(buffer)? {
-                0 => {}
-                read => return Ok(read),
+        loop {
+            let read = self.block.read(buffer)?;
+            if read > 0 || self.late_blocks == 0 {
+                return Ok(read);
+            }
+            let is_interrupted = self.interrupt.load(Ordering::Relaxed);
+            if is_interrupted {
+                self.late_blocks -= 1;
             }
             match self.blocks.recv_timeout(PAUSE) {
                 Ok(block) => self.block = Cursor::new(block?),
+                Err(RecvTimeoutError::Timeout) if is_interrupted => self.late_blocks = 0,
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return Ok(0),
             }
         }
-        Ok(0)
     }
 }

@@ -14,11 +14,17 @@ use std::sync::atomic::Ordering;
 
 use anyhow::{Result, bail};
 use clap::Args;
-use concord_cli::internal::{Format, GREEN, RED, Registry, YELLOW, counted, limit_replay_memory};
+use concord_checker::checker::{Omission, omission};
+use concord_cli::internal::{
+    Allowed, Format, GREEN, RED, Registry, YELLOW, counted, limit_replay_memory,
+};
 use concord_cli::{Console, exit};
+use serde_json::json;
 
 use crate::models::registry::{Source, System};
-use crate::systems::replay::{Flaw, Live, Outcome, Replayed, configured};
+use crate::systems::replay::{
+    Defect, Flaw, Live, Missing, Outcome, Reference, Replayed, configured,
+};
 use follow::{GrowingFile, PipeReader};
 use spool::{SpoolError, spooled};
 use together::Together;
@@ -28,6 +34,7 @@ Examples:
   concord replay counter trace.jsonl
   concord replay counter --format json traces/*.jsonl
   record | concord replay counter -
+  concord replay counter --upstream trace.jsonl
   concord replay counter --follow trace.jsonl
   concord replay causal --together a.jsonl b.jsonl
 
@@ -36,19 +43,25 @@ Traces may be in UTF-8 or UTF-16, with any line ends, and compressed with gzip.
 Exit codes (the first that applies):
   2  a trace is unusable
   1  a trace diverges
-  3  a trace is incomplete: it ends mid-line
+  3  a trace ends mid-line, or has nothing to compare
   0  all traces conform
 
 Limits:
   64 MiB      one line
   127 levels  nesting of objects and lists
   16 GiB      standard input or a pipe, kept in the temporary folder (TMPDIR)
-              because a trace is read twice; --follow keeps nothing";
+              because a trace is read twice; --follow needs no folder";
+
+// Stored traces lack these members of the header, so the earlier behaviour has to stay the default.
+const NO_REVISION: &str =
+    "revision 1, which keeps upstream's hazards; for revision 2, add `\"revision\":2` to `config`";
+const NO_VERSIONS: &str =
+    "nodes that do not merge versions; if yours do, add `\"versions\":\"merged\"` to `config`";
 
 /// Replay traces of other implementations, and compare every result with concord's.
 ///
-/// Traces of `counter`, `stats` and `broadcast` are compared with upstream's behaviour, known defects included. Traces
-/// of other systems and of concord's own nodes are compared with the correct implementation.
+/// Traces are compared with the correct implementation. If known defects of upstream explain a divergence, it names
+/// them.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(super) struct Replay {
@@ -60,10 +73,19 @@ pub(super) struct Replay {
     #[arg(value_name = "FILE", required = true)]
     files: Vec<PathBuf>,
 
+    /// Compare with upstream's behaviour, known defects included.
+    ///
+    /// Affects only `counter`, `stats` and `broadcast`, and not the traces of concord's own nodes.
+    #[arg(long)]
+    upstream: bool,
+
+    #[command(flatten)]
+    allowed: Allowed,
+
     /// Check one trace while it is being written.
     ///
     /// Stops at the first step that diverges or is unusable, at the end of standard input or a pipe, or on Ctrl-C. The
-    /// exit code reflects the steps checked so far.
+    /// exit code reflects the steps written so far.
     #[arg(long)]
     follow: bool,
 
@@ -99,41 +121,53 @@ impl Replay {
         let together = self.together.then(|| Together::new(system, &self.files));
         let mut together = together.transpose()?;
         let mut worst = Rank::Conforms;
-        let mut judges = BTreeSet::new();
+        let mut notes = BTreeSet::new();
+        let reference = if self.upstream {
+            Reference::Upstream
+        } else {
+            Reference::Correct
+        };
         for file in &self.files {
             let judged = match &mut together {
                 Some(together) => together.replay(file.as_os_str(), console),
-                None if self.follow => follow(system, file.as_os_str(), console),
-                None => replay(system, file.as_os_str(), console),
+                None if self.follow => follow(system, reference, file.as_os_str(), console),
+                None => replay(system, reference, file.as_os_str(), console),
             };
-            let (judge, replayed) = match judged {
+            let (basis, replayed) = match judged {
                 Ok(judged) => judged,
-                Err(SpoolError::Input(error)) => (reference(system), unreadable(&error)),
+                Err(SpoolError::Input(error)) => (Basis::of(system, reference), unreadable(&error)),
                 Err(SpoolError::NoRoom(error)) => {
                     console.error(format_args!("{:#}", anyhow::Error::from(error)));
                     return Ok(exit::INTERNAL);
                 }
             };
-            judges.insert(judge);
+            notes.extend(basis.note);
+            let missing = replayed.missing.iter();
+            let omissions = missing.map(|it| Omission::new(it.name(), it.message()));
+            let mut omissions = Vec::from_iter(omissions);
+            omission::allow(&mut omissions, &self.allowed.names);
+            let replayed = self.allowed.names.iter().fold(replayed, Replayed::allow);
             let name = file.to_string_lossy();
             match self.format {
                 Format::Json => {
                     let mut document = replayed.to_json(system.name, &name);
-                    document["judged_by"] = judge.into();
+                    document["judged_by"] = json!(basis.reference);
+                    document["omissions"] = json!(omissions);
                     console.print_line(&document)?;
                 }
-                Format::Human => console.print(human(&name, &replayed))?,
+                Format::Human => {
+                    console.print(human(&name, &replayed) + &omission_lines(&omissions))?;
+                }
             }
             worst = worst.max(Rank::of(&replayed));
         }
         if let Some(together) = together {
-            worst = together.conclude(worst, self.format, console)?;
+            worst = together.conclude(worst, &self.allowed, self.format, console)?;
         }
-        if self.format == Format::Human && judges.contains("upstream") {
-            let name = system.name;
-            console.print(format!(
-                "{name} is compared with upstream's behaviour, known defects included\n"
-            ))?;
+        if self.format == Format::Human {
+            for note in notes {
+                console.print(format!("{} is compared with {note}\n", system.name))?;
+            }
         }
         Ok(worst.exit())
     }
@@ -143,6 +177,7 @@ impl Replay {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Rank {
     Conforms,
+    Inconclusive,
     Incomplete,
     Diverges,
     Unusable,
@@ -151,7 +186,8 @@ enum Rank {
 impl Rank {
     fn of(replayed: &Replayed) -> Self {
         match replayed.outcome {
-            Outcome::Conforms => Self::Conforms,
+            Outcome::Conforms if replayed.conforms() => Self::Conforms,
+            Outcome::Conforms => Self::Inconclusive,
             Outcome::Diverges(_) => Self::Diverges,
             Outcome::Unusable { .. } if replayed.is_incomplete() => Self::Incomplete,
             Outcome::Unusable { .. } => Self::Unusable,
@@ -161,7 +197,7 @@ impl Rank {
     fn exit(self) -> u8 {
         match self {
             Self::Conforms => exit::HOLDS,
-            Self::Incomplete => exit::INCONCLUSIVE,
+            Self::Inconclusive | Self::Incomplete => exit::INCONCLUSIVE,
             Self::Diverges => exit::VIOLATED,
             Self::Unusable => exit::USAGE,
         }
@@ -172,16 +208,42 @@ fn is_input(file: &OsStr) -> bool {
     file == "-"
 }
 
-/// The name of the reference implementation, and the result of the replay.
-type ReplayResult = (&'static str, Replayed);
+/// The behaviour that a trace is compared with.
+#[derive(Clone, Copy)]
+struct Basis {
+    reference: Reference,
+    /// Names the behaviour, unless it is that of concord's current code.
+    note: Option<&'static str>,
+}
+
+impl Basis {
+    const CORRECT: Self = Self {
+        reference: Reference::Correct,
+        note: None,
+    };
+
+    /// Returns the basis for a system's traces, unless their header selects another.
+    fn of(system: &System, reference: Reference) -> Self {
+        match (system.name, reference) {
+            ("counter" | "stats" | "broadcast", Reference::Upstream) => Self {
+                reference,
+                note: Some("upstream's behaviour, known defects included"),
+            },
+            _ => Self::CORRECT,
+        }
+    }
+}
+
+type ReplayResult = (Basis, Replayed);
 
 /// Replays a file.
 fn replay(
     system: &System,
+    reference: Reference,
     file: &OsStr,
     console: &mut Console<'_>,
 ) -> Result<ReplayResult, SpoolError> {
-    judge(system, &mut open(file, console)?).map_err(SpoolError::Input)
+    check(system, reference, &mut open(file, console)?).map_err(SpoolError::Input)
 }
 
 /// Opens a file so that it can be read twice.
@@ -203,6 +265,7 @@ fn open(file: &OsStr, console: &mut Console<'_>) -> Result<BufReader<File>, Spoo
 /// Replays a log while it is being written.
 fn follow(
     system: &System,
+    reference: Reference,
     file: &OsStr,
     console: &mut Console<'_>,
 ) -> Result<ReplayResult, SpoolError> {
@@ -221,13 +284,18 @@ fn follow(
             })
         }),
     };
-    let judged = source.and_then(|source| judge(system, &mut Live::new(buffered(source))?));
-    let (judge, mut replayed) = judged.map_err(SpoolError::Input)?;
+    let judged =
+        source.and_then(|source| check(system, reference, &mut Live::new(buffered(source))?));
+    let (basis, mut replayed) = judged.map_err(SpoolError::Input)?;
     // After an interrupt, a partial last line is not an error: the writer is still writing it.
     if interrupt.load(Ordering::Relaxed) && replayed.is_incomplete() {
         replayed.outcome = Outcome::Conforms;
+        // The partial line may be the header.
+        if replayed.steps == 0 {
+            replayed.missing = Some(Missing::Steps);
+        }
     }
-    Ok((judge, replayed))
+    Ok((basis, replayed))
 }
 
 fn is_regular(file: &File) -> io::Result<bool> {
@@ -238,40 +306,47 @@ fn buffered<R: Read>(source: R) -> BufReader<R> {
     BufReader::with_capacity(1 << 16, source)
 }
 
-/// Returns the implementation that traces are compared with; `upstream` includes known defects.
-fn reference(system: &System) -> &'static str {
+fn check(
+    system: &System,
+    reference: Reference,
+    mut source: &mut dyn Source,
+) -> io::Result<ReplayResult> {
+    let mut basis = Basis::of(system, reference);
+    let mut member = |name| configured(&mut source, name).map(Option::unwrap_or_default);
     match system.name {
-        "counter" | "stats" | "broadcast" => "upstream",
-        _ => "correct",
+        // concord's own nodes do not have upstream's defects.
+        "counter" if member("profile")? == "node" => basis = Basis::CORRECT,
+        "catalog" if member("revision")?.is_null() => basis.note = Some(NO_REVISION),
+        "pullsync" if member("versions")?.is_null() => basis.note = Some(NO_VERSIONS),
+        _ => {}
     }
-}
-
-fn judge(system: &System, mut source: &mut dyn Source) -> io::Result<ReplayResult> {
-    let judge = match configured(&mut source, "profile")? {
-        // Traces of concord's own nodes do not have upstream's defects.
-        Some(profile) if profile == "node" => "correct",
-        _ => reference(system),
-    };
-    Ok((judge, (system.replay)(source)?))
+    Ok((basis, (system.replay)(source, basis.reference)?))
 }
 
 /// Returns the result for an unreadable file. Line 0 means that no line was read.
 fn unreadable(error: &io::Error) -> Replayed {
     let flaw = Flaw::of_line(format!("the file cannot be read: {error}"));
-    let outcome = Outcome::Unusable { line: 0, flaw };
-    Replayed { steps: 0, outcome }
+    Replayed::unusable(0, flaw)
 }
 
 fn human(file: &str, replayed: &Replayed) -> String {
     match &replayed.outcome {
         Outcome::Conforms => {
             let steps = counted(replayed.steps as usize, "step");
-            format!("{file}: {GREEN}conforms{GREEN:#}, {steps}\n")
+            let colour = if replayed.conforms() { GREEN } else { YELLOW };
+            format!(
+                "{file}: {colour}{}{colour:#}, {steps}\n",
+                replayed.verdict()
+            )
         }
         Outcome::Diverges(divergence) => format!(
             "{file}: {RED}diverges{RED:#} at line {}: {}\n  the trace says       {}\n  the \
-             reference gives  {}\n",
-            divergence.line, divergence.op, divergence.expected, divergence.actual
+             reference gives  {}\n{}",
+            divergence.line,
+            divergence.op,
+            divergence.expected,
+            divergence.actual,
+            defect_lines(&divergence.defects)
         ),
         Outcome::Unusable { line, .. } if replayed.is_incomplete() => {
             let steps = counted(replayed.steps as usize, "step");
@@ -291,4 +366,20 @@ fn human(file: &str, replayed: &Replayed) -> String {
             format!("{file}: {YELLOW}unusable{YELLOW:#} at line {line}: {flaw}\n")
         }
     }
+}
+
+fn defect_lines(defects: &[Defect]) -> String {
+    if defects.is_empty() {
+        return String::new();
+    }
+    let line = |Defect { id, summary }: &Defect| {
+        format!("  explained by upstream's known defect {id}: {summary}\n")
+    };
+    let lines: String = defects.iter().map(line).collect();
+    lines + "  To compare with upstream, known defects included, pass `--upstream`.\n"
+}
+
+fn omission_lines(omissions: &[Omission]) -> String {
+    let indented = |it: &Omission| format!("  {}\n", it.to_string().replace('\n', "\n  "));
+    omissions.iter().map(indented).collect()
 }

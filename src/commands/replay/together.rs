@@ -4,15 +4,19 @@ use std::ffi::OsStr;
 use std::path::PathBuf;
 
 use anyhow::{Result, ensure};
+use concord_checker::checker::{Omission, omission};
 use concord_cli::Console;
-use concord_cli::internal::{Format, GREEN, RED, YELLOW, counted};
+use concord_cli::internal::{Allowed, Format, GREEN, RED, YELLOW, counted};
 use serde_json::json;
 
 use super::spool::SpoolError;
-use super::{Rank, ReplayResult, open, reference};
+use super::{Basis, Rank, ReplayResult, omission_lines, open};
 use crate::models::readable::visible;
 use crate::models::registry::System;
 use crate::systems::causal::trace::together::{self, Finding, History, Place, Rule};
+
+const ONE_LOG: &str = "fewer than two logs have a step of a node, so none is compared with another; \
+    add the log of another node";
 
 /// The logs that were replayed so far.
 pub(super) struct Together<'a> {
@@ -44,29 +48,39 @@ impl<'a> Together<'a> {
         let replayed = together::replay(&file.to_string_lossy(), open(file, console)?);
         let (replayed, history) = replayed.map_err(SpoolError::Input)?;
         self.histories.extend(history);
-        Ok((reference(self.system), replayed))
+        Ok((Basis::CORRECT, replayed))
     }
 
     /// Prints and returns the overall verdict. `apart` is the worst verdict on an individual log.
     pub(super) fn conclude(
         self,
         apart: Rank,
+        allowed: &Allowed,
         format: Format,
         console: &mut Console<'_>,
     ) -> Result<Rank> {
-        let finding = match apart {
-            Rank::Conforms | Rank::Incomplete => together::judge(&self.histories).err(),
-            Rank::Diverges | Rank::Unusable => None,
-        };
-        let rank = finding
+        let mut finding = None;
+        let mut omissions = Vec::new();
+        if apart < Rank::Diverges {
+            finding = together::judge(&self.histories).err();
+            if finding.is_none() && self.histories.len() < 2 {
+                omissions.push(Omission::new("one_log", ONE_LOG));
+            }
+        }
+        omission::allow(&mut omissions, &allowed.names);
+        let mut rank = finding
             .as_ref()
             .map_or(apart, |finding| match finding.rule {
                 Rule::OneLogEach | Rule::OneGroup => Rank::Unusable,
                 Rule::Complete => Rank::Incomplete,
                 _ => Rank::Diverges,
             });
+        if !omission::are_allowed(&omissions) {
+            rank = rank.max(Rank::Inconclusive);
+        }
         let (verdict, colour) = match rank {
             Rank::Conforms => ("conforms", GREEN),
+            Rank::Inconclusive => ("inconclusive", YELLOW),
             Rank::Incomplete => ("incomplete", YELLOW),
             Rank::Diverges => ("diverges", RED),
             Rank::Unusable => ("unusable", YELLOW),
@@ -78,15 +92,19 @@ impl<'a> Together<'a> {
                 "files": Vec::from_iter(self.files.iter().map(|file| file.to_string_lossy())),
                 "verdict": verdict,
                 "finding": finding,
+                "omissions": omissions,
             }))?,
             Format::Human => {
                 let why = match (&finding, rank) {
                     (Some(finding), _) => format!(": {}", human(finding)),
-                    (None, Rank::Conforms) => format!(", {}", counted(self.files.len(), "log")),
+                    (None, Rank::Conforms | Rank::Inconclusive) => {
+                        format!(", {}", counted(self.files.len(), "log"))
+                    }
                     (None, Rank::Incomplete) => ", all whole lines conform".to_owned(),
                     (None, _) => ", in an individual log; the logs were not compared".to_owned(),
                 };
                 console.print(format!("together: {colour}{verdict}{colour:#}{why}\n"))?;
+                console.print(omission_lines(&omissions))?;
             }
         }
         Ok(rank)

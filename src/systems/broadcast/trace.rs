@@ -4,7 +4,7 @@ use std::io::{self, BufRead, Seek};
 use std::num::NonZeroU64;
 
 use concord_base::machine::Machine;
-use concord_trace::{Answer, Args, Flaw, Interpreter, Replayed, Vocabulary};
+use concord_trace::{Answer, Args, Flaw, Interpreter, Reference, References, Replayed, Vocabulary};
 use data_encoding::HEXLOWER;
 use serde_json::{Value, json};
 
@@ -12,18 +12,39 @@ use super::call::ReceiveStep;
 use super::channel::Choices;
 use super::message::{CallId, Choice, Input, Output, Reason, Receipt, Stop, TOPIC};
 use super::state::{Call, State};
-use super::strategy::Strategies;
+use super::strategy::{Drained, Overflow, Strategies};
 
 type Message = Vec<u8>;
 
-/// Replays a trace on the reference implementation.
+const REFERENCES: References<Strategies> = References {
+    correct: Strategies::CORRECT,
+    upstream: Strategies::UPSTREAM,
+    defects: &[
+        ("B-1", "a closed, empty queue returns no error", |it| {
+            it.drained = Drained::NoMessage;
+        }),
+        ("B-3", "room in the queue does not stop a drop", |it| {
+            it.overflow = Overflow::Oldest;
+        }),
+    ],
+};
+
+/// Replays a trace on the correct implementation.
 ///
 /// # Errors
 /// If reading `source` fails.
 pub fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
-    concord_trace::replay(source, |words: &Words| {
+    replay_against(source, Reference::Correct)
+}
+
+/// Replays a trace on a reference.
+///
+/// # Errors
+/// If reading `source` fails.
+pub fn replay_against(source: impl BufRead + Seek, reference: Reference) -> io::Result<Replayed> {
+    REFERENCES.replay(source, reference, |words: &Words, strategies| {
         Ok(Replay {
-            state: State::new(words.capacity, Strategies::UPSTREAM),
+            state: State::new(words.capacity, strategies),
             open: None,
             outputs: Vec::new(),
         })
@@ -189,8 +210,14 @@ impl Replay {
         if self.stage(id) != Some(Stage::BeforeRemoval) {
             return Ok(Answer::Fails("no_such_receive"));
         }
-        match self.run(OPEN, None)? {
-            Output::Removed(_, removed) => Ok(Answer::Returns(hex(removed))),
+        self.input(Input::Advance {
+            call: OPEN,
+            choice: None,
+        });
+        match self.outputs.pop() {
+            Some(Output::Removed(_, removed)) => Ok(Answer::Returns(hex(removed))),
+            // The queue has room by now, so the call has appended its message and removed none.
+            None => Ok(Answer::Returns(Value::Null)),
             other => unreachable!("R4 answers {other:?}"),
         }
     }
@@ -212,6 +239,13 @@ impl Replay {
             let call = BRIEF;
             self.input(Input::Signal { call, reason });
         }
+        // Taking from a closed, empty queue is a case that a trace may name. Without B-1, it reports the cancellation.
+        let channel = self.state.channel();
+        let is_cancellation = channel.is_closed() && !channel.offer().contains(Choice::Data);
+        let choice = match choice {
+            Some(Choice::Data) if is_cancellation => Some(Choice::Parent),
+            choice => choice,
+        };
         Ok(match self.run(BRIEF, choice)? {
             Output::Taken(_, Ok(taken)) => Answer::Returns(hex(taken.message)),
             Output::Taken(_, Err(stop)) => Answer::Fails(code(stop)),

@@ -7,14 +7,17 @@ use std::sync::Arc;
 use concord_merkle::driver::{Backend, Interner, drive};
 use concord_merkle::trace::{Replica, Told, broken, entries, read_node, read_nodes, run_exchange};
 use concord_merkle::{self as merkle, Memory, Store};
-use concord_trace::{Answer, Args, Flaw, Interpreter, Replayed, Vocabulary};
+use concord_trace::{Answer, Args, Flaw, Interpreter, Reference, References, Replayed, Vocabulary};
 use serde_json::{Value, json};
 
 use super::disk::{self, Disk};
 use super::message::{CallId, Failure, Input, Op, Output, Query, Returns, Stat};
 use super::space::{Layout, Text};
 use super::state::State;
-use super::strategy::Strategies;
+use super::strategy::{
+    Calls, History, Isolation, LikeResult, OwnRetweet, PutFailure, QueryFailure, Repeats,
+    ReplyParent, Strategies,
+};
 
 /// The identifier types of a replay: text keys, and blocks numbered in order of first appearance.
 pub type Ids = Text<u32>;
@@ -24,30 +27,69 @@ type Write = disk::Write<Ids>;
 /// The call id of every call that does not defer its store write, and so ends within one trace step.
 const UNDEFERRED: CallId = CallId::MAX;
 
-/// Replays a trace on the reference implementation, with in-memory disks.
+const REFERENCES: References<Strategies> = References {
+    correct: Strategies::CORRECT,
+    upstream: Strategies::UPSTREAM,
+    defects: &[
+        ("T-2", "a failed query counts as 0", |it| {
+            it.query_failure = QueryFailure::TakenForZero;
+        }),
+        ("T-4", "calls overlap, so puts can be reordered", |it| {
+            it.calls = Calls::Overlap;
+        }),
+        ("T-5", "an empty store hides local counts", |it| {
+            it.history = History::Hidden;
+        }),
+        ("T-7", "a repeated retweet or reply counts again", |it| {
+            it.repeats = Repeats::Counted;
+        }),
+        ("T-8", "a like or unlike returns the local count", |it| {
+            it.like_result = LikeResult::LocalCount;
+        }),
+        ("T-9", "deleting a reply trusts the given parent", |it| {
+            it.reply_parent = ReplyParent::Given;
+        }),
+        ("T-10", "a retweet of an own tweet gets another id", |it| {
+            it.own_retweet = OwnRetweet::Prefixed;
+        }),
+        ("T-13", "a repeated like does not retry its put", |it| {
+            it.put_failure = PutFailure::FailsCall;
+        }),
+        ("T-18", "ids are not escaped, so they can nest", |it| {
+            it.isolation = Isolation::AnyDepth;
+        }),
+    ],
+};
+
+/// Replays a trace on the correct implementation.
 ///
 /// # Errors
 /// If reading `source` fails.
 pub fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
-    replay_on(source, |_| Ok(Memory::<Disk<Ids>>::default()))
+    replay_against(source, Reference::Correct)
 }
 
-/// Replays a trace on the reference implementation. `disk` creates each node's disk.
+/// Replays a trace with in-memory disks.
+///
+/// # Errors
+/// If reading `source` fails.
+pub fn replay_against(source: impl BufRead + Seek, reference: Reference) -> io::Result<Replayed> {
+    REFERENCES.replay(source, reference, |words, strategies| {
+        Replay::new(words, strategies, |_| Ok(Memory::<Disk<Ids>>::default()))
+    })
+}
+
+/// Replays a trace on the disks that `disk` creates, one for each node. A divergence names no defects.
 ///
 /// # Errors
 /// If reading `source` fails.
 pub fn replay_on<B: Backend<Disk<Ids>, Write>>(
     source: impl BufRead + Seek,
+    reference: Reference,
     disk: impl FnMut(&str) -> Result<B, B::Error>,
 ) -> io::Result<Replayed> {
-    concord_trace::replay(source, |words: &Words| {
-        Ok(Replay {
-            layout: words.layout,
-            nodes: Replica::all(&words.nodes, disk)?,
-            left: vec![None; words.nodes.len()],
-            blocks: Interner::new(),
-        })
-    })
+    let strategies = REFERENCES.settings(reference);
+    concord_trace::replay(source, |words| Replay::new(words, strategies, disk))
 }
 
 /// The parser state of a trace: its layout, its node names, and the `defer` tokens seen so far.
@@ -239,6 +281,7 @@ fn query(query: Query<Arc<str>>, args: &Args<'_>) -> Result<Action, Flaw> {
 /// The state of a replay on the reference implementation.
 #[derive(Debug)]
 struct Replay<B> {
+    strategies: Strategies,
     layout: Layout,
     nodes: Vec<Replica<State<Ids>, B>>,
     /// For each node, a spare copy of its store's image, left by its last incarnation. A running node needs two copies,
@@ -257,6 +300,13 @@ impl<B: Backend<Disk<Ids>, Write>> Interpreter for Replay<B> {
         }
         match action {
             Action::Start { crdt } => self.start(node, crdt),
+            // The call would wait for a deferred put, which only a later step performs.
+            Action::Call { .. }
+                if self.strategies.calls == Calls::OneAtATime
+                    && !self.nodes[node].machine().is_idle() =>
+            {
+                Ok(Answer::Fails("would_block"))
+            }
             Action::Call { op, fault, defer } => {
                 let input = Input::Call {
                     call: defer.unwrap_or(UNDEFERRED),
@@ -328,6 +378,20 @@ impl<B: Backend<Disk<Ids>, Write>> Interpreter for Replay<B> {
 }
 
 impl<B: Backend<Disk<Ids>, Write>> Replay<B> {
+    fn new(
+        words: &Words,
+        strategies: Strategies,
+        disk: impl FnMut(&str) -> Result<B, B::Error>,
+    ) -> Result<Self, Flaw> {
+        Ok(Self {
+            strategies,
+            layout: words.layout,
+            nodes: Replica::all(&words.nodes, disk)?,
+            left: vec![None; words.nodes.len()],
+            blocks: Interner::new(),
+        })
+    }
+
     fn start(&mut self, node: usize, crdt: bool) -> Result<Answer, Flaw> {
         let (node, left) = (&mut self.nodes[node], &mut self.left[node]);
         if node.running.is_some() {
@@ -336,7 +400,7 @@ impl<B: Backend<Disk<Ids>, Write>> Replay<B> {
         let disk = node.disk.load().map_err(broken)?;
         let name = Arc::clone(&node.name);
         let store = crdt.then(|| left.take().unwrap_or_else(|| disk.store.clone()));
-        let machine = State::on(name, self.layout, disk, store, Strategies::UPSTREAM);
+        let machine = State::on(name, self.layout, disk, store, self.strategies);
         node.running = Some(machine);
         Ok(Answer::Returns(Value::Null))
     }

@@ -7,10 +7,10 @@ use std::sync::Arc;
 
 use common::cases;
 use concord_adapters::{Error, MerkleTables};
-use concord_systems::counter::trace::{Ids, replay, replay_on};
+use concord_systems::counter::trace::{Ids, replay_against, replay_on};
 use concord_systems::merkle::driver::Backend;
 use concord_systems::merkle::{Block, Disk, Entry, Memory, Write, value};
-use concord_systems::replay::{Outcome, Replayed};
+use concord_systems::replay::{Outcome, Reference, Replayed};
 use proptest::prelude::*;
 
 use crate::reopening::Reopening;
@@ -20,7 +20,8 @@ type Node = Reopening<MerkleTables<Ids>>;
 fn through_the_database(trace: &str) -> Replayed {
     let folder = tempfile::tempdir().expect("a folder");
     let disk = |name: &str| Ok::<_, Error>(Node::new(folder.path(), name));
-    replay_on(Cursor::new(trace), disk).expect("reading from memory does not fail")
+    replay_on(Cursor::new(trace), Reference::Upstream, disk)
+        .expect("reading from memory does not fail")
 }
 
 #[test]
@@ -34,7 +35,8 @@ fn database_replay_matches_in_memory_replay() {
             .is_some_and(|extension| extension == "jsonl")
         {
             let trace = fs::read_to_string(&file).expect("traces are text");
-            let in_memory = replay(Cursor::new(&trace)).expect("reading from memory does not fail");
+            let in_memory = replay_against(Cursor::new(&trace), Reference::Upstream)
+                .expect("reading from memory does not fail");
             assert_eq!(
                 through_the_database(&trace),
                 in_memory,

@@ -7,7 +7,8 @@ use std::path::Path;
 use concord_adapters::{Database, Error, MerkleTables, StatsTables};
 use concord_systems::merkle::driver::Backend;
 use concord_systems::merkle::{Memory, value};
-use concord_systems::stats::trace::{Ids, replay, replay_on};
+use concord_systems::replay::Reference;
+use concord_systems::stats::trace::{Ids, replay_against, replay_on};
 use concord_systems::stats::{Change, Disk, Stat, Write};
 use concord_systems::{counter, merkle};
 use proptest::prelude::*;
@@ -30,10 +31,11 @@ fn database_replay_matches_in_memory_replay() {
             .is_some_and(|extension| extension == "jsonl")
         {
             let trace = fs::read_to_string(&file).expect("traces are text");
-            let in_memory = replay(Cursor::new(&trace)).expect("reading from memory does not fail");
+            let in_memory = replay_against(Cursor::new(&trace), Reference::Upstream)
+                .expect("reading from memory does not fail");
             let folder = tempfile::tempdir().expect("a folder");
             let disk = |name: &str| Ok::<_, Error>(Reopening::<Tables>::new(folder.path(), name));
-            let stored = replay_on(Cursor::new(&trace), disk);
+            let stored = replay_on(Cursor::new(&trace), Reference::Upstream, disk);
             let stored = stored.expect("reading from memory does not fail");
             assert_eq!(stored, in_memory, "{}", file.display());
             traces += 1;

@@ -3,14 +3,15 @@
 use std::io::Cursor;
 
 use common::notation;
-use concord_systems::broadcast::trace::replay;
-use concord_systems::replay::Replayed;
+use concord_systems::broadcast::trace::{replay, replay_against};
+use concord_systems::replay::{Reference, Replayed};
 use serde_json::{Value, json};
 
 pub(crate) const SAMPLE: &str = include_str!("../../broadcast/traces/broadcast-sample.jsonl");
 
 fn run(trace: &str) -> Replayed {
-    replay(Cursor::new(trace)).expect("reading from memory does not fail")
+    let replayed = replay_against(Cursor::new(trace), Reference::Upstream);
+    replayed.expect("reading from memory does not fail")
 }
 
 pub(crate) fn verdict(trace: &str) -> String {
@@ -407,5 +408,32 @@ fn results_of_the_wrong_type_diverge() {
             format!("diverges 2 {op}"),
             "{step}"
         );
+    }
+}
+
+#[test]
+fn correct_reference_names_each_known_defect() {
+    let run = |steps: &str| replay(Cursor::new(trace(2, steps))).expect("memory can be read");
+    let closed = "cancel -> null
+        next ctx=live ! context_canceled
+        next ctx=live choice=data";
+    let has_room = "receive data=aa -> queued
+        receive data=bb -> queued
+        receive_begin id=p data=cc -> full
+        next ctx=live -> aa
+        receive_pop id=p";
+    let keeps_both = "-> null
+        receive_push id=p -> queued
+        next ctx=live -> bb
+        next ctx=live -> cc";
+    for (id, steps, correct, upstream) in [
+        ("B-1", closed, "! context_canceled", "-> null"),
+        ("B-3", has_room, keeps_both, "-> bb"),
+    ] {
+        let replayed = run(&format!("{steps} {correct}"));
+        assert!(replayed.conforms(), "{id}: {replayed:?}");
+        let defective = format!("{steps} {upstream}");
+        conforms(2, &defective);
+        assert_eq!(notation::defects(&run(&defective)), [id]);
     }
 }

@@ -1,16 +1,17 @@
-//! Tests trace replay: the sample conforms, the reference reproduces upstream's known defects, and wrong lines are
-//! reported exactly.
+//! Tests trace replay: the sample conforms, the references differ by upstream's known defects, and wrong
+//! lines are reported exactly.
 
 use std::io::Cursor;
 
 use common::notation;
-use concord_systems::counter::trace::replay;
-use concord_systems::replay::{Outcome, Replayed};
+use concord_systems::counter::trace::{replay, replay_against};
+use concord_systems::replay::{Missing, Outcome, Reference, Replayed};
 
 const SAMPLE: &str = include_str!("../../counter/traces/counter-sample.jsonl");
 
 fn run(trace: &str) -> Replayed {
-    replay(Cursor::new(trace)).expect("reading from memory does not fail")
+    let replayed = replay_against(Cursor::new(trace), Reference::Upstream);
+    replayed.expect("reading from memory does not fail")
 }
 
 fn verdict(trace: &str) -> String {
@@ -419,5 +420,107 @@ fn results_are_compared_as_json_values() {
         let steps = format!("{start}a read {{\"key\":\"x\"}} {result}");
         let expected = expected.replace("conforms 1", "conforms 2");
         assert_eq!(verdict(&trace(&steps)), expected);
+    }
+}
+
+fn run_correct(steps: &str) -> Replayed {
+    replay(Cursor::new(trace(steps))).expect("reading from memory does not fail")
+}
+
+/// Checks that `steps` conform if they end with the result `correct`, and show the defect `id` with `upstream`.
+#[track_caller]
+fn assert_defect(id: &str, steps: &str, correct: &str, upstream: &str) {
+    let replayed = run_correct(&format!("{steps} {correct}"));
+    assert!(replayed.conforms(), "{replayed:?}");
+    let defective = format!("{steps} {upstream}");
+    conforms(&defective);
+    assert_eq!(notation::defects(&run_correct(&defective)), [id]);
+    assert!(notation::defects(&run_correct(&format!("{steps} 77"))).is_empty());
+}
+
+#[test]
+fn correct_reference_names_each_known_defect() {
+    let one = format!(
+        r#"{} a increment {{"key":"k","block":"B1"}} null"#,
+        starts()
+    );
+    let steps = format!(
+        r#"{one}
+        a increment {{"key":"k","block":"B2","fault":"publish"}} !publish_failed
+        a increment {{"key":"k","block":"B3"}} null
+        a read {{"key":"k"}}"#
+    );
+    assert_defect("C-1", &steps, "3", "2");
+    for fault in ["crash_merge", "crash_mark"] {
+        let steps = format!(
+            r#"{one}
+            a increment {{"key":"k","block":"B2","fault":"{fault}"}} !crashed
+            a start {{{G1}}} null
+            a read {{"key":"k"}}"#
+        );
+        assert_defect("C-2", &steps, "1", "2");
+    }
+    let steps = format!(
+        r#"{}
+        c deliver {{"blocks":["B3"],"from":["a"],"withhold":["B2"]}} {{"dirty":true,"merged":["B3"],"missing":["B2"]}}
+        c repair {{"from":["a"]}}"#,
+        two_blocks_behind()
+    );
+    let exchanged =
+        |dirty, merged| format!(r#"{{"dirty":{dirty},"merged":[{merged}],"missing":[]}}"#);
+    assert_defect(
+        "C-4",
+        &steps,
+        &exchanged(false, r#""B2""#),
+        &exchanged(false, ""),
+    );
+    let steps = format!(
+        r#"{}
+        c deliver {{"blocks":["B3"],"from":["a"],"withhold":["B2"],"fault":"crash_waiting"}} !crashed
+        c start {{{G3}}} null
+        c sync {{"source":"a"}}"#,
+        two_blocks_behind()
+    );
+    assert_defect("C-5", &steps, &exchanged(true, ""), &exchanged(false, ""));
+    assert_defect("C-6", &format!("{one}\na read {{\"key\":\"/\"}}"), "0", "1");
+    let steps = format!(
+        r#"{one}
+        a raw_put {{"key":"STATS/incr/k/b/g","value":"ffffffffffffffff","block":"B2"}} null
+        a read {{"key":"k"}}"#
+    );
+    assert_defect("C-12", &steps, &u64::MAX.to_string(), "0");
+}
+
+#[test]
+fn atomic_write_survives_a_crash_after_its_last_step() {
+    let replayed = run_correct(&format!(
+        r#"a start {{{G1}}} null
+        a increment {{"key":"k","block":"B1","fault":"crash_head"}} !crashed
+        a start {{{G2}}} null
+        a read {{"key":"k"}} 1
+        a heads {{}} ["B1"]"#
+    ));
+    assert!(replayed.conforms(), "{replayed:?}");
+}
+
+#[test]
+fn divergence_that_needs_two_defects_names_both() {
+    let replayed = run_correct(&format!(
+        r#"a start {{{G1}}} null
+        a increment {{"key":"k/x","block":"B1","fault":"publish"}} !publish_failed
+        a increment {{"key":"k/x","block":"B2"}} null
+        a read {{"key":"k"}} 1"#
+    ));
+    assert_eq!(notation::defects(&replayed), ["C-1", "C-6"]);
+}
+
+#[test]
+fn trace_that_compares_nothing_is_inconclusive_unless_that_is_allowed() {
+    for (steps, missing) in [(String::new(), Missing::Steps), (starts(), Missing::Read)] {
+        let replayed = run_correct(&steps).allow("another");
+        assert_eq!(replayed.missing, Some(missing));
+        assert_eq!(replayed.verdict(), "inconclusive");
+        assert!(!replayed.conforms());
+        assert!(replayed.allow(missing.name()).conforms());
     }
 }

@@ -3,6 +3,7 @@
 mod defects;
 mod forms;
 mod notation;
+mod references;
 mod remedies;
 mod renaming;
 mod rig;

@@ -1,14 +1,15 @@
-//! Short traces of nodes a, b and c.
+//! Short traces of nodes a, b and c, which are compared with upstream's behaviour.
 
 use std::io::Cursor;
 
 use common::notation as steps;
-use concord_systems::replay::{Outcome, Replayed};
-use concord_systems::stats::trace::replay;
+use concord_systems::replay::{Outcome, Reference, Replayed};
+use concord_systems::stats::trace::replay_against;
 use serde_json::json;
 
 pub(crate) fn run(trace: &str) -> Replayed {
-    replay(Cursor::new(trace)).expect("reading from memory does not fail")
+    let replayed = replay_against(Cursor::new(trace), Reference::Upstream);
+    replayed.expect("reading from memory does not fail")
 }
 
 pub(crate) fn trace(layout: &str, lines: &str) -> String {

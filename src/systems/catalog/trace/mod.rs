@@ -33,13 +33,6 @@ pub fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
     faulty::replay(source, Strategies::CORRECT)
 }
 
-/// Earlier name of [`faulty::replay()`].
-#[doc(hidden)]
-#[deprecated(note = "use `replay`")]
-pub fn replay_on(source: impl BufRead + Seek, strategies: Strategies) -> io::Result<Replayed> {
-    faulty::replay(source, strategies)
-}
-
 /// The configuration in a trace's header, which determines how its steps are parsed (spec 15.1).
 #[derive(Debug)]
 struct TraceConfig {

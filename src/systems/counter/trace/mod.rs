@@ -10,42 +10,92 @@ use concord_merkle::driver::{Backend, Interner, drive};
 use concord_merkle::key::norm;
 use concord_merkle::trace::{Replica, Told, broken, entries, read_node, read_nodes, run_exchange};
 use concord_merkle::value::Bytes;
-use concord_merkle::{self as merkle, Block, Disk, Exchanged, Memory, Write};
-use concord_trace::{Answer, Args, Flaw, Interpreter, Replayed, Vocabulary};
+use concord_merkle::{
+    self as merkle, Block, Disk, Exchanged, Interruption, LocalWrite, Memory, WalkRoot, Write,
+};
+use concord_trace::{Answer, Args, Flaw, Interpreter, Reference, References, Replayed, Vocabulary};
 use serde_json::{Value, json};
 
-use super::{DataKey, Direction, Failure, Generation, Input, Output, State, Strategies, Text};
+use super::{
+    DataKey, Direction, Failure, Generation, Input, Isolation, Output, PublishFailure, State,
+    Strategies, Text,
+};
 
 /// The identifier types of a replay: text keys, and blocks numbered in order of first appearance.
 pub type Ids = Text<u32>;
 
-/// Replays a trace on the reference implementation, with in-memory disks.
+/// The behaviour of the nodes of a replay.
+#[derive(Clone, Copy, Debug)]
+struct Settings {
+    strategies: Strategies,
+    /// Whether sums are modulo 2^64 (CTR-7) instead of exact (CTR-30).
+    wraps: bool,
+}
+
+const REFERENCES: References<Settings> = References {
+    correct: Settings {
+        strategies: Strategies::CORRECT,
+        wraps: false,
+    },
+    upstream: Settings {
+        strategies: Strategies::UPSTREAM,
+        wraps: true,
+    },
+    defects: &[
+        ("C-1", "a failed publication loses a count", |it| {
+            it.strategies.publish_failure = PublishFailure::ForgetsTotal;
+        }),
+        ("C-2", "a crash within a write orphans its block", |it| {
+            it.strategies.store.local_write = LocalWrite::Stepwise;
+        }),
+        ("C-4", "a missing ancestor leaves a permanent hole", |it| {
+            it.strategies.store.walk_root = WalkRoot::OnContact;
+        }),
+        ("C-5", "a crash within a walk leaves no dirty flag", |it| {
+            it.strategies.store.interruption = Interruption::Unmarked;
+        }),
+        ("C-6", "a read includes nested keys", |it| {
+            it.strategies.isolation = Isolation::AnyDepth;
+        }),
+        ("C-12", "a sum wraps at 2^64", |it| it.wraps = true),
+    ],
+};
+
+/// Replays a trace on the correct implementation.
 ///
 /// # Errors
 /// If reading `source` fails.
-pub fn replay(mut source: impl BufRead + Seek) -> io::Result<Replayed> {
+pub fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
+    replay_against(source, Reference::Correct)
+}
+
+/// Replays a trace with in-memory disks. A trace of the profile `node` has only the correct reference.
+///
+/// # Errors
+/// If reading `source` fails.
+pub fn replay_against(
+    mut source: impl BufRead + Seek,
+    reference: Reference,
+) -> io::Result<Replayed> {
     if concord_trace::configured(&mut source, "profile")? == Some("node".into()) {
         return node::replay(source);
     }
-    replay_on(source, |_| Ok(Memory::<Disk<Ids>>::default()))
+    REFERENCES.replay(source, reference, |words, settings| {
+        Replay::new(words, settings, |_| Ok(Memory::<Disk<Ids>>::default()))
+    })
 }
 
-/// Replays a trace on the reference implementation. `disk` creates each node's disk.
+/// Replays a trace on the disks that `disk` creates, one for each node. A divergence names no defects.
 ///
 /// # Errors
 /// If reading `source` fails.
 pub fn replay_on<B: Backend<Disk<Ids>, Write<Ids>>>(
     source: impl BufRead + Seek,
+    reference: Reference,
     disk: impl FnMut(&str) -> Result<B, B::Error>,
 ) -> io::Result<Replayed> {
-    concord_trace::replay(source, |words: &Words| {
-        Ok(Replay {
-            nodes: Replica::all(&words.nodes, disk)?,
-            blocks: Interner::new(),
-            addresses: BTreeMap::new(),
-            names: Vec::new(),
-        })
-    })
+    let settings = REFERENCES.settings(reference);
+    concord_trace::replay(source, |words| Replay::new(words, settings, disk))
 }
 
 /// The parser state of a trace: its node names, and the block names seen so far.
@@ -227,6 +277,7 @@ impl Words {
 /// The state of a replay on the reference implementation.
 #[derive(Debug)]
 struct Replay<B> {
+    settings: Settings,
     nodes: Vec<Replica<State<Ids>, B>>,
     blocks: Interner<Ids>,
     /// The address of each named block, by the name's index; absent until a step stores that block.
@@ -257,7 +308,13 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Interpreter for Replay<B> {
                 let call = 0;
                 self.call(node, Input::RawPut { call, key, value }, Some(&put))
             }
-            Op::Read(key) => self.call(node, Input::Read { call: 0, key }, None),
+            Op::Read(key) if self.settings.wraps => {
+                self.call(node, Input::Read { call: 0, key }, None)
+            }
+            Op::Read(key) => {
+                let value = self.nodes[node].machine().exact_value(&key);
+                Ok(Answer::Returns(json!(value)))
+            }
             Op::Deliver {
                 blocks,
                 from,
@@ -291,6 +348,20 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Interpreter for Replay<B> {
 }
 
 impl<B: Backend<Disk<Ids>, Write<Ids>>> Replay<B> {
+    fn new(
+        words: &Words,
+        settings: Settings,
+        disk: impl FnMut(&str) -> Result<B, B::Error>,
+    ) -> Result<Self, Flaw> {
+        Ok(Self {
+            settings,
+            nodes: Replica::all(&words.nodes, disk)?,
+            blocks: Interner::new(),
+            addresses: BTreeMap::new(),
+            names: Vec::new(),
+        })
+    }
+
     fn disk(&self, node: usize) -> &Disk<Ids> {
         self.nodes[node].machine().store().disk()
     }
@@ -302,7 +373,12 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Replay<B> {
         }
         let disk = node.disk.load().map_err(broken)?;
         let name = Arc::clone(&node.name);
-        node.running = Some(State::open(name, generation, disk, Strategies::UPSTREAM));
+        node.running = Some(State::open(
+            name,
+            generation,
+            disk,
+            self.settings.strategies,
+        ));
         Ok(Answer::Returns(Value::Null))
     }
 
@@ -332,8 +408,17 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Replay<B> {
                             return Err(None);
                         }
                         Write::Processed(_) => Some(PutFault::CrashMark),
-                        Write::Heads { .. } => Some(PutFault::CrashHead),
-                        Write::Entry(..) | Write::Dirty(_) | Write::Batch(_) => None,
+                        // An atomic write takes effect only with its last step.
+                        Write::Batch(_)
+                            if matches!(
+                                fault,
+                                Some(PutFault::CrashMerge | PutFault::CrashMark)
+                            ) =>
+                        {
+                            return Err(None);
+                        }
+                        Write::Heads { .. } | Write::Batch(_) => Some(PutFault::CrashHead),
+                        Write::Entry(..) | Write::Dirty(_) => None,
                     };
                     disk.write(&write).map_err(broken)?;
                     if written.is_some() && written == fault {
@@ -403,7 +488,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Replay<B> {
     }
 
     /// Runs an announcement or a repair on `node`, fetching blocks from the nodes `from`, except those in `withhold`.
-    /// With `crash`, the dirty flag is not written.
+    /// With `crash`, a dirty flag that is set only at the end is not written.
     fn exchange(
         &mut self,
         node: usize,
@@ -412,11 +497,12 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Replay<B> {
         withhold: &[u32],
         crash: bool,
     ) -> Result<Exchanged<Ids>, Flaw> {
+        let interruption = self.settings.strategies.store.interruption;
         let told = Told {
             input,
             from,
             withhold,
-            unmarked: crash,
+            unmarked: crash && interruption == Interruption::Unmarked,
         };
         run_exchange(&mut self.nodes, node, told)
     }

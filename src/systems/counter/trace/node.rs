@@ -163,6 +163,11 @@ struct ExpectedDisk {
 impl Interpreter for Replay {
     type Vocabulary = TraceConfig;
 
+    /// A start lists the whole store, so the trace of a node that got no request conforms too.
+    fn shows_state(step: &Step) -> bool {
+        matches!(step.op, Op::Start { .. })
+    }
+
     fn perform(&mut self, Step { node, op }: Step) -> Result<Answer, Flaw> {
         let node = &mut self.nodes[node];
         let returned = Answer::Returns(Value::Null);
