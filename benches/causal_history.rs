@@ -49,6 +49,8 @@ struct Cost {
 fn check() {
     let history =
         History::parse("history", io::stdin().lock()).expect("the history is well formed");
+    // The store reads only its first key at the end.
+    let history = history.allow("no_final_read");
     let model = history.infer_model().expect("the history has a model");
     let report = history.check_causal(model, Causal::new(), &Limits::default());
     report

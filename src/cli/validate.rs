@@ -10,7 +10,7 @@ use serde_json::json;
 
 use crate::check::{junit, saved};
 use crate::inputs::{InputArgs, Inputs};
-use crate::options::Format;
+use crate::options::{Allowed, Format};
 use crate::registry::Registry;
 use crate::specification::{ModelArgs, table};
 use crate::{Console, exit, files, page};
@@ -21,7 +21,7 @@ Examples:
   concord validate counter/replicated runs/* --apart --coverage --html logs.html
 
 Exit codes: 0 if every run conforms, 1 if one is refused, 2 if a log or the mapping cannot be used,
-3 if a log is truncated, a limit is reached or --strict is not satisfied.";
+3 if a log is truncated, a limit is reached, something was not checked or --strict is not satisfied.";
 
 /// Check that a system's logs are a behaviour that a model allows (trace validation).
 #[derive(Args)]
@@ -50,8 +50,10 @@ pub struct Validate {
     #[arg(long)]
     apart: bool,
 
-    /// Make a run inconclusive if it checks nothing, or skips a line that the mapping does not ignore. An empty file
-    /// beside others, an unused rule and a repeated copy of a span remain warnings.
+    #[command(flatten)]
+    allowed: Allowed,
+
+    /// Make a run inconclusive if it has a warning, such as an empty file beside others or an unused rule.
     #[arg(long)]
     strict: bool,
 
@@ -152,6 +154,7 @@ impl Validate {
     fn runs(&self, console: &mut Console<'_>, inputs: &mut Inputs) -> Result<Vec<Log>> {
         let mapping = self.mapping.as_ref().map(Mapping::open).transpose()?;
         let mut empty = Log::default().mapped(mapping.unwrap_or_default());
+        empty = self.allowed.names.iter().fold(empty, Log::allow);
         if self.strict {
             empty = empty.strict();
         }

@@ -182,7 +182,7 @@ impl Consistency {
             }
         };
         let report = report.map_err(|error| error.why)?;
-        if report.limit.is_some() {
+        if report.limit.is_some() || report.unfinished_keys > 0 {
             return Err(Unchecked {
                 why: report.to_string().trim_end().to_owned(),
                 is_limit: true,

@@ -70,6 +70,12 @@ fn flags_select_the_consistency_guarantees() {
             3,
             "--strict requires",
         ),
+        (
+            &lost,
+            "--only-marked-final --strict --allow no_final_read",
+            0,
+            "conforms",
+        ),
         (&stale, "--strict", 0, "conforms"),
         (&lost, "--timeout 0.000000001", 3, "timeout"),
     ] {
@@ -92,45 +98,55 @@ fn flags_select_the_consistency_guarantees() {
 
 #[test]
 #[rustfmt::skip]
-fn warnings_fail_only_a_strict_check() {
+fn omission_is_inconclusive_unless_it_is_allowed() {
     let interval = |function: &str, value: &str, call: u8, end: u8| {
         format!("{{:process 0 :f :{function} :value {value} :call {call} :return {end}}}\n")
     };
     let counts = "0 :invoke :add nil\n0 :ok :add 5\n0 :invoke :read nil\n0 :ok :read 1\n".to_owned();
-    let tied = interval("write", "1", 0, 1) + &interval("read", "nil", 1, 2);
+    let failed = call(0, "write", "1", "fail") + &call(1, "read", "nil", "ok");
     let overlapping = interval("add", "1", 0, 2) + &interval("read", "0", 1, 3) + &interval("read", "1", 8, 9);
     let stale = call(0, "write", "1", "ok") + &call(1, "read", "nil", "ok");
-    for (history, flags, warning, omitted) in [
-        (counts, "", "is read as the result", 0),
-        (tied, "", "overtake each other", 0),
-        (overlapping, "--consistency eventual --read-your-writes", "sessions omit 1 operation", 1),
-        (stale, "--consistency causal", "had not converged", 0),
+    for (history, flags, name, omitted) in [
+        (counts, "", "ambiguous_value", 0),
+        (failed, "", "no_update", 0),
+        (overlapping, "--consistency eventual --read-your-writes", "overlapping_operations", 1),
+        (stale, "--consistency causal", "no_convergence", 0),
     ] {
         let folder = folder(&history);
         let ran = folder.toys(&format!("history ~/h {flags} --html ~/page"));
         let page = fs::read_to_string(folder.expand("~/page")).unwrap();
-        let is_shown = |text: &String| text.contains("warning:") && text.contains(warning);
-        assert!(ran.code == 0 && is_shown(&ran.output) && is_shown(&page), "{ran:?}");
-        let strict = folder.toys(&format!("history ~/h {flags} --strict --format json"));
-        assert_eq!(strict.code, 3, "{strict:?}");
-        assert_valid(&strict.document());
-        let run = &strict.document()["runs"][0];
-        assert!(run["warnings"][0].as_str().unwrap().contains(warning), "{run}");
+        let is_shown = |text: &String| text.contains("not checked:") && text.contains(name);
+        assert!(ran.code == 3 && is_shown(&ran.output) && is_shown(&page), "{ran:?}");
+        let allowed = folder.toys(&format!("history ~/h {flags} --strict --allow {name} --format json"));
+        assert_eq!(allowed.code, 0, "{allowed:?}");
+        assert_valid(&allowed.document());
+        let run = &allowed.document()["runs"][0];
+        assert_eq!(run["omissions"][0]["name"], name);
         assert_eq!(run["counts"]["omitted"], omitted);
     }
 }
 
 #[test]
-fn check_of_tied_operations_says_that_it_covers_each_key_alone() {
-    let history = "\
+#[rustfmt::skip]
+fn harmless_histories_conform_without_allowing_anything() {
+    let unsettled = reads(&[(1, "0")]) + &call(0, "add", "1", "ok");
+    let acknowledged = "\
+        {:process 0 :f :increment :output :ok :call 0 :return 1}\n\
+        {:process 1 :f :increment :output 2 :call 2 :return 3}\n";
+    let coarse = "\
         {:process 0 :f :write :key 0 :value 1 :call 0 :return 1}\n\
-        {:process 0 :f :read :key 0 :value 1 :call 1 :return 2}\n\
-        {:process 1 :f :write :key 1 :value 1 :call 8 :return 9}\n";
-    let ran = folder(history).toys("history ~/h --strict");
-    assert!(
-        ran.code == 0 && ran.output.contains("not across keys"),
-        "{ran:?}"
-    );
+        {:process 0 :f :read :key 0 :value 1 :call 1 :return 1}\n\
+        {:process 1 :f :read :key 0 :value nil :call 1 :return 2}\n";
+    let some_fail = call(0, "add", "1", "fail") + &call(0, "add", "1", "info") + &reads(&[(1, "1")]);
+    for (history, flags) in [
+        (&*unsettled, "--consistency eventual --only-marked-final"),
+        (acknowledged, ""),
+        (coarse, ""),
+        (&some_fail, "--consistency eventual"),
+    ] {
+        let ran = folder(history).toys(&format!("history ~/h {flags}"));
+        assert_eq!(ran.code, 0, "{ran:?}");
+    }
 }
 
 #[test]
@@ -455,8 +471,8 @@ fn the_timeline_shows_order_outcomes_and_text() {
     }
 }
 
-/// Asserts the exit code of `--strict` for operations such as `add nil ok 1; read nil ok 1`, at several levels.
-fn assert_strict_code(model: &str, operations: &str, code: i32) {
+/// Asserts the exit code for operations such as `add nil ok 1; read nil ok 1`, at several levels.
+fn assert_code(model: &str, operations: &str, code: i32) {
     let mut history = String::new();
     for (process, operation) in operations.split("; ").enumerate() {
         let words = Vec::from_iter(operation.split(' '));
@@ -472,7 +488,7 @@ fn assert_strict_code(model: &str, operations: &str, code: i32) {
         _ => &["linearizable", "eventual"],
     };
     for level in levels {
-        let arguments = format!("history ~/h --strict --model {model} --consistency {level}");
+        let arguments = format!("history ~/h --model {model} --consistency {level}");
         let ran = folder(&history).toys(&arguments);
         assert_eq!(ran.code, code, "{operations}, {level}: {ran:?}");
     }
@@ -480,7 +496,7 @@ fn assert_strict_code(model: &str, operations: &str, code: i32) {
 
 #[test]
 #[rustfmt::skip]
-fn strict_accepts_late_arguments_that_cannot_be_results() {
+fn late_arguments_that_cannot_be_results_conform() {
     for (model, operations) in [
         ("set", "add nil ok 4; add nil ok 6; read nil ok [4,6]"),
         ("set", "add 4 ok true; remove nil ok 4; read nil ok []"),
@@ -495,13 +511,13 @@ fn strict_accepts_late_arguments_that_cannot_be_results() {
         ("counter", "add nil ok 6; add nil ok 4; read nil ok 10"),
         ("counter", "add nil ok -1; add nil ok -1; read nil ok -2"),
     ] {
-        assert_strict_code(model, operations, 0);
+        assert_code(model, operations, 0);
     }
 }
 
 #[test]
 #[rustfmt::skip]
-fn strict_rejects_late_arguments_that_may_hide_a_bug() {
+fn late_arguments_that_may_hide_a_bug_are_inconclusive() {
     for (model, operations) in [
         // An increment is applied twice, or is lost.
         ("counter", "add nil ok 2; read nil ok 2"),
@@ -517,6 +533,6 @@ fn strict_rejects_late_arguments_that_may_hide_a_bug() {
         // Only the unknown value of a write could explain the read.
         ("kv", "put nil ok 4; get nil ok 4; put nil info nil; get nil ok nil"),
     ] {
-        assert_strict_code(model, operations, 3);
+        assert_code(model, operations, 3);
     }
 }

@@ -39,7 +39,7 @@ pub use cases::{Cases, Cover};
 pub use concord_search::model::logged::LogLine;
 pub use coverage::{Coverage, Share};
 pub use log::{Log, LogError, Place};
-pub use mapping::Mapping;
+pub use mapping::{CounterOutput, Mapping};
 #[doc(hidden)]
 pub use mapping::{HistoryRules, OrderedKey, ScannedRange, Translation};
 #[doc(hidden)]

@@ -23,6 +23,8 @@ pub struct Log {
     pub(super) max_visits: Option<usize>,
     pub(super) is_symmetric: bool,
     pub(super) is_strict: bool,
+    /// The names of the omissions that the user intends.
+    pub(super) allowed: Vec<String>,
 }
 
 type Translate = Arc<dyn Fn(&Value) -> Value + Send + Sync>;
@@ -144,8 +146,15 @@ impl Log {
         self
     }
 
-    /// Makes a conforming log inconclusive if a line was skipped that the mapping does not ignore, if its lines say
-    /// nothing about the model, or if all their times are equal. By default, these are only warnings.
+    /// Lets the log conform in spite of the [omission](crate::Validated::omissions) with this name, such as
+    /// `skipped_text`.
+    #[must_use]
+    pub fn allow(mut self, name: impl Into<String>) -> Self {
+        self.allowed.push(name.into());
+        self
+    }
+
+    /// Makes a conforming log inconclusive if its report has a warning, such as a rule that applied to no line.
     #[must_use]
     pub fn strict(mut self) -> Self {
         self.is_strict = true;

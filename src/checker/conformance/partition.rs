@@ -12,7 +12,7 @@ use foldhash::fast::FixedState;
 use indexmap::IndexSet;
 use xxhash_rust::xxh3::xxh3_128;
 
-use super::read::{Entry, Line, LogReader, MIXED_CLOCKS, Read, Reader};
+use super::read::{Entry, Line, LogReader, MIXED_CLOCKS, Read, Reader, Skipped};
 use super::{LogError, Place};
 
 /// The maximum number of chains (sequences of ordered lines), which roughly limits the number of concurrent lines.
@@ -215,15 +215,13 @@ impl LoadedLog {
                     None => position,
                 };
                 if original != position {
-                    if line.has_constraint()
+                    let differs = line.has_constraint()
                         && (line.packed() != loaded.events[original].line.packed()
-                            || key != details[original].0)
-                    {
-                        reading.has_skipped.set(true);
-                    }
+                            || key != details[original].0);
                     reading.warn(
                         &line.place,
                         "dropped, because an earlier span has its id".to_owned(),
+                        differs.then_some(Skipped::Span),
                     );
                     continue;
                 }

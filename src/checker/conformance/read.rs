@@ -1,4 +1,4 @@
-//! Converts the records of a log to the lines that the search consumes, and collects warnings about them.
+//! Converts the records of a log to the lines that the search consumes, and collects its omissions and warnings.
 
 use std::borrow::Cow;
 use std::cell::{Cell, RefCell};
@@ -8,6 +8,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use concord_search::model::logged::ANY_KIND;
+use concord_search::omission::Omission;
 use concord_search::readable::{cut, visible};
 use foldhash::fast::FixedState;
 use indexmap::IndexMap;
@@ -25,6 +26,9 @@ const MAX_NODES: usize = 256;
 
 /// The maximum number of distinct warnings about records.
 const MAX_WARNINGS: usize = 100;
+
+/// The maximum number of characters of a warning.
+const MAX_WARNING_LENGTH: usize = 400;
 
 /// A log line, prepared for the search.
 #[derive(Clone)]
@@ -80,13 +84,43 @@ pub(super) struct LogReader<'a> {
     /// For each rule of the mapping, whether it has matched a record.
     used: Vec<Cell<bool>>,
     empty: RefCell<BTreeSet<Arc<str>>>,
-    warnings: RefCell<IndexMap<(Arc<str>, String), Occurrences, FixedState>>,
-    /// Whether data was skipped that the mapping does not ignore.
-    pub(super) has_skipped: Cell<bool>,
+    warnings: RefCell<IndexMap<Warning, Occurrences, FixedState>>,
     /// Whether every step or state satisfies each line so far.
     is_trivial: Cell<bool>,
     /// Whether lines are concurrent because all their times are equal.
     pub(super) lacks_order: Cell<bool>,
+}
+
+/// Data that is skipped although the mapping does not ignore it, and that may hold a violation.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) enum Skipped {
+    Text,
+    Record,
+    Span,
+}
+
+impl Skipped {
+    /// Returns the name of the omission, and its remedy.
+    fn omission(self) -> (&'static str, &'static str) {
+        match self {
+            Skipped::Text => (
+                "skipped_text",
+                "correct the mapping, or let its `ignore_text` match the text",
+            ),
+            Skipped::Record => (
+                "skipped_record",
+                "add a rule for the record, or one with `ignore = true`",
+            ),
+            Skipped::Span => ("skipped_span", "give different spans different ids"),
+        }
+    }
+}
+
+#[derive(PartialEq, Eq, Hash)]
+struct Warning {
+    file: Arc<str>,
+    why: String,
+    skipped: Option<Skipped>,
 }
 
 struct Occurrences {
@@ -94,6 +128,15 @@ struct Occurrences {
     /// The number of the last record with this warning, so that a second pass over the file counts no record twice.
     last: u64,
     count: usize,
+}
+
+impl Occurrences {
+    fn describe(&self, why: &str) -> String {
+        match self.count - 1 {
+            0 => format!("{}: {why}", self.first),
+            more => format!("{} and {more} more: {why}", self.first),
+        }
+    }
 }
 
 impl Line {
@@ -154,7 +197,6 @@ impl<'a> LogReader<'a> {
             used: vec![Cell::new(false); log.rules.places.len()],
             empty: RefCell::default(),
             warnings: RefCell::default(),
-            has_skipped: Cell::new(false),
             is_trivial: Cell::new(true),
             lacks_order: Cell::new(false),
         }
@@ -237,8 +279,7 @@ impl<'a> LogReader<'a> {
             Ok(Item::Dropped {
                 number, unit, why, ..
             }) => {
-                self.has_skipped.set(true);
-                self.warn(&place(number, unit), why);
+                self.warn(&place(number, unit), why, Some(Skipped::Text));
                 None
             }
             Err(error) => Some(Err(match error.at {
@@ -282,10 +323,10 @@ impl<'a> LogReader<'a> {
                     && !rules.is_specific(rule)
                     && !rules.uses_unreadable(rule, &fields) =>
             {
-                self.has_skipped.set(true);
                 self.warn(
                     &place,
                     "ignored, because no rule of the mapping applies".to_owned(),
+                    Some(Skipped::Record),
                 );
                 return Ok(Read::Ignored);
             }
@@ -383,7 +424,7 @@ impl<'a> LogReader<'a> {
                 for key in Vec::from_iter(duplicated.map(|(key, _)| key.clone())) {
                     value::keep_last(fields, &key);
                     let key = cut(key, 100);
-                    self.warn(place, format!("duplicate key `{key}`: it has the last value, and `#{key}` has the first"));
+                    self.warn(place, format!("duplicate key `{key}`: it has the last value, and `#{key}` has the first"), None);
                 }
                 fields
                     .values_mut()
@@ -394,10 +435,12 @@ impl<'a> LogReader<'a> {
     }
 
     /// Records a warning about unused data in a record.
-    pub(super) fn warn(&self, place: &Place, why: String) {
-        let (mut warnings, mut key) = (self.warnings.borrow_mut(), (Arc::clone(&place.file), why));
+    pub(super) fn warn(&self, place: &Place, why: String, skipped: Option<Skipped>) {
+        let mut warnings = self.warnings.borrow_mut();
+        let file = Arc::clone(&place.file);
+        let mut key = Warning { file, why, skipped };
         if warnings.len() >= MAX_WARNINGS && !warnings.contains_key(&key) {
-            key.1 = "further warnings are omitted".to_owned();
+            key.why = "further warnings are omitted".to_owned();
         }
         let known = warnings.entry(key).or_insert_with(|| Occurrences {
             first: place.clone(),
@@ -409,15 +452,40 @@ impl<'a> LogReader<'a> {
         }
     }
 
-    /// Returns the reason why the conformance of the log proves little, if there is one.
-    pub(super) fn vacuity(&self) -> Option<&'static str> {
-        if self.is_trivial.get() {
-            Some("no line gives a kind, an argument or a part of a state, so nothing was compared")
-        } else if self.lacks_order.get() {
-            Some("all times are equal, so the order of the lines was not checked")
-        } else {
-            None
+    /// Returns the reasons why the conformance of the log proves little. The warnings about skipped data become a part
+    /// of them.
+    pub(super) fn take_omissions(&self) -> Vec<Omission> {
+        let mut skips = IndexMap::<Skipped, (Occurrences, String), FixedState>::default();
+        for (warning, known) in self.warnings.take() {
+            let Some(skipped) = warning.skipped else {
+                self.warnings.borrow_mut().insert(warning, known);
+                continue;
+            };
+            let more = known.count;
+            let skip = skips
+                .entry(skipped)
+                .and_modify(|(all, _)| all.count += more);
+            skip.or_insert((known, warning.why));
         }
+        let mut omissions = Vec::new();
+        for (skipped, (known, why)) in skips {
+            let (name, remedy) = skipped.omission();
+            let message = visible(&cut(known.describe(&why), MAX_WARNING_LENGTH));
+            omissions.push(Omission::new(name, format!("{message}; {remedy}")));
+        }
+        if self.is_trivial.get() {
+            omissions.push(Omission::new(
+                "no_constraint",
+                "no line gives a kind, an argument or a part of a state, so nothing was compared; \
+                 give one of them in the lines or in the mapping",
+            ));
+        } else if self.lacks_order.get() {
+            omissions.push(Omission::new(
+                "no_order",
+                "all times are equal, so any order of the lines was accepted; record the times with a running clock",
+            ));
+        }
+        omissions
     }
 
     /// Returns the warnings about the log. Unused rules are reported only if the whole log was read (`is_whole`).
@@ -429,16 +497,14 @@ impl<'a> LogReader<'a> {
             .map(|name| format!("{name}: the file is empty"));
         let records = warnings
             .iter()
-            .map(|((_, why), known)| match known.count - 1 {
-                0 => format!("{}: {why}", known.first),
-                more => format!("{} and {more} more: {why}", known.first),
-            });
+            .map(|(warning, known)| known.describe(&warning.why));
         let unused = (0..self.used.len())
             .filter(|rule| is_whole && !self.used[*rule].get() && rules.is_specific(Some(*rule)))
             .filter(|_| self.log.translate.is_none())
             .map(|rule| format!("{}: this rule applied to no line", rules.places[rule]));
         let all = empty.chain(records).chain(unused);
-        all.map(|warning| visible(&cut(warning, 400))).collect()
+        all.map(|warning| visible(&cut(warning, MAX_WARNING_LENGTH)))
+            .collect()
     }
 }
 

@@ -5,6 +5,7 @@ use std::fmt::{self, Display};
 
 use concord_search::limits::{Clock, Stop};
 use concord_search::memory::has_address_space_limit;
+use concord_search::omission::{self, Omission};
 use concord_search::readable::{counted, visible};
 use serde::Serialize;
 
@@ -25,7 +26,8 @@ pub enum Conformance {
     Refused,
     /// A file ends within a line. All earlier lines are explained, or the missing data might explain them.
     Incomplete,
-    /// A limit ended the search, a bound of the model ruled out an explanation, or a strict check was not satisfied.
+    /// A limit ended the search, a bound of the model ruled out an explanation, the check has an omission that is not
+    /// allowed, or a strict check has a warning.
     Inconclusive,
 }
 
@@ -68,8 +70,12 @@ pub struct Validated {
     pub bound: Option<String>,
     /// The key of the partition whose lines do not conform, if the mapping partitions the log.
     pub key: Option<String>,
-    /// Warnings about empty files, dropped records, rules that applied to no line, and a log that checks nothing.
+    /// Warnings about empty files, repeated spans and rules that applied to no line. If some line is not explained,
+    /// they also list the skipped data.
     pub warnings: Vec<String>,
+    /// The reasons why a log whose lines are all explained proves little. Each makes it inconclusive, unless it is
+    /// [allowed](Log::allow).
+    pub omissions: Vec<Omission>,
     /// The limit that ended the search, if one did.
     #[serde(skip)]
     pub stop: Option<Stop>,
@@ -115,6 +121,7 @@ impl Specification {
             bound: None,
             key: None,
             warnings: Vec::new(),
+            omissions: Vec::new(),
             stop: None,
             depth: 0,
             visits: 0,
@@ -155,16 +162,15 @@ impl Specification {
             ));
         }
         if validated.verdict == Conformance::Conforms {
-            let vacuity = summary.reading.vacuity();
-            validated.warnings.extend(vacuity.map(str::to_owned));
-            if log.is_strict && (vacuity.is_some() || summary.reading.has_skipped.get()) {
+            validated.omissions = summary.reading.take_omissions();
+            validated.warnings = summary.reading.warnings(is_whole);
+            omission::allow(&mut validated.omissions, &log.allowed);
+            if !omission::are_allowed(&validated.omissions) {
                 validated.verdict = Conformance::Inconclusive;
-                let why = match vacuity {
-                    Some(_) => "a strict validation allows no vacuous pass",
-                    None => {
-                        "a strict validation skips only lines that the mapping ignores, by a rule or by `ignore_text`"
-                    }
-                };
+            }
+            if log.is_strict && !validated.warnings.is_empty() {
+                validated.verdict = Conformance::Inconclusive;
+                let why = "a strict validation allows no warning";
                 validated.warnings.push(why.to_owned());
             }
         }
@@ -275,6 +281,9 @@ impl Display for Validated {
         writeln!(f)?;
         for warning in &self.warnings {
             writeln!(f, "  warning: {warning}")?;
+        }
+        for omission in &self.omissions {
+            writeln!(f, "  {}", omission.to_string().replace('\n', "\n  "))?;
         }
         if let Some(key) = &self.key {
             writeln!(f, "  for the key {}:", visible(key))?;

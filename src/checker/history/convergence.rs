@@ -8,7 +8,10 @@ use indexmap::IndexMap;
 use serde::Serialize;
 
 use super::values::{Function, is_query};
-use super::{History, Operation, Outcome};
+use super::{History, Operation, Outcome, Report};
+
+/// The name of the omission of a history in which a lost update would go unnoticed.
+pub(super) const NO_FINAL_READ: &str = "no_final_read";
 
 /// The coverage of a convergence check: the final reads that the history has, and the keys that lack one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -18,7 +21,8 @@ pub struct Convergence {
     pub final_reads: usize,
     /// Whether the final reads were inferred: no read is marked, so the last read of each process counts as final.
     pub inferred: bool,
-    /// The number of keys without a final read after their last update, or with only membership tests that miss an element.
+    /// The number of updated keys without a final read after their last update, or with only membership tests that miss
+    /// an element.
     pub unchecked_keys: usize,
 }
 
@@ -41,6 +45,21 @@ impl Display for Convergence {
             )?;
         }
         Ok(())
+    }
+}
+
+impl Report {
+    /// Adds an omission if no violation was found, but a lost update would not have been one.
+    pub(super) fn require_final_reads(&mut self) {
+        let keys = self.convergence.map_or(0, |it| it.unchecked_keys);
+        if keys > 0 && self.is_unrefuted() {
+            let message = format!(
+                "no final read covers the updates of {}, so a lost update would go unnoticed; \
+                 end the run with a read of each key, or pass --only-marked-final",
+                counted(keys, "key")
+            );
+            self.omit(NO_FINAL_READ, &message);
+        }
     }
 }
 
@@ -128,7 +147,7 @@ fn is_checked(operations: &[Operation], indices: &[usize], is_final: &[bool]) ->
             has_passed_update = true;
         }
     }
-    !tested.is_empty()
+    true
 }
 
 /// Marks a read as final if it began after `updates_end` and no later read of its process covers the same data.

@@ -7,8 +7,8 @@ use concord_search::readable::counted;
 use super::values::{is_query, is_unit_step};
 use super::{History, LogError, Model, Operation, Report, Violation};
 
-/// The end of the warning about [`History::unrecorded_updates`].
-pub(super) const UNRECORDED: &str = "with an unknown outcome is not recorded";
+/// The name of the omission of [`History::unrecorded_updates`].
+pub(super) const UNRECORDED: &str = "no_argument";
 
 /// The reason why a violation is reported as an error.
 const DEPENDS: &str = "the history would be refused, but that depends on this field";
@@ -95,8 +95,9 @@ impl History {
         if report.model == Model::Counter.name() {
             self.review_unknown_amounts(&mut report)?;
         }
-        report.omit(self.unrecorded_updates().len(), "update", |updates| {
-            format!("the value of {updates} {UNRECORDED}")
+        let unrecorded = self.unrecorded_updates().len();
+        report.omit_operations(UNRECORDED, unrecorded, "update", |updates| {
+            format!("the value of {updates} with an unknown outcome is not recorded; record it at the invocation")
         });
         Ok(report)
     }

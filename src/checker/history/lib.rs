@@ -45,12 +45,14 @@ pub use report::{Counts, Link, Relation, Report, Violation};
 pub use sequential::{Effect, Sequential};
 pub use visibility::Causal;
 
-pub use concord_conformance::{Conformance, LogError};
+pub use concord_conformance::{Conformance, CounterOutput, LogError};
 pub use concord_search::limits::{Limits, Stop};
 
 use std::fmt::{self, Display};
 
 use concord_conformance::value::canonicalize;
+use concord_search::omission::Omission;
+use concord_search::readable::visible;
 use serde_json::Value;
 
 /// Stores the operations that clients performed in one run of a system, and checks their consistency.
@@ -95,8 +97,11 @@ pub struct History {
     gaps: Vec<gaps::Gap>,
     /// The sentences for each report about how the files were interpreted.
     notes: Vec<String>,
-    /// Those of the `notes` that are warnings.
-    warnings: Vec<String>,
+    /// The parts of the files that no check can use.
+    omissions: Vec<Omission>,
+    /// The names of the omissions that the user intends.
+    allowed: Vec<String>,
+    counter_output: CounterOutput,
     /// The index and the invocation's argument of each update whose argument is the `value` of its completion.
     guessed_arguments: Vec<(usize, Value)>,
     /// The indices of the adds and subtractions whose invocation spells out null as its argument.
@@ -146,16 +151,27 @@ impl History {
         canonicalize(&mut self.initial);
     }
 
+    /// Sets what the integer result of a counter's update means under linearizability. By default, it is the new count.
+    pub fn set_counter_output(&mut self, output: CounterOutput) {
+        self.counter_output = output;
+    }
+
+    /// Lets the history conform in spite of the [omission](Report::omissions) with this name, such as `no_update`.
+    #[must_use]
+    pub fn allow(mut self, name: impl Into<String>) -> Self {
+        self.allowed.push(name.into());
+        self
+    }
+
     /// Returns the operations in the order in which they were added or read.
     #[must_use]
     pub fn operations(&self) -> &[Operation] {
         &self.operations
     }
 
-    /// Adds a warning to each report.
-    fn warn(&mut self, warning: String) {
-        self.notes.push(warning.clone());
-        self.warnings.push(warning);
+    /// Adds an omission to each report.
+    fn omit(&mut self, name: impl Into<String>, message: String) {
+        self.omissions.push(Omission::new(name, visible(&message)));
     }
 
     /// Returns the history's name in error messages.

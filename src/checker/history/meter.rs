@@ -37,6 +37,15 @@ impl<'a> Meter<'a> {
         }
     }
 
+    /// Returns the work that a search may do. A timeout replaces the `default`, so that a user can get a verdict.
+    pub(super) fn work_limit(&self, default: usize) -> usize {
+        if self.limits.timeout.is_some() {
+            usize::MAX
+        } else {
+            default
+        }
+    }
+
     pub(super) fn count(&mut self) -> Result<(), Stop> {
         if self.limits.max_states.is_some_and(|max| self.states >= max) {
             return Err(Stop::States);

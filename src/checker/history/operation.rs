@@ -68,6 +68,9 @@ pub struct Operation {
     /// Whether this is a read that was taken after the replicas had time to converge.
     #[serde(rename = "final")]
     pub is_final: bool,
+    /// Whether this is an update of a counter whose result was recorded as a `value`, which may just repeat the amount.
+    #[serde(skip)]
+    pub(crate) is_result_implied: bool,
 }
 
 impl Operation {
@@ -84,6 +87,7 @@ impl Operation {
             completed: None,
             file: None,
             is_final: false,
+            is_result_implied: false,
         }
     }
 

@@ -10,12 +10,14 @@ use concord_search::readable::counted;
 
 use super::gaps::UNRECORDED;
 use super::meter::{Meter, remaining};
-use super::vacuity::{NO_ORDER, NO_UPDATE, ShowsUpdate};
-use super::{Conformance, History, Limits, LogError, Operation, Outcome, Report, Stop};
+use super::vacuity::ShowsUpdate;
+use super::{History, Limits, LogError, Operation, Outcome, Report, Stop};
 
 /// The search states for the second reading of a history that conforms under the first, beyond twice those of the
-/// first. That search decides only whether there is a warning.
+/// first. That search decides only whether there is an omission.
 const CONFIRMATION_STATES: usize = 100_000;
+/// The name of the omission of a history that is known to conform under only one reading.
+const AMBIGUOUS: &str = "ambiguous_value";
 
 /// A check of one reading of a valid history.
 pub(super) type Check<'a> = &'a dyn Fn(&History, &Limits) -> Result<Report, LogError>;
@@ -44,7 +46,7 @@ impl History {
         self.check_readings_with(&|_| true, has_sessions, limits, check)
     }
 
-    /// Checks the history against any model, and warns if it conforms without exercising anything.
+    /// Checks the history against any model, and gives the final verdict.
     pub(super) fn check_readings_with(
         &self,
         shows_update: ShowsUpdate<'_>,
@@ -54,15 +56,11 @@ impl History {
     ) -> Result<Report, LogError> {
         let started = Instant::now();
         let mut report = self.best_reading(has_sessions, limits, check)?;
-        if report.verdict == Conformance::Conforms {
-            if self.lacks_successful_update(shows_update, &remaining(limits, started), check) {
-                report.warn(NO_UPDATE.to_owned());
-            }
-            // Sessions order their operations without times.
-            if !has_sessions && self.lacks_order(shows_update) {
-                report.warn(NO_ORDER.to_owned());
-            }
+        if report.is_unrefuted() {
+            let limits = remaining(limits, started);
+            self.review_vacuity(&mut report, shows_update, has_sessions, &limits, check);
         }
+        report.conclude(&self.allowed);
         Ok(report)
     }
 
@@ -103,15 +101,21 @@ impl History {
         };
         let note = note(chosen);
         match (first_fit.max(second_fit), first_fit.min(second_fit)) {
-            (Fit::Unrefuted, Fit::Undecided) => report.warn(format!(
-                "{note}; the search that reads it as the {rejected} was cut short. \
+            (Fit::Unrefuted, Fit::Undecided) => report.omit(
+                AMBIGUOUS,
+                &format!(
+                    "{note}; the search that reads it as the {rejected} was cut short. \
                  Say which it is with a mapping (--mapping)"
-            )),
+                ),
+            ),
             (Fit::Unrefuted, Fit::Refuted(_) | Fit::Doubtful) => {
-                report.warn(format!(
-                    "{note}; read as the {rejected}, it does not explain the history. \
+                report.omit(
+                    AMBIGUOUS,
+                    &format!(
+                        "{note}; read as the {rejected}, it does not explain the history. \
                      Say which it is with a mapping (--mapping)"
-                ));
+                    ),
+                );
             }
             (Fit::Refuted(_), Fit::Refuted(_)) => report.notes.push(format!(
                 "{note}; read as the {rejected}, it does not explain the history either"
@@ -121,25 +125,21 @@ impl History {
         Ok(report)
     }
 
-    /// Turns the warning about updates without an argument into a note, if the history also conforms when they all
+    /// Turns the omission of updates without an argument into a note, if the history also conforms when they all
     /// fail. Their arguments then cannot change the verdict.
     fn excuse_unrecorded_updates(&self, report: &mut Report, limits: &Limits, check: Check<'_>) {
         let unrecorded = self.unrecorded_updates();
         if unrecorded.is_empty() {
             return;
         }
-        // Some violations are only warnings, so a new warning counts as one.
+        // Last reads that have not converged are only an omission, so a new omission counts as a violation.
         if let Some(other) = self.check_without(&unrecorded, limits, check)
-            && other.verdict == report.verdict
-            && other.limit.is_none()
-            && other
-                .warnings
-                .iter()
-                .all(|warning| report.warnings.contains(warning))
+            && other.is_unrefuted()
+            && other.unfinished_keys == 0
+            && (other.omissions.iter()).all(|omission| report.has_omission(&omission.name))
         {
-            report
-                .warnings
-                .retain(|warning| !warning.ends_with(UNRECORDED));
+            let excused = report.omissions.extract_if(.., |it| it.name == UNRECORDED);
+            report.notes.extend(excused.map(|it| it.message));
         }
     }
 
@@ -173,7 +173,7 @@ impl History {
                 violation: Some(violation),
                 ..
             }) => Fit::Refuted(violation.operations[violation.culprit].invoked.position),
-            Ok(report) if report.limit.is_some() => Fit::Undecided,
+            Ok(report) if report.limit.is_some() || report.unfinished_keys > 0 => Fit::Undecided,
             Ok(_) => Fit::Unrefuted,
         };
         (fit, report)
@@ -214,7 +214,8 @@ impl History {
             initial: self.initial.clone(),
             gaps: self.gaps_without_late_arguments(),
             notes: self.notes.clone(),
-            warnings: self.warnings.clone(),
+            omissions: self.omissions.clone(),
+            allowed: self.allowed.clone(),
             guessed_arguments: Vec::new(),
             null_amounts: self.null_amounts.clone(),
             advice: self.advice.clone(),
@@ -237,24 +238,24 @@ impl History {
 mod tests {
     use std::cell::Cell;
 
-    use super::super::Model;
+    use super::super::{Conformance, Model};
     use super::*;
 
     #[test]
-    fn unfinished_search_of_the_second_reading_is_a_warning() {
-        // Both readings conform, so only the limit can cause a warning.
+    fn unfinished_search_of_the_second_reading_is_an_omission() {
+        // Both readings conform, so only the limit can cause an omission.
         let log = "0 :invoke :add nil\n0 :ok :add 1\n1 :invoke :read nil\n1 :ok :read 1\n";
         let history = History::parse("log", log.as_bytes()).expect("the log is valid");
         let is_second = Cell::new(false);
         let check = |reading: &History, limits: &Limits| {
             let mut report = reading.check(Model::Counter, limits)?;
-            assert!(report.warnings.is_empty(), "{report}");
+            report.assert_conforms();
             report.limit = is_second.replace(true).then_some(Stop::States);
             Ok(report)
         };
         let report = history.check_readings(false, &Limits::default(), &check);
         let report = report.expect("the first reading conforms");
-        report.assert_conforms();
-        assert!(report.warnings[0].contains("was cut short"), "{report}");
+        assert_eq!(report.verdict, Conformance::Inconclusive);
+        assert!(report.has_omission(AMBIGUOUS), "{report}");
     }
 }

@@ -3,11 +3,11 @@
 use std::fmt::{self, Display};
 
 use concord_conformance::reached;
+use concord_search::omission::{self, Omission};
 use concord_search::readable::{counted, visible};
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 
-use super::values::{Function, is_query};
 use super::{Conformance, Convergence, History, Operation, Outcome, Stop};
 
 /// The maximum number of operations of a violation that are printed.
@@ -31,13 +31,15 @@ pub struct Report {
     /// The limit that made the check inconclusive.
     #[serde(serialize_with = "serialize_limit")]
     pub limit: Option<Stop>,
-    /// The number of keys for which the search for views ran out of its budget, so that a violation may remain.
+    /// The number of keys for which a search reached its work limit, which makes the check inconclusive.
     pub unfinished_keys: usize,
     /// Sentences that qualify the verdict, such as the reason why it is inconclusive.
     pub notes: Vec<String>,
-    /// The notes that weaken a verdict of conformance, such as operations that were left out. A strict check fails if
-    /// there is one.
+    /// The notes of a refusal that say which parts of the history were left out.
     pub warnings: Vec<String>,
+    /// The parts of the history that the check has not exercised. Each makes it inconclusive, unless it is
+    /// [allowed](History::allow).
+    pub omissions: Vec<Omission>,
 }
 
 /// The numbers of operations in a history, and the size of the search that checked it.
@@ -51,7 +53,7 @@ pub struct Counts {
     pub unknown: usize,
     /// The number of records that are not client operations, such as those of Jepsen's nemesis.
     pub ignored: usize,
-    /// The number of operations that a part of the check left out. The [notes](Report::notes) give the reasons.
+    /// The number of operations that a part of the check left out. The [omissions](Report::omissions) give the reasons.
     pub omitted: usize,
     /// The number of successful operations whose result was compared with the model, such as reads. A history without
     /// one cannot violate anything, so its check is inconclusive.
@@ -109,7 +111,7 @@ pub enum Relation {
 
 impl Report {
     /// Creates the report of a check from its `result`: a violation, none, or the limit that ended it.
-    /// `constraining` is [`Counts::constraining`].
+    /// `constraining` is [`Counts::constraining`]. The verdict ignores omissions until [`Report::conclude`].
     pub(super) fn new(
         history: &History,
         model: &str,
@@ -121,8 +123,6 @@ impl Report {
             let operations = history.operations.iter();
             operations.filter(|o| o.outcome == outcome).count()
         };
-        let is_unrefuted = matches!(result, Ok(None));
-        let vacuity = vacuity(history, constraining).filter(|_| is_unrefuted);
         Report {
             files: history.files.clone(),
             model: model.to_owned(),
@@ -131,7 +131,6 @@ impl Report {
                 Err(_) => Conformance::Inconclusive,
                 Ok(_) if !history.torn.is_empty() => Conformance::Incomplete,
                 Ok(Some(_)) => Conformance::Refused,
-                Ok(None) if vacuity.is_some() => Conformance::Inconclusive,
                 Ok(None) => Conformance::Conforms,
             },
             counts: Counts {
@@ -149,14 +148,24 @@ impl Report {
             limit: result.as_ref().err().copied(),
             violation: result.ok().flatten(),
             unfinished_keys: 0,
-            notes: Vec::from_iter(
-                history
-                    .notes
-                    .iter()
-                    .cloned()
-                    .chain(vacuity.map(str::to_owned)),
-            ),
-            warnings: history.warnings.clone(),
+            notes: history.notes.clone(),
+            warnings: Vec::new(),
+            omissions: history.omissions.clone(),
+        }
+    }
+
+    /// Sets the final verdict: a history conforms only if every search has ended and every omission is `allowed`.
+    pub(super) fn conclude(&mut self, allowed: &[String]) {
+        omission::allow(&mut self.omissions, allowed);
+        if self.verdict == Conformance::Refused {
+            // Allowing an omission cannot change a refusal, but the omission may explain it.
+            let omissions = self.omissions.drain(..).filter(|it| !it.is_allowed);
+            self.warnings.extend(omissions.map(|it| it.message));
+            self.notes.extend_from_slice(&self.warnings);
+        }
+        let is_whole = self.unfinished_keys == 0 && omission::are_allowed(&self.omissions);
+        if self.verdict == Conformance::Conforms && !is_whole {
+            self.verdict = Conformance::Inconclusive;
         }
     }
 
@@ -165,31 +174,48 @@ impl Report {
         self.violation.is_none() && self.limit.is_none()
     }
 
-    pub(super) fn warn(&mut self, warning: String) {
-        self.notes.push(warning.clone());
-        self.warnings.push(warning);
+    pub(super) fn has_omission(&self, name: &str) -> bool {
+        self.omissions.iter().any(|omission| omission.name == name)
     }
 
-    /// Counts operations that the check left out. `describe` completes the warning from a phrase such as "2 operations".
-    pub(super) fn omit(&mut self, count: usize, noun: &str, describe: fn(String) -> String) {
+    /// Adds an omission, unless the report has one of this name.
+    pub(super) fn omit(&mut self, name: &str, message: &str) {
+        if !self.has_omission(name) {
+            self.omissions.push(Omission::new(name, visible(message)));
+        }
+    }
+
+    /// Counts operations that the check left out. `describe` completes the message from a phrase such as "2 operations".
+    pub(super) fn omit_operations(
+        &mut self,
+        name: &str,
+        count: usize,
+        noun: &str,
+        describe: fn(String) -> String,
+    ) {
         if count > 0 {
             self.counts.omitted += count;
-            self.warn(describe(counted(count, noun)));
+            self.omit(name, &describe(counted(count, noun)));
         }
     }
 
     /// Counts the operations that are in no session, because they overlap an earlier one of their process.
     pub(super) fn omit_from_sessions(&mut self, count: usize) {
-        self.omit(count, "operation", |operations| {
-            format!("sessions omit {operations} that began before the previous one of the process had completed")
+        self.omit_operations("overlapping_operations", count, "operation", |operations| {
+            format!(
+                "sessions omit {operations} that began before the previous one of the process had completed; \
+                 give concurrent operations different processes"
+            )
         });
     }
 
-    pub(super) fn set_unfinished_keys(&mut self, keys: usize) {
+    /// Records that the named search has reached its work limit for a number of keys.
+    pub(super) fn set_unfinished_keys(&mut self, search: &str, keys: usize) {
         self.unfinished_keys = keys;
         if keys > 0 {
-            self.warn(format!(
-                "the exact search was cut short for {}: the other rules hold, but a violation may remain",
+            self.notes.push(format!(
+                "{search} was cut short for {}, so a violation may remain; \
+                 pass --timeout to search until then, or use shorter histories or more keys",
                 counted(keys, "key")
             ));
         }
@@ -203,23 +229,6 @@ impl Report {
     #[track_caller]
     pub fn assert_conforms(&self) {
         assert!(self.verdict == Conformance::Conforms, "{self}");
-    }
-}
-
-/// Returns the reason why the absence of a violation proves nothing about this history, if there is one.
-fn vacuity(history: &History, constraining: usize) -> Option<&'static str> {
-    let is_ok = |operation: &Operation| operation.outcome == Outcome::Ok;
-    let mut final_reads = history.operations.iter().filter(|operation| {
-        operation.is_final && (is_query(operation) || Function::of(operation).is_none())
-    });
-    if !history.operations.iter().any(is_ok) {
-        Some("no operation succeeded, so nothing was checked")
-    } else if constraining == 0 {
-        Some("no read succeeded, so nothing was checked")
-    } else if final_reads.clone().next().is_some() && !final_reads.any(is_ok) {
-        Some("no read that is marked as final succeeded, so the final state was not checked")
-    } else {
-        None
     }
 }
 
@@ -261,6 +270,9 @@ impl Display for Report {
             let is_warning = self.warnings.contains(note);
             let label = if is_warning { "warning: " } else { "" };
             writeln!(f, "  {label}{}", visible(note))?;
+        }
+        for omission in &self.omissions {
+            writeln!(f, "  {}", omission.to_string().replace('\n', "\n  "))?;
         }
         self.violation.iter().try_for_each(|v| v.fmt(f))
     }

@@ -1,14 +1,10 @@
 //! Recognizes histories that conform only because they exercise nothing.
 
-use super::convergence::FinalReads;
+use super::convergence::{FinalReads, NO_FINAL_READ};
 use super::operation::ANONYMOUS;
 use super::readings::Check;
 use super::values::{Function, is_mismatch, is_query, is_relevant};
-use super::{History, Limits, Operation, Outcome};
-
-pub(super) const NO_UPDATE: &str = "updates were attempted, but none is known to have succeeded, so only the initial value was checked";
-pub(super) const NO_ORDER: &str =
-    "all operations are invoked at the same time, so a stale read cannot be detected";
+use super::{History, Limits, Operation, Outcome, Report};
 
 /// The maximum number of operations that are taken for a deliberate race if they all begin at one time and end later.
 /// Beyond it, the recorder has more likely left the time of invocation unset.
@@ -18,8 +14,59 @@ const MAX_RACE: usize = 8;
 pub(super) type ShowsUpdate<'a> = &'a dyn Fn(&Operation) -> bool;
 
 impl History {
+    /// Adds the reasons why the absence of a violation proves little about this history.
+    pub(super) fn review_vacuity(
+        &self,
+        report: &mut Report,
+        shows_update: ShowsUpdate<'_>,
+        has_sessions: bool,
+        limits: &Limits,
+        check: Check<'_>,
+    ) {
+        if report.counts.constraining == 0 {
+            let missing = if report.counts.ok == 0 {
+                "operation"
+            } else {
+                "read"
+            };
+            let message =
+                format!("no {missing} succeeded, so no result was compared; let the clients read");
+            report.omit("no_read", &message);
+            return;
+        }
+        if self.lacks_successful_final_read() {
+            report.omit(
+                NO_FINAL_READ,
+                "no read that is marked as final succeeded; heal the faults before the final reads",
+            );
+        }
+        if self.lacks_successful_update(shows_update, limits, check) {
+            report.omit(
+                "no_update",
+                "updates were attempted, but none is known to have succeeded, so only the initial value was read; \
+                 repair the client, or inject fewer faults",
+            );
+        }
+        // Sessions order their operations without times.
+        if !has_sessions && self.lacks_order(shows_update) {
+            report.omit(
+                "no_order",
+                "all operations are invoked at the same time, so a stale read cannot be detected; \
+                 record the times with a running clock",
+            );
+        }
+    }
+
+    /// Returns whether reads are marked as final, but none of them succeeded.
+    fn lacks_successful_final_read(&self) -> bool {
+        let mut reads = self.operations.iter().filter(|operation| {
+            operation.is_final && (is_query(operation) || Function::of(operation).is_none())
+        });
+        reads.clone().next().is_some() && !reads.any(|read| read.outcome == Outcome::Ok)
+    }
+
     /// Returns whether this conforming history has updates, but no evidence that any took effect.
-    pub(super) fn lacks_successful_update(
+    fn lacks_successful_update(
         &self,
         shows_update: ShowsUpdate<'_>,
         limits: &Limits,
@@ -55,7 +102,7 @@ impl History {
     }
 
     /// Returns whether the times order no operations, although the order of some matters.
-    pub(super) fn lacks_order(&self, shows_update: ShowsUpdate<'_>) -> bool {
+    fn lacks_order(&self, shows_update: ShowsUpdate<'_>) -> bool {
         let mut time = None;
         let mut count = 0;
         let mut is_instant = true;

@@ -105,7 +105,7 @@ pub(super) fn elements(value: &Value) -> Option<&[Value]> {
     }
 }
 
-fn integer(value: &Value) -> Result<i128, String> {
+pub(super) fn integer(value: &Value) -> Result<i128, String> {
     let integer = value.as_number().and_then(|number| number.as_i128());
     integer.ok_or_else(|| format!("expected an integer, got {}", shown(value)))
 }

@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 use self::sources::Source;
 use crate::check::junit;
 use crate::inputs::{InputArgs, Inputs};
-use crate::options::{Format, default_memory, parse_seconds, parse_size};
+use crate::options::{Allowed, Format, default_memory, parse_seconds, parse_size};
 use crate::page::{self, HistoryView};
 use crate::validate::{exit_code, overall_code};
 use crate::{Console, exit, files};
@@ -28,11 +28,11 @@ const EXAMPLES: &str = "\
 Examples:
   concord history --model register history.edn --html timeline.html
   concord history --model set --consistency eventual --read-your-writes runs/
-  concord history --consistency eventual --strict store/latest
+  concord history --consistency eventual store/latest
   concord history --mapping etcd.toml --merge client-*/operations.json
 
 Exit codes (the first that applies): 2 if a file cannot be used, 1 if a history is refused, 3 if a
-file is truncated, a limit is reached or nothing was checked, and 0 if every history conforms.";
+file is truncated, a limit is reached or something was not checked, and 0 if every history conforms.";
 
 /// The number of search states that trying an initial value may take beyond those of the check itself.
 const HINT_STATES: usize = 100_000;
@@ -93,15 +93,19 @@ pub struct HistoryCommand {
     monotonic_reads: bool,
 
     /// With `eventual` or `causal`: treat only marked reads as final, for a run that ends before the replicas converge.
+    /// A key then needs no final read.
     #[arg(long)]
     only_marked_final: bool,
 
-    /// Make a history inconclusive if its report has a warning, or if convergence was not checked for a key.
+    #[command(flatten)]
+    allowed: Allowed,
+
+    /// Require a final read of each updated key even with `--only-marked-final`.
     #[arg(long)]
     strict: bool,
 
     /// Maximum time to check one history after it is read, in seconds. Deciding linearizability is NP-complete, so set
-    /// this in CI.
+    /// this in CI. It replaces the work limits of the searches that have one.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
     timeout: Option<Duration>,
 
@@ -176,7 +180,8 @@ impl HistoryCommand {
             if console.interrupt.load(Ordering::Relaxed) {
                 break;
             }
-            let checked = history.and_then(|mut history| {
+            let checked = history.and_then(|history| {
+                let mut history = self.allowed.names.iter().fold(history, History::allow);
                 let report = self.report(&mut history, has_several, &limits)?;
                 Ok((history, report))
             });
@@ -234,15 +239,17 @@ impl HistoryCommand {
         let is_unchecked = report
             .convergence
             .is_some_and(|convergence| convergence.unchecked_keys > 0);
-        if self.strict && is_unchecked && report.verdict == Conformance::Conforms {
+        let is_allowed = self
+            .allowed
+            .names
+            .iter()
+            .any(|name| name == "no_final_read");
+        // Only `--only-marked-final` can have waived the final reads of a history that conforms.
+        if self.strict && is_unchecked && !is_allowed && report.verdict == Conformance::Conforms {
             report.verdict = Conformance::Inconclusive;
             report.notes.push(
                 "--strict requires a final read after the last update of every key".to_owned(),
             );
-        }
-        if self.strict && !report.warnings.is_empty() && report.verdict == Conformance::Conforms {
-            report.verdict = Conformance::Inconclusive;
-            report.notes.push("--strict allows no warning".to_owned());
         }
         if report.verdict == Conformance::Refused {
             let initial_hint = self.initial_hint(history, model, &report, limits);
@@ -323,8 +330,9 @@ impl HistoryCommand {
             max_states: Some(HINT_STATES + 2 * report.counts.states),
             ..limits.clone()
         };
+        let other = self.check(history, model, &limits).ok()?;
         let is_explained =
-            self.check(history, model, &limits).ok()?.verdict == Conformance::Conforms;
+            other.violation.is_none() && other.limit.is_none() && other.unfinished_keys == 0;
         let observed = cut(observed.to_string(), MAX_HINTED);
         is_explained.then(|| {
             format!(
@@ -377,6 +385,7 @@ impl HistoryCommand {
                 "limit": null,
                 "notes": [why],
                 "warnings": [],
+                "omissions": [],
             })),
         }
         let why = visible(why);

@@ -33,6 +33,7 @@ impl HistoryView {
                 @if report.warnings.contains(note) { p { span .open { "warning:" } " " (note) } }
                 @else { p .quiet { (note) } }
             }
+            @for omission in &report.omissions { p .open[!omission.is_allowed] { (omission) } }
             (timeline(history.operations(), report.violation.as_ref()))
             h3 { "Report" }
             pre { (report) }

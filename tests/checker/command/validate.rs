@@ -1,4 +1,4 @@
-//! `validate --strict` fails on skipped lines and on vacuous passes.
+//! A log is inconclusive if lines were skipped or nothing was compared, unless that omission is allowed.
 
 use std::fs;
 
@@ -9,16 +9,22 @@ use super::*;
 
 const PUSH: &str = "line = [{ kind = 'Push' }]";
 
-/// Asserts that a log conforms, and that a strict validation fails with this warning, or else passes.
+/// Asserts the exit code of a validation with these flags, and the same verdict of the library. Returns the report.
 #[track_caller]
-fn assert_strict(mapping: &str, text: &str, warning: Option<&str>) {
-    let log = Log::default()
+fn assert_code(mapping: &str, text: &str, flags: &str, code: u8) -> String {
+    let mut log = Log::default()
         .text("log", text)
         .mapped(mapping.parse().unwrap());
-    let validated = queue(3, 3).observed_by(log.strict()).unwrap();
+    if flags.contains("--strict") {
+        log = log.strict();
+    }
+    if let Some((_, name)) = flags.split_once("--allow ") {
+        log = log.allow(name);
+    }
+    let validated = queue(3, 3).observed_by(log).unwrap();
     assert_eq!(
         validated.verdict == Conformance::Conforms,
-        warning.is_none(),
+        code == 0,
         "{validated}"
     );
 
@@ -26,19 +32,24 @@ fn assert_strict(mapping: &str, text: &str, warning: Option<&str>) {
     fs::write(directory.path().join("log"), text).unwrap();
     fs::write(directory.path().join("mapping"), mapping).unwrap();
     let arguments = format!(
-        "validate q {0}/log --mapping {0}/mapping",
+        "validate q {0}/log --mapping {0}/mapping {flags}",
         directory.path().display()
     );
     let models = [concord_checker::model("q", queue(3, 3))];
-    assert_contains(
-        &command(&models, &arguments, 0),
-        warning.unwrap_or("conforms"),
-    );
-    command(
-        &models,
-        &format!("{arguments} --strict"),
-        warning.map_or(0, |_| 3),
-    );
+    command(&models, arguments.trim_end(), code.into());
+    validated.to_string()
+}
+
+/// Asserts that a log conforms only if the omission with this name is allowed, or in any case if there is none.
+#[track_caller]
+fn assert_omits(mapping: &str, text: &str, omission: Option<&str>) {
+    let Some(name) = omission else {
+        assert_code(mapping, text, "", 0);
+        return;
+    };
+    assert_contains(&assert_code(mapping, text, "", 3), name);
+    assert_code(mapping, text, "--allow other", 3);
+    assert_code(mapping, text, &format!("--strict --allow {name}"), 0);
 }
 
 fn span(id: &str, time: u64) -> Value {
@@ -50,7 +61,7 @@ fn export(spans: &[Value]) -> String {
 }
 
 #[test]
-fn strict_fails_on_skipped_text_unless_the_mapping_ignores_it() {
+fn skipped_text_is_inconclusive_unless_the_mapping_ignores_it() {
     let metrics =
         export(&[span("a", 1)]) + r#"{"resourceMetrics":[{"scopeMetrics":[{"metrics":[{}]}]}]}"#;
     for (format, log, skipped) in [
@@ -62,24 +73,24 @@ fn strict_fails_on_skipped_text_unless_the_mapping_ignores_it() {
         ("", &metrics, "metrics"),
     ] {
         let mapping = format!("{format}\n{PUSH}\n");
-        assert_strict(&mapping, log, Some(skipped));
-        assert_strict(
+        assert_omits(&mapping, log, Some("skipped_text"));
+        assert_omits(
             &format!("{mapping}ignore_text = 'other'"),
             log,
-            Some(skipped),
+            Some("skipped_text"),
         );
-        assert_strict(&format!("{mapping}ignore_text = '^{skipped}$'"), log, None);
+        assert_omits(&format!("{mapping}ignore_text = '^{skipped}$'"), log, None);
     }
 }
 
 #[test]
-fn strict_fails_on_a_record_without_a_rule_but_not_on_an_unused_rule() {
+fn record_without_a_rule_is_inconclusive() {
     let mut span = span("a", 1);
     span["events"] = json!([{ "name": "note" }]);
     let log = export(&[span]);
-    let rules = "{ when.name = 'Push', kind = 'Push' }, { when.name = 'Drop', kind = 'Drop' }";
-    assert_strict(&format!("line = [{rules}]"), &log, Some("no rule"));
-    assert_strict(
+    let rules = "{ when.name = 'Push', kind = 'Push' }";
+    assert_omits(&format!("line = [{rules}]"), &log, Some("skipped_record"));
+    assert_omits(
         &format!("line = [{rules}, {{ ignore = true }}]"),
         &log,
         None,
@@ -87,45 +98,53 @@ fn strict_fails_on_a_record_without_a_rule_but_not_on_an_unused_rule() {
 }
 
 #[test]
-fn strict_accepts_a_repeated_span_only_if_it_is_a_copy() {
-    let mapping = "line = [{ kind = '$name' }]";
-    let mut spans = [span("a", 1), span("a", 1)];
-    assert_strict(mapping, &export(&spans), None);
-    spans[1]["name"] = json!("Drop");
-    assert_strict(mapping, &export(&spans), Some("an earlier span has its id"));
+fn unused_rule_fails_only_a_strict_validation() {
+    let mapping = "line = [{ when.n = 1, kind = 'Push' }, { when.n = 2, kind = 'Drop' }]";
+    let log = "{\"n\":1}\n";
+    assert_contains(&assert_code(mapping, log, "", 0), "applied to no line");
+    assert_code(mapping, log, "--strict", 3);
 }
 
 #[test]
-fn strict_fails_if_no_line_says_anything() {
-    for (rule, warning) in [
-        ("state = {}", Some("nothing was compared")),
-        ("kind = '*'", Some("nothing was compared")),
+fn repeated_span_conforms_only_if_it_is_a_copy() {
+    let mapping = "line = [{ kind = '$name' }]";
+    let mut spans = [span("a", 1), span("a", 1)];
+    assert_omits(mapping, &export(&spans), None);
+    spans[1]["name"] = json!("Drop");
+    assert_omits(mapping, &export(&spans), Some("skipped_span"));
+}
+
+#[test]
+fn log_is_inconclusive_if_no_line_says_anything() {
+    for (rule, omission) in [
+        ("state = {}", Some("no_constraint")),
+        ("kind = '*'", Some("no_constraint")),
         ("state = 0", None),
         ("kind = '*', after = 1", None),
     ] {
-        assert_strict(&format!("line = [{{ {rule} }}]"), "{}\n", warning);
+        assert_omits(&format!("line = [{{ {rule} }}]"), "{}\n", omission);
     }
 }
 
 #[test]
-fn strict_fails_if_equal_times_leave_the_lines_unordered() {
-    let warning = Some("all times are equal");
-    assert_strict(PUSH, &export(&[span("a", 1), span("b", 2)]), None);
+fn log_is_inconclusive_if_equal_times_leave_the_lines_unordered() {
+    let omission = Some("no_order");
+    assert_omits(PUSH, &export(&[span("a", 1), span("b", 2)]), None);
     for time in [0, 7] {
         let mut spans = [span("a", time), span("b", time)];
-        assert_strict(PUSH, &export(&spans), warning);
+        assert_omits(PUSH, &export(&spans), omission);
         spans[1]["parentSpanId"] = json!("a");
-        assert_strict(PUSH, &export(&spans), None);
+        assert_omits(PUSH, &export(&spans), None);
     }
     let mapping = format!("node = '$node'\nclock = '$clock'\n{PUSH}");
-    for (node, time, warning) in [(1, 0, warning), (1, 1, None), (0, 0, None)] {
+    for (node, time, omission) in [(1, 0, omission), (1, 1, None), (0, 0, None)] {
         let log = json!([{ "node": 0, "clock": [0, 0] }, { "node": node, "clock": [0, time] }]);
-        assert_strict(&mapping, &log.to_string(), warning);
+        assert_omits(&mapping, &log.to_string(), omission);
     }
 }
 
 #[test]
-fn strict_fails_if_patterns_only_nest_empty_objects() {
+fn log_is_inconclusive_if_patterns_only_nest_empty_objects() {
     struct Constant;
 
     #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -157,7 +176,7 @@ fn strict_fails_if_patterns_only_nest_empty_objects() {
         (json!([{}]), Conformance::Conforms),
     ] {
         let line = json!({ "state": { "a": pattern } });
-        let log = Log::default().text("log", format!("{line}\n")).strict();
+        let log = Log::default().text("log", format!("{line}\n"));
         let validated = Check::new(Constant).observed_by(log).unwrap();
         assert_eq!(validated.verdict, expected, "{line}: {validated}");
     }

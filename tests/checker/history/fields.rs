@@ -468,11 +468,8 @@ fn completion_supplies_the_missing_values_of_an_update() {
             call("read", read, "ok", result),
         ]
         .join(";");
-        assert_eq!(
-            verdict(model, "linearizable", &records),
-            Ok(Conforms),
-            "{records}"
-        );
+        let history = parse(&records).unwrap().allow("ambiguous_value");
+        assert_eq!(check(&history, model).verdict, Conforms, "{records}");
     }
     let records = [
         call("write", "nil", "info", ":timeout"),
@@ -491,41 +488,35 @@ fn completion_supplies_the_missing_values_of_an_update() {
 #[test]
 #[rustfmt::skip]
 fn first_name_of_a_field_counts_and_the_other_is_reported() {
-    for (third, expected, ignored, is_warning) in [
-        (":f :read :op :write :value 1", Conforms, "op", false),
-        (":f :read :op :write :value 2", Refused, "op", false),
-        (":f :cas :value [3 2] :type :fail :status :ok", Conforms, "status", false),
-        (":f :cas :value [3 2] :type :ok :status :fail", Refused, "status", false),
-        (":f :read :value nil :start 0", Refused, "start", false),
-        (":f :write :value 1 :input 2", Conforms, "value", true),
-        (":f :write :value 2 :outcome :fail :status :ok", Conforms, "status", true),
+    for (third, expected, ignored) in [
+        (":f :read :op :write :value 1", Conforms, "op"),
+        (":f :read :op :write :value 2", Refused, "op"),
+        (":f :cas :value [3 2] :type :fail :status :ok", Conforms, "status"),
+        (":f :cas :value [3 2] :type :ok :status :fail", Refused, "status"),
+        (":f :read :value nil :start 0", Refused, "start"),
+        (":f :write :value 1 :input 2", Conformance::Inconclusive, "value"),
+        (":f :write :value 2 :outcome :fail :status :ok", Conformance::Inconclusive, "status"),
     ] {
         let history = parse(&format!("{WRITE}; {READ}; {third} :process 2 :call 4 :return 5")).unwrap();
         let report = check(&history, Model::Register);
-        assert_eq!((report.verdict, !report.warnings.is_empty()), (expected, is_warning), "{third}: {report}");
-        assert!(report.notes[0].starts_with(&format!("\"{ignored}\" is ignored")), "{report}");
+        assert_eq!(report.verdict, expected, "{third}: {report}");
+        assert!(report.to_string().contains(&format!("\"{ignored}\" is ignored")), "{report}");
     }
 }
 
 #[test]
-fn results_that_may_be_unchecked_are_warnings() {
+fn results_that_may_be_unchecked_are_omissions() {
     let swap = ":f :cas :input [1 2] :output true :call 2 :return 3";
-    for (last, warning) in [
-        (
-            ":f :cas :input [2 3] :call 4 :return 5",
-            "omitted in 1 cas operation",
-        ),
-        (
-            ":f :read :output 9 :call 4 :return nil",
-            "1 read without a time of return",
-        ),
+    for (last, name) in [
+        (":f :cas :input [2 3] :call 4 :return 5", "no_cas_result"),
+        (":f :read :output 9 :call 4 :return nil", "no_return_time"),
     ] {
         let report = check(
             &parse(&format!("{WRITE}; {swap}; {last}")).unwrap(),
             Model::Register,
         );
-        report.assert_conforms();
-        assert!(report.warnings[0].contains(warning), "{report}");
+        assert_eq!(report.verdict, Conformance::Inconclusive, "{report}");
+        assert_eq!(omitted(&report), [name], "{report}");
     }
     let mismatch = format!("{WRITE}; {swap}; :f :cas :input [1 3] :call 4 :return 5");
     assert_error(Model::Register, "linearizable", &mismatch, 3, "\"output\"");

@@ -56,7 +56,7 @@ fn mapping_names_fields_functions_outcomes_and_times() {
         assert_eq!(report.verdict, expected, "{report}");
         assert_eq!((report.counts.failed, report.counts.unknown), (1, 1));
         assert!(
-            expected == Refused || report.warnings.is_empty(),
+            expected == Refused || report.omissions.is_empty(),
             "{report}"
         );
     }
@@ -90,7 +90,7 @@ fn mapping_reads_text_with_a_pattern() {
     report("format = 'logfmt'", log).assert_conforms();
     let mapping = &format!("{mapping}\nignore_text = '^#'");
     let commented = report(mapping, "1-2 a add 5\n# a comment\n3-4 b read 5\n");
-    assert!(commented.warnings.is_empty(), "{commented}");
+    commented.assert_conforms();
     for unmatched in ["5-6 b read -7", "5-6 b read 5.5"] {
         let report = report(
             mapping,
@@ -98,7 +98,7 @@ fn mapping_reads_text_with_a_pattern() {
         );
         assert_eq!(report.counts.omitted, 1, "{report}");
         assert!(
-            report.warnings[0].contains("first at h, line 3"),
+            report.omissions[0].message.contains("first at h, line 3"),
             "{report}"
         );
     }
@@ -116,11 +116,15 @@ fn mapping_decides_between_argument_and_result() {
 }
 
 #[test]
-fn optional_field_that_no_record_has_is_a_warning() {
+fn optional_field_that_no_record_has_is_an_omission() {
     let log = r#"{"f":"write","value":1,"call":0,"return":1}
                  {"f":"read","got":1,"call":2,"return":3}"#;
-    let report = report("line = [{ when.f = 'read', output = '$?gott' }]", log);
-    assert!(report.warnings[0].contains("`gott`"), "{report}");
+    let refused = report("line = [{ when.f = 'read', output = '$?gott' }]", log);
+    assert!(refused.warnings[0].contains("`gott`"), "{refused}");
+    // Every value is then null, so the read agrees with the write.
+    let vacuous = report("fields.value = '$?gott'", log);
+    assert_eq!(vacuous.verdict, Conformance::Inconclusive, "{vacuous}");
+    assert_eq!(omitted(&vacuous), ["no_field:gott"], "{vacuous}");
 }
 
 #[test]
@@ -288,7 +292,7 @@ fn etcd_example_checks_every_kind_of_update() {
         let report = report(mapping, &etcd.0.concat());
         assert_eq!(report.verdict, expected, "{key}: {report}");
         assert!(
-            expected == Refused || report.warnings.is_empty(),
+            expected == Refused || report.omissions.is_empty(),
             "{report}"
         );
     }
@@ -333,7 +337,7 @@ fn etcd_example_checks_the_values_and_the_omissions_of_scans() {
         etcd.push(input, json!({"Range": {"KVs": Vec::from_iter(pairs)}}));
         let report = report(mapping, &etcd.0.concat());
         assert_eq!(report.verdict, expected, "{options} {entries}: {report}");
-        assert!(report.warnings.is_empty(), "{report}");
+        assert!(report.omissions.is_empty(), "{report}");
     }
 }
 

@@ -1,10 +1,12 @@
 //! Tests of recorded histories: reading them, and checking them for linearizability.
 
+mod counts;
 mod fields;
 mod mapping;
 mod oracle;
 mod reading;
 mod readings;
+mod ties;
 mod verdicts;
 mod visibility;
 mod workload;
@@ -55,6 +57,11 @@ fn sequence(operations: impl IntoIterator<Item = (&'static str, Value, Value)>) 
         history.complete(index, Outcome::Ok, result);
     }
     history
+}
+
+/// Returns the names of a report's omissions.
+fn omitted(report: &Report) -> Vec<&str> {
+    Vec::from_iter(report.omissions.iter().map(|omission| &*omission.name))
 }
 
 fn shown(report: &Report) -> Vec<String> {

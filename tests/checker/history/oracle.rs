@@ -17,14 +17,14 @@ fn is_linearizable(model: Model, operations: &[Operation]) -> bool {
     })
 }
 
-/// Returns whether some order of the operations explains their results, and respects `precedes` of their indices.
+/// Returns whether some order of the operations on at most two keys explains their results, and respects `precedes` of their indices.
 fn has_linearization(
     model: Model,
     operations: &[Operation],
     precedes: impl Fn(usize, usize) -> bool,
 ) -> bool {
     let indices = || 0..operations.len();
-    let mut stack = vec![(0_u32, initial(model))];
+    let mut stack = vec![(0_u32, [initial(model), initial(model)])];
     let mut visited = HashSet::new();
     while let Some((done, state)) = stack.pop() {
         let remaining = || indices().filter(move |index| done >> index & 1 == 0);
@@ -38,7 +38,8 @@ fn has_linearization(
                 continue;
             }
             let mut next = state.clone();
-            let result = execute(model, &mut next, &operation.function, &operation.argument);
+            let object = &mut next[usize::from(operation.key == Some(json!(1)))];
+            let result = execute(model, object, &operation.function, &operation.argument);
             let node = (done | 1 << index, next);
             if (operation.outcome == Outcome::Info || result == operation.result)
                 && visited.insert(node.clone())
@@ -51,10 +52,16 @@ fn has_linearization(
 }
 
 /// Returns a simulated history, usually with some results, outcomes or times changed.
-fn random_history(model: Model, functions: &'static [&'static str], seed: u64) -> Vec<Operation> {
+fn random_history(
+    model: Model,
+    functions: &'static [&'static str],
+    keys: usize,
+    seed: u64,
+) -> Vec<Operation> {
     let mut random = ChaCha8Rng::seed_from_u64(!seed);
     let mut operations = Workload {
         functions,
+        keys,
         clients: random.random_range(1..=6),
         operations: random.random_range(1..=if model == Model::Kv { 10 } else { 14 }),
         values: [Some(2), Some(3), Some(5), None][random.random_range(0..4)],
@@ -101,13 +108,13 @@ fn agrees(model: Model, functions: &'static [&'static str], check: impl Fn(&Hist
     let cases = fuzzer::sized(300, 3_000, 100_000);
     let mut refused = 0;
     for seed in 0..cases {
-        let operations = random_history(model, functions, seed);
+        let operations = random_history(model, functions, 1, seed);
         let report = check(&operations.iter().cloned().collect());
         let context = || format!("{functions:?}, seed {seed}: {report}{operations:#?}");
         let is_valid = is_linearizable(model, &operations);
         let expected = if !is_valid {
             Conformance::Refused
-        } else if report.counts.constraining == 0 {
+        } else if !report.omissions.is_empty() {
             Conformance::Inconclusive
         } else {
             Conformance::Conforms
@@ -200,6 +207,11 @@ fn sets_agree_with_brute_force() {
 fn counters_agree_with_brute_force() {
     built_in_agrees(Model::Counter, &["read", "add"]);
     built_in_agrees(Model::Counter, &["read", "add", "decrement"]);
+    built_in_agrees(Model::Counter, &["read", "incr", "decr"]);
+    built_in_agrees(
+        Model::Counter,
+        &["read", "incr", "decr", "add", "decrement"],
+    );
 }
 
 #[test]
@@ -208,14 +220,14 @@ fn order_of_each_process_at_equal_times_agrees_with_brute_force() {
         (Model::Register, &["read", "read", "write", "cas"]),
         (Model::Kv, &["read", "read", "write", "append"]),
         (Model::Set, &["read", "add", "remove", "contains"]),
-        (Model::Counter, &["read", "add", "decrement"]),
+        (Model::Counter, &["read", "add", "decrement", "incr"]),
     ];
-    for (model, functions) in workloads {
+    for ((model, functions), keys) in workloads.into_iter().flat_map(|it| [(it, 1), (it, 2)]) {
         let cases = fuzzer::sized(200, 1_000, 50_000);
-        let mut warned = 0;
+        let mut reordered = 0;
         for seed in 0..cases {
             let mut random = ChaCha8Rng::seed_from_u64(seed);
-            let mut operations = random_history(model, functions, seed);
+            let mut operations = random_history(model, functions, keys, seed);
             // The clock is coarse, and an operation goes to any process that is idle.
             let tick = random.random_range(1..=6);
             let end = |operation: &Operation| operation.completed.as_ref().unwrap().position;
@@ -239,30 +251,31 @@ fn order_of_each_process_at_equal_times_agrees_with_brute_force() {
             }
             let report = check(&operations.iter().cloned().collect(), model);
             let context = || format!("{model}, seed {seed}: {report}{operations:#?}");
-            let is_valid = is_linearizable(model, &operations);
-            assert_eq!(report.violation.is_none(), is_valid, "{}", context());
-            let keeps_order = has_linearization(model, &operations, |earlier, later| {
-                let one = &operations[earlier];
-                let other = &operations[later];
-                one.precedes(other)
-                    || earlier < later && one.process == other.process && one.outcome == Outcome::Ok
-            });
-            let warnings = report.warnings.iter();
-            let reorderings = warnings
-                .filter(|warning| warning.contains("overtake"))
-                .count();
             assert_eq!(
-                reorderings,
-                usize::from(is_valid && !keeps_order),
+                report.violation.is_none(),
+                keeps_order(model, &operations),
                 "{}",
                 context()
             );
             assert_eq!(report.unfinished_keys, 0, "{}", context());
-            warned += reorderings;
+            if let Some(violation) = &report.violation {
+                assert!(!keeps_order(model, &violation.operations), "{}", context());
+                reordered += u64::from(is_linearizable(model, &operations));
+            }
         }
-        println!("{model}: {warned} of {cases} histories reorder the operations of a process");
-        assert!(warned as u64 > cases / 50);
+        println!("{model}: {reordered} of {cases} histories reorder the operations of a process");
+        assert!(reordered > cases / 100);
     }
+}
+
+/// Returns whether a linearization also keeps the order in which the operations of each process are listed.
+fn keeps_order(model: Model, operations: &[Operation]) -> bool {
+    has_linearization(model, operations, |earlier, later| {
+        let one = &operations[earlier];
+        let other = &operations[later];
+        one.precedes(other)
+            || earlier < later && one.process == other.process && one.outcome == Outcome::Ok
+    })
 }
 
 /// A sequential specification without search hints, which supports every function of [`execute`].

@@ -60,7 +60,8 @@ fn intervals_are_closed_and_compared_exactly() {
             "\"1800000000000000002\"",
             Conformance::Refused,
         ),
-        ("null", "6", Conformance::Conforms),
+        // The read needs no update, and none is known to have succeeded.
+        ("null", "6", Conformance::Inconclusive),
     ] {
         let text = format!(
             r#"[{{"op": "get", "start": {start}, "end": 2e18, "value": null}},

@@ -2,7 +2,7 @@
 
 use super::*;
 
-use Conformance::{Conforms, Refused};
+use Conformance::{Conforms, Inconclusive, Refused};
 
 /// Parses operations such as `add nil ok 1; read nil ok 1`, each of its own process.
 fn parse(operations: &str) -> History {
@@ -31,23 +31,24 @@ fn reports(operations: &str) -> Vec<Result<Report, LogError>> {
 
 #[test]
 #[rustfmt::skip]
-fn history_conforms_if_either_reading_does() {
-    for (operations, verdict, reading, has_warning) in [
-        ("add nil ok 1; add nil ok 2; read nil ok 2", Conforms, "result", true),
-        ("add nil ok 1; add nil ok 2; read nil ok 3", Conforms, "argument", true),
-        ("add nil ok 1; add nil ok 1; read nil ok 2", Conforms, "argument", false),
-        ("add nil ok true; read nil ok 1", Conforms, "result", false),
-        ("add nil ok true; read nil ok 2", Refused, "result", false),
-        ("write 1 ok \"OK\"; write nil ok \"OK\"; read nil ok nil", Conforms, "result", true),
-        ("write [7,1] ok [7,1]; write [7,nil] ok [7,1]; read [7,nil] ok [7,nil]", Conforms, "result", true),
-        ("add nil ok 5; read nil ok [5]", Conforms, "argument", false),
-        ("add nil ok 5; read nil ok []", Refused, "argument", false),
+fn history_conforms_if_every_plausible_reading_does() {
+    for (operations, verdict, reading) in [
+        ("add nil ok 1; add nil ok 2; read nil ok 2", Inconclusive, "result"),
+        ("add nil ok 1; add nil ok 2; read nil ok 3", Inconclusive, "argument"),
+        ("add nil ok 1; add nil ok 1; read nil ok 2", Conforms, "argument"),
+        ("add nil ok true; read nil ok 1", Conforms, "result"),
+        ("add nil ok true; read nil ok 2", Refused, "result"),
+        ("write 1 ok \"OK\"; write nil ok \"OK\"; read nil ok nil", Inconclusive, "result"),
+        ("write [7,1] ok [7,1]; write [7,nil] ok [7,1]; read [7,nil] ok [7,nil]", Inconclusive, "result"),
+        ("add nil ok 5; read nil ok [5]", Conforms, "argument"),
+        ("add nil ok 5; read nil ok []", Refused, "argument"),
     ] {
         for report in reports(operations) {
             let report = report.unwrap();
-            assert_eq!((report.verdict, !report.warnings.is_empty()), (verdict, has_warning), "{operations}: {report}");
+            assert_eq!(report.verdict, verdict, "{operations}: {report}");
+            assert_eq!(omitted(&report) == ["ambiguous_value"], verdict == Inconclusive, "{operations}: {report}");
             let note = format!("is read as the {reading}");
-            assert!(report.notes.iter().any(|it| it.contains(&note)), "{operations}: {report}");
+            assert!(report.to_string().contains(&note), "{operations}: {report}");
         }
     }
 }
@@ -70,7 +71,7 @@ fn value_of_an_unknown_outcome_counts_unless_it_is_an_error() {
         ("add nil ok 5; add nil info 20; read nil ok 25", Some(Conforms), 0),
         ("add nil ok 5; add nil info 20; read nil ok 6", Some(Refused), 0),
         ("add nil ok nil; add nil info :timeout; read nil ok 2", Some(Conforms), 0),
-        ("add nil ok 5; add nil info :timeout; read nil ok 5", Some(Conforms), 1),
+        ("add nil ok 5; add nil info :timeout; read nil ok 5", Some(Inconclusive), 1),
         ("add nil ok 5; add nil info :timeout; read nil ok 25", None, 0),
         ("write nil ok \"a\"; write nil info :timeout; read nil ok \"b\"", None, 0),
     ] {

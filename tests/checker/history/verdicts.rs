@@ -32,9 +32,9 @@ fn history_that_constrains_nothing_is_inconclusive() {
         (
             [&checked()[..], &[read(2).mark_final().failed()]].concat(),
             1,
-            "marked as final",
+            "no_final_read",
         ),
-        ([&checked()[..], &[pending]].concat(), 1, "marked as final"),
+        ([&checked()[..], &[pending]].concat(), 1, "no_final_read"),
     ] {
         for report in reports(&operations) {
             assert_eq!(report.verdict, Conformance::Inconclusive, "{report}");
@@ -115,17 +115,51 @@ fn report_states_the_causes_of_each_operation() {
 }
 
 #[track_caller]
-fn assert_warns(report: &Report, warning: &str, is_expected: bool) {
-    report.assert_conforms();
-    assert_eq!(report.warnings.len(), usize::from(is_expected), "{report}");
-    assert!(
-        report.warnings.iter().all(|text| text.contains(warning)),
-        "{report}"
-    );
+fn assert_omits(report: &Report, name: &str, is_expected: bool) {
+    if is_expected {
+        assert_eq!(report.verdict, Conformance::Inconclusive, "{report}");
+        assert_eq!(omitted(report), [name], "{report}");
+    } else {
+        report.assert_conforms();
+    }
 }
 
 #[test]
-fn history_warns_if_updates_were_attempted_and_none_took_effect() {
+fn omission_is_allowed_only_by_its_own_name() {
+    let history = History::from_iter([add(0).failed(), read(1).ok(0)]);
+    let report = check(&history.clone().allow("no_read"), Model::Counter);
+    assert_omits(&report, "no_update", true);
+    let report = check(&history.allow("no_update"), Model::Counter);
+    report.assert_conforms();
+    assert!(report.to_string().contains("allowed no_update"), "{report}");
+}
+
+#[test]
+fn lost_update_without_a_final_read_is_inconclusive() {
+    let element = |position, element: u8| at(position, "add", json!(element)).ok(());
+    let history = History::from_iter([element(0, 1), read(1).ok(json!([])), element(2, 2)]);
+    let limits = Limits::default();
+    for only_marked in [false, true] {
+        let eventual = Eventual::new().only_marked_final(only_marked);
+        let causal = Causal::new().only_marked_final(only_marked);
+        for report in [
+            history.check_eventual(Model::Set, eventual, &limits),
+            history.check_causal(Model::Set, causal, &limits),
+        ] {
+            assert_omits(&report.unwrap(), "no_final_read", !only_marked);
+        }
+    }
+}
+
+#[test]
+fn key_without_updates_needs_no_final_read() {
+    for report in reports(&[read(0).key("other").ok(0), add(1).ok(()), read(2).ok(1)]) {
+        report.assert_conforms();
+    }
+}
+
+#[test]
+fn history_is_inconclusive_if_updates_were_attempted_and_none_took_effect() {
     let write = |position| at(position, "write", json!(1));
     let limits = Limits::default();
     for (operations, is_vacuous) in [
@@ -144,20 +178,16 @@ fn history_warns_if_updates_were_attempted_and_none_took_effect() {
             history.check_eventual(Model::Register, Eventual::new(), &limits),
             history.check_causal(Model::Register, Causal::new(), &limits),
         ] {
-            assert_warns(&report.unwrap(), "updates were attempted", is_vacuous);
+            assert_omits(&report.unwrap(), "no_update", is_vacuous);
         }
     }
     for (count, is_vacuous) in [(0, true), (1, false)] {
         for report in reports(&[add(0), read(1).ok(count)]) {
-            assert_warns(&report, "updates were attempted", is_vacuous);
+            assert_omits(&report, "no_update", is_vacuous);
         }
     }
     let mismatch = sequence([("cas", json!([2, 1]), json!(false))]);
-    assert_warns(
-        &check(&mismatch, Model::Register),
-        "updates were attempted",
-        true,
-    );
+    assert_omits(&check(&mismatch, Model::Register), "no_update", true);
 }
 
 /// A flag with the functions `raise` and `look`.
@@ -187,7 +217,7 @@ impl Sequential for Flag {
 }
 
 #[test]
-fn custom_specification_warns_if_no_update_took_effect() {
+fn custom_specification_is_inconclusive_if_no_update_took_effect() {
     let first = |function| at(0, function, Value::Null);
     for (operation, is_raised, is_vacuous) in [
         (first("raise").failed(), false, true),
@@ -198,12 +228,12 @@ fn custom_specification_warns_if_no_update_took_effect() {
     ] {
         let history = History::from_iter([operation, at(1, "look", Value::Null).ok(is_raised)]);
         let report = history.check_with(&Flag, &Limits::default()).unwrap();
-        assert_warns(&report, "updates were attempted", is_vacuous);
+        assert_omits(&report, "no_update", is_vacuous);
     }
 }
 
 #[test]
-fn equal_times_warn_only_if_they_hide_an_order_that_matters() {
+fn equal_times_are_inconclusive_only_if_they_hide_an_order_that_matters() {
     let write = |process, end| Operation::new(process, "write", 1).during(0, end).ok(());
     let read = |process, end| Operation::new(process, "read", ()).during(0, end);
     let unset_calls = (1..12)
@@ -218,6 +248,6 @@ fn equal_times_warn_only_if_they_hide_an_order_that_matters() {
         (vec![read(0, 0).ok(()), read(1, 0).ok(())], false),
     ] {
         let report = check(&History::from_iter(operations), Model::Register);
-        assert_warns(&report, "at the same time", is_vacuous);
+        assert_omits(&report, "no_order", is_vacuous);
     }
 }

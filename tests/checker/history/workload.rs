@@ -26,7 +26,8 @@ pub(crate) struct Workload {
     pub(crate) seed: u64,
 }
 
-/// Applies an operation to a JSON state, and returns its result. `insert` and `delete` return whether they changed it.
+/// Applies an operation to a JSON state, and returns its result. `insert` and `delete` return whether they changed it,
+/// and `incr` and `decr` the new count.
 pub(crate) fn execute(model: Model, state: &mut Value, function: &str, argument: &Value) -> Value {
     let before = state.clone();
     let mut members = before.as_array().cloned().unwrap_or_default();
@@ -44,8 +45,11 @@ pub(crate) fn execute(model: Model, state: &mut Value, function: &str, argument:
                 .into()
         }
         (Model::Counter, _) => {
-            let amount = argument.as_i64().unwrap_or(1) * if function == "add" { 1 } else { -1 };
-            *state = (before.as_i64().unwrap_or(0) + amount).into();
+            let sign = if function.starts_with("dec") { -1 } else { 1 };
+            *state = (before.as_i64().unwrap_or(0) + sign * argument.as_i64().unwrap_or(1)).into();
+            if ["incr", "decr"].contains(&function) {
+                return state.clone();
+            }
         }
         (_, "add" | "insert" | "remove" | "delete") => {
             members.retain(|member| member != argument);

@@ -69,7 +69,8 @@ impl Cluster {
             nodes: Vec::new(),
             listening: Vec::new(),
             keys,
-            history: History::new(),
+            // A client pipelines its increments.
+            history: History::new().allow("overlapping_operations"),
             starts: [0; 3],
         };
         for node in 0..3 {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use concord_search::readable::short;
+use serde::Deserialize;
 use serde_json::{Map, Number, Value};
 use toml::Spanned;
 
@@ -18,6 +19,20 @@ const FIELDS: [&str; 12] = [
 ];
 /// The field that holds the current element of a rule's `each`.
 const ITEM: &str = "item";
+
+/// The meaning of the integer that an update of a counter returns in a history.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum CounterOutput {
+    /// The count after the update, as of Redis's `INCR`.
+    #[default]
+    New,
+    /// The count before the update, as of `fetch_add`.
+    Old,
+    /// No count, but for example a status code.
+    Ignored,
+}
 
 /// A mapping file for a history.
 #[doc(hidden)]
@@ -93,6 +108,11 @@ impl HistoryRules {
     /// Returns the format of the history's files.
     pub fn format(&self) -> &Format {
         &self.rules.reader
+    }
+
+    /// Returns the meaning of the results of a counter's updates.
+    pub fn counter_output(&self) -> CounterOutput {
+        self.rules.counter_output.unwrap_or_default()
     }
 
     /// Returns whether the mapping mentions a field of this name.

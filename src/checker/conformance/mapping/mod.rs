@@ -15,7 +15,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 use toml::Spanned;
 
-pub use self::history::{HistoryRules, Translation};
+pub use self::history::{CounterOutput, HistoryRules, Translation};
 pub use self::scan::{OrderedKey, ScannedRange};
 use super::LogError;
 use super::event::{Event, FIELDS, Hidden, check_form, check_readable, check_spelling, is_ordered};
@@ -39,7 +39,7 @@ pub(super) struct Rules {
     pattern: Option<Spanned<String>>,
     #[serde(skip)]
     pub(super) reader: Format,
-    /// The regular expression for text that is no record, and is skipped without a warning.
+    /// The regular expression for text that is no record, and is skipped on purpose.
     ignore_text: Option<Spanned<String>>,
     #[serde(skip)]
     ignored_text: Option<Regex>,
@@ -53,6 +53,7 @@ pub(super) struct Rules {
     tables: BTreeMap<String, Map<String, Value>>,
     /// The fields that every rule for a history gives, unless it has its own.
     fields: Option<Spanned<Map<String, Value>>>,
+    counter_output: Option<CounterOutput>,
     line: Vec<Spanned<Map<String, Value>>>,
     /// The location of each rule in the mapping file, for messages.
     #[serde(skip)]
@@ -81,10 +82,16 @@ impl Mapping {
             check_names(templates(rule).map(|(name, _)| name))?;
             check_form(rule)
         })?;
-        match rules.fields {
-            Some(_) => Err(LogError::new(name, "`fields` is for `concord history`")),
-            None => Ok(Mapping(rules)),
+        if rules.fields.is_some() {
+            return Err(LogError::new(name, "`fields` is for `concord history`"));
         }
+        if rules.counter_output.is_some() {
+            return Err(LogError::new(
+                name,
+                "`counter_output` is for `concord history`",
+            ));
+        }
+        Ok(Mapping(rules))
     }
 }
 

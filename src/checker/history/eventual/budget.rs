@@ -51,6 +51,12 @@ impl<'a> Budget<'a> {
         }
     }
 
+    /// Lets the searches run until the timeout, if there is one.
+    pub(super) fn until_timeout(mut self) -> Self {
+        self.left = self.meter.work_limit(self.left);
+        self
+    }
+
     pub(super) fn spend(&mut self, work: usize) -> Result<(), Cutoff> {
         self.left = self.left.checked_sub(work).ok_or(Cutoff::Budget)?;
         self.unchecked += work;

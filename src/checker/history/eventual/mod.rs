@@ -26,6 +26,8 @@ const LIMITS_INTERVAL: usize = 1024;
 const RESERVE: usize = 1 << 23;
 /// The reserve of the check that precedes the search for a linearization.
 const SMALL_RESERVE: usize = 1 << 16;
+/// The name of the search for views in reports.
+pub(super) const EXACT_SEARCH: &str = "the exact search";
 
 /// The options of [`History::check_eventual`]. All are off by default.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -54,7 +56,8 @@ impl Eventual {
         self
     }
 
-    /// Treats no read as final unless it is [marked](Operation::mark_final), even if no read is marked.
+    /// Treats no read as final unless it is [marked](Operation::mark_final), even if no read is marked. A key then
+    /// needs no final read.
     pub fn only_marked_final(mut self, enabled: bool) -> Self {
         self.only_marked_final = enabled;
         self
@@ -169,8 +172,7 @@ impl History {
     /// Reads that are [marked](Operation::mark_final) are final, unless they overlap an update of their key. If none is
     /// marked, the last read of each process and key is final if it began after all updates had ended. Such reads may
     /// disagree about an update with an unknown outcome, which can take effect between them.
-    /// [`Report::convergence`] tells whether there were any final reads, and [`Report::notes`] whether a search was cut
-    /// short.
+    /// The check is inconclusive if an updated key has no final read, unless [`Eventual::only_marked_final`] is set.
     ///
     /// # Errors
     ///
@@ -183,7 +185,11 @@ impl History {
     ) -> Result<Report, LogError> {
         self.check_readings(options.has_sessions(), limits, &|history, limits| {
             let finals = FinalReads::new(history, options.only_marked_final);
-            history.eventual_report(model, options, &finals, limits)
+            let mut report = history.eventual_report(model, options, &finals, limits)?;
+            if !options.only_marked_final {
+                report.require_final_reads();
+            }
+            Ok(report)
         })
     }
 
@@ -195,7 +201,7 @@ impl History {
         finals: &FinalReads,
         limits: &Limits,
     ) -> Result<Report, LogError> {
-        let budget = Budget::new(limits, RESERVE);
+        let budget = Budget::new(limits, RESERVE).until_timeout();
         match model {
             Model::Counter => check::<counter::Counter>(self, model, options, finals, budget),
             Model::Set => check::<set::Set<'_>>(self, model, options, finals, budget),
@@ -251,7 +257,7 @@ fn check<'a, P: Pass<'a>>(
     report.convergence = Some(finals.convergence);
     report.omit_from_sessions(overlapping);
     if is_partial {
-        report.set_unfinished_keys(unfinished);
+        report.set_unfinished_keys(EXACT_SEARCH, unfinished);
     }
     Ok(report)
 }

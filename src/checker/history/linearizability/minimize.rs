@@ -9,7 +9,9 @@ use concord_search::readable::sorted_by_key;
 
 use super::Meter;
 use super::plan::Plan;
+use super::program_order::{self, NODE_COST};
 use super::search::{Answer, Search};
+use super::ties::Ties;
 use super::view::{Entry, View, without_outcome};
 use crate::{Operation, Sequential, Violation};
 
@@ -23,6 +25,8 @@ pub(super) struct Reducer<'a, 'b, S> {
     max_moves: usize,
     /// Whether every check of a weakened history so far reached a verdict within its budget.
     is_exact: bool,
+    /// The order that a linearization must keep at equal times, if the violation depends on it.
+    ties: Option<&'a Ties>,
 }
 
 impl<'a, 'b, S: Sequential> Reducer<'a, 'b, S> {
@@ -33,7 +37,13 @@ impl<'a, 'b, S: Sequential> Reducer<'a, 'b, S> {
             budget,
             max_moves: budget / 8,
             is_exact: true,
+            ties: None,
         }
+    }
+
+    pub(super) fn keeping(mut self, ties: &'a Ties) -> Self {
+        self.ties = Some(ties);
+        self
     }
 
     fn is_spent(&mut self) -> bool {
@@ -46,16 +56,38 @@ impl<'a, 'b, S: Sequential> Reducer<'a, 'b, S> {
         if self.is_spent() {
             return false;
         }
+        let (answer, moves) = match self.ties {
+            Some(ties) => self.search_in_order(view, ties),
+            None => self.search(view),
+        };
+        self.budget = self.budget.saturating_sub(moves + view.entries.len());
+        self.is_exact &= answer != Answer::Undecided;
+        answer == Answer::Refused
+    }
+
+    /// Returns the answer for a weakened history, and the number of moves that it took.
+    fn search(&mut self, view: &View<'_>) -> (Answer, usize) {
         let before = self.meter.states;
         let answer = match Plan::new(self.spec, view).map(Search::new) {
             Ok(Some(mut search)) => search.run(self.max_moves, self.meter).ok(),
             Ok(None) => Some(Answer::Linearizable),
             Err(_) => None,
         };
-        let effort = self.meter.states - before + view.entries.len();
-        self.budget = self.budget.saturating_sub(effort);
-        self.is_exact &= matches!(answer, Some(Answer::Linearizable | Answer::Refused));
-        answer == Some(Answer::Refused)
+        (
+            answer.unwrap_or(Answer::Undecided),
+            self.meter.states - before,
+        )
+    }
+
+    fn search_in_order(&self, view: &View<'_>, ties: &Ties) -> (Answer, usize) {
+        let budget = self.max_moves * NODE_COST;
+        let mut left = budget;
+        let answer = match program_order::search(self.spec, view, ties, &mut left, self.meter) {
+            Ok(program_order::Answer::Linearizable) => Answer::Linearizable,
+            Ok(program_order::Answer::Refused(_)) => Answer::Refused,
+            Ok(program_order::Answer::Undecided) | Err(_) => Answer::Undecided,
+        };
+        (answer, (budget - left) / NODE_COST)
     }
 
     /// Looks for a violation in increasingly long suffixes that end with the suspect operation. Refuting the whole

@@ -4,11 +4,13 @@ mod memo;
 mod minimize;
 mod moves;
 mod plan;
+mod product;
 mod program_order;
 mod ranking;
 mod search;
 mod starvation;
 mod successor;
+mod ties;
 mod view;
 mod window;
 
@@ -31,9 +33,8 @@ const MINIMIZATION: (usize, usize) = (1 << 20, 64);
 impl History {
     /// Checks linearizability against a sequential specification. Each key is checked on its own, by one thread.
     ///
-    /// Operations are concurrent if one completes at the position at which the other is invoked. If the history is
-    /// linearizable only because that reorders the operations of one process, the report has a
-    /// [warning](Report::warnings).
+    /// Operations are concurrent if one completes at the position at which the other is invoked, unless they
+    /// belong to one process whose operations never overlap.
     ///
     /// # Errors
     ///
@@ -72,11 +73,20 @@ impl History {
         }
         let steps = plans.iter().flat_map(|(_, plan)| &plan.steps);
         let constraining = steps.filter(|step| step.is_constraining()).count();
-        let result = room.and_then(|()| find_violation(plans, &mut meter));
+        let mut result = room.and_then(|()| find_violation(plans, &mut meter));
+        let mut unfinished = ties::Unfinished::default();
+        if let Ok(None) = result {
+            result = ties::find_violation(spec, &views, &mut meter, &mut unfinished);
+        }
         let mut report = Report::new(self, spec.name(), "linearizable", constraining, result);
         (report.counts.partitions, report.counts.states) = (views.len(), meter.states);
         if report.is_unrefuted() {
-            program_order::check(spec, &views, &meter, &mut report)?;
+            let search = "the search for the order of each process's operations at equal times";
+            report.set_unfinished_keys(search, unfinished.keys);
+            if unfinished.across_keys {
+                let note = "the order of each process's operations at equal times was checked within each key, not across keys";
+                report.notes.push(note.to_owned());
+            }
         }
         Ok(report)
     }

@@ -1,119 +1,50 @@
-//! Checks that a linearization can also keep the order of each process's operations.
+//! Searches for a linearization that keeps the order of [tied](super::ties) operations.
 //!
-//! Real time implies that order, unless a process invokes an operation at the instant at which its previous one
-//! completes, as is common with a clock of milliseconds. The main search takes such *tied* operations for concurrent, and
-//! its prunings are valid only for an order of intervals. A plain depth-first search with a cache of visited nodes
-//! therefore follows it (Lowe, "Testing for Linearizability", 2017), within a budget.
+//! This is a plain depth-first search with a cache of visited nodes (Lowe, "Testing for Linearizability", 2017), within
+//! a budget.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::iter;
 
-use concord_search::readable::{counted, sorted_by_key};
+use concord_search::readable::sorted_by_key;
 use foldhash::{HashMap, HashSet};
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::plan::{Completion, NONE, Plan, Pool, Step};
+use super::ties::Ties;
 use super::view::View;
 use crate::meter::Meter;
-use crate::operation::ANONYMOUS;
-use crate::{LogError, Report, Sequential};
+use crate::{Sequential, Stop};
 
-/// The operations that the searches of one history may examine: a constant, plus a number per operation of each key
-/// with a tie. Examining one takes some tens of nanoseconds.
-const BUDGET: (usize, usize) = (1 << 24, 256);
-/// The cost of visiting a node, in the unit of [`BUDGET`]. This bounds the cache at about 2 bytes for each unit.
-const NODE_COST: usize = 16;
+/// The cost of visiting a node, where examining an operation costs 1. This bounds the cache at about 2 bytes for each unit.
+pub(super) const NODE_COST: usize = 16;
 /// The number of visited nodes between two checks of the limits.
 const LIMITS_INTERVAL: usize = 1024;
 
-/// Adds a warning to the report of a linearizable history, unless each key has a linearization in program order.
-pub(super) fn check<S: Sequential>(
+/// Searches the operations of a view, and subtracts the work from the `budget`.
+pub(super) fn search<S: Sequential>(
     spec: &S,
-    views: &[View<'_>],
+    view: &View<'_>,
+    ties: &Ties,
+    budget: &mut usize,
     meter: &Meter<'_>,
-    report: &mut Report,
-) -> Result<(), LogError> {
-    let mut budget = BUDGET.0;
-    let mut unfinished = 0;
-    let mut tied_keys = 0;
-    for view in views {
-        let ties = ties(view);
-        if ties.is_empty() {
-            continue;
-        }
-        tied_keys += 1;
-        budget += BUDGET.1 * view.entries.len();
-        let mut plan = Plan::new(spec, view)?;
-        let mut search = Search::new(&plan.steps, &plan.completions, &plan.pools, &ties);
-        if plan.is_explicit {
-            search.count_demands(plan.states.len());
-        }
-        match search.run(
-            &mut |state, step| plan.apply(state, step),
-            &mut budget,
-            meter,
-        ) {
-            Answer::Linearizable => {}
-            Answer::Undecided => unfinished += 1,
-            Answer::Refused(step) => {
-                let culprit = &view.operations[plan.step(step).operation];
-                report.warn(format!(
-                    "the history is linearizable only if operations of one process overtake each other at equal times: \
-                     in their own order, {culprit} of process {} ({}) is impossible",
-                    culprit.process,
-                    culprit.place()
-                ));
-                return Ok(());
-            }
-        }
+) -> Result<Answer, Stop> {
+    // The main search has already reported an operation that the specification rejects.
+    let Ok(mut plan) = Plan::new(spec, view) else {
+        return Ok(Answer::Undecided);
+    };
+    let mut search = Search::new(&plan.steps, &plan.completions, &plan.pools, ties);
+    if plan.is_explicit {
+        search.count_demands(plan.states.len());
     }
-    if tied_keys > 0 && views.len() > 1 {
-        let note = "the order of each process's operations at equal times was checked within each key, not across keys";
-        report.notes.push(note.to_owned());
-    }
-    if unfinished > 0 {
-        report.unfinished_keys = unfinished;
-        report.warn(format!(
-            "the order of each process's operations at equal times was not checked for {}, since the search was cut short",
-            counted(unfinished, "key")
-        ));
-    }
-    Ok(())
+    search.run(&mut |state, step| plan.apply(state, step), budget, meter)
 }
 
-/// Returns the previous successful operation of the process, for each operation that is tied with it. Operations are
-/// identified by their indices in the history.
-fn ties(view: &View<'_>) -> HashMap<usize, usize> {
-    let mut order = Vec::new();
-    for entry in &view.entries {
-        let operation = &view.operations[entry.operation];
-        if operation.process != ANONYMOUS {
-            order.push((entry.start, operation.end(), entry.operation));
-        }
-    }
-    order.sort_unstable();
-    let mut latest = HashMap::<&str, usize>::default();
-    let mut ties = HashMap::default();
-    for (start, _, index) in order {
-        let operation = &view.operations[index];
-        let previous = latest.get(&*operation.process).copied();
-        let previous_end = previous.map(|previous| view.operations[previous].end());
-        if let Some(previous) = previous.filter(|_| previous_end == Some(start)) {
-            ties.insert(index, previous);
-        }
-        // As in a session, nothing follows an operation that overlaps the previous one, or whose outcome is unknown.
-        if operation.deadline().is_some() && previous_end <= Some(start) {
-            latest.insert(&operation.process, index);
-        }
-    }
-    ties
-}
-
-enum Answer {
+pub(super) enum Answer {
     Linearizable,
-    /// No linearization gets past the completion of this step.
-    Refused(u32),
+    /// No linearization gets past the completion of the operation with this index in the history.
+    Refused(usize),
     Undecided,
 }
 
@@ -165,20 +96,15 @@ fn hash(number: u64) -> u128 {
 }
 
 impl Search {
-    fn new(
-        steps: &[Step],
-        completions: &[Completion],
-        pools: &[Pool],
-        ties: &HashMap<usize, usize>,
-    ) -> Self {
+    fn new(steps: &[Step], completions: &[Completion], pools: &[Pool], ties: &Ties) -> Self {
         let numbers: HashMap<usize, u32> =
             steps.iter().map(|step| step.operation).zip(0..).collect();
         let previous = |step: &Step| {
-            // The specification may have dropped an operation in between.
+            // The specification may have dropped an operation in between, or a weakened view its outcome.
             let earlier = iter::successors(ties.get(&step.operation), |index| ties.get(index));
             earlier
                 .filter_map(|index| numbers.get(index).copied())
-                .next()
+                .find(|earlier| steps[*earlier as usize].cursor != NONE)
                 .unwrap_or(NONE)
         };
         let expiry = |step: &Step| {
@@ -232,7 +158,7 @@ impl Search {
         apply: &mut dyn FnMut(u32, u32) -> Option<u32>,
         budget: &mut usize,
         meter: &Meter<'_>,
-    ) -> Answer {
+    ) -> Result<Answer, Stop> {
         let mut visited = HashSet::default();
         let mut path = Vec::<Frame>::new();
         let mut furthest = 0;
@@ -251,7 +177,7 @@ impl Search {
                 cursor += 1;
             }
             if cursor == self.completions.len() {
-                return Answer::Linearizable;
+                return Ok(Answer::Linearizable);
             }
             furthest = furthest.max(cursor);
             path.push(Frame {
@@ -264,17 +190,21 @@ impl Search {
             if visited.insert(self.hash ^ hash(!state)) {
                 let work = NODE_COST + self.expand(next, cursor, apply);
                 *budget = budget.saturating_sub(work);
-                if *budget == 0 || visited.len() % LIMITS_INTERVAL == 0 && meter.check().is_err() {
-                    return Answer::Undecided;
+                if *budget == 0 {
+                    return Ok(Answer::Undecided);
+                }
+                if visited.len() % LIMITS_INTERVAL == 0 {
+                    meter.check()?;
                 }
             }
             while let Some(frame) = path.pop_if(|frame| frame.first_move == self.moves.len()) {
                 self.toggle(frame.step);
             }
-            match self.moves.pop() {
-                Some(untried) => next = untried,
-                None => return Answer::Refused(self.completions[furthest].step),
-            }
+            let Some(untried) = self.moves.pop() else {
+                let stuck = self.completions[furthest].step;
+                return Ok(Answer::Refused(self.steps[stuck as usize].operation));
+            };
+            next = untried;
         }
     }
 

@@ -153,6 +153,7 @@ pub(super) fn without_outcome(operation: &Operation) -> Operation {
         result: Value::Null,
         outcome: Outcome::Info,
         is_final: operation.is_final,
+        is_result_implied: false,
         invoked: operation.invoked.clone(),
         completed: None,
         file: operation.file.clone(),

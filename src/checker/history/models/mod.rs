@@ -60,7 +60,7 @@ impl History {
             Model::Register => self.linearize_with(&register::Register(&self.initial), limits),
             Model::Kv => self.linearize_with(&kv::Kv::new(self), limits),
             Model::Set => set::check(self, limits),
-            Model::Counter => self.linearize_with(&counter::Counter::new(self)?, limits),
+            Model::Counter => counter::check(self, limits),
         }
     }
 

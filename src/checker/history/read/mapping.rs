@@ -97,20 +97,27 @@ impl Misfits {
             .get_or_insert_with(|| format!("{place}: {why}"));
     }
 
-    pub(super) fn warn(self, history: &mut History) {
+    pub(super) fn report(self, history: &mut History) {
         for (path, is_found) in self.optional_fields {
             if !is_found {
-                history.warn(format!(
-                    "no record has the optional field `{path}` of the mapping"
-                ));
+                history.omit(
+                    format!("no_field:{path}"),
+                    format!(
+                        "no record has the optional field `{path}` of the mapping; correct its name"
+                    ),
+                );
             }
         }
         if let Some(first) = self.first_skipped {
             history.omitted += self.skipped;
             let places = counted(self.skipped, "place");
-            history.warn(format!(
-                "text that is no record was skipped in {places}, first at {first}"
-            ));
+            history.omit(
+                "skipped_text",
+                format!(
+                    "text that is no record was skipped in {places}, first at {first}; \
+                     correct the mapping, or let its `ignore_text` match the text"
+                ),
+            );
         }
     }
 }

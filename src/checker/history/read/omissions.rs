@@ -352,9 +352,10 @@ impl Omissions {
             // A writer that records `true` and never `false` may omit it.
             doubt(omissions, &OUTPUT, history);
             let operations = counted(omissions.len(), "cas operation");
-            history.warn(format!(
-                "the result is omitted in {operations}, and counts as true"
-            ));
+            history.omit(
+                "no_cas_result",
+                format!("the result is omitted in {operations}, and counts as true; record it, also if it is false"),
+            );
         }
         self.ends.check_suspects(&END, history, |_, _| true)?;
         if !self.ends.is_present {
@@ -369,11 +370,12 @@ impl Omissions {
         }
         if let Some(&index) = self.unfinished_reads.first() {
             history.omitted += self.unfinished_reads.len();
-            history.warn(format!(
-                "the result of {} without a time of return is not checked, first at {}",
+            let message = format!(
+                "the result of {} without a time of return is not compared, first at {}; record that time",
                 counted(self.unfinished_reads.len(), "read"),
                 history.operations[index].place()
-            ));
+            );
+            history.omit("no_return_time", message);
         }
         doubt(&self.with_error, &TYPE, history);
         Ok(())
@@ -419,7 +421,10 @@ impl Omissions {
             if is_authoritative(name) {
                 history.notes.push(note);
             } else {
-                history.warn(note + "; say which one counts with a mapping (--mapping)");
+                history.omit(
+                    format!("ambiguous_field:{ignored}"),
+                    note + "; say which one counts with a mapping (--mapping)",
+                );
             }
         }
     }

@@ -14,6 +14,8 @@ pub(super) struct Payload {
     pub(super) key: Option<Value>,
     pub(super) argument: Option<Value>,
     pub(super) result: Option<Value>,
+    /// Whether the result is the `value` of an update that adds or subtracts, rather than its `output`.
+    pub(super) is_result_implied: bool,
     /// The argument according to the completion, if the invocation lacks it or a part of it.
     pub(super) late: Option<Late>,
 }
@@ -59,6 +61,7 @@ impl Payload {
             key: take(invocation, &KEY, is_relevant, Value::ne)?,
             argument: take(invocation, &ARGUMENT, needs_argument, differs_within_type)?,
             result: None,
+            is_result_implied: false,
             late: None,
         };
         if let Some(completion) = completion {
@@ -121,6 +124,9 @@ impl Payload {
                 None => Late::Guessed(late.clone()),
             });
         }
+        self.is_result_implied = matches!(function, Some(Function::Add | Function::Subtract))
+            && non_null(&output).is_none()
+            && non_null(&value).is_some();
         self.result = if non_null(&output).is_some() {
             output
         } else {

@@ -49,7 +49,10 @@ pub(super) struct Reader<'a> {
 impl<'a> Reader<'a> {
     pub(super) fn new(limits: &'a Limits, mapping: Option<&'a Mapping>) -> Self {
         let mut history = History::new();
-        history.advice.is_mapped = mapping.is_some();
+        if let Some(mapping) = mapping {
+            history.advice.is_mapped = true;
+            history.counter_output = mapping.0.counter_output();
+        }
         Reader {
             history,
             mapping,
@@ -153,7 +156,7 @@ impl<'a> Reader<'a> {
             let why = format_args!("{} while reading the scans", reached(stop));
             return Err(LogError::new(history.name(), why));
         }
-        self.misfits.warn(&mut history);
+        self.misfits.report(&mut history);
         history.validate()?;
         Ok(history)
     }
@@ -425,6 +428,7 @@ impl<'a> Reader<'a> {
         operation.key = payload.key.filter(|key| !key.is_null());
         operation.argument = payload.argument.into();
         operation.result = payload.result.into();
+        operation.is_result_implied = payload.is_result_implied;
         if let Value::Array(elements) = &mut operation.result {
             elements.shrink_to_fit();
         }

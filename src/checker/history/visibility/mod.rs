@@ -23,6 +23,7 @@ use self::register::Registers;
 use self::search::DataType;
 use self::set::Sets;
 use super::convergence::FinalReads;
+use super::eventual::EXACT_SEARCH;
 use super::meter::{Meter, remaining};
 use super::values::{Function, is_mismatch};
 use super::{Eventual, History, Limits, LogError, Model, Operation, Report, Violation};
@@ -44,7 +45,8 @@ impl Causal {
         Self::default()
     }
 
-    /// Treats no read as final unless it is [marked](Operation::mark_final), even if no read is marked.
+    /// Treats no read as final unless it is [marked](Operation::mark_final), even if no read is marked. A key then
+    /// needs no final read.
     pub fn only_marked_final(mut self, enabled: bool) -> Self {
         self.only_marked_final = enabled;
         self
@@ -70,7 +72,7 @@ impl History {
     /// Checks that a register, a key-value store or a set is causally convergent (CCv).
     ///
     /// Each process is a session, and causality spans all keys. Final reads are those of [`History::check_eventual`], but
-    /// a violation that rests only on inferred ones is a [warning](Report::warnings).
+    /// inferred ones that have not converged make the check inconclusive, because an update may still arrive.
     /// The check takes polynomial time if each result has one possible source, as with distinct written values.
     /// Otherwise it searches within the `limits`.
     ///
@@ -89,7 +91,10 @@ impl History {
         }
         self.check_readings(true, limits, &|history, limits| {
             let started = Instant::now();
-            let report = history.causal_report(model, options.only_marked_final, limits)?;
+            let mut report = history.causal_report(model, options.only_marked_final, limits)?;
+            if !options.only_marked_final {
+                report.require_final_reads();
+            }
             let inferred = report.convergence.filter(|finals| finals.inferred && finals.final_reads > 0);
             let (Some(violation), Some(_)) = (&report.violation, inferred) else {
                 return Ok(report);
@@ -98,11 +103,12 @@ impl History {
             let mut unsettled = history.causal_report(model, true, &remaining(limits, started))?;
             if unsettled.violation.is_none() {
                 unsettled.convergence = inferred;
-                unsettled.warn(format!(
+                unsettled.omit("no_convergence", &format!(
                     "the replicas had not converged by the last reads: {}; \
                      mark the final reads if the run waited for convergence, or else pass --only-marked-final",
                     violation.summary()
                 ));
+                unsettled.require_final_reads();
             }
             Ok(unsettled)
         })
@@ -123,7 +129,7 @@ impl History {
         let sessions = Eventual::new().read_your_writes(true).monotonic_reads(true);
         let weaker = self.eventual_report(model, sessions, &finals, &remaining(limits, started))?;
         if weaker.is_unrefuted() {
-            report.set_unfinished_keys(weaker.unfinished_keys);
+            report.set_unfinished_keys(EXACT_SEARCH, weaker.unfinished_keys);
             return Ok(report);
         }
         Ok(Report {
@@ -208,8 +214,8 @@ fn check(
         Function::of(operation) == Some(Function::Cas) && is_mismatch(operation)
     });
     if report.violation.is_none() {
-        report.omit(mismatches.count(), "cas operation", |operations| {
-            format!("{operations} with a mismatch did not constrain the verdict")
+        report.omit_operations("cas_mismatch", mismatches.count(), "cas operation", |operations| {
+            format!("{operations} with a mismatch did not constrain the verdict; record a mismatch as failed")
         });
     }
     if is_inferred {

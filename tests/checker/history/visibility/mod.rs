@@ -10,6 +10,7 @@ use fuzzer::soak;
 use serde_json::Value;
 
 use self::store::Store;
+use super::omitted;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Level {
@@ -33,7 +34,9 @@ impl Level {
     }
 }
 
+/// Checks a history that need not end with a final read of each key.
 fn check(history: &History, model: Model, level: Level) -> Report {
+    let history = history.clone().allow("no_final_read");
     let limits = Limits {
         max_states: Some(100 * history.operations().len() + 1_000_000),
         ..Limits::default()
@@ -51,10 +54,9 @@ fn check(history: &History, model: Model, level: Level) -> Report {
     report.unwrap()
 }
 
-/// Returns whether a report warns of a violation that rests only on inferred final reads.
+/// Returns whether the inferred final reads of a report have not converged.
 fn has_diverged(report: &Report) -> bool {
-    let mut warnings = report.warnings.iter();
-    warnings.any(|warning| warning.contains("had not converged"))
+    omitted(report).contains(&"no_convergence")
 }
 
 /// Parses operations such as `a write x 1; b read x 1 final; c write y 2 info`. They run one after another, except
@@ -177,14 +179,13 @@ fn violation_that_needs_an_inferred_final_read_says_so() {
         "{report}"
     );
     let report = check(&stale, Model::Register, Level::Causal);
-    report.assert_conforms();
+    assert_eq!(report.verdict, Conformance::Inconclusive, "{report}");
     assert!(has_diverged(&report), "{report}");
     let options = Causal::new().only_marked_final(true);
     let report = stale
         .check_causal(Model::Register, options, &Limits::default())
         .unwrap();
     report.assert_conforms();
-    assert!(report.warnings.is_empty(), "{report}");
 }
 
 /// Returns a history without a marked final read.
@@ -231,9 +232,9 @@ fn operations_outside_their_session_are_reported() {
         Operation::new("a", "read", ()).during(1, 2).ok(()),
     ]);
     let report = check(&pipelined, Model::Register, Level::Causal);
-    report.assert_conforms();
+    assert_eq!(report.verdict, Conformance::Inconclusive, "{report}");
     assert!(
-        report.warnings[0].starts_with("sessions omit 1 operation"),
+        omitted(&report).contains(&"overlapping_operations"),
         "{report}"
     );
     assert_eq!(report.counts.omitted, 1);
@@ -258,11 +259,8 @@ fn unchecked_cas_mismatches_are_reported() {
     history.push(cas.during(20, 21).ok(false));
     for level in [Level::Causal, Level::EVENTUAL[0]] {
         let report = check(&history, Model::Register, level);
-        report.assert_conforms();
-        assert!(
-            report.warnings[0].starts_with("1 cas operation"),
-            "{report}"
-        );
+        assert_eq!(report.verdict, Conformance::Inconclusive, "{report}");
+        assert!(omitted(&report).contains(&"cas_mismatch"), "{report}");
         assert_eq!(report.counts.omitted, 1);
     }
 }
@@ -343,7 +341,7 @@ fn stores_with_causal_delivery_conform() {
 }
 
 #[test]
-fn stores_with_causal_delivery_conform_before_they_converge() {
+fn stores_with_causal_delivery_are_not_refused_before_they_converge() {
     let mut diverged = 0;
     for seed in 0..200 {
         let store = Store {
@@ -353,7 +351,8 @@ fn stores_with_causal_delivery_conform_before_they_converge() {
             seed,
             ..stores().next().unwrap()
         };
-        let report = check(&unmarked(&store.run()), store.model, Level::Causal);
+        let history = unmarked(&store.run()).allow("no_convergence");
+        let report = check(&history, store.model, Level::Causal);
         assert_eq!(report.verdict, Conformance::Conforms, "{store:?}: {report}");
         diverged += usize::from(has_diverged(&report));
     }

@@ -268,10 +268,11 @@ fn compare_with(
             "{context}"
         );
         if level == Level::Causal && !operations.iter().any(|operation| operation.is_final) {
-            // The verdict itself does not depend on inferred final reads.
+            // A refusal does not depend on inferred final reads.
             let options = Causal::new().only_marked_final(true);
             let unsettled = history.check_causal(model, options, &Limits::default());
-            assert_eq!(report.verdict, unsettled.unwrap().verdict, "{context}");
+            let is_refused = unsettled.unwrap().violation.is_some();
+            assert_eq!(report.violation.is_some(), is_refused, "{context}");
         }
         if let Some(violation) = &report.violation {
             *patterns

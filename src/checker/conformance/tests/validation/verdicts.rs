@@ -326,7 +326,7 @@ fn unused_rules_and_unmatched_lines_are_reported() {
             .mapped(mapping.parse().unwrap()),
     );
     assert!(
-        matches!(&found.warnings[..], [only] if only.starts_with("a, line 2")),
+        matches!(&found.omissions[..], [only] if only.message.starts_with("a, line 2 and 1 more")),
         "{found}"
     );
 }

@@ -239,7 +239,8 @@ impl<'a> Pass<'a> for Set<'a> {
         budget: &mut Budget<'_>,
     ) -> Result<Option<(usize, Anomaly)>, Stop> {
         let size: usize = self.reads.iter().map(|read| read.present.len()).sum();
-        let mut pairs = budget.reserve + PAIRS_PER_ELEMENT * (size + steps.len());
+        let pairs = budget.reserve + PAIRS_PER_ELEMENT * (size + steps.len());
+        let mut pairs = budget.meter.work_limit(pairs);
         for (id, element) in self.elements.values().enumerate() {
             if element.removes == 0 || element.adds.is_empty() && !element.is_initial {
                 continue;

@@ -283,7 +283,7 @@ fn linearizability_implies_eventual_consistency() {
         let case = Generator::generate(model, options, seed);
         let history = history(&case);
         let checked = history.check(model, &limits).expect("a valid history");
-        let verdict = checked.verdict;
+        let is_refused = checked.verdict == Conformance::Refused;
         let searched = history.linearize(model, &limits).expect("a valid history");
         let is_set = model == Model::Set;
         let mut results = case
@@ -297,15 +297,9 @@ fn linearizability_implies_eventual_consistency() {
             elements.is_some_and(|all| (1..all.len()).any(|at| all[..at].contains(&all[at])))
         });
         // The rules that precede the search refuse nothing else that it accepts.
-        let expected = if has_duplicate {
-            Conformance::Refused
-        } else {
-            searched.verdict
-        };
-        assert_eq!(verdict, expected, "{}", context(seed, &case));
-        let mut warnings = checked.warnings.iter();
-        let is_reordered = warnings.any(|warning| warning.contains("at equal times"));
-        if verdict == Conformance::Conforms && !is_reordered {
+        let expected = has_duplicate || searched.violation.is_some();
+        assert_eq!(is_refused, expected, "{}", context(seed, &case));
+        if !is_refused && checked.counts.constraining > 0 {
             linearizable += 1;
             let report = check(&history, model, case.options);
             let may_disagree = report.counts.unknown > 0
