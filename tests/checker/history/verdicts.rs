@@ -152,6 +152,27 @@ fn lost_update_without_a_final_read_is_inconclusive() {
 }
 
 #[test]
+fn search_for_views_is_inconclusive_at_its_work_limit_which_a_timeout_replaces() {
+    let options = Eventual::new().only_marked_final(true);
+    for (timeout, unfinished_keys, limit) in [
+        (None, 1, None),
+        (Some(Duration::from_secs(1)), 0, Some(Stop::Time)),
+    ] {
+        let limits = Limits {
+            timeout,
+            ..Limits::default()
+        };
+        let report = subset_sum().check_eventual(Model::Counter, options, &limits);
+        let report = report.unwrap();
+        assert_eq!(report.verdict, Conformance::Inconclusive, "{report}");
+        assert_eq!(
+            (report.unfinished_keys, report.limit),
+            (unfinished_keys, limit)
+        );
+    }
+}
+
+#[test]
 fn key_without_updates_needs_no_final_read() {
     for report in reports(&[read(0).key("other").ok(0), add(1).ok(()), read(2).ok(1)]) {
         report.assert_conforms();
