@@ -63,9 +63,8 @@ fn report_states_the_comparison_and_the_cuts() {
         &models,
         "check",
         0,
-        "64-bit fingerprint, and a sample by Eq; 2 transitions cut",
+        "states compared exactly; 2 transitions cut",
     );
-    command(&models, "check --exact", 0, "states compared exactly");
     let arguments = "check --wide-fingerprints --fingerprint-seed 5 --format json";
     let document = command(&models, arguments, 0, "").document();
     assert_valid(&document);
@@ -77,7 +76,20 @@ fn report_states_the_comparison_and_the_cuts() {
         "cut_transitions",
     ];
     let values = fields.map(|field| &document["runs"][0][field]);
-    assert_eq!(json!(values), json!(["sampled", 128, 5, false, 2]));
+    assert_eq!(json!(values), json!(["exact", 128, 5, false, 2]));
+}
+
+#[test]
+#[ignore = "long"]
+fn report_states_that_a_large_space_was_sampled() {
+    let models = [model("count", count_to(800_000))];
+    command(
+        &models,
+        "check",
+        0,
+        "64-bit fingerprint, and a sample by Eq",
+    );
+    command(&models, "check --exact", 0, "states compared exactly");
 }
 
 #[test]

@@ -112,6 +112,12 @@ impl Process {
         self.disk(&Disk::checkpoint(directory))
     }
 
+    /// Returns the number of [workers](Process::workers) that share this process's memory, including this one.
+    #[must_use]
+    pub fn local_workers(&self) -> usize {
+        self.local_workers
+    }
+
     /// Returns this process with its files in the subdirectory `name`, for a follow-up search of the same model.
     #[doc(hidden)]
     pub fn below(&self, name: &str) -> Self {

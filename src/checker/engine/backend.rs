@@ -33,6 +33,20 @@ impl Backend {
         }
     }
 
+    /// Returns whether several processes or workers divide the search among themselves.
+    pub(crate) fn is_distributed(&self) -> bool {
+        !matches!(self, Backend::Memory | Backend::Disk(_))
+    }
+
+    /// Returns the number of searches that share the memory of this process.
+    pub(crate) fn local_workers(&self) -> usize {
+        #[cfg(feature = "distributed")]
+        if let Backend::Distributed(process) = self {
+            return process.local_workers();
+        }
+        1
+    }
+
     /// Returns this backend with its files in the subdirectory `name`, for a follow-up search of the same model.
     pub(crate) fn below(&self, name: &str) -> Self {
         match self {

@@ -644,8 +644,8 @@ impl<M: Model + 'static> Check<M> {
         self
     }
 
-    /// Keeps every state in memory, and compares states by `==` whenever their fingerprints match. Otherwise, only a
-    /// sample is compared in a state space of more than 10,000 states.
+    /// Keeps every state in memory, and compares states by `==` whenever their fingerprints match. Otherwise, states
+    /// are kept up to about 64 MiB. Beyond that, only a sample is compared, and each successor with its parent.
     #[must_use]
     pub fn exact(mut self) -> Self {
         self.options.is_exact = true;
@@ -888,14 +888,19 @@ impl<M: Model + 'static> Check<M> {
     #[must_use]
     pub fn graph(self) -> petgraph::graph::DiGraph<M::State, M::Action>
     where
-        M::State: Clone + Hash,
+        M::State: Clone + Hash + PartialEq,
         M::Action: Clone,
     {
+        /// A model's state need not be `Eq`.
+        #[derive(Hash, PartialEq)]
+        struct Key<S>(S);
+        impl<S: PartialEq> Eq for Key<S> {}
+
         let max_states = self.limits.max_states.unwrap_or(usize::MAX);
         let boundary = self.definition.boundary.as_ref();
         let key = |state: &M::State| {
             concord_search::model::is_within(boundary, &self.model, state)
-                .then(|| concord_search::fingerprint::hash(state))
+                .then(|| Key(state.clone()))
         };
         crate::graph::reachable::reached(&self.model, &key, max_states).graph
     }

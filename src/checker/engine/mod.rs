@@ -3,6 +3,7 @@
 pub(crate) mod backend;
 pub(crate) mod check;
 pub(crate) mod checked;
+mod comparison;
 mod diagnostics;
 mod early_end;
 mod exploration;

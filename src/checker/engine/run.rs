@@ -11,7 +11,7 @@ use concord_search::assurance::{Assurance, Comparison};
 use concord_search::bfs::{Explored, SearchContext};
 use concord_search::disk::Disk;
 use concord_search::error::SearchError;
-use concord_search::identifier::{SMALL_SPACE, restarting};
+use concord_search::identifier::restarting;
 use concord_search::invalid::{panic_message, refusal};
 use concord_search::limits::{Clock, Limits, Notice, Observer, Stop};
 use concord_search::liveness::{Answer, Lasso};
@@ -30,7 +30,7 @@ use super::exploration::explore;
 use super::findings::{Depth, Finding, Findings, Job, Outcome};
 use super::plan::pacing::{Paced, Pacer};
 use super::report::{Run, Strategy};
-use super::{symmetry, vacuity};
+use super::{comparison, symmetry, vacuity};
 
 /// The explanation for a liveness counterexample that is withdrawn because its fairness depends on the model's
 /// boundary.
@@ -116,6 +116,7 @@ impl<'a> Search<'a> {
         let model = &model.with(|options| {
             options.is_shared = backend.shares_fingerprints();
             options.is_search = true;
+            options.memory = self.limits.memory.map(|all| all / backend.local_workers());
             options.may_reduce = matches!(backend, Backend::Memory);
         });
         let mut limits = self.limits.clone();
@@ -273,6 +274,8 @@ impl Phases<'_> {
             {
                 continue;
             }
+            // The next search keeps its own states, and one budget must do for both.
+            model.states.clear();
             let model = model.with(|options| options.beyond = beyond);
             let (wider, _) = self.search(&model, &self.backend.below(name))?;
             findings.stop = findings.stop.or(wider.stop);
@@ -302,6 +305,12 @@ impl Phases<'_> {
         backend: &Backend,
     ) -> Result<(Findings, u64), SearchError> {
         let (answers, mut explored) = restarting(|| self.explore(model, backend))?;
+        let comparison = comparison::complete(model, &explored, backend, self.clock);
+        let comparison = comparison.unwrap_or_else(|stop| {
+            explored.stop = Some(stop);
+            explored.complete = false;
+            Comparison::Sampled
+        });
         let has_symmetry = model.guard.is_none() && model.is_symmetric();
         if has_symmetry && explored.complete {
             explored.stop = symmetry::audit(model, &explored, self.clock).err();
@@ -337,11 +346,6 @@ impl Phases<'_> {
             complete: explored.complete && stop.is_none(),
             peak_bytes: self.clock.memory().peak_bytes,
             ..Run::counted(model, &origin, threads, states, &explored.actions, seconds)
-        };
-        let comparison = if states <= SMALL_SPACE || model.states.is_exact() {
-            Comparison::Exact
-        } else {
-            Comparison::Sampled
         };
         let mut assurance = Assurance::new(model.options.hashing, comparison);
         assurance.symmetry = has_symmetry;

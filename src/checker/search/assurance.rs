@@ -27,7 +27,8 @@ const FAULTS: [&str; 5] = [
 pub enum Comparison {
     /// States were compared by `==` whenever their fingerprints matched.
     Exact,
-    /// States were compared by fingerprint, and only a sample of them also by `==`.
+    /// States were compared by fingerprint, and perhaps only a sample of them also by `==`: they were too many to keep,
+    /// or the search ended within a layer.
     Sampled,
 }
 

@@ -46,14 +46,20 @@ impl Hashing {
     /// outlive its search.
     #[inline(always)]
     pub(crate) fn transient<S: Hash + ?Sized>(self, value: &S) -> Fingerprint {
-        let mut hasher = WordHasher {
-            front: PI[0] ^ self.spread_seed(),
-            back: PI[1],
-        };
+        let mut hasher = self.word_hasher();
         value.hash(&mut hasher);
         Fingerprint {
             low: hasher.finish(),
             high: 0,
+        }
+    }
+
+    /// Returns the hasher of [`Hashing::transient`].
+    #[inline(always)]
+    pub(crate) fn word_hasher(self) -> WordHasher {
+        WordHasher {
+            front: PI[0] ^ self.spread_seed(),
+            back: PI[1],
         }
     }
 
@@ -158,7 +164,7 @@ const PI: [u64; 3] = [
 /// Unlike there, the product is not folded. A round permutes 128 bits of state, so long values collide no more often
 /// than short ones.
 #[derive(Clone, Copy)]
-struct WordHasher {
+pub(crate) struct WordHasher {
     front: u64,
     back: u64,
 }

@@ -74,6 +74,13 @@ pub trait StateSpace: Copy + Send + Sync {
         self.fingerprint(state).low
     }
 
+    /// Returns whether [`StateSpace::compare_with_parent`] has anything to do for the latest successor. If not, a search
+    /// need not compute the fingerprint of its parent.
+    fn needs_parents(self) -> bool;
+
+    /// Detects whether a successor collides with its parent. A search must call this if their fingerprints match.
+    fn compare_with_parent(self, parent: &Self::State, successor: &Self::State);
+
     /// Evaluates the predicates whose bits are set in `open`, and returns their values as a bit mask.
     fn evaluate(self, state: &Self::State, open: u64) -> u64;
 

@@ -1,16 +1,19 @@
 //! Gives unequal states different fingerprints, even where `Hash` is coarser than `Eq`.
 //!
-//! The first states are all kept, and compared on every fingerprint hit. Later ones are sampled by fingerprint, so both
-//! states of a collision are in the sample or neither is. After a collision, all states are kept.
+//! States are kept up to a [`Quota`], and compared on every fingerprint hit. Later ones are sampled by fingerprint, so
+//! both states of a collision are in the sample or neither is. Beyond the quota, a search also compares a successor
+//! with its parent if their fingerprints match, because a step that changes only an unhashed field looks like that.
+//! After a collision, all states are kept.
 
 use std::any::{Any, TypeId};
 use std::borrow::Borrow;
 use std::collections::hash_map::Entry;
 use std::fmt::Debug;
 use std::hash::Hash;
+use std::mem::needs_drop;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::{OnceLock, PoisonError, RwLock};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
 use foldhash::HashMap;
 
@@ -18,33 +21,77 @@ use super::defects::{Defect, has};
 use super::drops::{DropGuard, GuardedCache};
 use super::fingerprint::{Fingerprint, Hashing};
 use super::invalid::refuse;
+use super::size::heap_bytes;
 
-/// The number of states up to which every fingerprint match is verified by `==`. Beyond it, only a sample is.
+/// The number of states up to which a search tests its assumptions on every state. Beyond it, it tests a sample.
 pub const SMALL_SPACE: usize = 10_000;
+/// The default quota for the states of a user's model, in bytes.
+const BUDGET: usize = 64 << 20;
+/// The divisor of a memory limit that gives the largest quota. A search on disk leaves at least that much headroom.
+const MEMORY_SHARE: usize = 8;
+/// The bytes that a kept value takes besides its own: a slot in a table that is about half full, and an allocation.
+const ENTRY_BYTES: usize = 80;
 /// The initial sampling interval for `==` checks: one fingerprint in this many.
 const FIRST_INTERVAL: u64 = 64;
-/// The number of stored states after which the sampling interval doubles.
-const SAMPLES: usize = 2048;
+/// The number of times that the sampling interval doubles while another quota of values is stored.
+const DOUBLINGS_PER_QUOTA: usize = 5;
+/// The number of doublings after which no search is large enough to add to the sample.
+const MAX_DOUBLINGS: usize = 32;
+/// The number of separately locked parts of the table, so that threads rarely wait for each other.
+const SHARDS: usize = 32;
 
 /// The part of an error message that says why a collision cannot be resolved.
 pub(crate) const SHARED: &str = "Checkpoints and distributed searches cannot resolve that";
 
+/// The amount of values that an [`Identifier`] keeps before it begins to sample them.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub(crate) enum Quota {
+    /// There is no limit.
+    #[default]
+    All,
+    /// [`SMALL_SPACE`] values. That suffices if concord's own code hashes them, so that they collide only by chance.
+    SmallSpace,
+    /// Values up to this estimated size. Their `Hash` is a user's, which may omit a field.
+    Bytes(usize),
+}
+
+impl Quota {
+    /// Returns the quota for the states of a user's model, in a search that may use `memory` bytes.
+    pub(crate) fn within(memory: Option<usize>) -> Self {
+        Quota::Bytes(memory.map_or(BUDGET, |memory| BUDGET.min(memory / MEMORY_SHARE)))
+    }
+}
+
 /// A table that assigns distinct fingerprints to unequal values, by storing and comparing all or a sample of them.
-#[doc(hidden)]
 #[derive(Default)]
 pub struct Identifier {
     hashing: Hashing,
-    is_exact: bool,
+    quota: Quota,
     /// Whether a checkpoint or another process relies on the fingerprints. A collision is then an error, because its
     /// resolution depends on the order in which values arrive.
     is_shared: bool,
     /// The sampling mask: a fingerprint is in the sample if it has none of these bits.
     mask: AtomicU64,
-    kept: GuardedCache<RwLock<HashMap<Fingerprint, Stored>>>,
-    /// The number of values stored so far, including those later dropped from the sample.
-    count: AtomicUsize,
+    /// Held while the mask changes, so that no thread begins to sample after another has found a collision.
+    mask_lock: Mutex<()>,
+    /// Whether the table is bypassed; see [`Identifier::pause`].
+    is_paused: AtomicBool,
+    /// Allocated on first use, because most descriptions of a model identify nothing.
+    table: GuardedCache<OnceLock<Box<Table>>>,
     collision: OnceLock<String>,
 }
+
+#[derive(Default)]
+struct Table {
+    shards: [Shard; SHARDS],
+    /// The part of the quota that the values stored so far have used, including those later dropped from the sample.
+    spent: AtomicUsize,
+}
+
+/// A part of the table, on its own cache lines.
+#[derive(Default)]
+#[repr(align(128))]
+struct Shard(Mutex<HashMap<Fingerprint, Stored>>);
 
 type Stored = DropGuard<Box<dyn StoredValue>>;
 
@@ -62,9 +109,11 @@ impl<T: Any + Clone + Debug + Send + Sync> StoredValue for T {
 trait Probe: Debug {
     fn equals(&self, kept: &dyn Any) -> bool;
     fn keep(&self) -> Box<dyn StoredValue>;
+    /// Estimates the size of a kept copy.
+    fn bytes(&self) -> usize;
 }
 
-impl<S: PartialEq + Debug + ToOwned<Owned: StoredValue> + ?Sized> Probe for &S {
+impl<S: Hash + PartialEq + Debug + ToOwned<Owned: StoredValue> + ?Sized> Probe for &S {
     fn equals(&self, kept: &dyn Any) -> bool {
         kept.downcast_ref::<S::Owned>().map(Borrow::borrow) == Some(*self)
     }
@@ -72,16 +121,24 @@ impl<S: PartialEq + Debug + ToOwned<Owned: StoredValue> + ?Sized> Probe for &S {
     fn keep(&self) -> Box<dyn StoredValue> {
         Box::new(S::to_owned(self))
     }
+
+    fn bytes(&self) -> usize {
+        if const { needs_drop::<S::Owned>() } {
+            size_of::<S::Owned>() + heap_bytes::<S>(self)
+        } else {
+            size_of::<S::Owned>()
+        }
+    }
 }
 
 /// The panic payload that restarts a search. After a collision, states outside the sample may have been merged.
 pub(super) struct Restart;
 
 impl Identifier {
-    pub(crate) fn new(hashing: Hashing, is_exact: bool, is_shared: bool) -> Self {
+    pub(crate) fn new(hashing: Hashing, quota: Quota, is_shared: bool) -> Self {
         Identifier {
             hashing,
-            is_exact,
+            quota,
             is_shared,
             ..Identifier::default()
         }
@@ -101,7 +158,7 @@ impl Identifier {
     #[inline(always)]
     pub(crate) fn identify_hashed<S>(&self, mut fingerprint: Fingerprint, state: &S) -> Fingerprint
     where
-        S: PartialEq + Debug + ToOwned<Owned: Any + Clone + Debug + Send + Sync> + ?Sized,
+        S: Hash + PartialEq + Debug + ToOwned<Owned: Any + Clone + Debug + Send + Sync> + ?Sized,
     {
         if has(Defect::MergedStates) {
             fingerprint.low <<= 56;
@@ -109,6 +166,20 @@ impl Identifier {
             return self.resolve(fingerprint, &state);
         }
         fingerprint
+    }
+
+    /// Returns whether a search must [compare](Identifier::compare) a successor that it has just identified with its
+    /// parent, if their fingerprints match.
+    #[inline(always)]
+    pub(crate) fn needs_parents(&self) -> bool {
+        matches!(self.quota, Quota::Bytes(_)) && self.is_sampling()
+    }
+
+    /// Compares two states that have one fingerprint, and handles their collision if they are unequal.
+    pub(crate) fn compare<S: PartialEq + Debug>(&self, one: &S, other: &S) {
+        if one != other {
+            self.collide(one, other);
+        }
     }
 
     /// Returns a number that uniquely identifies a key and its type. The table must be in exact mode.
@@ -120,12 +191,22 @@ impl Identifier {
         self.resolve(fingerprint, &key).low
     }
 
-    /// Empties the sample, before a search with another fingerprint function. A collision is remembered.
+    /// Empties the table and renews its quota, before another search. A collision is remembered.
     pub fn clear(&self) {
-        let mut table = self.kept.write().unwrap_or_else(PoisonError::into_inner);
-        table.clear();
-        self.count.store(0, Ordering::Relaxed);
+        if let Some(table) = self.table.get() {
+            for shard in &table.shards {
+                *lock(&shard.0) = HashMap::default();
+            }
+            table.spent.store(0, Ordering::Relaxed);
+        }
         self.mask.store(0, Ordering::Relaxed);
+        self.pause(false);
+    }
+
+    /// Bypasses the table or uses it again, unless it is exact. A side search on which no pass relies must not spend
+    /// the quota, because its extent depends on the threads.
+    pub(crate) fn pause(&self, is_paused: bool) {
+        self.is_paused.store(is_paused, Ordering::Relaxed);
     }
 
     /// Returns the `Debug` text of the first two unequal values that had the same fingerprint, if any.
@@ -142,60 +223,96 @@ impl Identifier {
         self.is_shared
     }
 
-    /// Returns whether all states are compared by equality, and not only a sample.
+    /// Returns whether all states are compared by equality, however many there are.
     pub fn is_exact(&self) -> bool {
-        self.is_exact || self.collision().is_some()
+        self.quota == Quota::All || self.collision().is_some()
+    }
+
+    /// Returns whether the values have exceeded the quota, so that only a sample of them is compared.
+    #[inline(always)]
+    pub fn is_sampling(&self) -> bool {
+        self.mask.load(Ordering::Relaxed) != 0
+    }
+
+    /// Returns whether the table has identified any state whose `Hash` is a user's.
+    pub fn has_users_states(&self) -> bool {
+        matches!(self.quota, Quota::Bytes(_)) && self.table.get().is_some()
     }
 
     /// Returns the value's unique fingerprint, by probing linearly from `fingerprint` for one that is free or belongs
     /// to an equal value.
-    #[cold]
+    #[inline(never)]
     fn resolve(&self, mut fingerprint: Fingerprint, value: &dyn Probe) -> Fingerprint {
+        if self.is_paused.load(Ordering::Relaxed) && !self.is_exact() {
+            return fingerprint;
+        }
+        let table = self.table.get_or_init(Box::default);
         loop {
-            let table = self.kept.read().unwrap_or_else(PoisonError::into_inner);
-            while let Some(kept) = table.get(&fingerprint) {
-                if value.equals(&***kept) {
-                    return fingerprint;
+            // The mask tests the lower bits.
+            let mut shard = lock(&table.shards[(fingerprint.low >> 48) as usize % SHARDS].0);
+            match shard.entry(fingerprint) {
+                Entry::Occupied(kept) if value.equals(&***kept.get()) => return fingerprint,
+                Entry::Occupied(kept) => self.collide(kept.get(), value),
+                Entry::Vacant(entry) => {
+                    entry.insert(DropGuard::new(value.keep()));
+                    break;
                 }
-                self.collide(kept, value);
-                // The step is odd, so the probe repeats no fingerprint before it has tried them all.
-                fingerprint.low = fingerprint.low.wrapping_add(0x9e37_79b9_7f4a_7c15);
             }
-            // `insert` needs the write lock. If another thread takes the fingerprint in between, the next round
-            // compares with that thread's value.
-            drop(table);
-            if self.insert(fingerprint, DropGuard::new(value.keep())) {
-                return fingerprint;
+            // The step is odd, so the probe repeats no fingerprint before it has tried them all.
+            fingerprint.low = fingerprint.low.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        }
+        self.charge(table, value);
+        fingerprint
+    }
+
+    /// Counts a new value against the quota, and narrows the sample if that is spent.
+    fn charge(&self, table: &Table, value: &dyn Probe) {
+        let (cost, quota) = match self.quota {
+            Quota::All => return,
+            _ if self.is_exact() => return,
+            Quota::SmallSpace => (1, SMALL_SPACE),
+            // Even a sample of tiny states stays small enough for the CPU's cache.
+            Quota::Bytes(quota) if self.is_sampling() => {
+                (value.bytes().max(quota / SMALL_SPACE), quota)
             }
+            Quota::Bytes(quota) => (ENTRY_BYTES + value.bytes(), quota),
+        };
+        let spent = table.spent.fetch_add(cost, Ordering::Relaxed) + cost;
+        if spent > quota {
+            let doublings = (spent - quota) / (quota / DOUBLINGS_PER_QUOTA).max(1);
+            self.narrow(table, (FIRST_INTERVAL << doublings.min(MAX_DOUBLINGS)) - 1);
         }
     }
 
-    /// Stores a value under a fingerprint. Returns false if another thread took the fingerprint first.
-    fn insert(&self, fingerprint: Fingerprint, value: Stored) -> bool {
-        let mut table = self.kept.write().unwrap_or_else(PoisonError::into_inner);
-        let Entry::Vacant(entry) = table.entry(fingerprint) else {
-            return false;
-        };
-        entry.insert(value);
-        let count = self.count.fetch_add(1, Ordering::Relaxed) + 1;
-        if count > SMALL_SPACE && !self.is_exact() {
-            // The mask only gains bits, so a fingerprint that is in the sample has been in it from the start.
-            let mask = (FIRST_INTERVAL << ((count - SMALL_SPACE) / SAMPLES)) - 1;
-            let earlier = self.mask.swap(mask, Ordering::Relaxed);
+    /// Adds bits to the mask, and drops the values that are then outside the sample.
+    fn narrow(&self, table: &Table, mask: u64) {
+        let guard = lock(&self.mask_lock);
+        if self.is_exact() {
+            return;
+        }
+        // The mask only gains bits, so a fingerprint that is in the sample has been in it from the start.
+        let earlier = self.mask.fetch_or(mask, Ordering::Relaxed);
+        // A thread that finds a collision holds a shard while it waits for this lock.
+        drop(guard);
+        if earlier >= mask {
+            return;
+        }
+        for shard in &table.shards {
+            let mut shard = lock(&shard.0);
             if earlier == 0 {
                 // Left in place, the remaining values would keep the allocator from reusing the pages of the others.
-                let sample = table.iter().filter(|(it, _)| it.low & mask == 0);
-                *table = sample
+                let sample = shard.iter().filter(|(it, _)| it.low & mask == 0);
+                *shard = sample
                     .map(|(it, value)| (*it, DropGuard::new((***value).copy())))
                     .collect();
-            } else if earlier != mask {
-                table.retain(|it, _| it.low & mask == 0);
+            } else {
+                shard.retain(|it, _| it.low & mask == 0);
             }
         }
-        true
     }
 
     /// Records a collision between two unequal values, and switches from sampling to comparing all values.
+    #[cold]
     fn collide(&self, one: &dyn Debug, other: &dyn Debug) {
         let both = self
             .collision
@@ -203,12 +320,18 @@ impl Identifier {
         if self.is_shared {
             refuse_collision(both);
         }
+        let _guard = lock(&self.mask_lock);
         // Without a mask, every state so far was compared and none was merged, so the search can go on.
         if self.mask.swap(0, Ordering::Relaxed) != 0 {
             // Unlike `panic!`, this does not run the panic hook, so it prints nothing.
             resume_unwind(Box::new(Restart));
         }
     }
+}
+
+/// Locks a mutex, although a restart or a panic of the model has unwound through it.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Aborts the search with an error about a fingerprint collision, which a checkpoint or a distributed search cannot

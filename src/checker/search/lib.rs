@@ -48,6 +48,7 @@ pub mod reads;
 pub mod sampling;
 pub mod signature;
 pub mod simulator;
+mod size;
 pub mod time;
 pub(crate) mod values;
 pub mod visited;

@@ -208,6 +208,7 @@ fn expand<M: StateSpace>(
             space.audit(&state, repeats);
         }
         let before = steps.kinds.len();
+        let mut parent = None;
         steps.cut += space.steps(&state, &mut actions, |action, next| {
             if steps.kinds.len() > before + 1 && has(Defect::SkippedSuccessor) {
                 return;
@@ -219,6 +220,11 @@ fn expand<M: StateSpace>(
             }
             let place = steps.kinds.len() - 1;
             let fingerprint = space.fingerprint(&next);
+            if space.needs_parents()
+                && fingerprint == *parent.get_or_insert_with(|| space.fingerprint(&state))
+            {
+                space.compare_with_parent(&state, &next);
+            }
             if worker.is_replayed {
                 let position = action.and_then(|(_, position)| position.try_into().ok());
                 steps.positions.push(position.unwrap_or(NO_POSITION));

@@ -198,7 +198,7 @@ pub struct Check {
     #[serde(default)]
     strict: bool,
 
-    /// Store whole states in memory instead of fingerprints and compare them by Eq, even in large state spaces.
+    /// Keep all states in memory and compare them by Eq, instead of about 64 MiB of them.
     #[arg(long)]
     #[serde(default)]
     exact: bool,

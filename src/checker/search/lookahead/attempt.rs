@@ -64,7 +64,10 @@ pub fn attempt(
             let start = || Sweep::new(model.values(setting.pool, Detail::NewStates), setting);
             let mut sweep = sweep.borrow_mut();
             let share = (explored.states() + explored.ahead.states) / budget;
-            if !sweep.get_or_insert_with(start).is_safe_up_to(share) {
+            model.states.pause(true);
+            let is_safe = sweep.get_or_insert_with(start).is_safe_up_to(share);
+            model.states.pause(false);
+            if !is_safe {
                 speculation.restart_with_graph();
             }
         }

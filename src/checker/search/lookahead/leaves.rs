@@ -9,6 +9,7 @@ const MAX_RESUMED_DEPTH: u32 = 256;
 /// A state that the lookahead has found but not expanded yet.
 pub(super) struct Leaf<S> {
     pub(super) state: S,
+    pub(super) fingerprint: u64,
     /// The bit mask of the properties that the state decides.
     pub(super) settles: u64,
     /// The length of the path on which the state was found.

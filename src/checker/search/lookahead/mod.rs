@@ -222,13 +222,18 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
 impl<M: StateSpace> Frontier for Lookahead<'_, M> {
     fn begin(&mut self) -> Steps {
         let recorder = &mut self.recorders[0];
-        let mut initial = self.space.initial();
-        initial.retain(|state| recorder.push(self.space.transient_fingerprint(state)));
+        let mut initial = Vec::new();
+        for state in self.space.initial() {
+            let fingerprint = self.space.transient_fingerprint(&state);
+            if recorder.push(fingerprint) {
+                initial.push((state, fingerprint));
+            }
+        }
         // The audit counts only the calls of expansions.
         recorder.calls = 0;
         let mut new = Vec::new();
         recorder.look_up(&self.nodes, &mut new);
-        for (state, node) in initial
+        for ((state, fingerprint), node) in initial
             .into_iter()
             .zip(new)
             .filter(|(_, node)| *node != NONE)
@@ -238,6 +243,7 @@ impl<M: StateSpace> Frontier for Lookahead<'_, M> {
                 node,
                 Leaf {
                     state,
+                    fingerprint,
                     settles,
                     depth: 0,
                 },

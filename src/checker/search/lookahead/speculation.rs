@@ -62,7 +62,7 @@ impl Speculation {
         if self.is_early {
             MIN_STATES / 64
         } else if self.may_stop {
-            // Such a search compares the same states exactly, whether or not it looks ahead.
+            // Such a search is repeated if it stops after it has looked ahead, which a small space does not repay.
             SMALL_SPACE
         } else {
             MIN_STATES

@@ -120,7 +120,7 @@ impl<M: StateSpace> Turn<'_, M> {
     #[inline]
     fn expand(
         &self,
-        Leaf { state, depth, .. }: &Leaf<M::State>,
+        parent: &Leaf<M::State>,
         recorder: &mut Recorder,
         actions: &mut Vec<M::Action>,
         successors: &mut Stack<M::State>,
@@ -128,7 +128,7 @@ impl<M: StateSpace> Turn<'_, M> {
         let repeats = audit::repeats(recorder.calls, recorder.expanded);
         let before = recorder.calls;
         recorder.cut += self.space.audited_steps(
-            state,
+            &parent.state,
             actions,
             repeats,
             #[inline(always)]
@@ -137,11 +137,16 @@ impl<M: StateSpace> Turn<'_, M> {
                     return;
                 }
                 recorder.tally[usize::from(kind)] += 1;
-                if recorder.push(self.space.transient_fingerprint(&next)) {
+                let fingerprint = self.space.transient_fingerprint(&next);
+                if fingerprint == parent.fingerprint {
+                    self.space.compare_with_parent(&parent.state, &next);
+                }
+                if recorder.push(fingerprint) {
                     let leaf = Leaf {
                         state: next,
+                        fingerprint,
                         settles: 0,
-                        depth: depth + 1,
+                        depth: parent.depth + 1,
                     };
                     successors.push((NONE, leaf));
                 }

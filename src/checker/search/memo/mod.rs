@@ -94,6 +94,12 @@ pub(crate) trait Inspector: Sync {
 
     /// Returns the fingerprint of the state's representative under symmetry reduction.
     fn representative_fingerprint(&self, state: &dyn Any) -> Fingerprint;
+
+    /// Returns whether the representatives are too many to keep, so that they must be compared with their parents'.
+    fn needs_parent_representatives(&self) -> bool;
+
+    /// Detects whether a successor's representative collides with its parent's, whose fingerprint it has.
+    fn compare_representatives(&self, parent: &dyn Any, successor: &dyn Any);
 }
 
 /// One state's memoized transitions and predicate values, to be compared with the model's own.

@@ -149,7 +149,11 @@ impl Worker {
         detail: Detail,
         context: Context<'_>,
     ) -> Steps {
-        let fingerprints = self.identify(&expanded.targets, Some(visited), context);
+        self.identify(&expanded.targets, Some(visited), context);
+        if context.machine.is_symmetric && context.inspector.needs_parent_representatives() {
+            self.compare_with_parents(expanded, context);
+        }
+        let fingerprints = &self.fingerprints;
         let mut steps = Steps::with_capacity(expanded.spans.len(), fingerprints.len());
         expanded.unknown.clear();
         for (state, span) in (0..).zip(&expanded.spans) {
@@ -185,6 +189,29 @@ impl Worker {
         retain(&mut steps.places, &may_be_new);
         retain(&mut expanded.unknown, &may_be_new);
         steps.tally()
+    }
+
+    /// Compares each of the successors that were just identified with its parent, if their fingerprints match. Only
+    /// symmetry needs that, because it replaces the hash of a row by the model's own.
+    fn compare_with_parents(&mut self, expanded: &Expanded, mut context: Context<'_>) {
+        let successors = std::mem::take(&mut self.fingerprints);
+        context.checks_boundary = false;
+        self.identify(&expanded.from.rows, None, context);
+        let parents = std::mem::replace(&mut self.fingerprints, successors);
+        let mut parent_scratch = None;
+        for (source, (span, fingerprint)) in expanded.spans.iter().zip(parents).enumerate() {
+            let parent = expanded.source(source, context.width);
+            for step in span.clone() {
+                let successor = expanded.target(step, context.width);
+                if self.fingerprints[step] == fingerprint && successor != parent {
+                    let decoder = context.decoder;
+                    context.inspector.compare_representatives(
+                        decoder.decode(parent, context.scratch(&mut parent_scratch)),
+                        decoder.decode(successor, context.scratch(&mut self.scratch)),
+                    );
+                }
+            }
+        }
     }
 
     /// Evaluates the still needed predicates that are not memoized, on the decoded state.

@@ -10,11 +10,12 @@ use super::schema::{MAX_PREDICATES, Schema};
 use super::{
     Checkable, Deepening, DynModel, DynSearch, FairKinds, Kind, PropertyInfo, Settings, Typed,
 };
+use crate::assurance::Comparison;
 use crate::disk::{Reloading, Replayed};
 use crate::fairness::Strength;
 use crate::fingerprint::Hashing;
 use crate::frontier::{Detail, Frontier};
-use crate::identifier::Identifier;
+use crate::identifier::{Identifier, Quota};
 use crate::liveness::Liveness;
 use crate::lookahead::{Lookahead, Speculation};
 use crate::memo::Memoized;
@@ -60,6 +61,8 @@ pub struct Options {
     pub beyond: BoundaryPolicy,
     pub hashing: Hashing,
     pub is_exact: bool,
+    /// The bytes that the search may use, if they are limited. It keeps fewer states for comparison if they are few.
+    pub memory: Option<usize>,
     /// Whether a checkpoint or another process relies on the fingerprints.
     pub is_shared: bool,
     /// Whether this is an exhaustive search, the only use in which the model's partial-order reduction applies.
@@ -168,6 +171,17 @@ impl<'a> Description<'a> {
         skipped_goals.retain(|property| options.keeps_fairness && property.kind.is_liveness());
         let kinds = Kinds::new(&*model, &[&properties[..], &skipped_goals].concat());
         let compiled = CompiledProperties::new(expectations, usize::from(kinds.pseudo()) + 1);
+        let rows = if options.is_exact {
+            Quota::All
+        } else {
+            Quota::SmallSpace
+        };
+        // Only data types and nodes have a simulator, and no user's `Hash` takes part in their states.
+        let states = if options.is_exact || schema.simulator.is_some() {
+            rows
+        } else {
+            Quota::within(options.memory)
+        };
         Description {
             has_liveness: compiled.has_liveness() || !skipped_goals.is_empty(),
             skipped_goals,
@@ -180,9 +194,9 @@ impl<'a> Description<'a> {
             premises,
             guard,
             kinds,
-            states: Identifier::new(options.hashing, options.is_exact, options.is_shared),
-            rows: Identifier::new(options.hashing, options.is_exact, options.is_shared),
-            keys: Identifier::new(Hashing::default(), true, options.is_shared),
+            states: Identifier::new(options.hashing, states, options.is_shared),
+            rows: Identifier::new(options.hashing, rows, options.is_shared),
+            keys: Identifier::new(Hashing::default(), Quota::All, options.is_shared),
             action_numbers: ActionNumbers::new(),
             calls: AtomicUsize::new(0),
         }
@@ -225,6 +239,15 @@ impl<'a> Description<'a> {
                 .then_some("the model has no initial state within its boundary")
         };
         self.schema().mistake.as_deref().or_else(no_start)
+    }
+
+    /// Returns how the states that this description has identified were compared with each other.
+    pub fn comparison(&self) -> Comparison {
+        if self.states.is_sampling() || self.rows.is_sampling() {
+            Comparison::Sampled
+        } else {
+            Comparison::Exact
+        }
     }
 
     /// Returns the model's properties, bounds and other metadata.

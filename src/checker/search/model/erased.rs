@@ -110,6 +110,13 @@ pub trait DynSearch: Send + Sync {
         state: &dyn AnyValue,
         hash: Option<u64>,
     ) -> Fingerprint;
+    /// Detects whether a successor collides with its parent, whose fingerprint it has.
+    fn compare_with_parent(
+        &self,
+        of: &Description<'_>,
+        parent: &dyn AnyValue,
+        successor: &dyn AnyValue,
+    );
     fn line_successor(&self, state: &dyn AnyValue, action: &dyn AnyValue) -> Option<(State, bool)>;
 
     /// Returns the unmemoized search frontier, monomorphized for the model's state type.

@@ -82,6 +82,16 @@ impl<M: StateSpace> StateSpace for GuardedSpace<M> {
     }
 
     #[inline(always)]
+    fn needs_parents(self) -> bool {
+        self.0.needs_parents()
+    }
+
+    #[inline(always)]
+    fn compare_with_parent(self, parent: &Self::State, successor: &Self::State) {
+        self.0.compare_with_parent(parent, successor);
+    }
+
+    #[inline(always)]
     fn evaluate(self, state: &Self::State, open: u64) -> u64 {
         self.0.evaluate(state, open)
     }

@@ -227,6 +227,12 @@ impl Description<'_> {
         }
     }
 
+    /// Returns the model's state, unless its representative fails. That failure shows when the state is evaluated.
+    fn identifiable<'s>(&self, state: &'s State) -> Option<&'s dyn AnyValue> {
+        let fails = |_| self.catch(|| self.representative(state)).is_err();
+        state.value().filter(|_| !self.guard.is_some_and(fails))
+    }
+
     fn guard_mask(&self) -> u64 {
         self.guard.map_or(0, |at| self.compiled.claims[at].mask())
     }
@@ -284,13 +290,23 @@ impl StateSpace for &Description<'_> {
     }
 
     fn fingerprint(self, state: &State) -> Fingerprint {
-        // A failing representative shows when the state is evaluated.
-        let fails = |_| self.catch(|| self.representative(state)).is_err();
-        match state.value().filter(|_| !self.guard.is_some_and(fails)) {
+        match self.identifiable(state) {
             Some(value) => self
                 .search()
                 .fingerprint(self, value, Some(state.cached_hash())),
             None => self.options.hashing.fingerprint(state),
+        }
+    }
+
+    fn needs_parents(self) -> bool {
+        self.states.needs_parents()
+    }
+
+    fn compare_with_parent(self, parent: &State, successor: &State) {
+        if let Some(parent) = self.identifiable(parent)
+            && let Some(successor) = self.identifiable(successor)
+        {
+            self.search().compare_with_parent(self, parent, successor);
         }
     }
 

@@ -475,6 +475,16 @@ impl<M: Searchable> DynSearch for Typed<'_, M> {
         of.states.identify_hashed(fingerprint, state)
     }
 
+    fn compare_with_parent(
+        &self,
+        of: &Description<'_>,
+        parent: &dyn AnyValue,
+        successor: &dyn AnyValue,
+    ) {
+        self.space(of)
+            .compare_with_parent(parent.get(), successor.get());
+    }
+
     fn line_successor(&self, state: &dyn AnyValue, action: &dyn AnyValue) -> Option<(State, bool)> {
         let step = self
             .definition
@@ -853,6 +863,23 @@ impl<M: Searchable> StateSpace for Space<'_, M> {
         self.of.states.identify_hashed(hash, state).low
     }
 
+    #[inline(always)]
+    fn needs_parents(self) -> bool {
+        self.of.states.needs_parents()
+    }
+
+    #[inline(never)]
+    fn compare_with_parent(self, parent: &M::State, successor: &M::State) {
+        // Most such steps change nothing, which is cheaper to see without the representatives.
+        if !self.needs_parents() || parent == successor {
+            return;
+        }
+        self.of.states.compare(
+            self.representative(parent).as_ref().unwrap_or(parent),
+            self.representative(successor).as_ref().unwrap_or(successor),
+        );
+    }
+
     fn evaluate(self, state: &M::State, open: u64) -> u64 {
         self.typed.evaluate_typed(state, open)
     }
@@ -874,6 +901,14 @@ impl<M: Searchable> Inspector for Space<'_, M> {
     fn representative_fingerprint(&self, state: &dyn Any) -> Fingerprint {
         self.typed
             .fingerprint(self.of, decoded::<M::State>(state), None)
+    }
+
+    fn needs_parent_representatives(&self) -> bool {
+        self.needs_parents()
+    }
+
+    fn compare_representatives(&self, parent: &dyn Any, successor: &dyn Any) {
+        self.compare_with_parent(decoded(parent), decoded(successor));
     }
 }
 

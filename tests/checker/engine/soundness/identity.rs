@@ -1,5 +1,6 @@
 //! Tests that unequal states are never merged, and that one model's results are never reused for another.
 
+use std::borrow::Cow;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use concord_checker::checker::{Comparison, Verdict};
@@ -19,6 +20,16 @@ fn with_twins(max: i64, has_twin: fn(Point) -> bool) -> Check<Plane> {
     Check::new(model).always("no twin", |_, point| point.2 == 0)
 }
 
+/// Returns a grid whose last corner leads to an unequal state with the hash of a point ten steps earlier.
+fn with_distant_twin(max: i64) -> Plane {
+    let grid = grid(max);
+    plane(move |point| match point {
+        Point(_, _, 1) => Vec::new(),
+        _ if point == Point(max, max, 0) => vec![go(2, "twin", Point(max - 5, max - 5, 1))],
+        _ => (grid.moves)(point),
+    })
+}
+
 #[test]
 #[ignore = "long"]
 fn signed_states_are_all_found_with_any_fingerprint() {
@@ -30,11 +41,11 @@ fn signed_states_are_all_found_with_any_fingerprint() {
     let wide = everywhere(&|| check().wide_fingerprints().fingerprint_seed(9));
     assert_says(
         wide[0].assurance().unwrap(),
-        "128-bit fingerprint, and a sample by Eq; fingerprint seed 9",
+        "states compared exactly; fingerprint seed 9",
     );
     for checked in wide.into_iter().chain([check().run()]) {
         assert_eq!(checked.states(), 120 * 120);
-        assert_eq!(checked.assurance().unwrap().comparison, Comparison::Sampled);
+        assert_eq!(comparison(&checked), Comparison::Exact);
     }
 }
 
@@ -55,23 +66,253 @@ fn single_collision_in_a_small_space_is_resolved_or_refused() {
 }
 
 #[test]
-#[ignore = "long"]
-fn collision_in_the_sample_restarts_the_search() {
-    for checked in locally(&|| with_twins(129, |point| point.0.min(point.1) >= 100)) {
-        assert_eq!(checked.states(), 130 * 130 + 30 * 30);
-        assert_eq!(checked.assurance().unwrap().comparison, Comparison::Exact);
+fn collision_beyond_ten_thousand_states_is_resolved_or_refused() {
+    let check = || Check::new(with_distant_twin(110)).always("no twin", |_, point| point.2 == 0);
+    for checked in locally(&check) {
+        assert_eq!(checked.verdict("no twin"), Verdict::Violated);
+    }
+    for result in shared(&check) {
+        assert_says(result.unwrap_err(), "Point(105, 105, 1)");
     }
 }
 
 #[test]
-fn exact_search_finds_a_collision_outside_the_sample() {
-    let check = || with_twins(110, |point| point.0 + point.1 == 220);
-    assert_eq!(
-        check().run().assurance().unwrap().comparison,
-        Comparison::Sampled
-    );
+fn resumed_search_compares_with_the_states_of_the_earlier_run() {
+    let check = |model: Plane| Check::new(model).always("no twin", |_, point| point.2 == 0);
+    let resumed = |model: Plane| {
+        let folder = tempfile::tempdir().unwrap();
+        let disk = Disk::checkpoint(folder.path());
+        let begun = check(model.clone()).max_depth(200).run_on_disk(&disk);
+        assert!(begun.unwrap().states() > 12_000);
+        check(model).run_on_disk(&disk)
+    };
+    // The signature recomputes neither of the two states.
+    let model = plane(|point| {
+        let mut moves = (grid(110).moves)(point);
+        match point {
+            Point(103, 104, 0) => moves.push(go(2, "twin", Point(83, 91, 1))),
+            Point(_, _, 1) => moves.clear(),
+            _ => {}
+        }
+        moves
+    });
+    assert_says(resumed(model).unwrap_err(), "Point(83, 91, 1)");
+    assert_eq!(comparison(&resumed(grid(110)).unwrap()), Comparison::Exact);
+}
+
+/// A model whose states are so large that about 8,000 of them fill the budget.
+struct Heavy(Plane);
+
+#[derive(Clone, PartialEq)]
+struct HeavyPoint(Point, [u8; 8192]);
+
+impl Hash for HeavyPoint {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.0.hash(hasher);
+    }
+}
+
+impl Debug for HeavyPoint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+impl Model for Heavy {
+    type State = HeavyPoint;
+    type Action = Move;
+
+    fn init_states(&self) -> Vec<HeavyPoint> {
+        vec![HeavyPoint(at(0), [0; _])]
+    }
+
+    fn actions(&self, state: &HeavyPoint, moves: &mut Vec<Move>) {
+        self.0.actions(&state.0, moves);
+    }
+
+    fn next_state(&self, state: &HeavyPoint, action: Move) -> Option<HeavyPoint> {
+        Some(HeavyPoint(action.target, state.1))
+    }
+}
+
+fn heavy(model: Plane) -> Check<Heavy> {
+    Check::new(Heavy(model)).always("no twin", |_, state| state.0.2 == 0)
+}
+
+fn comparison<M: Searchable>(checked: &Checked<M>) -> Comparison {
+    checked.assurance().unwrap().comparison
+}
+
+#[test]
+#[ignore = "long"]
+fn successor_is_compared_with_its_parent_beyond_the_budget() {
+    // On a line, every search has spent its budget before it reaches the twin.
+    let line = plane(|point @ Point(x, _, _)| {
+        let target = if x < 9_000 { at(x + 1) } else { Point(x, 0, 1) };
+        vec![go(0, "stay", point), go(1, "go", target)]
+    });
+    let check = || heavy(line.clone());
+    let mut all = locally(&check);
+    all.push(check().depth_first().run());
+    all.push(check().fail_fast().run());
+    all.push(check().symmetry_fn(HeavyPoint::clone).run());
+    for checked in all {
+        assert_eq!(checked.steps("no twin"), Some(9_001));
+        assert_eq!(comparison(&checked), Comparison::Exact);
+    }
+    for result in shared(&check) {
+        assert_says(result.unwrap_err(), "Point(9000, 0, 1)");
+    }
+}
+
+#[test]
+#[ignore = "long"]
+fn collision_in_the_sample_restarts_the_search() {
+    // A twin collides with its grandparent, which only the sample can show.
+    let line = plane(|Point(x, _, twin)| {
+        let next = (twin == 0 && x < 10_000).then(|| go(0, "go", at(x + 1)));
+        let back = (twin == 0 && x > 9_000).then(|| go(1, "twin", Point(x - 1, 0, 1)));
+        next.into_iter().chain(back).collect()
+    });
+    for checked in locally(&|| heavy(line.clone())) {
+        assert_eq!(checked.states(), 11_001);
+        assert_eq!(comparison(&checked), Comparison::Exact);
+    }
+}
+
+#[test]
+#[ignore = "long"]
+fn only_an_exact_search_finds_a_distant_collision_beyond_the_budget() {
+    let line = plane(|point| match point {
+        Point(_, _, 1) => Vec::new(),
+        Point(9_000, ..) => vec![go(1, "twin", Point(8_990, 0, 1))],
+        Point(x, ..) => vec![go(0, "go", at(x + 1))],
+    });
+    let check = || heavy(line.clone());
+    assert_eq!(comparison(&check().run()), Comparison::Sampled);
     assert_eq!(check().exact().run().verdict("no twin"), Verdict::Violated);
     assert!(shared(&|| check().exact()).iter().all(Result::is_err));
+}
+
+#[test]
+#[ignore = "long"]
+fn comparison_is_exact_up_to_the_budget_on_every_backend() {
+    for (max, expected) in [(88, Comparison::Exact), (89, Comparison::Sampled)] {
+        let check = || heavy(grid(max));
+        let shared = shared(&check).into_iter().map(Result::unwrap);
+        for checked in shared.chain(locally(&check)) {
+            assert_eq!(comparison(&checked), expected);
+        }
+    }
+}
+
+#[test]
+fn memoized_representative_is_compared_with_its_parent_beyond_the_budget() {
+    const END: u32 = 2_000;
+
+    /// A state whose text is as long as that of 100 kB of data.
+    #[derive(Clone, PartialEq, Eq)]
+    struct Progress(u32, bool);
+    impl Hash for Progress {
+        fn hash<H: Hasher>(&self, hasher: &mut H) {
+            self.0.hash(hasher);
+        }
+    }
+    impl Debug for Progress {
+        fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+            f.write_str(&" ".repeat(100_000))
+        }
+    }
+
+    struct Ticker;
+    impl Actor for Ticker {
+        type Msg = ();
+        type State = Progress;
+        type Timer = ();
+        type Random = ();
+        type Storage = ();
+
+        fn on_start(&self, _: Id, _: &Option<()>, out: &mut Out<Self>) -> Progress {
+            out.set_timer((), model_timeout());
+            Progress(0, false)
+        }
+
+        fn on_timeout(&self, _: Id, state: &mut Cow<'_, Progress>, (): &(), out: &mut Out<Self>) {
+            out.set_timer((), model_timeout());
+            *state.to_mut() = Progress(END.min(state.0 + 1), state.0 == END);
+        }
+    }
+    let check = Check::actors(ActorModel::new((), ()).actor(Ticker));
+    let checked = check.symmetry_fn(Clone::clone).run();
+    assert_eq!(checked.states(), END as usize + 2);
+}
+
+#[test]
+fn kept_states_stay_near_the_budget_if_the_hash_omits_their_heap() {
+    const PAYLOAD: usize = 64 << 10;
+    static ALIVE: AtomicUsize = AtomicUsize::new(0);
+    static PEAK: AtomicUsize = AtomicUsize::new(0);
+
+    #[derive(Debug, PartialEq)]
+    struct Page(u32, String);
+    impl Page {
+        fn new(number: u32) -> Self {
+            PEAK.fetch_max(ALIVE.fetch_add(1, Ordering::Relaxed), Ordering::Relaxed);
+            Page(number, "x".repeat(PAYLOAD))
+        }
+    }
+    impl Clone for Page {
+        fn clone(&self) -> Self {
+            Page::new(self.0)
+        }
+    }
+    impl Drop for Page {
+        fn drop(&mut self) {
+            ALIVE.fetch_sub(1, Ordering::Relaxed);
+        }
+    }
+    impl Hash for Page {
+        fn hash<H: Hasher>(&self, hasher: &mut H) {
+            self.0.hash(hasher);
+        }
+    }
+
+    struct Book;
+    impl Model for Book {
+        type State = Page;
+        type Action = u32;
+
+        fn init_states(&self) -> Vec<Page> {
+            vec![Page::new(0)]
+        }
+
+        fn actions(&self, page: &Page, numbers: &mut Vec<u32>) {
+            numbers.extend((page.0 < 8_000).then_some(page.0 + 1));
+        }
+
+        fn next_state(&self, _: &Page, number: u32) -> Option<Page> {
+            Some(Page::new(number))
+        }
+    }
+    let peak_mebibytes = || (PEAK.swap(0, Ordering::Relaxed) * PAYLOAD) >> 20;
+    let check = || Check::new(Book).always("all", |_, _| true);
+
+    let checked = check().run();
+    checked.assert_holds();
+    assert_eq!(comparison(&checked), Comparison::Sampled);
+    let peak = peak_mebibytes();
+    assert!((48..=80).contains(&peak), "{peak} MiB");
+
+    // The limit covers the process, so other tests can make it end this search.
+    let _ = check().memory(256 << 20).run();
+    let peak = peak_mebibytes();
+    assert!(peak <= 42, "{peak} MiB");
+}
+
+#[test]
+fn graph_distinguishes_colliding_states() {
+    let graph = with_twins(1, |point| point == at(0)).graph();
+    assert_eq!(graph.node_count(), 5);
 }
 
 #[test]

@@ -1,0 +1,49 @@
+//! Determines whether a search has compared all its states by `==`, and catches up on comparisons that it could not make.
+
+use concord_search::assurance::Comparison;
+use concord_search::bfs::Explored;
+use concord_search::breadth_first::BreadthFirst;
+use concord_search::frontier::StateSpace;
+use concord_search::identifier::SMALL_SPACE;
+use concord_search::limits::{Clock, Notice, Stop};
+use concord_search::model::Description;
+
+use super::backend::Backend;
+
+/// Returns how the states of a finished search were compared. Fails if a limit prevents the remaining comparisons.
+pub(super) fn complete(
+    model: &Description<'_>,
+    explored: &Explored,
+    backend: &Backend,
+    clock: &Clock<'_>,
+) -> Result<Comparison, Stop> {
+    if model.states.is_exact() {
+        return Ok(Comparison::Exact);
+    }
+    // Such a search has computed more states than it has counted. Whether those fit the budget depends on the threads.
+    if explored.stop.is_some() || explored.early_answers.is_some() {
+        return Ok(Comparison::Sampled);
+    }
+    let is_resumed = |notice: &Notice| matches!(notice, Notice::Resumed { .. });
+    let is_split = backend.is_distributed() || explored.notices.iter().any(is_resumed);
+    // Of the states that another process or an earlier run has found, the signature recomputes only a small space.
+    if is_split && explored.states() > SMALL_SPACE {
+        if !explored.complete || !model.states.has_users_states() {
+            return Ok(Comparison::Sampled);
+        }
+        compare_nearest_states(model, clock)?;
+    }
+    Ok(model.comparison())
+}
+
+/// Visits the states breadth first until the budget is spent, so that one table compares them all. Every process visits
+/// the same states, so all of them report a collision.
+fn compare_nearest_states(model: &Description<'_>, clock: &Clock<'_>) -> Result<(), Stop> {
+    model.states.clear();
+    let fingerprint = |state: &_| Some(model.fingerprint(state));
+    let mut search = BreadthFirst::new(model, &fingerprint, usize::MAX);
+    while !model.states.is_sampling() && search.next().is_some() {
+        clock.check()?;
+    }
+    Ok(())
+}
