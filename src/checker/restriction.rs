@@ -40,8 +40,6 @@ pub const SETTLED_WALK: &str = "a walk ends once its liveness properties have he
 pub const SUSPECTED_LIVELOCK: &str = "a livelock is suspected after";
 /// A part of "a walk is undecided if ticks have used up the fair steps …".
 pub const UNDECIDED_WALK: &str = "a walk is undecided if";
-/// A restriction of walks.
-pub const NO_WALK: &str = "no walk has ended in time";
 /// A part of "not enough time for all 10000 walks".
 pub const UNFINISHED_WALKS: &str = "not enough time for all";
 /// A part of "not enough time to search operations=4".

@@ -45,7 +45,12 @@ impl Page {
             if outcome.run.judgement() != Judgement::Pass {
                 let (name, word) = (outcome.run.name(), verdict(&outcome.run).0);
                 console.error(format_args!("{name}: {word}"));
-                worst = exit::VIOLATED;
+                let has_failed = outcome.run.judgement() == Judgement::Fail;
+                worst = if has_failed || worst == exit::VIOLATED {
+                    exit::VIOLATED
+                } else {
+                    exit::INCONCLUSIVE
+                };
             }
             if !shown.last().is_some_and(|last| last.is_of(selected)) {
                 shown.push(ModelView::new(selected));

@@ -9,8 +9,8 @@ use anyhow::{Context, Result, bail};
 use clap::{Args, value_parser};
 use concord_checker::checker::watch::Working;
 use concord_checker::checker::{
-    AuditReport, CORRECT, Coverage, Kind, Limits, Notice, Observer, Outcome, Progress, Report, Run,
-    Sampling, Saved, Simulated, Stop, Verdict, Walks, run_name,
+    AuditReport, CORRECT, Coverage, Judgement, Kind, Limits, Notice, Observer, Outcome, Progress,
+    Report, Run, Sampling, Saved, Simulated, Stop, Verdict, Walks, run_name,
 };
 use concord_checker::readable;
 use concord_checker::registry::CheckOptions;
@@ -18,10 +18,10 @@ use serde_json::Value;
 
 use crate::check::{Bar, saved, summary, violation};
 use crate::options::{
-    BoundChange, BudgetName, Format, StateFilter, StatesShown, cores, parse_seconds,
+    Allowed, BoundChange, BudgetName, Format, StateFilter, StatesShown, cores, parse_seconds,
 };
 use crate::registry::{Registry, Selected, set_options, skip_comparisons};
-use crate::text::{self, BOLD, Layout, MAX_NAMES, counted, grouped};
+use crate::text::{self, BOLD, Layout, MAX_NAMES, YELLOW, counted, grouped};
 use crate::watchdog::Watchdog;
 use crate::{Console, exit};
 
@@ -74,9 +74,11 @@ pub struct RandomWalks {
     #[arg(long)]
     deadlock: bool,
 
-    /// Fail on warnings, such as a property that no walk has decided, and if the timeout cuts the walks short. The exit
-    /// code is then 1. With the default number of walks, it suffices to take as many steps as the walks of a strict
-    /// `check` do.
+    #[command(flatten)]
+    allowed: Allowed,
+
+    /// Exit with 1 if the walks have an omission, or if the timeout cuts them short. With the default number of walks,
+    /// it suffices to take as many steps as the walks of `check` do.
     #[arg(long)]
     strict: bool,
 
@@ -157,7 +159,11 @@ impl RandomWalks {
 
         let runs: Vec<_> = done.iter().map(|it| it.outcome.run.clone()).collect();
         let seconds = runs.iter().map(|run| run.seconds).sum();
-        let report = Report::new(runs, seconds);
+        let mut report = Report::new(runs, seconds);
+        // Walks are inconclusive at best, so only a failure shows that they have done less than they should.
+        if self.strict && !report.runs.iter().all(Run::has_full_extent) {
+            report.verdict = Judgement::Fail;
+        }
         match self.format {
             Format::Json => {
                 let mut document = self.document(&report, &done)?;
@@ -199,7 +205,7 @@ impl RandomWalks {
         let mut options = CheckOptions::default();
         options.only.clone_from(&self.property);
         options.no_deadlock = self.deadlock;
-        options.strict = self.strict;
+        options.allow.clone_from(&self.allowed.names);
         let budget = self.budget.budget();
         set_options(&mut selected, &options, budget)?;
         if !self.property.is_empty() {
@@ -344,12 +350,18 @@ impl RandomWalks {
             finished.sampled.as_ref(),
             console.width,
         ))?;
-        if finished.outcome.stop == Some(Stop::Time) && finished.findings.is_empty() {
-            console.print(summary::caution(&format!(
-                "  cut short: the timeout ended the random walks after {} of {}",
+        let run = &finished.outcome.run;
+        let has_timed_out = finished.outcome.stop == Some(Stop::Time);
+        if has_timed_out && run.cuts.is_empty() && finished.findings.is_empty() {
+            console.print(format_args!(
+                "  the timeout ended the random walks after {} of {}\n",
                 grouped(finished.coverage.walks),
                 grouped(self.walks)
-            )))?;
+            ))?;
+        }
+        for line in run.caveats() {
+            let line = text::wrap(&format!("  {line}"), 4, console.width);
+            console.print(format_args!("{YELLOW}{line}{YELLOW:#}\n"))?;
         }
         for (index, finding) in finished.findings.iter().enumerate() {
             let file = self.out.as_ref().zip(finished.files.get(index));
@@ -429,9 +441,6 @@ impl RandomWalks {
             if !names.is_empty() {
                 output += &(text::wrap(&format!("  {what}: {names}"), 4, terminal) + "\n");
             }
-        }
-        for warning in sampled.iter().flat_map(|it| &it.warnings) {
-            output += &(text::wrap(&format!("  warning: {warning}"), 4, terminal) + "\n");
         }
         output
     }

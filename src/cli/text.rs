@@ -60,7 +60,7 @@ pub fn counted(number: usize, noun: &str) -> String {
     format!("{} {noun}{plural}", grouped(number as u64))
 }
 
-/// Returns the lines that qualify the verdict on a correct model: its bounds, restrictions, cuts and warnings.
+/// Returns the lines that qualify the verdict on a correct model: its bounds, restrictions, cuts, omissions and warnings.
 pub(crate) fn caveats(run: &Run, assurance: Option<&Assurance>) -> Vec<String> {
     let Some(assurance) = assurance.filter(|_| run.is_correct()) else {
         return Vec::new();
@@ -83,7 +83,7 @@ pub(crate) fn caveats(run: &Run, assurance: Option<&Assurance>) -> Vec<String> {
                 .iter()
                 .filter_map(Sampling::restrictions_line),
         )
-        .chain(assurance.cuts_line())
+        .chain(run.caveats())
         .chain(warnings)
         .collect()
 }

@@ -7,6 +7,7 @@ use std::fmt::{self, Debug};
 use std::sync::Arc;
 use std::time::Duration;
 
+use concord_checker::checker::Omission;
 use concord_checker::checker::{Deepening, Mark, MarkKind};
 use concord_checker::cluster::{
     self, Action, Cause, Effect, Packet, Protocol, Seen, State, call_of, letter,
@@ -614,8 +615,8 @@ impl Protocol for Adapter {
         deepenings
     }
 
-    fn warnings(&self) -> Vec<String> {
-        self.timer_coverage.warnings(&self.scenario)
+    fn omissions(&self) -> Vec<Omission> {
+        self.timer_coverage.omissions(&self.scenario)
     }
 
     fn times(model: &Model, states: &[State<Self>], actions: &[Action<Self>]) -> Vec<Duration> {
@@ -865,7 +866,11 @@ impl Protocol for Adapter {
     }
 
     fn is_optional(&self, kind: &str) -> bool {
-        kind == CRASH_POINT || self.tick_names().contains(&kind)
+        // The user has not asked for the default faults, and those of messages cannot strike a connection.
+        let is_default = self.scenario.has_default_faults && ["duplicate", "lose"].contains(&kind);
+        // Nodes that need not converge, such as generators of ids, need not exchange messages.
+        let is_independent = kind == "deliver" && !self.scenario.converges;
+        is_default || is_independent || kind == CRASH_POINT || self.tick_names().contains(&kind)
     }
 
     fn has_queries(&self) -> bool {

@@ -2,6 +2,7 @@
 
 use std::fmt::{self, Display};
 
+use concord_checker::checker::Omission;
 use concord_checker::history::{Causal, Eventual, History, Limits, Model, Operation, Outcome};
 use serde_json::{Value, json};
 
@@ -77,19 +78,29 @@ impl Level {
         }
     }
 
-    /// Returns the premises of the safety property, each with its warning.
-    pub(crate) fn premises(self) -> Vec<(&'static str, CallsPredicate)> {
+    /// Returns the premises of the safety property, each after its omission.
+    pub(crate) fn premises(self) -> Vec<(Omission, CallsPredicate)> {
         let mut premises = Vec::<(_, CallsPredicate)>::new();
         match self {
             Level::Linearizable => {
-                premises.push(("`linearizable` is vacuous: no read returns", |calls| {
-                    (calls.iter()).any(|call| is_read(call) || call.function == "cas")
-                }));
+                premises.push((
+                    Omission::vacuous("linearizable", "no read returns; add a read to the calls"),
+                    |calls| (calls.iter()).any(|call| is_read(call) || call.function == "cas"),
+                ));
             }
             Level::Causal => {
-                premises.push(("`causal` is vacuous: no read sees an update", sees_update));
                 premises.push((
-                    "`causal` is vacuous: no two calls to one node succeed",
+                    Omission::vacuous(
+                        "causal",
+                        "no read sees an update; add an update and a read of it to the calls",
+                    ),
+                    sees_update,
+                ));
+                premises.push((
+                    Omission::vacuous(
+                        "causal",
+                        "no two calls to one node succeed; give one client two calls",
+                    ),
                     |calls| has_sequence(calls, |_, _| true),
                 ));
             }
@@ -97,16 +108,25 @@ impl Level {
                 read_your_writes,
                 monotonic_reads,
             } => {
-                premises.push(("`eventual` is vacuous: no read sees an update", sees_update));
+                premises.push((
+                    Omission::vacuous(
+                        "eventual",
+                        "no read sees an update; add an update and a read of it to the calls",
+                    ),
+                    sees_update,
+                ));
                 if read_your_writes {
                     premises.push((
-                        "`read_your_writes` is vacuous: no read follows an update of its key at one node",
+                        Omission::vacuous("read_your_writes", "no read follows an update of its key at one node; give one client these two calls"),
                         |calls| has_sequence(calls, |first, read| !is_read(first) && reads_key(read, first)),
                     ));
                 }
                 if monotonic_reads {
                     premises.push((
-                        "`monotonic_reads` is vacuous: no node reads a key twice",
+                        Omission::vacuous(
+                            "monotonic_reads",
+                            "no node reads a key twice; give one client two such reads",
+                        ),
                         |calls| {
                             has_sequence(calls, |first, read| {
                                 is_read(first) && reads_key(read, first)

@@ -112,7 +112,7 @@ impl<N: Node> Context<N> {
     }
 
     /// Answers the call with this id, which may have been made at another node. A reply to a call that is not open is ignored,
-    /// but two different replies to one call in one step cause a warning.
+    /// but two different replies to one call in one step make the check inconclusive.
     pub fn reply(&mut self, id: u32, reply: N::Reply) {
         if !self.is_replay {
             let reply = self.encode(&reply, "reply", self.usages().replies);

@@ -96,7 +96,7 @@ pub enum Error {
 /// The parts of the engine that `concord-foreign` needs. They are not part of the public API.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::activity::update_warning;
+    pub use crate::activity::missing_update;
     pub use crate::audit::Audit;
     pub use crate::compat::simplified_check;
     pub use crate::connections::Command;

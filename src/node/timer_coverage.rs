@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use concord_checker::checker::Omission;
 use serde::{Deserialize, Serialize};
 
 use crate::Scenario;
@@ -67,24 +68,22 @@ impl TimerCoverage {
         }
     }
 
-    /// Returns a warning for each timer that a bound has kept from firing.
-    pub(crate) fn warnings(&self, scenario: &Scenario) -> Vec<String> {
+    /// Returns an omission for each timer that a bound has kept from firing.
+    pub(crate) fn omissions(&self, scenario: &Scenario) -> Vec<Omission> {
         let timers = self.timers();
-        let mut warnings = Vec::new();
+        let mut omissions = Vec::new();
         for (name, usage) in timers.usage.iter().filter(|(_, usage)| !usage.has_fired) {
             let cause = if usage.has_duration && timers.has_stopped_time {
-                "`timer_firings` stops the time before it expires"
+                "`timer_firings` stops the time before it expires; raise that bound"
             } else if !usage.has_duration || scenario.delays_timeouts() {
-                "it waits for messages"
+                "it waits for messages; raise `timer_messages`"
             } else {
                 // Time passes freely, so the nodes always restart or cancel this timer in time.
                 continue;
             };
-            warnings.push(format!(
-                "timer never fires: {}, because {cause}",
-                excerpt(name)
-            ));
+            let message = format!("timer never fires: {}, because {cause}", excerpt(name));
+            omissions.push(Omission::new(format!("no_timer:{name}"), message));
         }
-        warnings
+        omissions
     }
 }

@@ -250,6 +250,8 @@ fn run_of(proof: &Proof, report: &Report, seconds: f64) -> Run {
         }
     });
     Run {
+        omissions: report.omissions.clone(),
+        cuts: Vec::new(),
         system: proof.name.split('/').next().unwrap_or_default().to_owned(),
         model: proof.name.to_owned(),
         variant: proof.variant.to_owned(),

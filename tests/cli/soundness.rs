@@ -202,19 +202,17 @@ fn rerun_is_inconclusive_if_its_search_reaches_the_timeout() {
 }
 
 #[test]
-fn warnings_are_in_text_and_json_and_fail_under_strict() {
+fn omissions_are_in_text_and_json_and_can_be_allowed() {
     let models = [model(
         "count",
         count_to(4).leads_to("idle", |_, _| false, |_, _| false),
     )];
-    let ran = command(
-        &models,
-        "check --format json",
-        0,
-        "warning: count: `idle` is never triggered",
-    );
-    assert!(ran.runs()[0]["warnings"][0].is_string());
-    command(&models, "check --strict", 1, "no_warnings is violated");
+    command(&models, "check", 3, "not checked: `idle` is vacuous");
+    command(&models, "check --strict", 3, "--allow \"vacuous:idle\"");
+    let ran = command(&models, "check --format json", 3, "");
+    assert_eq!(ran.runs()[0]["omissions"][0]["name"], "vacuous:idle");
+    let allowed = "check --strict --allow vacuous:idle";
+    command(&models, allowed, 0, "count: allowed vacuous:idle");
     command(&models, "check --strict --property grows", 0, "");
     let ran = command(
         &models,

@@ -15,7 +15,6 @@ struct Change {
     /// The bound with its new value, such as `deaths=1`.
     bound: String,
     outcome: Outcome,
-    warnings: Vec<String>,
     /// Whether the search is as large as under the default bounds, if the bound was 0 and both searches are complete.
     is_idle: Option<bool>,
 }
@@ -45,7 +44,7 @@ fn sweep() -> &'static [Change] {
 }
 
 fn changes_of(new: &dyn Fn() -> Box<dyn Subject>) -> Vec<Change> {
-    let (default, _) = check(&*new(), None, &at_most(common::soak(3_300, 300_000)));
+    let default = check(&*new(), None, &at_most(common::soak(3_300, 300_000)));
     let default = default.run;
     let mut max_states = common::soak(700, 40_000);
     if default.complete {
@@ -63,14 +62,13 @@ fn changes_of(new: &dyn Fn() -> Box<dyn Subject>) -> Vec<Change> {
             if model.set_bound(name, to).is_err() {
                 continue;
             }
-            let (outcome, warnings) = check(&*model, None, &at_most(max_states));
+            let outcome = check(&*model, None, &at_most(max_states));
             let is_comparable = value == 0 && default.complete && outcome.run.complete;
             changes.push(Change {
                 model,
                 bound: format!("{name}={to}"),
                 is_idle: is_comparable.then_some(outcome.run.transitions == default.transitions),
                 outcome,
-                warnings,
             });
         }
     }
@@ -125,9 +123,10 @@ fn a_fault_is_named_exactly_if_it_never_fires() {
         let Some(is_idle) = change.is_idle.filter(|_| change.bound != "upserts=1") else {
             continue;
         };
-        let warning = format!("fault never injected: {}", change.bound);
-        let is_named = change.warnings.contains(&warning);
-        assert_eq!(is_named, is_idle, "{}: {warning}", change.model.name());
+        let message = format!("fault never injected: {};", change.bound);
+        let mut omissions = change.outcome.run.omissions.iter();
+        let is_named = omissions.any(|it| it.message.starts_with(&message));
+        assert_eq!(is_named, is_idle, "{}: {message}", change.model.name());
         idle += usize::from(is_idle);
     }
     println!("{idle} faults never fire");
@@ -171,7 +170,7 @@ fn faults_that_a_statement_allows_do_not_violate_it() {
             "recovery",
         ),
     ] {
-        let (outcome, _) = check(&*model(name, bounds), None, &limits(2));
+        let outcome = check(&*model(name, bounds), None, &limits(2));
         let mut properties = outcome.run.properties.iter();
         let verdict = properties
             .find(|it| it.name == property)
@@ -192,7 +191,7 @@ fn cores_hold_under_other_faults_of_the_real_network() {
         ("pullsync/network", &[("closes", 1), ("data_losses", 0)]),
         ("pullsync/network", &[("data_losses", 2)]),
     ] {
-        let (outcome, _) = check(&*model(name, bounds), None, &limits(2));
+        let outcome = check(&*model(name, bounds), None, &limits(2));
         assert!(outcome.run.complete, "{name} {bounds:?}");
         assert_eq!(outcome.counterexamples, [], "{name} {bounds:?}");
     }
@@ -218,7 +217,7 @@ fn causal_delivery_survives_a_partition() {
         "causal/text_three_writers",
         &[("calls", 2), ("partitions", 1)],
     );
-    let (outcome, _) = check(&*model, None, &limits(2));
+    let outcome = check(&*model, None, &limits(2));
     assert!(outcome.run.complete);
     assert_eq!(outcome.counterexamples, []);
 }

@@ -55,12 +55,9 @@ fn fixed(run: &Run) -> Run {
 }
 
 pub(crate) fn correct_models_hold_and_are_covered(system: &System) {
-    for Checked {
-        outcome, warnings, ..
-    } in correct(system)
-    {
+    for Checked { outcome, .. } in correct(system) {
         let run = &outcome.run;
-        assert!(warnings.is_empty(), "{}: {warnings:?}", run.name());
+        assert_eq!(run.caveats(), Vec::<String>::new(), "{}", run.name());
         assert_eq!(run.failures(), Vec::<String>::new(), "{}", run.name());
         assert!(run.complete, "{}", run.name());
         for property in &run.properties {

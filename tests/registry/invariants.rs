@@ -141,15 +141,16 @@ fn broadcaster_loses_only_the_messages_that_it_drops() {
 fn search_warns_if_an_exclusion_disables_another_fault() {
     let pullsync = invariants::pullsync().without(Event::Upload);
     let pullsync = pullsync.always("keeps_disk", |view| view.count(Event::DiskLoss) == 0);
-    let (outcome, _) = check(&pullsync.models()[0], None, &limits(1));
+    let outcome = check(&pullsync.models()[0], None, &limits(1));
     assert_eq!(verdict(&outcome, "keeps_disk"), Verdict::Violated);
 
-    let (_, warnings) = check(
+    let outcome = check(
         &pullsync.without(Event::Crash).models()[0],
         None,
         &limits(1),
     );
-    assert_eq!(warnings, ["fault never injected: data_losses=1"]);
+    let names = Vec::from_iter(outcome.run.omissions.iter().map(|it| &it.name));
+    assert_eq!(names, ["no_fault:data_losses"]);
 }
 
 /// A user's first true invariant must get its verdict without a change of bounds.

@@ -30,7 +30,7 @@ fn networks_and_walks_take_two_to_five_nodes() {
         for replicas in 2..=5 {
             let bounds = [("replicas", replicas)];
             let network = model(&format!("{system}/network"), &bounds);
-            let (outcome, _) = check(&*network, None, &limits);
+            let outcome = check(&*network, None, &limits);
             assert_eq!(outcome.run.bounds["replicas"], replicas);
             assert_eq!(outcome.counterexamples, [], "{system} {replicas}");
 
@@ -68,7 +68,7 @@ fn added_nodes_take_part_and_converge() {
         let mut fewer_states = 0;
         for replicas in 2..=most {
             let bounds = [&faultless[..], &[calls, ("replicas", replicas)]].concat();
-            let (outcome, _) = check(&*model(name, &bounds), None, &limits(2));
+            let outcome = check(&*model(name, &bounds), None, &limits(2));
             let mut properties = outcome.run.properties.iter();
             let verdict = properties
                 .find(|it| it.name == property)
@@ -85,7 +85,7 @@ fn added_nodes_take_part_and_converge() {
 fn counterexamples_of_larger_clusters_replay() {
     for (bound, faulty_nodes) in [("writers", 2), ("replicas", 3)] {
         let larger = model("counter/transfer", &[(bound, 3)]);
-        let (outcome, _) = check(&*larger, Some("unfair"), &limits(1));
+        let outcome = check(&*larger, Some("unfair"), &limits(1));
         let found = &outcome.counterexamples[0];
         assert_eq!(found.bounds["replicas"], 3);
         assert_eq!(found.bounds["faulty_nodes"], faulty_nodes);

@@ -51,7 +51,7 @@ impl Subject for Cached {
         match run {
             Some(run) => run.outcome.clone(),
             // Only the full suite shares every run.
-            None => check(&*self.0, variant, limits).0,
+            None => check(&*self.0, variant, limits),
         }
     }
 

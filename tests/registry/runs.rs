@@ -1,12 +1,9 @@
 //! The searches at the quick bounds. Each runs once, when the first test of its system asks for it.
 
-use std::cell::RefCell;
 use std::sync::{LazyLock, OnceLock};
 
 use concord::models::SYSTEMS;
-use concord::models::checker::{
-    Assurance, Counterexample, Kind, Limits, Observer, Outcome, Progress,
-};
+use concord::models::checker::{Counterexample, Kind, Limits, Outcome};
 use concord::models::registry::{Budget, Subject, System, Variant};
 use serde_json::Value;
 
@@ -35,29 +32,11 @@ pub(crate) struct Checked {
     pub(crate) subject: Box<dyn Subject>,
     pub(crate) variant: Option<&'static str>,
     pub(crate) outcome: Outcome,
-    pub(crate) warnings: Vec<String>,
 }
 
-#[derive(Default)]
-struct Warnings(RefCell<Vec<String>>);
-
-impl Observer for Warnings {
-    fn progress(&self, _: &Progress) {}
-
-    fn finished(&self, assurance: &Assurance) {
-        self.0.replace(assurance.warnings.clone());
-    }
-}
-
-/// Checks a model at the quick bounds, and returns the outcome with its warnings.
-pub(crate) fn check(
-    subject: &dyn Subject,
-    variant: Option<&str>,
-    limits: &Limits,
-) -> (Outcome, Vec<String>) {
-    let warnings = Warnings::default();
-    let outcome = subject.check(variant, Budget::Quick, limits, &warnings);
-    (outcome, warnings.0.take())
+/// Checks a model at the quick bounds.
+pub(crate) fn check(subject: &dyn Subject, variant: Option<&str>, limits: &Limits) -> Outcome {
+    subject.check(variant, Budget::Quick, limits, &())
 }
 
 pub(crate) fn limits(threads: usize) -> Limits {
@@ -158,7 +137,7 @@ pub(crate) fn checked(system: &System) -> &'static [Checked] {
     let index = SYSTEMS.iter().position(|other| other.name == system.name);
     CHECKED[index.expect("it is registered")].get_or_init(|| {
         let runs = parallel::map(targets(system), |(subject, variant)| {
-            let (outcome, warnings) = check(&*subject, variant, &limits(2));
+            let outcome = check(&*subject, variant, &limits(2));
             let run = &outcome.run;
             println!(
                 "{}: {} states in {:.1} s",
@@ -170,7 +149,6 @@ pub(crate) fn checked(system: &System) -> &'static [Checked] {
                 subject,
                 variant,
                 outcome,
-                warnings,
             }
         });
         assert!(

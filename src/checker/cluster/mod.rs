@@ -41,6 +41,7 @@ use concord_search::model::{
     Bound, Bounds, Checkable, Claim, Deepening, Lane, Mark, Predicate, Restore, Tabling, Wanted,
     probe, safety,
 };
+use concord_search::omission::Omission;
 use concord_search::readable;
 use serde_json::Value;
 use stateright::{Model, Path, Property};
@@ -349,24 +350,27 @@ impl<P: Protocol> Checkable for Cluster<P> {
     }
 
     fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)> {
-        self.fault_kinds()
+        let mut faults = self.fault_kinds();
+        faults
+            .retain(|(_, kinds)| kinds.is_empty() || !kinds.iter().all(|it| self.is_optional(it)));
+        faults
     }
 
-    fn premises(&self) -> Vec<(String, Predicate<Self>)> {
+    fn premises(&self) -> Vec<(Omission, Predicate<Self>)> {
         // A restart has no action kind of its own.
         let restarts = self.outages.restarts;
         let has_restarted: Predicate<Self> =
             |_, state| state.hosts.iter().any(|host| host.outages().restarts > 0);
-        let warning = format!("fault never injected: restarts={restarts}");
-        Vec::from_iter((restarts > 0).then_some((warning, has_restarted)))
+        let omission = Omission::of_fault("restarts", restarts);
+        Vec::from_iter((restarts > 0).then_some((omission, has_restarted)))
     }
 
     fn deepening(&self) -> Vec<Deepening> {
         self.deepenings()
     }
 
-    fn warnings(&self) -> Vec<String> {
-        self.protocol.warnings()
+    fn omissions(&self) -> Vec<Omission> {
+        self.protocol.omissions()
     }
 
     fn times(&self, states: &[State<P>], actions: &[Action<P>]) -> Vec<Duration> {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use concord_search::model::{Deepening, Mark, short_type_name};
+use concord_search::omission::Omission;
 use concord_search::readable;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -383,9 +384,9 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         None
     }
 
-    /// Returns the protocol's own warnings for a complete search.
+    /// Returns the protocol's own omissions of a complete search.
     #[doc(hidden)]
-    fn warnings(&self) -> Vec<String> {
+    fn omissions(&self) -> Vec<Omission> {
         Vec::new()
     }
 
@@ -549,7 +550,7 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
     /// Returns every name that [`Protocol::tick_name`] can return.
     fn tick_names(&self) -> Vec<&'static str>;
 
-    /// Returns whether it is acceptable that a kind of action never occurs. Reports then omit it instead of warning.
+    /// Returns whether it is acceptable that a kind of action never occurs. Reports then leave it out.
     fn is_optional(&self, _kind: &str) -> bool {
         false
     }

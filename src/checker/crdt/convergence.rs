@@ -133,8 +133,8 @@ impl<R: Replicated + 'static> Convergence<R> {
 
     /// Sets the maximum number of operations. `replicas * operations` must not exceed 64.
     ///
-    /// By default, [`run`](Convergence::run) increases the number until the [time budget](Convergence::timeout) is
-    /// spent.
+    /// By default, [`run`](Convergence::run) increases the number until it has searched a fixed number of states, and
+    /// then takes walks.
     #[must_use]
     pub fn operations(mut self, operations: usize) -> Self {
         self.bounds.operations = operations;
@@ -153,8 +153,8 @@ impl<R: Replicated + 'static> Convergence<R> {
     /// Allows up to `count` duplicate deliveries of messages. Delivering an operation that has already arrived within a
     /// full state also counts as a duplicate.
     ///
-    /// If this is not set, a check still lets a sync overtake an operation, and reports a violation as a
-    /// [warning](Report::warnings). Set it to 0 if a lower layer discards the operations that a replica already has.
+    /// If this is not set, a check still lets a sync overtake an operation, which needs no fault.
+    /// Set it to 0 if a lower layer discards the operations that a replica already has.
     #[must_use]
     pub fn duplicates(mut self, count: usize) -> Self {
         self.bounds.duplicates = count;
@@ -360,10 +360,10 @@ impl<R: Replicated + 'static> Convergence<R> {
         })
     }
 
-    /// Sets the maximum time of a run.
+    /// Sets the maximum time of a run. A run that it cuts short is inconclusive.
     ///
-    /// If [`operations`](Convergence::operations) is set, there is no default, and a search that times out is
-    /// inconclusive. Otherwise this is the time budget for searches and walks, by default 10 seconds of CPU time.
+    /// Without [`operations`](Convergence::operations), a run that has covered its default extent spends the rest of
+    /// this time on larger searches and further walks.
     #[must_use]
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.settings.limits.timeout = Some(timeout);
@@ -428,11 +428,15 @@ impl<R: Replicated + 'static> Convergence<R> {
         self
     }
 
-    /// Makes a run with [warnings](Report::warnings) or [cuts](Report::cuts) inconclusive, so that it does not
-    /// [hold](Report::holds).
-    ///
-    /// The run then has a budget of states and steps instead of time, so that its verdict does not depend on the
-    /// machine. It goes further only in the time that a [timeout](Convergence::timeout) leaves.
+    /// Declares that the [omission](Report::omissions) with this name is intended, so that the type can hold in spite of
+    /// it. The report of an inconclusive run has the name, such as `no_concurrency`.
+    #[must_use]
+    pub fn allow(mut self, name: impl Into<String>) -> Self {
+        self.settings.allowed.push(name.into());
+        self
+    }
+
+    /// Keeps the command from waiving a requirement of this check, as [`Check::strict`] does.
     #[must_use]
     pub fn strict(mut self) -> Self {
         self.settings.is_strict = true;
@@ -570,10 +574,11 @@ impl<R: Replicated + 'static> Convergence<R> {
 /// Lets `concord::model` register a `Convergence`, so that the command line can check it.
 impl<R: Replicated + 'static> From<Convergence<R>> for Check<ConvergenceModel> {
     fn from(convergence: Convergence<R>) -> Self {
-        let check = convergence
+        let mut check = convergence
             .model()
             .check()
             .simulator(convergence.simulator());
+        check.definition.allowed = convergence.settings.allowed;
         if convergence.settings.is_strict {
             check.strict()
         } else {

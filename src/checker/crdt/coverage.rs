@@ -5,10 +5,11 @@
 use std::sync::Arc;
 
 use concord_search::model::{Condition, Predicate, Premise};
+use concord_search::omission::Omission;
 use concord_search::readable::counted;
 
 use super::action::Kind;
-use super::bounds::{Bounds, Delivery};
+use super::bounds::{Bounds, DUPLICATES, Delivery};
 use super::history::{Histories, HistoryId, Input};
 use super::model::ConvergenceModel;
 use super::properties::{CONVERGES, comparable};
@@ -16,6 +17,13 @@ use super::reduction::{are_deliverable, reaches};
 use super::spec::SpecificationInfo;
 use super::state::State;
 use crate::restriction;
+
+/// The message of the omission for a check that has not reached `replicas_compared`.
+pub(crate) const NOTHING_COMPARED: &str = "no two replicas were compared after an exchange; use at least 2 replicas, let \
+    `ops` offer an operation, and let `apply` return a message, or allow `merges`, `deltas`, `requests` or `sessions`";
+
+/// The message of the omission for a check that has compared only sequential updates.
+pub(super) const NO_CONCURRENCY: &str = "concurrent updates were never compared; allow two operations, and enough syncs to exchange them";
 
 /// Returns the ways in which the model is smaller than a real system.
 pub(super) fn restrictions(model: &ConvergenceModel) -> Vec<String> {
@@ -85,32 +93,33 @@ pub(super) fn requested_faults(bounds: &Bounds) -> Vec<(&'static str, Vec<&'stat
 
 /// Returns the premise that a requested duplicate occurs. It may occur only in the lookahead, whose actions are not
 /// counted.
-pub(super) fn duplicate(bounds: &Bounds) -> Option<(String, Predicate<ConvergenceModel>)> {
+pub(super) fn duplicate(bounds: &Bounds) -> Option<(Omission, Predicate<ConvergenceModel>)> {
     let occurs: Predicate<ConvergenceModel> = |model, state| {
         reaches(model, state, &|state| {
             state.taken[Kind::Duplicate as usize] > 0
         })
     };
     let budget = bounds.duplicates;
-    (budget > 0).then(|| (format!("fault never injected: duplicates={budget}"), occurs))
+    (budget > 0).then(|| (Omission::of_fault(DUPLICATES, budget), occurs))
 }
 
-/// Returns the warning for a specification that could not have refused any value.
-pub(super) fn unconstrained(specification: &str) -> String {
-    format!("`{specification}` never met a case that it constrains")
+/// Returns the omission for a specification that could not have refused any value.
+pub(super) fn unconstrained(specification: &str) -> Omission {
+    let why = "it never met a case that it constrains; offer an operation that it reads, or raise `operations`";
+    Omission::vacuous(specification, why)
 }
 
 /// Returns the cases that the search must meet: concurrent updates, and one for each specification.
 pub(super) fn premises(model: &ConvergenceModel) -> Vec<Premise<ConvergenceModel>> {
     let mut premises = vec![Premise {
         property: Some(CONVERGES),
-        warning: "concurrent updates were never compared".to_owned(),
+        omission: Omission::new("no_concurrency", NO_CONCURRENCY),
         condition: Condition::Own(compares_concurrent_updates),
     }];
     for (index, specification) in model.specifications.iter().enumerate() {
         premises.push(Premise {
             property: Some(specification.name),
-            warning: unconstrained(specification.name),
+            omission: unconstrained(specification.name),
             condition: Condition::Added(Arc::new(move |model, state| {
                 constrains(model, state, index)
             })),

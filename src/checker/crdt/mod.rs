@@ -68,6 +68,7 @@ use std::hash::Hash;
 
 pub use bounds::Delivery;
 pub use convergence::Convergence;
+pub(crate) use coverage::NOTHING_COMPARED;
 pub use model::ConvergenceModel;
 pub use networks::{Network, NetworkTable};
 #[doc(hidden)]

@@ -9,6 +9,7 @@ use concord_search::audit;
 use concord_search::invalid::refuse;
 use concord_search::limits::Limits;
 use concord_search::model::{self, Bound, Checkable, Claim, Goal, Lane, Mark, MarkKind, probe};
+use concord_search::omission::Omission;
 use concord_search::readable;
 use concord_search::simulator::Execution as _;
 use serde_json::Value;
@@ -281,6 +282,11 @@ impl Checkable for ConvergenceModel {
         kinds.map(Kind::name).collect()
     }
 
+    /// A type need not have messages, and the premises and the requested faults cover the other kinds.
+    fn is_optional(&self, _: &str) -> bool {
+        true
+    }
+
     fn restrictions(&self, _: &dyn Fn(&str) -> bool) -> Vec<String> {
         coverage::restrictions(self)
     }
@@ -289,7 +295,7 @@ impl Checkable for ConvergenceModel {
         coverage::requested_faults(&self.bounds)
     }
 
-    fn premises(&self) -> Vec<(String, model::Predicate<Self>)> {
+    fn premises(&self) -> Vec<(Omission, model::Predicate<Self>)> {
         Vec::from_iter(coverage::duplicate(&self.bounds))
     }
 

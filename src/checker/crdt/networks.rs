@@ -41,7 +41,7 @@ impl Display for Network {
 ///
 /// It displays as a table. It serializes with the fields `name`, `replicas`, `rows` and `weakest`. A row has the
 /// `delivery` and `duplicates` of its network, `sufficient`, [`unchecked`](NetworkTable::unchecked), and the `verdict`,
-/// `summary`, `exhaustive`, `sampled`, `violation`, `restrictions`, `warnings` and `cuts` of its [`Report`].
+/// `summary`, `exhaustive`, `sampled`, `violation`, `restrictions`, `omissions` and `cuts` of its [`Report`].
 ///
 /// ```
 /// # fn print(table: concord_checker::crdt::NetworkTable) -> serde_json::Result<()> {
@@ -82,7 +82,7 @@ impl NetworkTable {
             with_gaps.extend(skips_states.then_some(network));
             rows.push((network, report));
         }
-        // Under a time budget, one row can miss an execution that another row found.
+        // Within its part of the work, one row can miss an execution that another row found.
         let found = Vec::from_iter(rows.iter().map(|(_, report)| report.clone()));
         for (network, report) in &mut rows {
             let applies = |it: &&Report| {
@@ -161,7 +161,7 @@ impl NetworkTable {
             "sampled": report.sampled(),
             "violation": violation,
             "restrictions": report.restrictions(),
-            "warnings": report.warnings(),
+            "omissions": report.omissions(),
             "cuts": report.cuts(),
         })
     }
@@ -182,12 +182,12 @@ fn run_row(model: &ConvergenceModel, settings: &Settings, runs: u32) -> (Report,
     let mut stricter = model.clone();
     stricter.bounds.checks_gaps = true;
     let everywhere = run(&stricter, settings, runs);
-    if everywhere.holds() && everywhere.warnings().is_empty() {
+    if everywhere.holds() && everywhere.omissions().is_empty() {
         return (everywhere, false);
     }
     // A specification promises nothing in the further states, so its failure or panic there is no violation.
     let report = run(model, settings, runs);
-    let agrees = everywhere.holds() && everywhere.warnings() == report.warnings();
+    let agrees = everywhere.holds() && everywhere.omissions() == report.omissions();
     let skips_states = report.holds() && !agrees;
     (report, skips_states)
 }

@@ -1,13 +1,16 @@
 //! Operations that arrive after a sync has carried them.
 //!
-//! A network causes this without any fault. But a layer below the type may discard such operations, so a default check
-//! explores them in a [`Probe`], whose violation is only a warning.
+//! A network causes this without any fault, so a default check explores them in a [`Probe`]. A layer below the type may
+//! discard such operations, which the user states by setting `duplicates` to 0.
 
-use concord_search::model;
-use concord_search::simulator::{Probe, SEED, Scope};
+use concord_search::simulator::{Probe, Scope};
 
 use super::bounds::{Bounds, DUPLICATES, OPERATIONS, OVERTAKEN};
 use crate::restriction;
+
+/// The line that ends a counterexample with an overtaken operation.
+pub(super) const REMEDY: &str = "a sync has overtaken an operation, whose own message arrives later: ignore operations \
+    that the replica already has, or set `duplicates` to 0 if a lower layer discards them";
 
 /// Returns the probe of a check, unless its bounds rule out overtaken operations or already allow them.
 pub(super) fn probe(bounds: &Bounds, scope: &Scope, has_messages: bool) -> Option<Probe> {
@@ -19,29 +22,5 @@ pub(super) fn probe(bounds: &Bounds, scope: &Scope, has_messages: bool) -> Optio
         step: restriction::ONE_OVERTAKING,
         restriction: restriction::NO_OVERTAKING,
         is_relevant: has_messages,
-        warning,
     })
-}
-
-fn warning(property: &str, steps: &str, bounds: &model::Bounds) -> String {
-    // The steps show an overtaken operation as a duplicate, although its message arrives for the first time.
-    let late = steps.replace(" again", " late");
-    if late == steps {
-        return format!("`{property}` is violated in a further walk: {steps}");
-    }
-    let count = steps.matches(" again").count();
-    // With any `--bound`, a check neither raises the number of operations nor takes walks.
-    let command = if bounds.contains_key(SEED) {
-        format!("simulate --bound {OVERTAKEN}={count}")
-    } else {
-        format!(
-            "check --bound {OVERTAKEN}=1 --bound {OPERATIONS}={}",
-            bounds[OPERATIONS]
-        )
-    };
-    format!(
-        "`{property}` is violated if a sync overtakes an operation: {late}; ignore operations that the replica \
-         already has, or set `duplicates` to 0 if a lower layer discards them; for a counterexample, run \
-         `{command}`, or call `duplicates({count})` in Rust"
-    )
 }

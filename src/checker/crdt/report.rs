@@ -3,7 +3,8 @@
 use std::fmt::{self, Debug, Display};
 
 use concord_search::model::Verdict;
-use concord_search::readable::counted;
+use concord_search::omission::Omission;
+use concord_search::readable::{counted, visible};
 use concord_search::sampling::Sampling;
 use serde::Serialize;
 
@@ -11,6 +12,7 @@ use super::bounds::Bounds;
 use super::model::ConvergenceModel;
 use super::violation::Violation;
 use crate::engine::checked::write_wrapped;
+use crate::engine::report::caveats;
 
 /// The verdict on a replicated type, with the executions that it covers.
 #[derive(Clone)]
@@ -22,7 +24,7 @@ pub struct Report {
     /// The violations of a check that has kept going, or that a walk has ended.
     pub(super) violations: Vec<Violation>,
     pub(super) restrictions: Vec<String>,
-    pub(super) warnings: Vec<String>,
+    pub(super) omissions: Vec<Omission>,
     pub(super) cuts: Vec<String>,
     pub(super) outcome: Outcome,
 }
@@ -31,8 +33,7 @@ pub struct Report {
 pub(super) enum Outcome {
     Holds,
     Violated(Violation),
-    /// The check is inconclusive for this reason: a limit ended the search, no two replicas were compared, or a strict
-    /// check has warnings or cuts.
+    /// The check is inconclusive for this reason: a limit has ended or cut it, or it has an omission.
     Inconclusive(String),
     /// The type or the bounds cannot be checked.
     Error(String),
@@ -71,13 +72,14 @@ impl Report {
             sampling: None,
             violations: Vec::new(),
             restrictions: Vec::new(),
-            warnings: Vec::new(),
+            omissions: Vec::new(),
             cuts: Vec::new(),
             outcome: Outcome::Holds,
         }
     }
 
-    /// Returns whether the search finished, compared replicas, and neither it nor a walk found a violation.
+    /// Returns whether neither the search nor a walk has found a violation, no limit has cut them short, and the
+    /// [omissions](Report::omissions) are allowed.
     #[must_use]
     pub fn holds(&self) -> bool {
         self.verdict() == Verdict::Holds
@@ -93,8 +95,8 @@ impl Report {
         assert!(self.holds(), "{self}");
     }
 
-    /// Returns `Holds` or `Violated`. Returns `Unknown` after a limit or an [error](Report::error), if no two
-    /// replicas were compared, or if a [strict](super::Convergence::strict) check has warnings or [cuts](Report::cuts).
+    /// Returns `Holds` or `Violated`. Returns `Unknown` after a limit or an [error](Report::error), or if an
+    /// [omission](Report::omissions) is not allowed.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
         match self.outcome {
@@ -154,10 +156,10 @@ impl Report {
         self.unless_violated(&self.restrictions)
     }
 
-    /// Returns the warnings that a pass is vacuous, such as a fault that was never injected. A violation has none.
+    /// Returns the things that the check has not exercised, such as concurrent updates. A violation has none.
     #[must_use]
-    pub fn warnings(&self) -> &[String] {
-        self.unless_violated(&self.warnings)
+    pub fn omissions(&self) -> &[Omission] {
+        self.unless_violated(&self.omissions)
     }
 
     /// Returns the parts of the default extent that a limit has cut short, such as the walks. A violation has none.
@@ -166,16 +168,13 @@ impl Report {
         self.unless_violated(&self.cuts)
     }
 
-    /// Writes the cuts and the warnings.
+    /// Writes the cuts and the omissions.
     pub(super) fn write_caveats(&self, f: &mut fmt::Formatter<'_>, indent: &str) -> fmt::Result {
-        if !self.cuts().is_empty() {
-            write_wrapped(f, &format!("{indent}cut short: {}", self.cuts().join("; ")))?;
-        }
-        let mut warnings = self.warnings().iter();
-        warnings.try_for_each(|warning| writeln!(f, "{indent}warning: {warning}"))
+        let lines = caveats(self.cuts(), self.omissions());
+        (lines.iter()).try_for_each(|line| writeln!(f, "{indent}{}", visible(line)))
     }
 
-    fn unless_violated<'a>(&self, caveats: &'a [String]) -> &'a [String] {
+    fn unless_violated<'a, T>(&self, caveats: &'a [T]) -> &'a [T] {
         if self.violation().is_some() {
             &[]
         } else {

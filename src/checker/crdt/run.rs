@@ -5,17 +5,17 @@ use std::sync::Arc;
 use concord_search::invalid::catch_mistake;
 use concord_search::limits::{Limits, Stop};
 use concord_search::model::{Description, Verdict};
+use concord_search::omission;
 use concord_search::readable::counted;
 use concord_search::simulator::Simulator as _;
 
-use super::bounds::{Bounds, OPERATIONS, OVERTAKEN};
+use super::bounds::{OPERATIONS, OVERTAKEN};
 use super::live::Reach;
 use super::model::ConvergenceModel;
-use super::properties::COMPARED;
 use super::report::{Exhaustive, Outcome, Report};
 use super::violation::Violation;
 use crate::engine::findings::{Findings, Job};
-use crate::engine::plan::stages::{self, Budget, DEFAULT_TIME, OpenBound};
+use crate::engine::plan::stages::{self, Budget, OpenBound};
 use crate::engine::plan::{Change, DEFAULT_MEMORY, DEFAULT_WALKS, Plan};
 use crate::engine::run::Search;
 use crate::engine::simulation::Walks;
@@ -27,7 +27,7 @@ const MIN_OPERATIONS: usize = 2;
 /// The settings of a run other than the model's bounds: limits, random walks and their seed.
 #[derive(Clone, Default)]
 pub(super) struct Settings {
-    /// The number of operations to search up to, or `None` to increase it until the time budget is spent.
+    /// The number of operations to search up to, or `None` to increase it until the default extent is covered.
     pub(super) operations: Option<usize>,
     pub(super) limits: Limits,
     pub(super) walks: Option<u64>,
@@ -36,9 +36,11 @@ pub(super) struct Settings {
     pub(super) keeps_going: bool,
     pub(super) seed: u64,
     pub(super) is_strict: bool,
+    /// The names of the omissions that are intended.
+    pub(super) allowed: Vec<String>,
 }
 
-/// Checks a model within an equal part of the time, which is divided among this many runs.
+/// Checks a model within an equal part of the default extent and of the timeout, which are divided among this many runs.
 pub(super) fn run(model: &ConvergenceModel, settings: &Settings, runs: u32) -> Report {
     let mut report = Report::new(model);
     let result = catch_mistake(|| settings.run(model, runs, &mut report));
@@ -68,10 +70,8 @@ impl Settings {
         let mut budget = None;
         if self.operations.is_none() {
             budget = Some(Budget {
-                time: limits.timeout.unwrap_or(DEFAULT_TIME / runs),
+                spare: limits.timeout,
                 timeout: limits.timeout,
-                is_strict: self.is_strict,
-                is_bounded: false,
             });
             limits
                 .memory
@@ -88,6 +88,7 @@ impl Settings {
         let plan = Plan {
             work: budget.map(|_| work.share(1.0 / f64::from(runs))),
             walks: Walks::mixed(self.seed, self.walk_count()).keep_going(self.keeps_going),
+            needs_all_walks: self.operations.is_some(),
             ..Plan::new(search)
         };
         let reach = self.reach(model);
@@ -128,39 +129,19 @@ impl Settings {
         if let Some(first) = report.violations.first() {
             return Outcome::Violated(first.clone());
         }
-        if let Some(assurance) = findings.assurance {
-            report.restrictions = assurance.restrictions;
-            report.warnings = assurance.warnings;
-            report.cuts = assurance.cuts;
-        }
-        let count = self.walk_count();
-        let walks = findings.sampled.map_or(0, |it| it.walks);
-        // Without `operations`, the walks are meant to use up the time.
-        if walks < count && self.operations.is_some() {
-            report.warnings.push(format!(
-                "the timeout ended the walks after {walks} of {count}"
-            ));
-        }
-        if walks == 0 {
-            let steps = model.options.steps().into_iter();
-            report
-                .warnings
-                .extend(steps.map(|steps| format!("never exercised without `walks`: {steps}")));
-        }
+        report.restrictions = findings
+            .assurance
+            .map_or_else(Vec::new, |it| it.restrictions);
+        report.cuts = findings.run.cuts;
+        report.omissions = findings.run.omissions;
+        omission::allow(&mut report.omissions, &self.allowed);
         if let Some(stop) = findings.stop {
-            Outcome::Inconclusive(stopped(
-                stop,
-                with_changes(model, &findings.changes).bounds.operations,
-            ))
-        } else if findings
-            .exhausted
-            .is_none_or(|it| !it.reached.contains(&COMPARED))
-        {
-            Outcome::Inconclusive(nothing_compared(&model.bounds))
-        } else if self.is_strict && !report.warnings.is_empty() {
-            Outcome::Inconclusive("a strict check has warnings".to_owned())
-        } else if self.is_strict && !report.cuts.is_empty() {
-            Outcome::Inconclusive("a limit has cut a strict check short".to_owned())
+            let operations = with_changes(model, &findings.changes).bounds.operations;
+            Outcome::Inconclusive(stopped(stop, operations))
+        } else if !report.cuts.is_empty() {
+            Outcome::Inconclusive("a limit has cut the check short".to_owned())
+        } else if !omission::are_allowed(&report.omissions) {
+            Outcome::Inconclusive("the check has exercised too little".to_owned())
         } else {
             Outcome::Holds
         }
@@ -226,18 +207,6 @@ pub(super) fn describe(model: &ConvergenceModel, reach: Reach) -> Description<'s
     let simulator = Arc::new(model.simulator(reach));
     let (model, options) = model.clone().check().simulator(simulator).erase();
     Description::new(model, options)
-}
-
-pub(super) fn nothing_compared(bounds: &Bounds) -> String {
-    let remedy = match (bounds.replicas, bounds.has_sync_callback()) {
-        (1, _) => "use at least 2 replicas",
-        (_, true) => "`ops` must offer an operation, and the bounds must allow a sync",
-        (_, false) => {
-            "`ops` must offer an operation, and either `apply` must return a message that is delivered, or \
-             `merges`, `deltas`, `requests` or `sessions` must be set"
-        }
-    };
-    format!("no two replicas were compared after an exchange; {remedy}")
 }
 
 fn stopped(stop: Stop, operations: usize) -> String {

@@ -7,9 +7,10 @@ use concord_search::model::Checkable as _;
 
 use super::action::Kind;
 use super::bounds::Delivery;
+use super::coverage::NOTHING_COMPARED;
 use super::live::Reach;
 use super::model::ConvergenceModel;
-use super::run::{describe, nothing_compared};
+use super::run::describe;
 use super::violation::Violation;
 use crate::engine::simulation::shrink::Shrinker;
 
@@ -38,7 +39,7 @@ pub fn schedules(max_steps: usize) -> impl proptest::strategy::Strategy<Value = 
 pub(super) fn replay(model: &ConvergenceModel, schedule: &Schedule) -> Result<(), Violation> {
     let bounds = &model.bounds;
     if bounds.replicas == 1 || bounds.delivery == Delivery::Never && !bounds.has_sync() {
-        refuse(nothing_compared(bounds));
+        refuse(NOTHING_COMPARED);
     }
     let description = describe(model, Reach::Bounds);
     let claims = model.claims();

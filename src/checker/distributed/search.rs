@@ -229,7 +229,7 @@ impl Search<'_> {
         if self.explored.complete {
             self.agree_on_signature(Some(self.setting.clock))?;
         }
-        // Each process has taken only some of the steps, but all must report the same warnings.
+        // Each process has taken only some of the steps, but all must report the same omissions.
         for facts in self.process.gather(&self.setting.notes.export_facts())? {
             self.setting.notes.import_facts(facts);
         }

@@ -19,6 +19,7 @@ use concord_search::model::{
     Assumption, Checkable, Condition, Definition, Description, DynModel, Kind, Mode, Options,
     Parameter, Premise, Property, PropertyInfo, SearchCode, Searchable, Settings, Stated, Typed,
 };
+use concord_search::omission::Omission;
 use concord_search::proof::{Method, Prover};
 use concord_search::simulator::Simulator;
 use stateright::{Model, Representative};
@@ -391,50 +392,51 @@ impl<M: Model + 'static> Check<M> {
         self
     }
 
-    /// Adds a warning that is given unless some reachable state satisfies `p`. Use it for a situation without which a
-    /// pass would mean nothing. [`Check::strict`] makes it a failure.
+    /// Gives the check this omission unless some reachable state satisfies `p`. Use it for a situation without which a
+    /// pass would mean nothing.
     #[must_use]
-    pub fn warn_unless(
+    pub fn requires(
         mut self,
-        warning: impl Into<String>,
+        omission: Omission,
         p: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static,
     ) -> Self {
         let p = self.own(p);
         self.definition.premises.push(Premise {
             property: None,
-            warning: warning.into(),
+            omission,
             condition: Condition::Added(Arc::new(p)),
         });
         self
     }
 
-    /// Adds a warning that is known before the search, so that an incomplete search gives it too. With a `property`, it
-    /// applies only if that one is checked.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn warn(mut self, property: Option<&'static str>, warning: &str) -> Self {
-        self.definition.certain_warnings.push(warning.to_owned());
-        self.definition.premises.push(Premise {
-            property,
-            warning: warning.to_owned(),
-            condition: Condition::Added(Arc::new(|_, _| false)),
-        });
-        self
-    }
-
-    /// Adds a warning like [`Check::warn_unless`], which applies only if the most recently added property is checked.
+    /// Adds a condition like [`Check::requires`], which applies only if the most recently added property is checked.
     #[must_use]
     pub fn premise(
         self,
-        warning: impl Into<String>,
+        omission: Omission,
         p: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static,
     ) -> Self {
-        let mut check = self.warn_unless(warning, p);
+        let mut check = self.requires(omission, p);
         let definition = &mut check.definition;
         if let Some(premise) = definition.premises.last_mut() {
             premise.property = definition.properties.last().map(|it| it.doc.name);
         }
         check
+    }
+
+    /// Adds an omission that is known before the check.
+    #[must_use]
+    pub fn omits(mut self, omission: Omission) -> Self {
+        self.definition.omissions.push(omission);
+        self
+    }
+
+    /// Declares that the [omission](Checked::omissions) with this name is intended, so that the check can hold in spite
+    /// of it. The report of an inconclusive check has the name, such as `no_action:grant`.
+    #[must_use]
+    pub fn allow(mut self, name: impl Into<String>) -> Self {
+        self.definition.allowed.push(name.into());
+        self
     }
 
     /// Declares a way in which the model is smaller than the real system, such as `at most one write per key`. It is
@@ -633,14 +635,11 @@ impl<M: Model + 'static> Check<M> {
         self
     }
 
-    /// Fails the check if it has [warnings](crate::checker::Assurance::warnings), and makes it inconclusive if a limit
-    /// [cuts it short](crate::checker::Assurance::cuts).
-    ///
-    /// A CRDT without `operations`, or nodes without `calls`, then get a fixed number of states and steps, which does
-    /// not depend on the machine. They go further only in the time that a [timeout](Check::timeout) leaves.
+    /// Keeps the command from waiving a requirement of this check that a lowered `--bound` rules out, as `--strict`
+    /// does. [`Check::run`] waives nothing in any case.
     #[must_use]
     pub fn strict(mut self) -> Self {
-        self.options.denies_warnings = true;
+        self.options.is_strict = true;
         self
     }
 
@@ -917,8 +916,9 @@ impl<M: Searchable> Check<M> {
     /// `always("all", |_, _| true)`.
     ///
     /// A CRDT without `operations`, or nodes without `calls`, are then searched with larger bounds and
-    /// [simulated](Check::simulate) until the [timeout](Check::timeout) or 10 seconds of CPU time have passed. A maximum number of
-    /// states or a maximum depth turns that off, unless the check is [strict](Check::strict).
+    /// [simulated](Check::simulate), for a number of states and steps that does not depend on the machine. They go
+    /// further in the time that a [timeout](Check::timeout) leaves. A limit that ends this work [cuts](Checked::cuts) the
+    /// check.
     #[must_use = "a violation is reported only through this result"]
     pub fn run(self) -> Checked<M> {
         let checked = self.run_on(&Backend::Memory);
@@ -1005,7 +1005,6 @@ impl<M: Searchable> Check<M> {
         };
         let open = Some(OpenCheck {
             budget: self.limits.timeout,
-            has_default_timeout: false,
             max_states: self.limits.max_states,
             seed: self.seed,
         });

@@ -13,14 +13,16 @@ use concord_search::limits::{Limits, Notice, Stop};
 use concord_search::model::{
     COMPUTABLE, Description, DynModel, Options, Property, Searchable, Verdict,
 };
+use concord_search::omission::Omission;
 use concord_search::readable::{self, MAX_COLUMNS, wrap_list};
 use concord_search::sampling::Sampling;
 use stateright::Model;
 
 use super::findings::{Depth, Findings, Job};
 use super::once::SharedOnce;
-use super::report::{Run, Strategy};
+use super::report::{self, Run, Strategy};
 use super::run::Search;
+use super::vacuity;
 
 /// The result of running a [`Check`](crate::Check): state counts, and each property's verdict and path.
 pub struct Checked<M: Model> {
@@ -119,11 +121,24 @@ impl<M: Model> Checked<M> {
         self.summary.error.as_deref()
     }
 
-    /// Returns how states were compared, whether the space was reduced or cut, and any restrictions and warnings. Returns `None` after
+    /// Returns how states were compared, whether the space was reduced or cut, and any restrictions. Returns `None` after
     /// an [error](Checked::error).
     #[must_use]
     pub fn assurance(&self) -> Option<&Assurance> {
         self.summary.assurance.as_ref()
+    }
+
+    /// Returns the things that the check has not exercised. It holds only if they are all [allowed](crate::Check::allow).
+    #[must_use]
+    pub fn omissions(&self) -> &[Omission] {
+        &self.summary.run.omissions
+    }
+
+    /// Returns the parts of the check that a limit has cut short, such as the walks that follow a search. It holds only
+    /// if there are none.
+    #[must_use]
+    pub fn cuts(&self) -> &[String] {
+        &self.summary.run.cuts
     }
 
     /// Returns the extent of the random walks of a CRDT or of nodes, if there were any.
@@ -206,12 +221,22 @@ impl<M: Model> Checked<M> {
         (result.verdict == Verdict::Violated).then_some(found)
     }
 
-    /// Returns whether no limit has ended the search, every property holds, and every `sometimes` was reached.
+    /// Returns whether every property holds, every `sometimes` was reached, no limit has ended or [cut](Checked::cuts)
+    /// the check, and its [omissions](Checked::omissions) are allowed.
     #[must_use]
     pub fn holds(&self) -> bool {
-        let mut verdicts = self.summary.properties.iter().map(|result| result.verdict);
-        self.summary.run.complete
-            && verdicts.all(|v| matches!(v, Verdict::Holds | Verdict::Reached))
+        let run = &self.summary.run;
+        let is_met = |result: &PropertyResult| match result.verdict {
+            Verdict::Holds | Verdict::Reached => true,
+            Verdict::Unreached => {
+                let name = vacuity::unreached(result.doc.name).name;
+                run.omissions
+                    .iter()
+                    .any(|it| it.is_allowed && it.name == name)
+            }
+            Verdict::Violated | Verdict::Unknown => false,
+        };
+        run.complete && run.has_full_extent() && self.summary.properties.iter().all(is_met)
     }
 
     /// Returns whether any property is violated.
@@ -354,6 +379,19 @@ impl Summary {
         write_wrapped(f, &format!("bounds: {bounds}"))
     }
 
+    fn write_caveats(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.has(Verdict::Violated) {
+            return Ok(());
+        }
+        for line in report::caveats(&self.run.cuts, &self.run.omissions) {
+            writeln!(f, "{}", readable::visible(&line))?;
+        }
+        if !self.run.has_full_extent() && !self.has(Verdict::Unreached) {
+            writeln!(f, "the check is inconclusive")?;
+        }
+        Ok(())
+    }
+
     fn has(&self, verdict: Verdict) -> bool {
         self.properties.iter().any(|p| p.verdict == verdict)
     }
@@ -445,8 +483,7 @@ impl Display for Summary {
             writeln!(f, "liveness: {assumption}")?;
         }
         let Some(assurance) = &self.assurance else {
-            let mut warnings = self.sampled.iter().flat_map(|sampled| &sampled.warnings);
-            return warnings.try_for_each(|warning| writeln!(f, "warning: {warning}"));
+            return self.write_caveats(f);
         };
         // A verdict with a path does not depend on how states were compared.
         let has_proof = self.has(Verdict::Holds) || self.has(Verdict::Unreached);
@@ -459,12 +496,8 @@ impl Display for Summary {
         if let Some(line) = assurance.restrictions_line().filter(|_| has_proof) {
             write_wrapped(f, &line)?;
         }
-        if let Some(line) = assurance.cuts_line() {
-            write_wrapped(f, &line)?;
-        }
         write_notices(f, |notice| matches!(notice, Notice::Audit(_)))?;
-        let mut warnings = assurance.warnings.iter();
-        warnings.try_for_each(|warning| writeln!(f, "warning: {warning}"))
+        self.write_caveats(f)
     }
 }
 

@@ -10,6 +10,7 @@ use concord_search::frontier::Frontier;
 use concord_search::limits::{Clock, Limits};
 use concord_search::liveness::{self, Answer};
 use concord_search::model::{Description, Kind};
+use concord_search::omission;
 use concord_search::pool::ThreadPool;
 
 use super::backend::Backend;
@@ -47,7 +48,7 @@ impl<'a> EarlyEnd<'a> {
         clock: &'a Clock<'a>,
     ) -> Option<Self> {
         let is_pass = only_seeks_examples(model);
-        let is_strict = is_pass && (model.options.denies_warnings || model.schema().is_strict);
+        let is_strict = is_pass && model.schema().is_strict;
         let is_local = matches!(backend, Backend::Memory | Backend::Disk(_));
         // A search without properties counts states. A process of a distributed one knows only a part of the graph.
         if model.properties.len() == model.premises.len()
@@ -148,7 +149,10 @@ impl<'a> EarlyEnd<'a> {
             return false;
         };
         run.actions = self.model.coverage(&explored.actions);
-        !vacuity::unwitnessed(self.model, &run, &|index| !self.is_found(explored, index)).is_empty()
+        let is_unreached = |index| !self.is_found(explored, index);
+        let mut omissions = vacuity::unwitnessed(self.model, &run, &is_unreached);
+        omission::allow(&mut omissions, &self.model.schema().allowed);
+        !omission::are_allowed(&omissions)
     }
 
     /// Returns a violation of each liveness property, if the graph so far has them all.

@@ -18,8 +18,8 @@ use concord_search::simulator::Activity;
 use super::plan::Change;
 use super::report::{PropertyVerdict, Reference, Run, Strategy};
 use super::simulation::Coverage;
-use super::vacuity::NO_WARNINGS;
-use crate::restriction;
+use super::vacuity;
+use crate::crdt::COMPARED;
 
 /// The result of a run: its report, its counterexamples, and the limit that ended it.
 #[derive(Clone, Debug)]
@@ -62,7 +62,7 @@ impl<'a> Job<'a> {
 /// The results of a stage, or of a whole plan.
 pub(crate) struct Findings {
     /// The run's report, with counts but without property verdicts yet.
-    pub(super) run: Run,
+    pub(crate) run: Run,
     pub(super) depth: Depth,
     /// The bounds in which the model of the paths differs from the user's.
     pub(crate) changes: Vec<Change>,
@@ -82,6 +82,8 @@ pub(crate) struct Findings {
     pub(crate) simulated: Vec<Saved>,
     /// The attempts and the successes of the walks and of the proof.
     pub(super) activity: Activity,
+    /// The messages of the premises that the walks have met.
+    pub(super) met: Vec<&'static str>,
 }
 
 /// The availability of a search's depth.
@@ -98,20 +100,13 @@ pub(super) enum Depth {
 pub(crate) struct Extent {
     pub(crate) bounds: Bounds,
     pub(crate) states: usize,
-    /// The `sometimes` properties that it has reached.
-    pub(crate) reached: Vec<&'static str>,
 }
 
 impl Extent {
     pub(super) fn of(findings: &Findings) -> Option<Self> {
-        let reached = findings
-            .properties
-            .iter()
-            .filter(|it| it.verdict == Verdict::Reached);
         (findings.run.complete && !findings.has_violation()).then(|| Extent {
             bounds: findings.run.bounds.clone(),
             states: findings.run.states,
-            reached: reached.map(|it| it.property.doc.name).collect(),
         })
     }
 }
@@ -196,6 +191,7 @@ impl Findings {
             sampled: None,
             simulated: Vec::new(),
             activity: Activity::default(),
+            met: Vec::new(),
         }
     }
 
@@ -243,7 +239,7 @@ impl Findings {
 
     pub(super) fn has_violation(&self) -> bool {
         let mut properties = self.properties.iter();
-        properties.any(|it| it.verdict == Verdict::Violated && it.property.doc.name != NO_WARNINGS)
+        properties.any(|it| it.verdict == Verdict::Violated)
     }
 
     pub(super) fn proof(&self) -> Option<&Proof> {
@@ -297,6 +293,8 @@ impl Findings {
             .filter(|_| walked.stop != Some(Stop::Interrupt))
             .or(walked.stop);
         self.activity.merge(&walked.activity);
+        self.met.extend(walked.met);
+        self.run.omissions.extend(walked.run.omissions);
         if walked.sampled.is_some() {
             self.sampled = walked.sampled;
             self.simulated = walked.simulated;
@@ -310,30 +308,13 @@ impl Findings {
                 .properties
                 .iter()
                 .filter(|it| !it.checked_by.contains(&Strategy::Simulation));
-            let names = names
-                .map(|it| it.property.doc.name)
-                .filter(|name| *name != NO_WARNINGS);
+            let names = names.map(|it| it.property.doc.name);
             sampled.unchecked = names.map(str::to_owned).collect();
         }
         let checked_by = self.checked_by();
         if let Some(assurance) = &mut self.assurance {
             assurance.checked_by = checked_by;
             assurance.sampled.clone_from(&self.sampled);
-            if self.sampled.as_ref().is_some_and(|it| it.walks == 0) {
-                assurance.restrictions.push(restriction::NO_WALK.to_owned());
-            }
-        }
-    }
-
-    /// Fails a strict check that has warnings.
-    pub(super) fn deny_warnings(&mut self, model: &Description<'_>, method: Strategy) {
-        let has_warnings = self.warnings_mut().is_some_and(|all| !all.is_empty());
-        let mut properties = self.properties.iter();
-        let is_denied = properties.any(|finding| finding.property.doc.name == NO_WARNINGS);
-        if has_warnings && model.options.denies_warnings && !is_denied {
-            let property = PropertyInfo::new(NO_WARNINGS, Kind::Always);
-            self.properties
-                .push(Finding::new(property, Verdict::Violated).by(method));
         }
     }
 
@@ -404,13 +385,21 @@ impl Findings {
                 counterexample: None,
             });
         }
-        if let Some(assurance) = &self.assurance {
+        if let Some(assurance) = &mut self.assurance {
+            assurance.is_strict = model.options.is_strict;
             observer.finished(assurance);
         }
         // A kind with a count of zero fails the run, which is wanted only if the model declares its kinds.
         self.run
             .actions
             .retain(|_, count| *count > 0 || model.schema().is_strict);
+        // A data type that was never compared is not wrong, so it is inconclusive, as in `Convergence::run`.
+        let uncompared = vacuity::unreached(COMPARED).name;
+        for omission in self.run.omissions.clone() {
+            if omission.is_allowed || omission.name == uncompared {
+                self.run.excuse(&omission);
+            }
+        }
         Outcome {
             run: self.run,
             counterexamples,
@@ -445,6 +434,8 @@ impl Run {
             peak_bytes: 0,
             actions: model.coverage(actions),
             properties: Vec::new(),
+            omissions: Vec::new(),
+            cuts: Vec::new(),
         }
     }
 }

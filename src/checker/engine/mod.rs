@@ -18,7 +18,7 @@ mod slow_property;
 mod symmetry;
 #[cfg(test)]
 mod tests;
-mod vacuity;
+pub(crate) mod vacuity;
 
 use concord_counterexample::explanation::Explanation;
 use concord_counterexample::format::Counterexample;

@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 
 use concord_counterexample::format::{CORRECT, run_name};
 use concord_search::model::{Bounds, FairKinds, Kind, Verdict};
+use concord_search::omission::{self, Omission};
 use serde::{Deserialize, Serialize};
+
+use super::vacuity;
 
 /// The overall result of one run, or of all runs in a report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -15,7 +18,7 @@ pub enum Judgement {
     /// The correct model violates a property or never takes one of its actions, or a variant's seeded bug was not
     /// detected.
     Fail,
-    /// A limit ended the run before it passed or failed.
+    /// A limit has cut the run short, or it has an omission that is not allowed.
     Inconclusive,
 }
 
@@ -101,6 +104,12 @@ pub struct Run {
     pub actions: BTreeMap<String, u64>,
     /// The verdict on each property, in the model's order.
     pub properties: Vec<PropertyVerdict>,
+    /// The things that the run has not exercised.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub omissions: Vec<Omission>,
+    /// The parts of the run that a limit has cut short, apart from its main search.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cuts: Vec<String>,
 }
 
 impl Run {
@@ -125,6 +134,31 @@ impl Run {
         self.actions.get(kind).is_some_and(|count| *count > 0)
     }
 
+    /// Returns whether no limit has cut the run short, and all of its omissions are allowed.
+    pub fn has_full_extent(&self) -> bool {
+        self.cuts.is_empty() && omission::are_allowed(&self.omissions)
+    }
+
+    /// Keeps an omission from failing the run, as an unreached `sometimes` property or a declared action would.
+    pub fn excuse(&mut self, omission: &Omission) {
+        self.actions
+            .retain(|kind, _| vacuity::untaken_action(kind).name != omission.name);
+        for property in &mut self.properties {
+            if vacuity::unreached(&property.name).name == omission.name {
+                property.expected = None;
+            }
+        }
+    }
+
+    /// Returns the lines about the cuts and the omissions. A violation makes them irrelevant.
+    pub fn caveats(&self) -> Vec<String> {
+        let mut verdicts = self.properties.iter().map(|property| property.verdict);
+        if verdicts.any(|verdict| verdict == Verdict::Violated) {
+            return Vec::new();
+        }
+        caveats(&self.cuts, &self.omissions)
+    }
+
     /// Returns the run's overall result. A variant with a seeded bug passes if it violates the expected properties.
     pub fn judgement(&self) -> Judgement {
         if !self.failures().is_empty() {
@@ -132,7 +166,7 @@ impl Run {
         }
         let mut expecting = self.properties.iter().filter(|p| p.expected.is_some());
         let is_as_expected = expecting.all(|p| p.expected == Some(p.verdict));
-        if is_as_expected && (self.complete || !self.is_correct()) {
+        if is_as_expected && self.has_full_extent() && (self.complete || !self.is_correct()) {
             Judgement::Pass
         } else {
             Judgement::Inconclusive
@@ -154,7 +188,7 @@ impl Run {
                 (Some(Verdict::Reached), Verdict::Unreached) => {
                     failures.push(format!("{name} is never reached"));
                 }
-                (Some(Verdict::Violated), Verdict::Holds) => {
+                (Some(Verdict::Violated), Verdict::Holds) if self.cuts.is_empty() => {
                     failures.push(format!("{name} holds: the variant was not caught"));
                 }
                 _ => {}
@@ -166,6 +200,19 @@ impl Run {
         }
         failures
     }
+}
+
+/// Returns the lines that say what a check has left out, and how to get it.
+pub(crate) fn caveats(cuts: &[String], omissions: &[Omission]) -> Vec<String> {
+    let mut lines = Vec::new();
+    if !cuts.is_empty() {
+        lines.push(format!("cut short: {}", cuts.join("; ")));
+        lines.push("  Raise or remove the limit, or set a smaller workload.".to_owned());
+    }
+    for omission in omissions {
+        lines.extend(omission.to_string().lines().map(str::to_owned));
+    }
+    lines
 }
 
 /// The report on all runs of one invocation.

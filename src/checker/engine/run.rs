@@ -90,7 +90,8 @@ impl<'a> Search<'a> {
         model: &Description<'_>,
         backend: &Backend,
     ) -> Result<Outcome, SearchError> {
-        let findings = self.run_on(model, backend)?;
+        let mut findings = self.run_on(model, backend)?;
+        findings.conclude_omissions(model);
         Ok(findings.outcome(model, self.job, self.observer))
     }
 
@@ -158,7 +159,6 @@ impl<'a> Search<'a> {
             self.observer.notice(&notice);
             findings.notices.insert(0, notice);
         }
-        findings.deny_warnings(model, Strategy::Search);
         Ok(findings)
     }
 
@@ -350,13 +350,14 @@ impl Phases<'_> {
         let mut assurance = Assurance::new(model.options.hashing, comparison);
         assurance.symmetry = has_symmetry;
         assurance.cut_transitions = explored.complete.then_some(explored.cut);
-        assurance.warnings = vacuity::warnings(model, &explored, &run);
+        let omissions = vacuity::of_search(model, &explored, &run);
+        let has_all_states = run.complete;
         assurance.restrictions = vacuity::restrictions(model, &run);
         if explored.early_answers.is_some() {
             self.search.observer.notice(&Notice::Decided);
             explored.notices.push(Notice::Decided);
             assurance.restrictions.push(Notice::Decided.to_string());
-            // No further state could change this pass. It is set after the warnings, which would need all states.
+            // No further state could change this pass.
             run.complete = only_seeks_examples(model);
             if explored.ahead.is_recording {
                 // The progress of the lookahead depends on the threads.
@@ -377,6 +378,7 @@ impl Phases<'_> {
             assurance: Some(assurance),
             ..Findings::new(run, properties)
         };
+        findings.omit(omissions, has_all_states);
         if explored.ahead.has_discarded_graph && explored.complete {
             findings.depth = Depth::Deferred;
         } else if self.speculation.may_lack_graph(states)

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use concord_search::limits::{Clock, Limits, Notice, Observer, Progress, Stop};
+use concord_search::limits::{Clock, Limits, Notice, Observer, Progress};
 use concord_search::model::{Description, Settings, Verdict};
 use concord_search::simulator::Work;
 use concord_search::time::Stopwatch;
@@ -89,16 +89,12 @@ impl Ran {
     }
 
     fn cuts(&self) -> &[String] {
-        &self.findings.assurance.as_ref().unwrap().cuts
+        &self.findings.run.cuts
     }
 
     fn walks(&self) -> u64 {
         self.findings.sampled.as_ref().map_or(0, |it| it.walks)
     }
-}
-
-fn run(capacity: usize, stages: impl FnOnce(&Description<'_>) -> Vec<Stage>) -> Ran {
-    run_within(None, &Limits::default(), capacity, stages)
 }
 
 fn run_within(
@@ -130,96 +126,8 @@ fn run_within(
     Ran { findings, millis }
 }
 
-fn budget(millis: u64) -> Budget {
-    Budget {
-        time: Duration::from_millis(millis),
-        timeout: None,
-        is_strict: false,
-        is_bounded: false,
-    }
-}
-
-fn strict(millis: u64) -> Budget {
-    Budget {
-        is_strict: true,
-        ..budget(millis)
-    }
-}
-
 fn open_stages(model: &Description<'_>, budget: Budget) -> Vec<Stage> {
     stages::check(Some((budget, OpenBound::of(model).unwrap())), false)
-}
-
-fn check(capacity: usize, millis: u64) -> Ran {
-    run(capacity, |model| open_stages(model, budget(millis)))
-}
-
-fn convergence(capacity: usize, millis: u64) -> Ran {
-    run(capacity, |model| {
-        let bound = OpenBound {
-            required: 2,
-            ..OpenBound::of(model).unwrap()
-        };
-        stages::convergence(bound, Some(budget(millis)))
-    })
-}
-
-#[test]
-#[ignore = "long"]
-fn larger_budget_widens_the_search_and_walks_use_the_rest() {
-    let [small, large] = [10_000, 100_000].map(|millis| check(usize::MAX, millis));
-    assert!(small.operations() >= Some(3) && large.operations() > small.operations());
-    for (ran, budget) in [(small, 10_000), (large, 100_000)] {
-        assert!(ran.findings.run.complete && ran.findings.stop.is_none());
-        assert!(ran.walks() > 0);
-        // The audit repeats four walks after the end.
-        assert!(
-            (budget..budget * 3 / 2).contains(&ran.millis),
-            "{}",
-            ran.millis
-        );
-    }
-}
-
-#[test]
-fn check_finishes_its_required_search_after_the_walks() {
-    let ran = check(usize::MAX, 20);
-    assert_eq!((ran.operations(), ran.findings.stop), (Some(3), None));
-    assert!(ran.findings.sampled.is_some());
-}
-
-#[test]
-fn check_says_when_the_time_has_cut_it_short() {
-    let required = run(usize::MAX, |_| stages::check(None, false));
-    let findings = check(usize::MAX, 3 * required.millis as u64).findings;
-    let searched = findings.assurance.unwrap().restrictions.join("; ");
-    assert!(
-        searched.contains("not enough time to search operations=4"),
-        "{searched}"
-    );
-    let walked = findings.sampled.unwrap().restrictions.join("; ");
-    assert!(walked.contains("not enough time for all"), "{walked}");
-}
-
-#[test]
-fn extent_of_a_check_that_counts_work_does_not_depend_on_the_time() {
-    let extent = |states, millis| {
-        let work = Work {
-            states,
-            walk_steps: 2_000,
-            ..Work::IN_PROCESS
-        };
-        let ran = run_within(Some(work), &Limits::default(), usize::MAX, |model| {
-            open_stages(model, strict(millis))
-        });
-        assert!(ran.findings.run.complete && ran.walks() > 0);
-        (ran.operations(), ran.walks())
-    };
-    let (operations, walks) = extent(4_000, 0);
-    assert_eq!(operations, Some(4));
-    assert_eq!(extent(4_000, 1_000_000), (operations, walks));
-    // The required search finishes even if it exceeds the work.
-    assert_eq!(extent(10, 0), (Some(3), walks));
 }
 
 /// A default extent that covers four operations.
@@ -229,16 +137,20 @@ const SMALL_WORK: Work = Work {
     ..Work::IN_PROCESS
 };
 
-fn check_with_timeout(millis: u128, is_strict: bool) -> Ran {
-    let time = Duration::from_millis(millis as u64);
+fn check(capacity: usize, work: Work) -> Ran {
+    run_within(Some(work), &Limits::default(), capacity, |model| {
+        open_stages(model, Budget::default())
+    })
+}
+
+fn check_with_timeout(millis: u128) -> Ran {
+    let timeout = Some(Duration::from_millis(millis as u64));
     let budget = Budget {
-        time,
-        timeout: Some(time),
-        is_strict,
-        is_bounded: false,
+        spare: timeout,
+        timeout,
     };
     let limits = Limits {
-        timeout: Some(time),
+        timeout,
         ..Limits::default()
     };
     run_within(Some(SMALL_WORK), &limits, usize::MAX, |model| {
@@ -247,50 +159,66 @@ fn check_with_timeout(millis: u128, is_strict: bool) -> Ran {
 }
 
 #[test]
+fn required_search_finishes_even_if_it_exceeds_the_work() {
+    let extent = |states| {
+        let work = Work {
+            states,
+            walk_steps: 2_000,
+            ..Work::IN_PROCESS
+        };
+        let ran = check(usize::MAX, work);
+        assert!(ran.findings.run.complete && ran.walks() > 0 && ran.cuts().is_empty());
+        (ran.operations(), ran.walks())
+    };
+    let (operations, walks) = extent(4_000);
+    assert_eq!(operations, Some(4));
+    assert_eq!(extent(10), (Some(3), walks));
+}
+
+#[test]
 fn timeout_cuts_a_check_only_before_its_default_extent() {
-    let default = run_within(Some(SMALL_WORK), &Limits::default(), usize::MAX, |model| {
-        open_stages(model, strict(0))
-    });
+    let default = check(usize::MAX, SMALL_WORK);
     assert!(default.cuts().is_empty());
 
-    let sufficient = check_with_timeout(default.millis * 11 / 10, true);
+    let sufficient = check_with_timeout(default.millis * 11 / 10);
     assert!(sufficient.cuts().is_empty(), "{:?}", sufficient.cuts());
     assert_eq!(sufficient.operations(), default.operations());
     assert_eq!(sufficient.walks(), default.walks());
 
-    for is_strict in [false, true] {
-        let short = check_with_timeout(default.millis / 2, is_strict);
-        let last = short.cuts().last().unwrap();
-        assert!(last.starts_with("the timeout ended the random walks"));
+    let short = check_with_timeout(default.millis / 2);
+    let last = short.cuts().last().unwrap();
+    assert!(last.starts_with("the timeout ended the random walks"));
 
-        let long = check_with_timeout(default.millis * 10, is_strict);
-        assert!(long.cuts().is_empty(), "{:?}", long.cuts());
-        assert!(long.operations() > default.operations() && long.walks() > default.walks());
-    }
+    let long = check_with_timeout(default.millis * 10);
+    assert!(long.cuts().is_empty(), "{:?}", long.cuts());
+    assert!(long.operations() > default.operations() && long.walks() > default.walks());
+    let searched = long.findings.assurance.unwrap().restrictions.join("; ");
+    assert!(searched.contains("not enough time to search"), "{searched}");
+    let walked = long.findings.sampled.unwrap().restrictions.join("; ");
+    assert!(walked.contains("not enough time for all"), "{walked}");
 }
 
 #[test]
 fn walks_find_a_violation_while_the_required_search_is_postponed() {
-    let unhurried = check(12, 100_000);
+    let unhurried = check(12, SMALL_WORK);
     assert!(unhurried.findings.has_violation() && unhurried.findings.run.complete);
-    let hurried = run(12, |model| {
-        let mut stages = open_stages(model, budget(100_000));
-        stages[0] = open_stages(model, budget(0)).remove(0);
-        stages
-    });
+    let work = Work {
+        states: 10,
+        ..SMALL_WORK
+    };
+    let hurried = check(12, work);
     assert!(hurried.findings.has_violation() && !hurried.findings.run.complete);
 }
 
 #[test]
-fn convergence_is_inconclusive_if_its_required_search_takes_the_whole_budget() {
-    let ran = convergence(usize::MAX, 1);
-    assert_eq!(ran.findings.stop, Some(Stop::Time));
-    assert!(ran.operations() < Some(2));
-}
-
-#[test]
 fn convergence_ends_at_the_fewest_operations_that_violate_a_property() {
-    let ran = convergence(1, 100_000);
+    let ran = run_within(Some(SMALL_WORK), &Limits::default(), 1, |model| {
+        let bound = OpenBound {
+            required: 2,
+            ..OpenBound::of(model).unwrap()
+        };
+        stages::convergence(bound, Some(Budget::default()))
+    });
     assert_eq!(ran.findings.changes, [("operations", 2)]);
     assert_eq!((ran.operations(), ran.walks()), (Some(1), 0));
     assert_eq!(ran.findings.properties[0].verdict, Verdict::Violated);

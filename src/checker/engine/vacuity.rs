@@ -1,25 +1,20 @@
-//! Errors and warnings for checks that prove nothing, or less than they seem to.
+//! Errors and omissions of checks that prove nothing, or less than they seem to.
 
 use concord_search::bfs::Explored;
 use concord_search::invalid::refuse;
-use concord_search::model::{COMPUTABLE, Declared, Description, Kind, PropertyInfo};
+use concord_search::model::{COMPUTABLE, Declared, Description, Kind, Verdict};
+use concord_search::omission::{self, Omission};
+use concord_search::simulator::{Fact, Methods};
 
 use super::findings::{Findings, Job};
-use super::report::{Run, Strategy};
-use super::simulation::Walks;
-
-/// The name of the pseudo-property that is reported as violated when a strict check has warnings.
-pub(super) const NO_WARNINGS: &str = "no_warnings";
+use super::report::Run;
+use crate::crdt;
 
 /// Rejects an invalid model, or a variant that expects a violation of an unknown or `sometimes` property.
 pub(super) fn validate(model: &Description<'_>, job: Job<'_>) {
     let schema = model.schema();
     if let Some(why) = model.mistake() {
         refuse(why);
-    }
-    let is_reserved = |p: &PropertyInfo| p.doc.name == NO_WARNINGS;
-    if model.options.denies_warnings && schema.properties.iter().any(is_reserved) {
-        refuse(format_args!("two properties are named `{NO_WARNINGS}`"));
     }
     let (variant, violates) = job.variant.unwrap_or_default();
     for name in violates {
@@ -41,119 +36,141 @@ pub(super) fn validate(model: &Description<'_>, job: Job<'_>) {
     }
 }
 
-/// Returns the warnings that a search may be vacuous. A variant gets none, because it passes only with a
-/// counterexample.
-pub(super) fn warnings(model: &Description<'_>, explored: &Explored, run: &Run) -> Vec<String> {
-    let mut warnings = Vec::new();
-    // Premises are listed among the properties, but get no verdict.
-    if run.is_correct() && model.properties.len() == model.premises.len() {
-        warnings.push("no property is checked".to_owned());
-    }
+/// Returns the omissions of a search so far. A variant has none, because it passes only with a counterexample.
+pub(super) fn of_search(model: &Description<'_>, explored: &Explored, run: &Run) -> Vec<Omission> {
+    let mut omissions = Vec::new();
     if !run.is_correct() {
-        return warnings;
-    }
-    // An incomplete search may lack a trigger, a fault or an action only because it ended early.
-    if !run.complete {
-        warnings.extend_from_slice(&model.schema().certain_warnings);
-        return warnings;
+        return omissions;
     }
     for (property, trigger) in model.properties.iter().zip(&explored.found) {
         if property.kind == Kind::LeadsTo && trigger.is_none() {
-            warnings.push(format!(
-                "`{}` is never triggered: its premise holds in no state",
-                property.doc.name
-            ));
+            omissions.push(untriggered(property.doc.name));
         }
         if property.is_transition && run.transitions == 0 {
-            warnings.push(format!(
-                "`{}` constrains no transition: the model has none",
-                property.doc.name
-            ));
+            let why = "it constrains transitions, and the model has none; enable an action";
+            omissions.push(Omission::vacuous(property.doc.name, why));
         }
     }
-    warnings.extend(unwitnessed(model, run, &|index| {
+    omissions.extend(unwitnessed(model, run, &|index| {
         let is_ahead = explored.ahead.reached & model.compiled.claims[index].mask() != 0;
         explored.found[index].is_none() && !is_ahead
     }));
-    warnings.extend(
-        model
-            .model
-            .declared()
-            .map_or_else(Vec::new, |it| it.warnings()),
-    );
-    warnings
+    let declared = model.model.declared();
+    omissions.extend(declared.map_or_else(Vec::new, Declared::omissions));
+    omissions
 }
 
-/// Returns the warnings for the premises that a run has not reached, and for the faults and actions that it has not
+/// Returns the omissions for the premises that a run has not reached, and for the faults and actions that it has not
 /// taken. `is_unreached` takes the index of a premise among the model's properties.
 pub(super) fn unwitnessed(
     model: &Description<'_>,
     run: &Run,
     is_unreached: &dyn Fn(usize) -> bool,
-) -> Vec<String> {
-    let mut warnings = Vec::new();
-    for (index, warning) in model.premises.clone().zip(&model.schema().premises) {
+) -> Vec<Omission> {
+    let mut omissions = Vec::new();
+    for (index, omission) in model.premises.clone().zip(&model.schema().premises) {
         if is_unreached(index) {
-            warnings.push(warning.clone());
+            omissions.push(omission.clone());
         }
     }
+    let mut untaken = run.actions.clone();
+    untaken.retain(|_, count| *count == 0);
     let declared = model.model.declared();
-    for (bound, kinds) in declared.map_or_else(Vec::new, |it| it.requested_faults()) {
-        if !kinds.iter().any(|kind| run.has_taken(kind)) {
-            let budget = run.bounds.get(bound).map(|budget| format!("={budget}"));
-            let budget = budget.unwrap_or_default();
-            warnings.push(format!("fault never injected: {bound}{budget}"));
+    for (bound, kinds) in declared.map_or_else(Vec::new, Declared::requested_faults) {
+        if kinds.iter().any(|kind| run.has_taken(kind)) {
+            continue;
+        }
+        let budget = run.bounds.get(bound).map(ToString::to_string);
+        omissions.push(Omission::of_fault(bound, budget.unwrap_or_default()));
+        // One name suffices for one cause, unless the model declares these kinds as requirements of their own.
+        if !model.schema().is_strict {
+            untaken.retain(|kind, _| !kinds.contains(&kind.as_str()));
         }
     }
-    let untaken = run.actions.iter().filter(|(_, count)| **count == 0);
-    let untaken: Vec<_> = untaken.map(|(kind, _)| kind.as_str()).collect();
-    if !untaken.is_empty() {
-        warnings.push(format!("actions never taken: {}", untaken.join(", ")));
-    }
-    warnings
+    omissions.extend(untaken.keys().map(|kind| untaken_action(kind)));
+    omissions
 }
 
-/// Returns the warning for a property that every walk has left undecided.
-pub(super) fn undecided(property: &str, advice: Option<&str>) -> String {
-    let reason = advice.unwrap_or("each has reached a bound first");
-    format!("no walk has decided `{property}`, because {reason}")
+pub(super) fn untaken_action(kind: &str) -> Omission {
+    Omission::new(
+        format!("no_action:{kind}"),
+        format!("the action `{kind}` is never taken; make it possible, or raise the bounds"),
+    )
+}
+
+/// Returns the omission for a `sometimes` property that no state satisfies.
+pub(crate) fn unreached(property: &str) -> Omission {
+    let message = if property == crdt::COMPARED {
+        crdt::NOTHING_COMPARED.to_owned()
+    } else {
+        format!("no state satisfies `{property}`; check the model, or raise the bounds")
+    };
+    Omission::new(format!("unreached:{property}"), message)
+}
+
+pub(super) fn untriggered(property: &str) -> Omission {
+    let why = "its premise holds in no state; check the premise, and the actions that lead to it";
+    Omission::vacuous(property, why)
+}
+
+/// Returns the omission for a property that every walk has left undecided.
+pub(super) fn undecided(property: &str, advice: Option<&str>) -> Omission {
+    let reason = advice.unwrap_or("each has reached a bound first; raise the bounds or the depth");
+    Omission::new(
+        format!("undecided:{property}"),
+        format!("no walk has decided `{property}`, because {reason}"),
+    )
 }
 
 impl Findings {
-    /// Returns the warnings of the check, or those of the walks if there was no search.
-    pub(super) fn warnings_mut(&mut self) -> Option<&mut Vec<String>> {
-        match &mut self.assurance {
-            Some(assurance) => Some(&mut assurance.warnings),
-            None => Some(&mut self.sampled.as_mut()?.warnings),
+    /// Adds omissions that only count once the search is complete, because it may lack something by ending early.
+    pub(super) fn omit(&mut self, omissions: Vec<Omission>, is_complete: bool) {
+        if is_complete {
+            self.run.omissions.extend(omissions);
+        } else if let Some(assurance) = &mut self.assurance {
+            let names = omissions.into_iter().map(|omission| omission.name);
+            assurance.pending.extend(names);
         }
     }
 
-    /// Warns if all methods of a plan together have exercised nothing, and then fails a strict check.
-    pub(super) fn warn_if_empty(&mut self, model: &Description<'_>, walks: Walks) {
-        if self.is_aborted() || self.has_violation() || !self.run.is_correct() {
+    /// Completes the omissions with those of all methods of a plan together, and marks the allowed ones.
+    pub(super) fn conclude_omissions(&mut self, model: &Description<'_>) {
+        if self.is_aborted() || !self.run.is_correct() {
+            self.run.omissions.clear();
             return;
         }
-        let mut new = Vec::new();
-        let mut has_walks = false;
-        if let Some(sampled) = &mut self.sampled {
-            new.append(&mut sampled.warnings);
-            has_walks = sampled.walks > 0;
+        let schema = model.schema();
+        let mut known = schema.omissions.clone();
+        if self.properties.is_empty() {
+            let message = "the check has no property; add one, such as an invariant";
+            known.push(Omission::new("no_property", message));
         }
-        // An incomplete search may lack a success only because it ended early.
-        if let Some(simulator) = &model.schema().simulator
-            && (self.run.complete || has_walks)
-        {
-            new.extend(simulator.warnings(&self.activity, self.run.complete));
+        self.run.omissions.splice(..0, known);
+        for (verdict, is_complete) in [(Verdict::Unreached, true), (Verdict::Unknown, false)] {
+            let properties = self.properties.iter();
+            let unmet = properties
+                .filter(|it| it.property.kind == Kind::Sometimes && it.verdict == verdict);
+            let unmet = unmet.map(|it| unreached(it.property.doc.name)).collect();
+            self.omit(unmet, is_complete);
         }
-        if let Some(warnings) = self.warnings_mut() {
-            warnings.append(&mut new);
+        if let Some(simulator) = &schema.simulator {
+            let methods = Methods {
+                is_exhaustive: self.run.complete,
+                has_walks: self.sampled.as_ref().is_some_and(|it| it.walks > 0),
+            };
+            let omissions = simulator.omissions(&self.activity, methods);
+            self.omit(omissions, methods.is_exhaustive || methods.has_walks);
         }
-        // The warnings of a sample count only once it is known to be complete.
-        if !walks.is_sample {
-            let mut methods = [Strategy::Pairs, Strategy::Simulation].into_iter();
-            let method = methods.find(|method| self.run.is_by(*method));
-            self.deny_warnings(model, method.unwrap_or(Strategy::Search));
-        }
+        // Walks go beyond the bounds of the search, so they can meet a case that it has not.
+        self.run.omissions.retain(|omission| {
+            let property = omission.name.strip_prefix("vacuous:");
+            let is_constrained = |name: &str| {
+                self.activity
+                    .has(&Fact::Constrained(name.to_owned().into()))
+            };
+            !self.met.contains(&omission.message.as_str()) && !property.is_some_and(is_constrained)
+        });
+        omission::allow(&mut self.run.omissions, &schema.allowed);
     }
 }
 

@@ -77,8 +77,10 @@ pub struct CheckOptions {
     pub no_deadlock: bool,
     /// Whether the first safety violation ends the search.
     pub fail_fast: bool,
-    /// Whether a warning fails the check.
+    /// Whether no bound waives a requirement.
     pub strict: bool,
+    /// The names of the omissions that are intended.
+    pub allow: Vec<String>,
     /// Whether all states are kept and compared by `==`.
     pub exact: bool,
     /// The seed of the fingerprint function.

@@ -194,7 +194,7 @@ impl Named {
         options.may_stop |= self.may_stop;
         options.safety_only |= self.safety_only;
         options.fails_fast |= added.fail_fast;
-        options.denies_warnings |= added.strict;
+        options.is_strict |= added.strict;
         options.is_exact |= added.exact;
         options.method = added.method.unwrap_or(options.method);
         options.hashing.is_wide |= added.wide_fingerprints;
@@ -297,6 +297,7 @@ impl Named {
     pub(super) fn change_options(&mut self, options: &CheckOptions) {
         self.options.clone_from(options);
         self.settings.only.clone_from(&options.only);
+        self.settings.allowed.clone_from(&options.allow);
         self.settings.deadlock = options.no_deadlock;
     }
 

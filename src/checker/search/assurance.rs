@@ -46,14 +46,16 @@ pub struct Assurance {
     pub symmetry: bool,
     /// The number of transitions that `within_boundary` cut off, or `None` if the search was incomplete.
     pub cut_transitions: Option<u64>,
-    /// Warnings that the check may be vacuous.
+    /// Remarks that cannot hide a wrong verdict, such as a doubt about a waiver.
     pub warnings: Vec<String>,
     /// The restrictions that make the model smaller than the real system, such as a bound on timers.
     pub restrictions: Vec<String>,
-    /// The parts of the check that a limit has cut short, although its required search has finished. A strict check
-    /// that has any is inconclusive.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub cuts: Vec<String>,
+    /// The names of the omissions that the check would have had if its incomplete search had been complete.
+    #[serde(skip)]
+    pub pending: Vec<String>,
+    /// Whether the check is strict, so that no bound waives a requirement.
+    #[serde(skip)]
+    pub is_strict: bool,
     /// The number of states of a further search under a larger bound, if it neither completed nor found a violation.
     pub partial_states: Option<usize>,
     /// For each property, the methods that have checked it: `bfs`, `pairs` or `simulation`.
@@ -85,7 +87,8 @@ impl Assurance {
             cut_transitions: None,
             warnings: Vec::new(),
             restrictions: Vec::new(),
-            cuts: Vec::new(),
+            pending: Vec::new(),
+            is_strict: false,
             partial_states: None,
             checked_by: BTreeMap::new(),
             sampled: None,
@@ -123,13 +126,6 @@ impl Assurance {
         self.sampled
             .as_ref()
             .is_some_and(|it| !it.findings.is_empty())
-    }
-
-    /// Returns the line that says what a limit has cut short, or `None` if it has cut nothing.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn cuts_line(&self) -> Option<String> {
-        (!self.cuts.is_empty()).then(|| format!("cut short: {}", self.cuts.join("; ")))
     }
 
     /// Returns those of a run's bounds that limit its verdict, as `crashes=1 replicas=3`.

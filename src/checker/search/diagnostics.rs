@@ -39,7 +39,7 @@ pub trait Diagnostics: Send + Sync {
         Vec::new()
     }
 
-    /// Serializes the facts about the steps so far from which warnings follow, for a checkpoint or another process.
+    /// Serializes the facts about the steps so far from which omissions follow, for a checkpoint or another process.
     fn export_facts(&self) -> String {
         String::new()
     }
@@ -68,7 +68,7 @@ pub struct Diagnosis {
     pub unfinished: Option<Bounds>,
     /// The timeout of the run.
     pub timeout: Option<Duration>,
-    /// Whether a strict pass rests on the audit, so that a short timeout must not cut it.
+    /// Whether a pass rests on the audit, so that a short timeout must not cut it.
     pub is_required: bool,
 }
 

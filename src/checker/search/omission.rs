@@ -29,6 +29,24 @@ impl Omission {
             is_allowed: false,
         }
     }
+
+    /// Creates the omission `vacuous:PROPERTY`, for a property that nothing could have violated.
+    pub fn vacuous(property: &str, why: &str) -> Self {
+        Omission::new(
+            format!("vacuous:{property}"),
+            format!("`{property}` is vacuous: {why}"),
+        )
+    }
+
+    /// Creates the omission `no_fault:BOUND`, for a fault that has a budget and never occurs.
+    pub fn of_fault(bound: &str, budget: impl fmt::Display) -> Self {
+        Omission::new(
+            format!("no_fault:{bound}"),
+            format!(
+                "fault never injected: {bound}={budget}; make it possible, or set this bound to 0"
+            ),
+        )
+    }
 }
 
 /// Marks the omissions that have one of these names as allowed.

@@ -35,9 +35,6 @@ pub struct Sampling {
     /// The properties that no walk has checked.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unchecked: Vec<String>,
-    /// The ways in which the walks check less than they seem to, if no search has preceded them.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub warnings: Vec<String>,
     /// The violations, grouped by cause, in the order of discovery.
     pub findings: Vec<FindingGroup>,
 }

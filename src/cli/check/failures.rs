@@ -107,7 +107,7 @@ impl Renderer<'_> {
             self.write_counterexample(out, done, first)?;
             whys.retain(|why| *why != violated(first));
         }
-        for why in whys {
+        for why in whys.into_iter().chain(run.caveats()) {
             writeln!(out, "{}", wrap(&format!("  {why}"), 4, self.terminal))?;
         }
         self.write_hint(out, done)?;
@@ -291,17 +291,20 @@ pub(super) fn is_late(outcome: &Outcome) -> bool {
         && !outcome.run.is_by(Strategy::Induction)
 }
 
-/// Describes the limit that stopped a run, and the properties that remain undecided.
+/// Describes why a run is inconclusive: the limit that has stopped it, its cuts and its omissions.
 pub(super) fn stop_reason(check: &Check, done: &Finished) -> String {
-    if let Some(induction) = done.induction() {
-        return induction.to_string();
-    }
-    if !done.cuts().is_empty() {
-        let cuts = done.cuts().join("; ");
-        return format!(
-            "{cuts}\na strict check must cover its default extent: raise or remove the limit"
-        );
-    }
+    let run = &done.outcome.run;
+    let mut lines = match done.induction() {
+        Some(induction) => vec![induction.to_string()],
+        None if run.complete && !run.has_full_extent() => Vec::new(),
+        None => vec![extent(check, done)],
+    };
+    lines.extend(run.caveats());
+    lines.join("\n")
+}
+
+/// Describes the limit that has stopped a run, and the properties that remain undecided.
+fn extent(check: &Check, done: &Finished) -> String {
     let run: &Run = &done.outcome.run;
     let limit = match done.outcome.stop {
         Some(Stop::States) if check.max_states.is_some() => "--max-states",

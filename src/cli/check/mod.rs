@@ -36,10 +36,11 @@ use concord_checker::registry::{Budget, CheckOptions, Reduction};
 use serde::{Deserialize, Serialize};
 
 use crate::options::{
-    BoundChange, BudgetName, Format, MethodName, Partition, StateFilter, StatesShown, cores,
-    parse_seconds, parse_size,
+    Allowed, BoundChange, BudgetName, Format, MethodName, Partition, StateFilter, StatesShown,
+    cores, parse_seconds, parse_size,
 };
 use crate::registry::{Registry, Selected, Which, open, set_options, skip_comparisons};
+use crate::shell::quote;
 use crate::text::{counted, shell_word};
 use crate::watchdog::Watchdog;
 use crate::{Console, exit};
@@ -67,7 +68,7 @@ Examples:
 
 A variant is a model with a seeded bug. It is caught if it violates every property that it should.
 Exit codes: 0 if all correct models pass and all variants are caught, 1 if a run fails, 3 if a limit
-left a run inconclusive.";
+cut a run short or a run has exercised too little.";
 
 /// Check the properties of your node or of the built-in models.
 ///
@@ -97,8 +98,8 @@ pub struct Check {
     budget: BudgetName,
 
     /// Change a bound in the models that have it, for example `calls=4`. May be repeated. A variant may escape under
-    /// smaller bounds. If no selected model has the bound, the error names those that do. If only the quick model has
-    /// it, `--budget full` warns, which is an error under --strict.
+    /// smaller bounds. If no selected model has the bound, the error names those that do. A lowered bound waives the
+    /// requirements that it rules out.
     #[arg(long, value_name = "NAME=N")]
     bound: Vec<BoundChange>,
 
@@ -191,9 +192,11 @@ pub struct Check {
     #[serde(default)]
     deadlock: bool,
 
-    /// Fail on warnings, such as a `leads_to` that is never triggered, and if a limit cuts the check short. A strict
-    /// check counts work instead of time, so it requires the same extent on every machine. It waives nothing that
-    /// --bound has made unreachable.
+    #[command(flatten)]
+    #[serde(default)]
+    allowed: Allowed,
+
+    /// Waive nothing that a lowered --bound rules out, and tolerate no warning.
     #[arg(long)]
     #[serde(default)]
     strict: bool,
@@ -329,11 +332,6 @@ impl Finished {
         })
     }
 
-    /// Returns the parts of the run that a limit has cut short.
-    fn cuts(&self) -> &[String] {
-        self.assurance.as_ref().map_or(&[], |it| &it.cuts)
-    }
-
     fn induction(&self) -> Option<&Induction> {
         self.assurance.as_ref()?.induction.as_ref()
     }
@@ -396,7 +394,6 @@ impl Check {
         }
         let settings = OpenCheck {
             budget: self.timeout,
-            has_default_timeout: false,
             max_states: self.limits(console).max_states,
             seed: self.seed,
         };
@@ -488,7 +485,7 @@ impl Check {
                 }
                 console.print(claims::text(&self, verbosity, &done, console.width))?;
                 let all = selected.iter().map(|selected| selected.variants.len());
-                for line in summary::cuts(&done) {
+                for line in summary::allowed(&done) {
                     console.print(summary::caution(&line))?;
                 }
                 console.print(summary::without_comparisons(skipped.as_deref()))?;
@@ -547,12 +544,15 @@ impl Check {
             &mut |console, selected, _, (mut outcome, mut assurance)| {
                 let _working = Working::on(&outcome.run.name());
                 outcome.run.seconds = rounded(outcome.run.seconds);
-                if !self.bound.is_empty() && !self.strict {
+                if let Some(assurance) = assurance.as_mut().filter(|it| !it.is_strict) {
                     let elapsed = started.elapsed();
-                    self.waive(registry, &mut outcome, &mut assurance, elapsed, console);
+                    self.waive(registry, &mut outcome.run, assurance, elapsed, console);
                 }
+                // A valid change of a protocol can make an action or a state unnecessary, so the model is not to blame.
                 if self.no_comparisons && !self.strict {
-                    waiver::of_coverage(&mut outcome.run, assurance.as_mut());
+                    for omission in outcome.run.omissions.clone() {
+                        outcome.run.excuse(&omission);
+                    }
                 }
                 for warning in assurance.iter().flat_map(|it| &it.warnings) {
                     console.warning(format_args!("{}: {warning}", outcome.run.name()));
@@ -602,34 +602,36 @@ impl Check {
         Ok(())
     }
 
-    /// Stops requiring what `--bound` rules out, and reports that in a note and in the run's assurance.
+    /// Stops requiring what a lowered bound rules out, and reports that in a note and among the restrictions.
     fn waive(
         &self,
         registry: &Registry,
-        outcome: &mut Outcome,
-        assurance: &mut Option<Assurance>,
+        run: &mut Run,
+        assurance: &mut Assurance,
         elapsed: Duration,
         console: &mut Console<'_>,
     ) {
-        let model = outcome.run.model.clone();
+        if self.bound.is_empty() {
+            return;
+        }
+        let Some(model) = registry.find(&run.model) else {
+            return;
+        };
         let limits = Limits {
             timeout: self.timeout.map(|timeout| timeout.saturating_sub(elapsed)),
             ..self.limits(console)
         };
-        let default = || registry.find(&model);
-        let waiver = waiver::apply(outcome, default, self.budget.budget(), &limits);
-        if waiver.names.is_empty() {
+        let names = waiver::apply(run, model, &self.bound, self.budget.budget(), &limits);
+        if names.is_empty() {
             return;
         }
-        let names = waiver.names.join(", ");
+        let names = names.join(", ");
         console.note(format_args!(
-            "{model}: never taken or reached within these bounds: {names}"
+            "{}: never taken or reached within these bounds: {names}",
+            run.model
         ));
-        if let Some(assurance) = assurance {
-            assurance.warnings.extend(waiver.warnings);
-            let restriction = format!("--bound waives {names}");
-            assurance.restrictions.push(restriction);
-        }
+        let restriction = format!("--bound waives {names}");
+        assurance.restrictions.push(restriction);
     }
 
     /// Applies `--bound`. Fails if no selected model has one of the bounds.
@@ -646,9 +648,7 @@ impl Check {
                 if let Err(why) = selected.subject.set_bound(name, *to) {
                     objections.push(format!("{model}: {why}"));
                 } else if self.budget == BudgetName::Full && is_ignored_in_full(selected, name) {
-                    let warning = format!("{model}: --budget full ignores --bound {name}={to}");
-                    ensure!(!self.strict, warning);
-                    console.warning(warning);
+                    objections.push(format!("{model}: --budget full ignores it"));
                 }
             }
             if objections.len() == selected.len() {
@@ -670,6 +670,7 @@ impl Check {
         options.no_deadlock = self.deadlock;
         options.fail_fast = self.fail_fast;
         options.strict = self.strict;
+        options.allow.clone_from(&self.allowed.names);
         options.exact = self.exact;
         options.fingerprint_seed = self.fingerprint_seed;
         options.wide_fingerprints = self.wide_fingerprints;
@@ -813,6 +814,9 @@ impl Check {
         let is_checked = |name: &&String| run.properties.iter().any(|it| it.name == **name);
         for name in self.property.iter().filter(is_checked) {
             words.push(format!("--property '{}'", name.replace('\'', r"'\''")));
+        }
+        for omission in run.omissions.iter().filter(|it| it.is_allowed) {
+            words.push(format!("--allow {}", quote(&omission.name)));
         }
         words.extend(
             self.fingerprint_seed

@@ -147,24 +147,18 @@ const EXPLANATIONS: &[Explanation] = &[
         remedy: "Raise `settle_steps`, or tick less often.",
     },
     Explanation {
-        text: Is(restriction::NO_WALK),
-        meaning: "Only the search supports the verdict.",
-        remedy: "Raise `--timeout`, or pass `--strict`, which counts work instead of time.",
-    },
-    Explanation {
         text: Contains(restriction::UNFINISHED_WALKS),
-        meaning: "A faster machine takes more walks.",
-        remedy: "Raise `--timeout`, or pass `--strict`, which counts work instead of time.",
+        meaning: "The check has covered its default extent, and has spent the rest of the timeout on further walks.",
+        remedy: "Raise `--timeout`.",
     },
     Explanation {
         text: Contains(restriction::NO_TIME),
-        meaning: "A faster machine searches longer executions.",
-        remedy: "Raise `--timeout`, or set that bound, which makes its search required. `--strict` counts work \
-            instead of time.",
+        meaning: "The check has covered its default extent, and has tried a larger search in the rest of the timeout.",
+        remedy: "Raise `--timeout`, or set that bound, which makes its search required.",
     },
     Explanation {
         text: Contains(restriction::NO_MEMORY),
-        meaning: "A machine with more memory searches longer executions.",
+        meaning: "The check has covered its default extent, and a larger search has run out of memory.",
         remedy: "Raise `--memory`, or set that bound, which makes its search required.",
     },
     Explanation {
@@ -185,8 +179,7 @@ const EXPLANATIONS: &[Explanation] = &[
     Explanation {
         text: Is(restriction::NO_OVERTAKING),
         meaning: "An operation that arrives both by a sync and in its own message could be applied twice.",
-        remedy: "A further search covers this by default, unless `duplicates` is 0 or no operation has a message. \
-            If that search has found a violation, see its warning.",
+        remedy: "A further search covers this by default, unless `duplicates` is 0 or no operation has a message.",
     },
     Explanation {
         text: Contains(restriction::ONE_OVERTAKING),

@@ -203,12 +203,14 @@ impl<'a> Runner<'a> {
             if let Ok(Ok((outcome, _))) = &outcome {
                 watchdog::record(&outcome.run);
             }
-            let has_failed = matches!(outcome, Ok(Err(_)));
+            if matches!(outcome, Ok(Err(_))) {
+                // The error ends the check once it is reported, which waits for the earlier runs.
+                self.waiting().retain(|(_, other), _| *other < at);
+            }
             // The receiver is gone once the check has stopped.
             if events
                 .send(Event::RunResult(at, Box::new(outcome)))
                 .is_err()
-                || has_failed
             {
                 return;
             }

@@ -120,14 +120,13 @@ pub(crate) fn abandoned(report: &Report) -> String {
     format!("{style}{word}{style:#}  finished: {details}\n")
 }
 
-/// Returns a line for each run that has passed although a limit has cut it short.
-pub(super) fn cuts(done: &[Finished]) -> impl Iterator<Item = String> {
-    let passed = done
-        .iter()
-        .filter(|it| it.outcome.run.judgement() == Judgement::Pass && !it.cuts().is_empty());
-    passed.map(|it| {
-        let name = it.outcome.run.name();
-        format!("cut short: {name}: {}", it.cuts().join("; "))
+/// Returns a line for each omission of a run that has passed because the user allows it.
+pub(super) fn allowed(done: &[Finished]) -> impl Iterator<Item = String> {
+    let runs = done.iter().map(|it| &it.outcome.run);
+    let passed = runs.filter(|run| run.judgement() == Judgement::Pass);
+    passed.flat_map(|run| {
+        let omissions = run.omissions.iter();
+        omissions.map(|omission| format!("{}: {omission}", run.name()))
     })
 }
 

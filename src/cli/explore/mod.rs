@@ -136,7 +136,6 @@ impl Explore {
         }
         // The timeout applies to each variant, so the runs share none.
         let settings = OpenCheck {
-            has_default_timeout: self.timeout.is_none(),
             seed: self.seed,
             ..OpenCheck::default()
         };

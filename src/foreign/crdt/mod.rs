@@ -8,16 +8,18 @@ mod table;
 
 use std::sync::{Arc, Once};
 
+use concord_checker::checker::Omission;
 use concord_checker::checker::{Limits, abort_check};
 use concord_checker::crdt::{self, Convergence, ConvergenceModel};
 use concord_checker::registry::{Budget, Subject as _};
 use concord_checker::restriction;
+use concord_checker::simulator::Methods;
 use concord_checker::simulator::{
     Activity, Execution, Fact, Probe, Profile, Scope, Setup, Simulator, Work,
 };
 use concord_checker::{Check, model};
 use concord_node::internal::{
-    CrdtOptions, Delivery, Evaluation, Features, Json, LiveRuntime as _, Table, update_warning,
+    CrdtOptions, Delivery, Evaluation, Features, Json, LiveRuntime as _, Table, missing_update,
 };
 
 use self::live::Live;
@@ -254,11 +256,11 @@ impl Simulator for Validated {
         profile
     }
 
-    fn warnings(&self, activity: &Activity, is_exhaustive: bool) -> Vec<String> {
+    fn omissions(&self, activity: &Activity, methods: Methods) -> Vec<Omission> {
         // Only the memoized steps have the replies, but an update may first succeed late in a walk.
-        match update_warning(&self.table.activity()) {
-            Some(warning) if !activity.has(&Fact::Changed) => vec![warning],
-            _ => self.simulator.warnings(activity, is_exhaustive),
+        match missing_update(&self.table.activity()) {
+            Some(omission) if !activity.has(&Fact::Changed) => vec![omission],
+            _ => self.simulator.omissions(activity, methods),
         }
     }
 

@@ -1,7 +1,7 @@
 //! Finds empty passes: updates or connections that never succeed, exceptions that are never handled, and bounds on
 //! timers that do not exist.
 //!
-//! Searches, pair invariants and walks record the same facts, and one rule turns their union into warnings.
+//! Searches, pair invariants and walks record the same facts, and one rule turns their union into omissions.
 
 pub(crate) mod replies;
 mod vocabulary;
@@ -9,6 +9,7 @@ mod vocabulary;
 use std::iter::successors;
 use std::mem::replace;
 
+use concord_checker::checker::Omission;
 use concord_checker::simulator::{Activity, Fact};
 use strsim::osa_distance;
 
@@ -178,39 +179,41 @@ fn find_call(step: &Step, wanted: u32) -> Option<&Json> {
     })
 }
 
-/// Returns the warnings of an empty pass. `is_exhaustive` means that the facts cover a whole state space.
-pub(crate) fn warnings(
+/// Returns the omissions of a check. `is_exhaustive` means that the facts cover a whole state space.
+pub(crate) fn omissions(
     activity: &Activity,
     scenario: &Scenario,
     is_exhaustive: bool,
-) -> Vec<String> {
-    let mut warnings = Vec::from_iter(update_warning(activity));
-    warnings.extend(replies::warning(activity));
+) -> Vec<Omission> {
+    let mut omissions = Vec::from_iter(missing_update(activity));
+    omissions.extend(replies::omission(activity));
     if activity.has(&Fact::Connecting) && !activity.has(&Fact::Accepted) {
-        warnings.push(NO_CONNECTION.to_owned());
+        omissions.push(Omission::new("no_connection", NO_CONNECTION));
     }
     for (_, origin) in activity.unhandled() {
-        warnings.push(format!(
+        let message = format!(
             "no walk has handled the exception {origin}; if a task may fail like this, see `tolerate` of `run`"
-        ));
+        );
+        omissions.push(Omission::new("unhandled_exception", message));
     }
     for name in scenario.bounded_timers() {
         // Walks can miss a rare timer, so they need a further sign of a mistake.
         if !activity.has(&Fact::TimerSet(name.to_owned()))
             && (is_exhaustive || is_misspelled(name, activity, scenario))
         {
-            warnings.push(format!(
-                "`timer_firings` names {}, but no node sets such a timer",
+            let message = format!(
+                "`timer_firings` names {}, but no node sets such a timer; correct the name",
                 excerpt(name)
-            ));
+            );
+            omissions.push(Omission::new(format!("no_timer:{name}"), message));
         }
     }
-    warnings
+    omissions
 }
 
-/// Returns a warning if updates were attempted, and none has succeeded.
+/// Returns an omission if updates were attempted, and none has succeeded.
 #[must_use]
-pub fn update_warning(activity: &Activity) -> Option<String> {
+pub fn missing_update(activity: &Activity) -> Option<Omission> {
     let has_changed = activity.has(&Fact::Changed);
     if activity.has(&Fact::Updated) || activity.has(&Fact::MaybeUpdated) && has_changed {
         return None;
@@ -227,9 +230,10 @@ pub fn update_warning(activity: &Activity) -> Option<String> {
         "" => "call".to_owned(),
         name => format!("call `{}`", excerpt(name)),
     };
-    Some(format!(
-        "no update ever succeeds: every {call} fails or gets no reply"
-    ))
+    let message = format!(
+        "no update ever succeeds: every {call} fails or gets no reply; correct the call or its handler, or raise the bounds"
+    );
+    Some(Omission::new("no_update", message))
 }
 
 /// Returns whether a timer without a bound of its own has nearly this name.

@@ -2,6 +2,7 @@
 //!
 //! A second reply in a later step is common in correct nodes, for example after a retransmission.
 
+use concord_checker::checker::Omission;
 use concord_checker::simulator::{Activity, Fact};
 
 use super::vocabulary::name;
@@ -25,7 +26,7 @@ pub(super) fn record(activity: &mut Activity, event: &Event, answer: &Answer) {
     }
 }
 
-pub(crate) fn warning(activity: &Activity) -> Option<String> {
+pub(crate) fn omission(activity: &Activity) -> Option<Omission> {
     let inputs = activity.facts().iter().filter_map(|fact| match fact {
         Fact::RepliedTwice(input) => Some(input),
         _ => None,
@@ -34,7 +35,8 @@ pub(crate) fn warning(activity: &Activity) -> Option<String> {
         "" => "a handler".to_owned(),
         input => format!("the handler of `{}`", excerpt(input)),
     };
-    Some(format!(
-        "{handler} gives one call two different replies, and only the first is checked"
-    ))
+    let message = format!(
+        "{handler} gives one call two different replies, and only the first is checked; reply once"
+    );
+    Some(Omission::new("second_reply", message))
 }

@@ -20,6 +20,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use concord_checker::Check;
+use concord_checker::checker::Omission;
 use concord_checker::checker::{Attempt, Bounds, Checkable as _, Limits, Proof, Prover};
 use concord_checker::cluster::ClusterBounds;
 use concord_checker::restriction;
@@ -183,8 +184,8 @@ impl Pairs {
         proof.steps = table.memo().reactions.len();
         let activity = table.activity();
         // Only a search can tell whether such a step is reachable.
-        if let Some(warning) = replies::warning(&activity) {
-            return Err(format!("on inputs that may be impossible, {warning}"));
+        if let Some(Omission { message, .. }) = replies::omission(&activity) {
+            return Err(format!("on inputs that may be impossible, {message}"));
         }
         *self.proved_activity() = activity;
         let mut restrictions = self.adapter.scenario.proof_restrictions();

@@ -2,6 +2,7 @@
 
 use concord_checker::Check;
 use concord_checker::checker::Kind;
+use concord_checker::checker::Omission;
 use concord_checker::cluster::{self, Protocol as _};
 
 use super::Features;
@@ -23,7 +24,7 @@ struct Searched<'a> {
     state: &'a State,
 }
 
-/// Adds all properties, with the warnings about those that check nothing.
+/// Adds all properties, with the omissions of those that check nothing.
 pub(super) fn with_properties(
     mut check: Check<Model>,
     scenario: &Scenario,
@@ -44,14 +45,14 @@ pub(super) fn with_properties(
     let may_have_view = features.has_view || features.has_failed;
     for property in Property::all(scenario, features) {
         check = with_property(check, &property, has_free_calls);
-        check = with_premises(check, &property, scenario, may_have_view);
+        check = with_premises(check, &property, scenario);
     }
     if scenario.converges && !may_have_view {
-        let warning = "`converges` is not checked: the node has no `view` at its start; give it one, or set `converges = false`";
-        check = check.warn(None, warning);
+        let message = "`converges` needs a `view`, and the node has none at its start; give it one, or set `converges = false`";
+        check = check.omits(Omission::new("no_view", message));
     }
     if has_free_calls && features.has_ops && !features.has_offers {
-        check = check.warn_unless(NO_CALL, |model, state| {
+        check = check.requires(NO_CALL.clone(), |model, state| {
             model.protocol.max_calls == Some(0) || Premise::Call.holds(&Searched { model, state })
         });
     }
@@ -79,19 +80,11 @@ fn with_premises(
     mut check: Check<Model>,
     property: &Property,
     scenario: &Scenario,
-    may_have_view: bool,
 ) -> Check<Model> {
-    for (warning, premise) in property.premises(scenario) {
-        check = check.premise(warning, move |model, state| {
+    for (omission, premise) in property.premises(scenario) {
+        check = check.premise(omission, move |model, state| {
             premise.holds(&Searched { model, state })
         });
-    }
-    if let Property::Consistent(consistency) = property
-        && let Some(name) = consistency.level.final_property()
-        && !(scenario.converges && may_have_view)
-    {
-        let warning = format!("`{name}` is not checked: it needs a `view`, and `converges = true`");
-        return check.warn(Some(property.name()), &warning);
     }
     check
 }

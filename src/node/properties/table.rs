@@ -1,6 +1,9 @@
 //! Defines each property of a scenario once, for the states of the search and for a live cluster.
 
+use std::sync::LazyLock;
+
 use concord_checker::checker::Kind;
+use concord_checker::checker::Omission;
 use concord_checker::cluster::letter;
 
 use super::{Features, Predicate};
@@ -18,9 +21,11 @@ pub(crate) const EXPECTED_VALUE: &str = "expected_value";
 pub(crate) const QUIESCES: &str = "quiesces";
 pub(crate) const CALLS_RETURN: &str = "calls_return";
 
-/// The warning of [`Premise::Call`].
-pub(crate) const NO_CALL: &str =
-    "no call is made; offer `ops`, list the calls, or set `calls` to 0";
+/// The omission of [`Premise::Call`].
+pub(crate) static NO_CALL: LazyLock<Omission> = LazyLock::new(|| {
+    let message = "no call is made; offer `ops`, list the calls, or set `calls` to 0";
+    Omission::new("no_call", message)
+});
 
 /// The parts of a cluster that properties read.
 pub(crate) trait Observation {
@@ -147,17 +152,20 @@ impl Property {
         matches!(self, Property::Predicate(predicate) if predicate.reads_calls)
     }
 
-    /// Returns the premises, each after the warning that applies if it never holds.
-    pub(crate) fn premises(&self, scenario: &Scenario) -> Vec<(String, Premise)> {
-        let vacuous = |why| format!("`{}` is vacuous: {why}", self.name());
+    /// Returns the premises, each after the omission that applies if it never holds.
+    pub(crate) fn premises(&self, scenario: &Scenario) -> Vec<(Omission, Premise)> {
+        let vacuous = |why| Omission::vacuous(self.name(), why);
         match self {
             Property::Predicate(it) if it.reads_calls && it.kind == Kind::Always => {
-                vec![(vacuous("no call returns"), Premise::Reply)]
+                vec![(vacuous("no call returns; add a call"), Premise::Reply)]
             }
             Property::Consistent(consistency) => (consistency.level.premises().into_iter())
-                .map(|(warning, holds)| (warning.to_owned(), Premise::SuccessfulCalls(holds)))
+                .map(|(omission, holds)| (omission, Premise::SuccessfulCalls(holds)))
                 .collect(),
-            Property::Quiesces => vec![(vacuous("no message is sent"), Premise::Message)],
+            Property::Quiesces => vec![(
+                vacuous("no message is sent; add a call that sends one"),
+                Premise::Message,
+            )],
             // A scenario that is written for one node asks for no comparison.
             Property::Converges => vec![(
                 vacuous("no two replicas were compared; use at least 2"),

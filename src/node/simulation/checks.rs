@@ -98,12 +98,13 @@ impl Cluster {
     /// Records the selected premises that hold.
     pub(super) fn check_premises(&mut self, is_selected: fn(&Premise) -> bool) {
         for required in &self.plan.premises {
+            let message = required.omission.message.as_str();
             if is_selected(&required.premise)
                 && required.applies(&self.properties)
-                && !self.log.reached.contains(&required.warning)
+                && !self.log.reached.contains(&message)
                 && required.premise.holds(self)
             {
-                self.log.reached.push(required.warning);
+                self.log.reached.push(message);
             }
         }
     }

@@ -75,7 +75,7 @@ pub trait LiveRuntime: Send + Sync {
     /// Returns an explanation, which may be empty, if a predicate does not hold.
     fn violation(&self, evaluation: &Evaluation) -> Option<String>;
 
-    /// Returns the default extent of a strict check of such nodes.
+    /// Returns the default extent of a check of such nodes.
     fn work(&self) -> Work {
         Work::IN_PROCESS
     }

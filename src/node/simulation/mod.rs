@@ -20,9 +20,11 @@ mod transcript;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use concord_checker::checker::Bounds;
+use concord_checker::checker::Omission;
 use concord_checker::cluster::{ClientProgram, Faults};
 use concord_checker::readable::counted;
 use concord_checker::restriction;
+use concord_checker::simulator::Methods;
 use concord_checker::simulator::{
     Activity, EventKind, Execution, Profile, Purpose, Scope, Setup, Simulator, Work,
 };
@@ -107,8 +109,8 @@ impl Plan {
 struct Required {
     /// The property that needs the premise, or `None` if all do.
     property: Option<&'static str>,
-    /// The warning that applies if no walk meets it.
-    warning: &'static str,
+    /// The omission that applies if no walk meets it.
+    omission: &'static Omission,
     premise: Premise,
 }
 
@@ -126,7 +128,7 @@ enum Workload {
 }
 
 impl Workload {
-    /// Returns whether a simulation without a call deserves a warning. Only `calls = 0` asks for none.
+    /// Returns whether a simulation without a call has an omission. Only `calls = 0` asks for none.
     fn expects_calls(&self) -> bool {
         !matches!(self, Workload::Free(_, Some(0)))
     }
@@ -193,10 +195,10 @@ impl NodeSimulator {
         let properties = Property::all(scenario, features);
         let mut premises = Vec::new();
         for property in &properties {
-            for (warning, premise) in property.premises(scenario) {
+            for (omission, premise) in property.premises(scenario) {
                 premises.push(Required {
                     property: Some(property.name()),
-                    warning: warning.leak(),
+                    omission: Box::leak(Box::new(omission)),
                     premise,
                 });
             }
@@ -248,7 +250,7 @@ impl NodeSimulator {
                 0,
                 Required {
                     property: None,
-                    warning: NO_CALL,
+                    omission: &NO_CALL,
                     premise: Premise::Call,
                 },
             );
@@ -351,16 +353,16 @@ impl Simulator for NodeSimulator {
             lifted,
             recorded_bound: plan.machine.map(Machine::recorded_bound),
             has_crash_points: plan.machine.is_some(),
-            premises: premises.map(|it| it.warning).collect(),
+            premises: premises.map(|it| it.omission).collect(),
             is_audited: scenario.audit,
             restrictions,
         }
     }
 
-    fn warnings(&self, activity: &Activity, is_exhaustive: bool) -> Vec<String> {
+    fn omissions(&self, activity: &Activity, methods: Methods) -> Vec<Omission> {
         let mut all = self.table.activity();
         all.merge(activity);
-        activity::warnings(&all, &self.scenario, is_exhaustive)
+        activity::omissions(&all, &self.scenario, methods.is_exhaustive)
     }
 
     fn start(&self, setup: Setup<'_>) -> Box<dyn Execution> {

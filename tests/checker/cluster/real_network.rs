@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, HashSet};
 
 use concord_checker::Check;
 use concord_checker::check::model;
+use concord_checker::checker::Omission;
 use concord_checker::checker::{Checkable, Limits, MarkKind, RerunVerdict, Verdict};
 use concord_checker::cluster::{
     Action, ActionOf, ClientProgram, Cluster, ClusterBounds, Faults, Order, Outbox, Replica,
@@ -119,7 +120,8 @@ fn reachable(cluster: Nodes) -> HashSet<State<Replicas<Node>>> {
             open.extend(cluster.next_states(&state));
         }
     }
-    let checked = Check::new(cluster).always("true", |_, _| true).run();
+    let check = Check::new(cluster).allow("no_action:timer");
+    let checked = check.always("true", |_, _| true).run();
     checked.assert_holds();
     assert_eq!(checked.states(), visited.len());
     visited
@@ -329,10 +331,10 @@ fn second_search_finds_what_one_timer_message_hides() {
 }
 
 #[test]
-fn incomplete_second_search_leaves_a_pass_that_says_so() {
+fn state_limit_in_the_second_search_cuts_the_check() {
     let first = in_order(|it| it.with_timer_messages(1)).run().states();
     let checked = in_order(Cluster::with_real_network).max_states(first).run();
-    checked.assert_holds();
+    assert!(!checked.holds() && checked.cuts().len() == 1, "{checked}");
     let assurance = checked.assurance().unwrap();
     assert_eq!(assurance.partial_states, Some(first));
     let partial = format!("timer_messages=2 searched only up to {first} states");
@@ -438,36 +440,31 @@ fn pass_on_the_simplified_network_lists_its_restrictions() {
 }
 
 #[test]
-fn strict_check_names_each_fault_that_never_fires() {
+fn check_names_each_fault_that_never_fires() {
     let call = Call::Broadcast(vec![1]);
     let faults = faults(|it| (it.data_losses, it.losses) = (1, 1));
     let cluster = simplified(2, Order::Fifo, call, faults).with_restarts(1);
-    let checked = Check::new(cluster)
-        .always("true", |_, _| true)
-        .strict()
-        .run();
+    let checked = Check::new(cluster).always("true", |_, _| true).run();
     assert!(!checked.holds());
-    let warnings = checked.assurance().unwrap().warnings.iter();
-    let idle = warnings.filter_map(|it| it.strip_prefix("fault never injected: "));
-    assert_eq!(Vec::from_iter(idle), ["restarts=1", "data_losses=1"]);
+    let names = checked.omissions().iter().map(|it| it.name.as_str());
+    let idle = names.filter_map(|it| it.strip_prefix("no_fault:"));
+    assert_eq!(Vec::from_iter(idle), ["restarts", "data_losses"]);
 }
 
 #[test]
-fn unmet_premise_warns_only_if_its_property_is_checked() {
-    let warnings = |only: &str| {
+fn unmet_premise_is_an_omission_only_if_its_property_is_checked() {
+    let omissions = |only: &str| {
+        let omission = |name| Omission::new(name, "it never happens");
         let checked = in_order(|it| it.with_timer_messages(1))
-            .premise("nothing arrives", |_, state| !log(state, 1).is_empty())
+            .premise(omission("arrival"), |_, state| !log(state, 1).is_empty())
             .always("small", |_, state| log(state, 1).len() < 4)
-            .premise("the log stays short", |_, state| log(state, 1).len() == 3)
-            .warn_unless("a never receives", |_, state| !log(state, 0).is_empty())
+            .premise(omission("long_log"), |_, state| log(state, 1).len() == 3)
+            .requires(omission("answer"), |_, state| !log(state, 0).is_empty())
             .only(only)
             .run();
-        checked.assert_holds();
-        checked.assurance().unwrap().warnings.clone()
+        assert!(!checked.holds() && !checked.has_violation(), "{checked}");
+        Vec::from_iter(checked.omissions().iter().map(|it| it.name.clone()))
     };
-    assert_eq!(warnings("in_order"), ["a never receives"]);
-    assert_eq!(
-        warnings("small"),
-        ["the log stays short", "a never receives"]
-    );
+    assert_eq!(omissions("in_order"), ["answer"]);
+    assert_eq!(omissions("small"), ["long_log", "answer"]);
 }

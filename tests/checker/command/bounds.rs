@@ -1,4 +1,4 @@
-//! Tests that `--bound` waives the requirements that it rules out, and no others.
+//! Tests that a lowered bound waives the requirements that it rules out, and no others.
 
 use concord_checker::checker::{Bounds, Checkable, Claim};
 use concord_checker::model;
@@ -43,8 +43,11 @@ impl Checkable for Queue {
 fn lowered_bound_waives_only_what_the_default_reaches() {
     let check = || queue(3, 2).sometimes("full", |queue, offered| *offered == queue.capacity);
     let text = command(&[model("q", check())], "check --bound items=1", 0);
-    assert_contains(&text, "never taken or reached within these bounds: full\n");
-    assert_contains(&text, "restrictions: --bound waives full");
+    assert_contains(
+        &text,
+        "never taken or reached within these bounds: unreached:full\n",
+    );
+    assert_contains(&text, "restrictions: --bound waives unreached:full");
     assert!(!text.contains("warning"), "{text}");
     command(&[model("q", check())], "check --bound items=1 --strict", 1);
 
@@ -70,13 +73,38 @@ fn unchanged_model_gets_no_waiver() {
 }
 
 #[test]
-fn raised_bound_waives_with_a_warning() {
-    let text = command(&[overflowing("q", 3, 2)], "check --bound capacity=3", 0);
-    assert_contains(
-        &text,
-        "`overflows` is never reached, although no bound is lowered",
+fn raised_bound_waives_nothing_even_beside_a_lowered_one() {
+    let models = [overflowing("q", 4, 2)];
+    command(&models, "check --bound items=3", 0);
+    command(&models, "check --bound capacity=4", 1);
+    command(&models, "check --bound capacity=4 --bound items=3", 1);
+    command(&models, "check --bound capacity=3 --bound items=3", 0);
+    command(
+        &models,
+        "check --bound capacity=4 --allow unreached:overflows",
+        0,
     );
-    command(&[overflowing("q", 2, 2)], "check --bound capacity=3", 1);
+}
+
+#[test]
+fn lowered_bound_waives_only_the_premises_that_it_rules_out() {
+    let models = |trigger: u32| {
+        let is_triggered = move |_: &Queue, offered: &u32| *offered == trigger;
+        [model(
+            "q",
+            queue(3, 2).leads_to("p", is_triggered, |_, _| true),
+        )]
+    };
+    let text = command(&models(3), "check --bound items=1", 0);
+    assert_contains(&text, "--bound waives vacuous:p");
+    command(&models(3), "check --bound items=1 --strict", 3);
+    command(&models(4), "check --bound items=1", 3);
+}
+
+#[test]
+fn strict_check_of_a_program_gets_no_waiver() {
+    let check = queue(3, 2).sometimes("two", |_, offered| *offered == 2);
+    command(&[model("q", check.strict())], "check --bound items=1", 1);
 }
 
 #[test]
@@ -87,9 +115,10 @@ fn untaken_action_is_waived_only_if_the_default_takes_it() {
         [model("q", check.always("true", |_, _| true))]
     };
     let text = command(&declared(3), "check --bound items=1", 0);
-    assert_contains(&text, "--bound waives drop");
+    assert_contains(&text, "--bound waives no_action:drop");
     let text = command(&declared(2), "check --bound items=1", 1);
     assert_contains(&text, "action drop never fired");
+    command(&declared(2), "check --allow no_action:drop", 0);
 }
 
 #[test]
@@ -122,7 +151,7 @@ fn waiver_compares_with_the_selected_budget() {
 }
 
 #[test]
-fn bound_that_the_full_model_rejects_is_reported() {
+fn bound_that_the_full_model_rejects_is_an_error() {
     let full = Check::new(Queue {
         items: 3,
         capacity: 2,
@@ -130,9 +159,5 @@ fn bound_that_the_full_model_rejects_is_reported() {
     .always("true", |_, _| true);
     let models = [overflowing("q", 3, 2).full(full)];
     let arguments = "check --budget full --bound items=9";
-    assert_contains(
-        &command(&models, arguments, 0),
-        "--budget full ignores --bound items=9",
-    );
-    command(&models, &format!("{arguments} --strict"), 2);
+    assert_contains(&command(&models, arguments, 2), "--budget full ignores it");
 }

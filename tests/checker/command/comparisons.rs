@@ -75,8 +75,8 @@ fn escaped_variant_and_unreached_witness_are_no_failure() {
     let changed = guarded(2).sometimes("long", |_, offered| *offered == 4);
     let models = [model("q", changed).variant("harmless", &["small"], guarded(2))];
     command(&models, "check q@correct", 1);
-    let text = command(&models, "check --no-comparisons", 0);
-    assert_contains(&text, "--no-comparisons waives long");
+    command(&models, "check --no-comparisons", 3);
+    let text = command(&models, "check --no-comparisons --allow unreached:long", 0);
     assert_contains(&text, "1 run, 1 holds");
     command(&models, "check --no-comparisons --strict", 1);
     command(&models, "check --no-comparisons --faults", 1);

@@ -1,4 +1,4 @@
-//! Tests that no limit cuts a strict check short unnoticed, whatever its method.
+//! Tests that no limit cuts a check short unnoticed, whatever its method.
 
 use std::fs;
 use std::thread;
@@ -176,9 +176,9 @@ fn models() -> Vec<Named> {
     ]
 }
 
-/// Runs each command without and with `--strict`, and asserts the two exit codes and a part of both outputs.
+/// Runs each command, and asserts its exit code and a part of its output.
 #[track_caller]
-fn assert_table(rows: &[(&str, u8, u8, &str)]) {
+fn assert_table(rows: &[(&str, u8, &str)]) {
     let folder = tempfile::tempdir().unwrap();
     let log = folder.path().join("log");
     let mapping = folder.path().join("mapping");
@@ -192,53 +192,53 @@ fn assert_table(rows: &[(&str, u8, u8, &str)]) {
     fs::write(&history, String::from_iter((0..5_000).map(write))).unwrap();
     let log = format!("{} --mapping {}", log.display(), mapping.display());
     let first_search = beacons(Scenario::without_faults().timer_messages(1)).run();
-    for (arguments, code, strict_code, part) in rows {
+    for (arguments, code, part) in rows {
         let arguments = arguments
             .replace("SECONDS", &TIMEOUT.as_secs().to_string())
             .replace("FIRST_SEARCH", &first_search.states().to_string())
             .replace("HISTORY", &history.display().to_string())
             .replace("LOG", &log);
         assert_contains(&command(&models(), &arguments, *code), part);
-        let strict = command(&models(), &format!("{arguments} --strict"), *strict_code);
-        assert_contains(&strict, part);
     }
 }
 
 #[test]
 #[rustfmt::skip]
-fn each_limit_fails_a_strict_check_of_each_method() {
+fn each_limit_makes_a_check_of_each_method_inconclusive() {
     assert_table(&[
         // The search that every pass needs.
-        ("check endless --timeout 0.05", 3, 3, "--timeout"),
-        ("check endless --max-states 50", 3, 3, "--max-states"),
-        ("check endless --memory 1M", 3, 3, "--memory"),
-        ("check endless --disk 1M --timeout 0.05", 3, 3, "inconclusive"),
-        ("check endless --disk 1K --memory 1M", 3, 3, "--memory or the disk"),
-        ("check endless --workers 2 --timeout 0.05", 3, 3, "--timeout"),
-        ("check endless --workers 2 --memory 1M", 3, 3, "--memory"),
+        ("check endless --timeout 0.05", 3, "--timeout"),
+        ("check endless --max-states 50", 3, "--max-states"),
+        ("check endless --memory 1M", 3, "--memory"),
+        ("check endless --disk 1M --timeout 0.05", 3, "inconclusive"),
+        ("check endless --disk 1K --memory 1M", 3, "--memory or the disk"),
+        ("check endless --workers 2 --timeout 0.05", 3, "--timeout"),
+        ("check endless --workers 2 --memory 1M", 3, "--memory"),
         // The second search, with more messages of a timer.
-        ("check beacons --max-states FIRST_SEARCH", 0, 3, "the state limit ended the search with"),
+        ("check beacons --max-states FIRST_SEARCH", 3, "the state limit ended the search with"),
         // The pair invariant.
-        ("check two_calls --method pairs --timeout 1e-9", 3, 3, "--timeout"),
-        ("check two_calls --method pairs --memory 1M", 3, 3, "inconclusive"),
+        ("check two_calls --method pairs --timeout 1e-9", 3, "--timeout"),
+        ("check two_calls --method pairs --memory 1M", 3, "inconclusive"),
         // The larger searches and the walks of a model without a bound on its workload.
-        ("check type --timeout SECONDS", 0, 3, "the timeout ended the random walks"),
-        ("check nodes --timeout SECONDS", 0, 3, "the timeout ended the search with calls="),
-        ("check small type two_calls --timeout SECONDS", 0, 3, "the timeout ended the search with operations=4"),
+        ("check type --timeout SECONDS", 3, "the timeout ended the random walks"),
+        ("check nodes --timeout SECONDS", 3, "the timeout ended the search with calls="),
+        ("check small type two_calls --timeout SECONDS", 3, "the timeout ended the search with operations=4"),
         // The walks that the user has set.
-        ("check walks --timeout SECONDS", 0, 3, "the timeout ended the random walks"),
+        ("check walks --timeout SECONDS", 3, "the timeout ended the random walks"),
         // A sample.
-        ("check sampled --timeout 0.05", 3, 3, "--timeout"),
-        ("check sampled --max-states 50", 3, 3, "--max-states"),
+        ("check sampled --timeout 0.05", 3, "--timeout"),
+        ("check sampled --max-states 50", 3, "--max-states"),
         // A simulation, which is inconclusive at best.
-        ("simulate endless --walks 1000000000 --timeout 0.05", 3, 1, "the timeout ended the random walks"),
-        ("simulate type --timeout 0.2", 3, 1, "the timeout ended the random walks"),
+        ("simulate endless --walks 1000000000 --timeout 0.05", 3, "the timeout ended the random walks"),
+        ("simulate endless --walks 1000000000 --timeout 0.05 --strict", 1, "the timeout ended the random walks"),
+        ("simulate type --timeout 0.2", 3, "the timeout ended the random walks"),
+        ("simulate type --timeout 0.2 --strict", 1, "the timeout ended the random walks"),
         // Logs and histories.
-        ("validate endless LOG --timeout 1e-9", 3, 3, "inconclusive"),
-        ("validate two_calls LOG --max-states 1", 3, 3, "inconclusive"),
-        ("validate endless LOG --memory 1M", 3, 3, "inconclusive"),
-        ("history --model register HISTORY --timeout 1e-9", 3, 3, "timeout"),
-        ("history --model register HISTORY --memory 1M", 2, 2, "the memory limit was reached while reading"),
+        ("validate endless LOG --timeout 1e-9", 3, "inconclusive"),
+        ("validate two_calls LOG --max-states 1", 3, "inconclusive"),
+        ("validate endless LOG --memory 1M", 3, "inconclusive"),
+        ("history --model register HISTORY --timeout 1e-9", 3, "timeout"),
+        ("history --model register HISTORY --memory 1M", 2, "the memory limit was reached while reading"),
     ]);
 }
 
@@ -246,24 +246,19 @@ fn each_limit_fails_a_strict_check_of_each_method() {
 #[rustfmt::skip]
 fn limit_that_is_not_reached_changes_no_verdict() {
     assert_table(&[
-        ("check small two_calls beacons --timeout 600 --memory 100G", 0, 0, "PASS"),
-        ("check small two_calls beacons --max-states 100000", 0, 0, "PASS"),
-        ("simulate small --timeout 600", 3, 3, "10,000 walks"),
-        ("simulate two_calls --walks 20 --timeout 600", 3, 3, "20 walks"),
+        ("check small two_calls beacons --timeout 600 --memory 100G", 0, "PASS"),
+        ("check small two_calls beacons --max-states 100000", 0, "PASS"),
+        ("simulate small --timeout 600", 3, "10,000 walks"),
+        ("simulate two_calls --walks 20 --timeout 600", 3, "20 walks"),
     ]);
 }
 
 #[test]
-fn state_limit_turns_off_the_walks_only_if_the_check_is_not_strict() {
-    let text = command(&models(), "check wraps --max-states 1000", 0);
-    assert_contains(
-        &text,
-        "cut short: wraps: the state limit ended the check before its larger searches and walks",
-    );
-    command(&models(), "check wraps --max-states 1000 --strict", 1);
+fn state_limit_does_not_turn_off_the_walks() {
+    command(&models(), "check wraps --max-states 1000", 1);
 
     let correct = [model("type", data_type(CORRECT))];
-    let text = command(&correct, "check --max-states 1000 --strict", 3);
+    let text = command(&correct, "check --max-states 1000", 3);
     assert_contains(&text, "the state limit ended the search with operations=");
 }
 
@@ -279,10 +274,10 @@ fn command_takes_the_walks_of_a_data_type_with_operations() {
             data_type(settings).operations(2).walks(walks),
         )]
     };
-    command(&models(late_bug, 0), "check --strict", 0);
+    command(&models(late_bug, 0), "check", 0);
     command(&models(late_bug, 100), "check", 1);
     command(&models(late_bug, 100), "check --bound replicas=3", 1);
-    let text = command(&models(CORRECT, 100), "check --strict", 0);
+    let text = command(&models(CORRECT, 100), "check", 0);
     assert_contains(&text, "sampled: 100 random walks");
 }
 
@@ -302,12 +297,22 @@ fn check_says_if_its_method_or_backend_takes_no_walks() {
 }
 
 #[test]
-fn run_that_shares_the_timeout_says_so() {
-    let arguments = format!("check small type two_calls --timeout {}", TIMEOUT.as_secs());
-    assert_contains(
-        &command(&models(), &arguments, 0),
-        "its share of the timeout ended",
-    );
+fn variant_that_a_cut_check_misses_is_inconclusive() {
+    let correct = data_type(CORRECT).operations(2);
+    let models = [model("type", correct).variant("slow", &["counter"], data_type(SLOW))];
+    let arguments = format!("check type@slow --timeout {}", TIMEOUT.as_secs());
+    assert_contains(&command(&models, &arguments, 3), "cut short: ");
+}
+
+#[test]
+fn mistake_in_a_later_model_is_reported_under_a_timeout() {
+    let large = queue(100_000, 2).always("true", |_, _| true);
+    let twice = queue(2, 2)
+        .always("p", |_, _| true)
+        .always("p", |_, _| true);
+    let models = [model("large", large), model("twice", twice)];
+    let text = command(&models, "check --timeout 600 --threads 1", 2);
+    assert_contains(&text, "two properties are named `p`");
 }
 
 #[test]
@@ -332,15 +337,15 @@ fn rerun_is_inconclusive_if_the_timeout_leaves_no_time_for_a_new_walk() {
 }
 
 #[test]
-fn reports_of_a_pass_list_its_cuts() {
+fn reports_list_the_cuts() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("junit.xml");
     let arguments = format!(
-        "check wraps --max-states 1000 --format json --junit {}",
+        "check walks --timeout 1 --format json --junit {}",
         file.display()
     );
     let document: serde_json::Value =
-        serde_json::from_str(&command(&models(), &arguments, 0)).unwrap();
+        serde_json::from_str(&command(&models(), &arguments, 3)).unwrap();
     let cut = document["runs"][0]["cuts"][0].as_str().unwrap();
     assert_contains(
         &fs::read_to_string(file).unwrap(),
@@ -349,35 +354,30 @@ fn reports_of_a_pass_list_its_cuts() {
 }
 
 #[test]
-fn strict_check_in_the_library_does_not_hold_after_a_cut() {
+fn check_in_the_library_does_not_hold_after_a_cut() {
     let check = || Check::from(data_type(SLOW));
     let limits: [fn(Check<_>) -> Check<_>; 2] = [
         |check| check.timeout(TIMEOUT),
         |check| check.max_states(1000).timeout(TIMEOUT),
     ];
     for limit in limits {
-        let lenient = limit(check()).run();
-        assert!(lenient.holds(), "{lenient}");
-        assert_contains(&lenient.to_string(), "cut short: ");
-        let strict = limit(check()).strict().run();
-        assert!(!strict.holds(), "{strict}");
-        assert_eq!(strict.verdict("full_extent"), Verdict::Unknown);
+        let checked = limit(check()).run();
+        assert!(!checked.holds() && !checked.cuts().is_empty(), "{checked}");
+        assert_contains(&checked.to_string(), "cut short: ");
     }
 
-    let shallow = Check::from(data_type(CORRECT)).max_depth(8).strict().run();
+    let shallow = Check::from(data_type(CORRECT)).max_depth(8).run();
     assert!(!shallow.holds(), "{shallow}");
     assert_contains(
         &shallow.to_string(),
         "the depth limit ended the search with",
     );
 
-    let report = data_type(SLOW).timeout(TIMEOUT).run();
-    assert!(report.holds() && !report.cuts().is_empty(), "{report}");
     for convergence in [
         data_type(SLOW).timeout(TIMEOUT),
         data_type(CORRECT).max_states(1000).walks(10),
     ] {
-        let report = convergence.strict().run();
+        let report = convergence.run();
         assert_eq!(report.verdict(), Verdict::Unknown, "{report}");
         assert_contains(&report.to_string(), "cut short: ");
     }

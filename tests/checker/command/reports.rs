@@ -2,22 +2,22 @@
 
 use std::fs;
 
-use concord_checker::checker::Walks;
+use concord_checker::checker::{Omission, Walks};
 use concord_checker::model;
 
 use super::*;
 
 #[test]
-fn restrictions_and_warnings_appear_in_every_report() {
+fn restrictions_and_allowed_omissions_appear_in_every_report() {
     let check = queue(2, 2).always("true", |_, _| true);
     let check = check
         .restriction("one producer")
-        .warn_unless("no overflow", |_, _| false);
+        .requires(Omission::new("no_overflow", "none occurs"), |_, _| false)
+        .allow("no_overflow");
     let models = [model("q", check)];
-    assert_contains(
-        &command(&models, "check -q", 0),
-        "restrictions: one producer",
-    );
+    let text = command(&models, "check -q", 0);
+    assert_contains(&text, "restrictions: one producer");
+    assert_contains(&text, "allowed no_overflow: none occurs");
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("report");
     for arguments in ["check --junit", "report --html"] {
@@ -25,7 +25,7 @@ fn restrictions_and_warnings_appear_in_every_report() {
         let report = fs::read_to_string(&file).unwrap();
         assert_contains(&report, "bounds: capacity=2 items=2");
         assert_contains(&report, "restrictions: one producer");
-        assert_contains(&report, "warning: no overflow");
+        assert_contains(&report, "allowed no_overflow: none occurs");
     }
 }
 

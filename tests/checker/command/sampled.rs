@@ -57,16 +57,13 @@ fn sample_fails_if_it_misses_a_witness_or_an_action() {
 }
 
 #[test]
-fn sample_warns_of_a_vacuous_property() {
+fn sample_of_a_vacuous_property_is_inconclusive() {
     let models = sampled(queue(5, 2).leads_to("answers", |_, offered| *offered > 9, |_, _| false));
+    assert_contains(&command(&models, "check", 3), "`answers` is vacuous");
+    command(&models, "check --allow vacuous:answers", 0);
     assert_contains(
-        &command(&models, "check", 0),
-        "`answers` is never triggered",
-    );
-    command(&models, "check --strict", 1);
-    assert_contains(
-        &command(&sampled(queue(5, 2)), "check --strict", 1),
-        "no property is checked",
+        &command(&sampled(queue(5, 2)), "check", 3),
+        "has no property",
     );
 }
 

@@ -67,7 +67,7 @@ fn command_applies_bounds_limits_and_walks() {
     for (has_bug, arguments, expected) in [
         (false, "check --strict", 0),
         (true, "check --bound operations=2", 0),
-        (false, "check --bound replicas=1", 1),
+        (false, "check --bound replicas=1", 3),
         (false, "check --bound operations=30", 2),
         (false, "check --max-states 10", 3),
         (false, "check --workers 2", 0),

@@ -1,4 +1,4 @@
-//! A pass lists its restrictions, and warns if it is vacuous.
+//! A pass lists its restrictions, and a vacuous check is inconclusive.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use concord::{Check, Verdict};
 use crate::textbook::{or_set, rga};
 use crate::{Bag, violation};
 
-const NO_CONCURRENCY: &str = "concurrent updates were never compared";
+const NO_CONCURRENCY: &str = "no_concurrency";
 
 fn bag() -> Convergence<Bag> {
     Bag::check(|_, _| {}).operations(2)
@@ -21,19 +21,20 @@ fn synced_bag() -> Convergence<Bag> {
 }
 
 #[track_caller]
-fn assert_warns<R: concord::crdt::Replicated + 'static>(check: Convergence<R>, warning: &str) {
-    let report = check.run();
-    report.assert_holds();
+fn assert_omits<R: concord::crdt::Replicated + 'static>(
+    check: impl Fn() -> Convergence<R>,
+    name: &str,
+) {
+    let report = check().run();
+    assert_eq!(report.verdict(), Verdict::Unknown, "{report}");
     assert!(
-        report.to_string().contains(&format!("warning: {warning}")),
+        report.to_string().contains(&format!("allow({name:?})")),
         "{report}"
     );
-    let strict = check.strict();
-    assert_eq!(strict.run().verdict(), Verdict::Unknown);
-    assert_eq!(
-        Check::from(strict).run().verdict("no_warnings"),
-        Verdict::Violated
-    );
+    let checked = Check::from(check()).run();
+    assert!(!checked.holds() && !checked.has_violation(), "{checked}");
+    check().allow(name).run().assert_holds();
+    Check::from(check().allow(name)).run().assert_holds();
 }
 
 /// A flag whose only operation assigns `VALUE`.
@@ -63,10 +64,10 @@ impl<const VALUE: bool> concord::crdt::Replicated for Flag<VALUE> {
 }
 
 #[test]
-fn walks_warn_unless_values_change_and_are_compared_and_constrained() {
+fn walks_have_an_omission_unless_values_change_and_are_compared_and_constrained() {
     let working = || Convergence::new(|_| Flag::<true>(false));
     let stuck = Convergence::new(|_| Flag::<false>(false));
-    for (check, warning) in [
+    for (check, omission) in [
         (Check::from(working()), None),
         (
             working()
@@ -78,23 +79,17 @@ fn walks_warn_unless_values_change_and_are_compared_and_constrained() {
             working()
                 .satisfies(spec::counter().project(|_| None, |_| 0))
                 .into(),
-            Some("`counter` never met a case that it constrains"),
+            Some("vacuous:counter"),
         ),
-        (
-            stuck.into(),
-            Some("no update ever succeeds: no operation changes a value"),
-        ),
+        (stuck.into(), Some("no_update")),
         (
             working().replicas(1).into(),
-            Some("no two replicas were compared after an exchange"),
+            Some("unreached:replicas_compared"),
         ),
     ] {
         let checked = check.simulate(Walks::new(1, 4, 20));
-        assert_eq!(
-            checked.sampled().unwrap().warnings,
-            warning.as_slice(),
-            "{checked}"
-        );
+        let names = Vec::from_iter(checked.omissions().iter().map(|it| it.name.as_str()));
+        assert_eq!(names, omission.as_slice(), "{checked}");
     }
 }
 
@@ -123,12 +118,12 @@ fn report_wraps_its_restrictions() {
 }
 
 #[test]
-fn check_without_concurrent_updates_warns() {
-    assert_warns(bag().operations(1), NO_CONCURRENCY);
+fn check_without_concurrent_updates_is_inconclusive() {
+    assert_omits(|| bag().operations(1), NO_CONCURRENCY);
     // One merge cannot give two replicas both of two concurrent updates.
-    assert_warns(synced_bag().merges(1, Bag::value), NO_CONCURRENCY);
-    assert_warns(
-        synced_bag().deltas(1, |from, _| from.value()),
+    assert_omits(|| synced_bag().merges(1, Bag::value), NO_CONCURRENCY);
+    assert_omits(
+        || synced_bag().deltas(1, |from, _| from.value()),
         NO_CONCURRENCY,
     );
 }
@@ -143,19 +138,19 @@ fn comparison_among_the_final_receipts_counts_as_coverage() {
             .replicas(2)
             .requests(2, |_| (), |bag, ()| bag.value()),
     ] {
-        check.strict().run().assert_holds();
+        check.run().assert_holds();
     }
-    rga(false).strict().run().assert_holds();
+    rga(false).run().assert_holds();
 }
 
 #[test]
-fn fault_that_cannot_occur_warns() {
+fn fault_that_cannot_occur_is_inconclusive() {
     let session = |one: &mut Bag, other: &mut Bag| {
         other.receive(&one.value());
         one.receive(&other.value());
     };
-    let check = synced_bag().sessions(1, session).duplicates(2);
-    assert_warns(check, "fault never injected: duplicates=2");
+    let check = || synced_bag().sessions(1, session).duplicates(2);
+    assert_omits(check, "no_fault:duplicates");
 }
 
 #[test]
@@ -165,31 +160,29 @@ fn duplicate_among_the_final_receipts_counts_as_injected() {
 }
 
 #[test]
-fn specification_without_a_constrained_case_warns() {
+fn specification_without_a_constrained_case_is_inconclusive() {
     let unused = || spec::counter().project(|_| None, |_| 0);
-    assert_warns(bag().satisfies(unused()), "`counter` never met a case");
+    assert_omits(|| bag().satisfies(unused()), "vacuous:counter");
     // Two inserts cannot form a run beside a concurrent insert.
-    assert_warns(
-        rga(false).operations(2),
-        "`non_interleaving` never met a case",
-    );
-    let other = Check::from(bag().satisfies(unused()).strict()).only("converges");
+    assert_omits(|| rga(false).operations(2), "vacuous:non_interleaving");
+    let other = Check::from(bag().satisfies(unused())).only("converges");
     other.run().assert_holds();
     let custom = Specification::new("anything", |_, _| Ok(()));
-    or_set(false)
-        .satisfies(custom)
-        .strict()
-        .run()
-        .assert_holds();
+    or_set(false).satisfies(custom).run().assert_holds();
 }
 
 #[test]
-fn walks_that_the_timeout_ends_warn() {
+fn walks_that_the_timeout_ends_are_inconclusive() {
     let report = bag().walks(100).timeout(Duration::ZERO).run();
-    assert_eq!(
-        report.warnings(),
-        ["the timeout ended the walks after 0 of 100"]
-    );
+    assert_eq!(report.verdict(), Verdict::Unknown, "{report}");
+}
+
+#[test]
+fn walks_can_meet_a_case_that_the_search_lacks() {
+    rga(false).operations(2).walks(50).run().assert_holds();
+    bag().operations(1).walks(50).run().assert_holds();
+    let sequential = bag().operations(1).walks(50).walk_operations(1).run();
+    assert_eq!(sequential.omissions()[0].name, NO_CONCURRENCY);
 }
 
 #[test]

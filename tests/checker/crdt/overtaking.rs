@@ -1,13 +1,13 @@
-//! A default check lets a sync overtake an operation, and warns of a violation.
+//! A default check lets a sync overtake an operation.
 
-use concord::checker::Walks;
+use concord::checker::{RerunVerdict, Walks};
 use concord::crdt::{Convergence, Delivery, Replicated};
 use concord::{Check, Verdict};
 
 use crate::command::command_for;
 use crate::{Bag, violation};
 
-const WARNING: &str = "`converges` is violated if a sync overtakes an operation";
+const REMEDY: &str = "a sync has overtaken an operation";
 
 /// A counter that sends numbered increments, and also merges states.
 #[derive(Clone)]
@@ -82,9 +82,9 @@ fn with_each_sync(recounts_from: u32) -> [Convergence<Counter>; 4] {
 }
 
 #[test]
-fn counter_that_ignores_overtaken_operations_passes_a_strict_check() {
+fn counter_that_ignores_overtaken_operations_holds() {
     for check in with_each_sync(u32::MAX) {
-        check.walks(8).strict().run().assert_holds();
+        check.walks(8).run().assert_holds();
     }
 }
 
@@ -125,93 +125,68 @@ fn overtaken_operations_arrive_once_and_in_the_delivery_order() {
             .delivery(delivery)
             .merges(1, |replica| (None, replica.value()))
             .walks(40)
-            .walk_operations(20)
-            .strict();
+            .walk_operations(20);
         check.run().assert_holds();
         violation(check.duplicates(1));
     }
 }
 
 #[test]
-fn operation_that_counts_twice_after_any_sync_warns_and_fails_a_strict_check() {
+fn operation_that_counts_twice_after_any_sync_is_a_violation() {
     for check in with_each_sync(1) {
         let report = check.run();
-        report.assert_holds();
-        let [warning] = report.warnings() else {
-            panic!("{report}")
-        };
-        assert!(
-            warning.starts_with(WARNING) && warning.contains("1 late;"),
-            "{report}"
-        );
-        let strict = check.strict();
-        assert_eq!(strict.run().verdict(), Verdict::Unknown);
-        assert_eq!(
-            Check::from(strict).run().verdict("no_warnings"),
-            Verdict::Violated
-        );
+        let found = report.violation().expect("it diverges");
+        assert!(found.to_string().contains(REMEDY), "{report}");
+        assert_eq!(found.operations(), 1);
+        let rerun = check.rerun(found.counterexample());
+        assert_eq!(rerun.verdict, RerunVerdict::Confirmed);
+        let checked = Check::from(check).run();
+        assert_eq!(checked.verdict("converges"), Verdict::Violated);
     }
 }
 
 #[test]
 fn explicit_duplicates_and_delivery_decide_about_overtaken_operations() {
-    let check = || counter(1).merges(2, Counter::state).strict();
+    let check = || counter(1).merges(2, Counter::state);
     check().duplicates(0).run().assert_holds();
     check().delivery(Delivery::Never).run().assert_holds();
     violation(check().duplicates(1));
 }
 
 #[test]
-fn command_turns_the_warning_into_a_counterexample_that_replays() {
+fn command_saves_a_counterexample_that_replays() {
     let directory = tempfile::tempdir().unwrap();
     let out = directory.path().display();
     for (arguments, expected) in [
-        ("check", 0),
-        ("check --strict", 1),
-        ("check --strict --workers 2", 1),
-        ("check --strict --timeout 600", 1),
-        ("check --strict --bound duplicates=0", 0),
-        (&format!("check --bound overtaken=1 --out {out}"), 1),
+        ("check --workers 2", 1),
+        ("check --timeout 600", 1),
+        ("check --bound duplicates=0", 0),
+        ("check --bound overtaken=1", 1),
+        (&format!("check --out {out}"), 1),
         (&format!("rerun {out}"), 0),
     ] {
         let (code, text) = command_for("counter", counter(1).merges(1, Counter::state), arguments);
         assert_eq!(code, expected, "{arguments}\n{text}");
+        assert!(!text.contains("never"), "{arguments}\n{text}");
     }
 }
 
 #[test]
 fn walks_overtake_operations_beyond_the_bounds_of_the_search() {
     let check = || counter(4).merges(1, Counter::state).walk_operations(12);
-    check().strict().run().assert_holds();
-    let report = check().walks(100).run();
-    assert!(report.to_string().contains(WARNING), "{report}");
+    check().run().assert_holds();
+    let found = violation(check().walks(100));
+    assert!(found.to_string().contains(REMEDY), "{found}");
     let simulated = Check::from(check()).simulate(Walks::mixed(0, 100));
-    assert!(
-        simulated.sampled().unwrap().warnings[0].starts_with(WARNING),
-        "{simulated}"
-    );
-}
+    assert_eq!(simulated.verdict("converges"), Verdict::Violated);
 
-#[test]
-fn warning_names_a_command_that_finds_a_counterexample() {
-    for (recounts_from, subcommand, flags) in [
-        (2, "check", "counter"),
-        (4, "simulate", "counter --walks 100"),
+    let directory = tempfile::tempdir().unwrap();
+    let out = directory.path().display();
+    for (arguments, expected) in [
+        (format!("check --out {out}"), 1),
+        (format!("rerun {out}"), 0),
     ] {
-        let check = || {
-            counter(recounts_from)
-                .merges(1, Counter::state)
-                .walk_operations(12)
-        };
-        let report = check().walks(100).run();
-        let warning = &report.warnings()[0];
-        assert!(warning.contains("`duplicates(1)`"), "{warning}");
-        let prefix = format!("{subcommand} --bound overtaken=1");
-        let command = warning
-            .split('`')
-            .find(|part| part.starts_with(&prefix))
-            .expect(warning);
-        let (code, text) = command_for("counter", check(), &format!("{command} {flags}"));
-        assert_eq!(code, 1, "{command}\n{text}");
+        let (code, text) = command_for("counter", check().walks(100), &arguments);
+        assert_eq!(code, expected, "{arguments}\n{text}");
     }
 }

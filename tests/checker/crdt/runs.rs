@@ -20,7 +20,8 @@ fn late_bug() -> Convergence<Bag> {
 fn unbounded_check_reports_search_and_walks_separately() {
     let check = Bag::check(|_, _| {}).timeout(Duration::MAX);
     let report = check.max_states(500).walks(100).seed(7).run();
-    report.assert_holds();
+    let cut = "the state limit ended the search with operations=4";
+    assert_eq!(report.cuts(), [cut]);
     assert_eq!(report.exhaustive().unwrap().operations, 3);
     let operations = report.sampled().unwrap().operations;
     let extent = format!("up to {operations} operations and 3 nodes");

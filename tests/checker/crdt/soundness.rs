@@ -39,8 +39,12 @@ fn run_without_comparisons_is_inconclusive() {
     assert_unknown(&bag().delivery(Delivery::Never).run(), text);
     let unsynced = silent_bag().delivery(Delivery::Never);
     assert_unknown(&unsynced.merges(0, Bag::value).run(), text);
-    silent_bag().merges(1, Bag::value).run().assert_holds();
-    bag().operations(1).run().assert_holds();
+    silent_bag().merges(2, Bag::value).run().assert_holds();
+    bag()
+        .operations(1)
+        .allow("no_concurrency")
+        .run()
+        .assert_holds();
 }
 
 #[test]
@@ -263,7 +267,8 @@ fn the_effect_of_sending_on_the_sender_is_explored() {
         usize::MAX => String::new(),
         _ => from.value(),
     };
-    silent_bag().deltas(1, drain).run().assert_holds();
+    let single = silent_bag().deltas(1, drain);
+    single.allow("no_concurrency").run().assert_holds();
     assert_eq!(violation(silent_bag().deltas(2, drain)).operations(), 1);
 }
 

@@ -53,7 +53,12 @@ fn broadcast<R: Replicated>(replica: &mut R, message: R::Message) -> Option<R::M
 
 #[track_caller]
 fn assert_caught<R: Replicated + 'static>(check: fn(bool) -> Convergence<R>, operations: usize) {
-    check(false).operations(full(2, 3)).run().assert_holds();
+    // Interleaving needs three operations, which only the walks have in the default suite.
+    let searched = check(false).operations(full(2, 3));
+    searched
+        .allow("vacuous:non_interleaving")
+        .run()
+        .assert_holds();
     assert_no_walk_fails(check(false).unicode());
     let found = violation(check(true).operations(3));
     assert_eq!(found.operations(), operations);

@@ -227,10 +227,12 @@ fn garbage_collection_reveals_a_bug_in_the_collection() {
 }
 
 #[test]
-fn editor_steps_without_walks_give_a_warning() {
-    let report = with_transactions(ledger(None)).walks(0).run();
-    let warning = "never exercised without `walks`: transactions";
-    assert_eq!(report.warnings(), [warning]);
+fn editor_steps_without_walks_are_an_omission() {
+    let check = || with_transactions(ledger(None)).walks(0);
+    let report = check().run();
+    assert!(!report.holds(), "{report}");
+    assert_eq!(report.omissions()[0].name, "no_walks");
+    check().allow("no_walks").run().assert_holds();
 }
 
 #[test]
@@ -533,6 +535,10 @@ fn command_simulates_after_the_search_unless_operations_are_set() {
     let (code, text) = command_for("ledger", check(), &report);
     assert_eq!(code, 1, "{text}");
     assert!(fs::read_to_string(page).unwrap().contains("is not read"));
-    let (code, text) = command_for("ledger", check().operations(2), "check");
+    let (code, text) = command_for(
+        "ledger",
+        check().operations(2),
+        "check --allow no_concurrency",
+    );
     assert_eq!(code, 0, "{text}");
 }

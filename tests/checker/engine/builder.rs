@@ -461,7 +461,8 @@ fn liveness_omitted_from_stateright_properties_is_unknown() {
     let checked = Check::new(Omitting).run();
     assert_eq!(checked.verdict("live"), Verdict::Unknown);
     assert!(!checked.holds() && checked.to_string().contains("Check::declared"));
-    Check::new(Omitting).safety_only().run().assert_holds();
+    let safe = Check::new(Omitting).always("true", |_, _| true);
+    safe.safety_only().run().assert_holds();
 }
 
 #[test]

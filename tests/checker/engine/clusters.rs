@@ -210,7 +210,7 @@ fn call_is_drawn_on_the_lane_of_its_node() {
 fn unfired_action_kind_fails_only_a_declared_model() {
     let new = || Check::new(gossip(2, &[MUTE], 0)).safety_only();
     let declared = Check::declared(gossip(2, &[MUTE], 0)).safety_only();
-    assert!(new().run().to_string().contains("never taken: deliver"));
+    assert!(new().run().to_string().contains("`deliver` is never taken"));
     let failures = |check: Check<Gossip>| outcome(&model("mute", check)).run.failures();
     assert_eq!(failures(new()), [""; 0]);
     assert_eq!(failures(declared), ["action deliver never fired"]);

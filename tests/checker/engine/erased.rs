@@ -90,7 +90,11 @@ fn counting(next: fn(u32) -> u32) -> Check<Counting> {
 
 #[test]
 fn erased_search_reports_disabled_kinds_and_violations() {
-    assert_eq!(agreed(|_| counting(|n| n + 1)), Judgement::Pass);
+    assert_eq!(agreed(|_| counting(|n| n + 1)), Judgement::Inconclusive);
+    assert_eq!(
+        agreed(|_| counting(|n| n + 1).allow("no_action:Never")),
+        Judgement::Pass
+    );
     assert_eq!(agreed(|_| counting(|n| 2 * n + 1)), Judgement::Fail);
 }
 

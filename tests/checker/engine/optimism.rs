@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use concord_checker::checker::Omission;
 use concord_checker::checker::{Bounds, Checkable, Claim, Verdict};
 use concord_checker::{Check, Checked};
 use concord_search::defects::start_lookahead_early;
@@ -201,7 +202,7 @@ fn result_drops_each_kind_of_closure_that_has_a_destructor() {
         |check, shared| check.always("other", move |_, _| *shared),
         |check, shared| check.always_step("step", move |_, _, _, _| *shared),
         |check, shared| check.terminates_when(move |_, _| *shared),
-        |check, shared| check.warn_unless("vacuous", move |_, _| *shared),
+        |check, shared| check.requires(Omission::new("vacuous", ""), move |_, _| *shared),
         |check, shared| check.explains(move |_, _| shared.to_string()),
         |check, shared| check.label(move |_, _| shared.to_string()),
         |check, shared| check.weakly_fair(move |_| *shared),

@@ -1,4 +1,4 @@
-//! Every method warns of a pass that has exercised nothing, and of no harmless program that resembles one.
+//! Every method finds the omission of a check that has exercised nothing, and none in a harmless program that resembles one.
 
 use std::thread;
 use std::time::Duration;
@@ -80,9 +80,9 @@ impl<const CONNECTS: bool> Node for Scripted<CONNECTS> {
     }
 }
 
-fn strict(scenario: Scenario, script: Script) -> Check<Model> {
+fn scripted(scenario: Scenario, script: Script) -> Check<Model> {
     let nodes = Nodes::<Scripted>::cloned(scenario).config(script);
-    nodes.check().threads(1).strict()
+    nodes.check().threads(1)
 }
 
 fn scenario(text: &str) -> Scenario {
@@ -94,28 +94,26 @@ fn walks() -> Walks {
     Walks::new(1, 4, 20)
 }
 
-/// Asserts that a strict check fails with this warning, or else has neither a warning nor a violation.
+/// Asserts that a check is inconclusive with this omission, or else has neither an omission nor a violation.
 #[track_caller]
-fn assert_warning(checked: &Checked<Model>, warning: Option<&str>) {
+fn assert_omission(checked: &Checked<Model>, omission: Option<&str>) {
     assert_eq!(checked.error(), None);
-    let text = checked.to_string();
-    if let Some(warning) = warning {
-        assert!(text.contains(&format!("warning: {warning}")), "{text}");
-        assert_eq!(checked.verdict("no_warnings"), Verdict::Violated);
+    assert!(!checked.has_violation(), "{checked}");
+    if let Some(omission) = omission {
+        let line = format!("not checked: {omission}");
+        assert!(checked.to_string().contains(&line), "{checked}");
+        assert!(!checked.holds(), "{checked}");
     } else {
-        assert!(
-            !checked.has_violation() && !text.contains("warning"),
-            "{text}"
-        );
+        assert_eq!(checked.omissions(), [], "{checked}");
     }
 }
 
 #[track_caller]
-fn assert_in_every_method(scenario: &Scenario, script: Script, warning: Option<&str>) {
-    let check = || strict(scenario.clone(), script);
-    assert_warning(&check().method(Method::Search).run(), warning);
-    assert_warning(&check().method(Method::Pairs).run(), warning);
-    assert_warning(&check().simulate(walks()), warning);
+fn assert_in_every_method(scenario: &Scenario, script: Script, omission: Option<&str>) {
+    let check = || scripted(scenario.clone(), script);
+    assert_omission(&check().method(Method::Search).run(), omission);
+    assert_omission(&check().method(Method::Pairs).run(), omission);
+    assert_omission(&check().simulate(walks()), omission);
 }
 
 /// Handles a call that lists its name, its reply and the node's next number.
@@ -127,14 +125,14 @@ fn obeys(number: &mut u32, input: Input, context: &mut Context<Scripted>) {
 }
 
 #[track_caller]
-fn assert_calls(calls: &Value, warning: Option<&str>) {
+fn assert_calls(calls: &Value, omission: Option<&str>) {
     println!("{calls}");
     let scenario = Scenario::without_faults().clients([calls.as_array().unwrap().clone()]);
-    assert_in_every_method(&scenario, obeys, warning);
+    assert_in_every_method(&scenario, obeys, omission);
 }
 
 #[test]
-fn updates_that_all_fail_give_a_warning() {
+fn updates_that_all_fail_are_an_omission() {
     let error = json!({ "type": "error", "code": 11 });
     for calls in [
         json!([["write", error, 0], ["read", 0, 0]]),
@@ -152,7 +150,7 @@ fn updates_that_all_fail_give_a_warning() {
 }
 
 #[test]
-fn reads_and_occasional_failures_give_no_warning() {
+fn reads_and_occasional_failures_are_no_omission() {
     let error = json!({ "type": "error", "code": 11 });
     for calls in [
         json!([["read", error, 0]]),
@@ -170,7 +168,7 @@ fn reads_and_occasional_failures_give_no_warning() {
 }
 
 #[test]
-fn reply_that_repeats_the_name_of_its_call_gives_no_warning() {
+fn reply_that_repeats_the_name_of_its_call_is_no_omission() {
     for calls in [
         json!([["record_failure", { "type": "record_failure_ok" }, 0]]),
         json!([["set_timeout", { "type": "set_timeout_ok" }, 0]]),
@@ -181,7 +179,7 @@ fn reply_that_repeats_the_name_of_its_call_gives_no_warning() {
 }
 
 #[test]
-fn reply_that_comes_with_a_new_view_gives_no_warning() {
+fn reply_that_comes_with_a_new_view_is_no_omission() {
     for calls in [
         json!([["report", "failure_recorded", 1]]),
         json!([["set_timeout", { "timeout": 30 }, 1]]),
@@ -194,7 +192,7 @@ fn reply_that_comes_with_a_new_view_gives_no_warning() {
 }
 
 #[test]
-fn view_that_changes_apart_from_failed_updates_keeps_the_warning() {
+fn view_that_changes_apart_from_failed_updates_keeps_the_omission() {
     let elects: Script = |term, input, context| match input {
         Input::Start => context.set_timer("election", None),
         Input::Timer => *term = 1,
@@ -205,7 +203,7 @@ fn view_that_changes_apart_from_failed_updates_keeps_the_warning() {
 }
 
 #[test]
-fn update_that_fails_in_a_later_step_gives_a_warning() {
+fn update_that_fails_in_a_later_step_is_an_omission() {
     let times_out: Script = |pending, input, context| match input {
         Input::Call(id, _) => {
             *pending = id;
@@ -218,7 +216,7 @@ fn update_that_fails_in_a_later_step_gives_a_warning() {
 }
 
 #[test]
-fn connections_give_a_warning_only_if_all_are_refused() {
+fn connections_are_an_omission_only_if_all_are_refused() {
     fn connects<const PORT: u16>(_: &mut u32, input: Input, context: &mut Context<Scripted<true>>) {
         match input {
             Input::Start => {
@@ -235,11 +233,11 @@ fn connections_give_a_warning_only_if_all_are_refused() {
         (connects::<80>, None),
         (|_, _, _| (), None),
     ];
-    for (script, warning) in cases {
+    for (script, omission) in cases {
         let nodes = || Nodes::<Scripted<true>>::cloned(scenario("nodes = 1\ncalls = 0"));
-        let check = || nodes().config(script).check().threads(1).strict();
-        assert_warning(&check().run(), warning);
-        assert_warning(&check().simulate(walks()), warning);
+        let check = || nodes().config(script).check().threads(1);
+        assert_omission(&check().run(), omission);
+        assert_omission(&check().simulate(walks()), omission);
     }
 }
 
@@ -249,26 +247,26 @@ fn gossips(_: &mut u32, _: Input, context: &mut Context<Scripted>) {
 }
 
 #[test]
-fn misspelled_timer_gives_a_warning_after_an_incomplete_search() {
-    for (name, warning) in [
+fn misspelled_timer_is_an_omission_after_an_incomplete_search() {
+    for (name, omission) in [
         ("gosip", Some("`timer_firings` names gosip")),
         ("gossip", None),
     ] {
         let text = format!("nodes = 4\ncalls = 0\ntimer_firings = {{ {name} = 2 }}");
-        let check = || strict(scenario(&text), gossips);
-        assert_warning(&check().method(Method::Pairs).run(), warning);
-        assert_warning(&check().simulate(walks()), warning);
+        let check = || scripted(scenario(&text), gossips);
+        assert_omission(&check().method(Method::Pairs).run(), omission);
+        assert_omission(&check().simulate(walks()), omission);
     }
 }
 
 #[test]
-fn timer_that_short_walks_miss_gives_no_warning() {
+fn timer_that_short_walks_miss_is_no_omission() {
     let compacts_late: Script = |ticks, _, context| {
         *ticks = 1_000.min(*ticks + 1);
         context.set_timer(if *ticks < 1_000 { "tick" } else { "compact" }, None);
     };
     let scenario = scenario("nodes = 1\ncalls = 0\ntimer_firings = { compact = 1 }");
-    assert_warning(&strict(scenario, compacts_late).simulate(walks()), None);
+    assert_omission(&scripted(scenario, compacts_late).simulate(walks()), None);
 }
 
 #[test]
@@ -278,8 +276,8 @@ fn property_that_no_walk_decides_is_unchecked_and_fails_a_strict_simulation() {
         gossips(number, input, context);
     };
     let bounded = || scenario("nodes = 2\ncalls = 0\ntimer_firings = 3");
-    let checked = strict(bounded(), diverges).simulate(walks());
-    assert_warning(&checked, Some("no walk has decided `converges`"));
+    let checked = scripted(bounded(), diverges).simulate(walks());
+    assert_omission(&checked, Some("no walk has decided `converges`"));
     assert!(checked.checked_by("converges").is_empty());
     assert_eq!(checked.checked_by("calls_return"), ["simulation"]);
 
@@ -297,7 +295,7 @@ fn property_that_no_walk_decides_is_unchecked_and_fails_a_strict_simulation() {
 #[test]
 fn strict_simulation_fails_if_a_bound_leaves_one_node() {
     for (replicas, code) in [(1, 1), (2, 3)] {
-        let check = strict(scenario("nodes = 2\ncalls = 0"), gossips);
+        let check = scripted(scenario("nodes = 2\ncalls = 0"), gossips);
         let arguments = format!("simulate gossip --walks 3 --strict --bound replicas={replicas}");
         command(vec![model("gossip", check)], &arguments, code);
     }
@@ -319,7 +317,7 @@ const QUIESCES: &str =
 fn walks_find_that_a_heartbeat_violates_quiesces() {
     let scripts: [Script; 2] = [beats::<{ u32::MAX }>, gossips];
     for script in scripts {
-        let checked = strict(scenario(QUIESCES), script).simulate(walks());
+        let checked = scripted(scenario(QUIESCES), script).simulate(walks());
         assert_eq!(checked.verdict("quiesces"), Verdict::Violated, "{checked}");
         assert!(checked.steps("quiesces") < Some(100), "{checked}");
     }
@@ -333,8 +331,8 @@ fn timer_that_stops_sending_or_is_bounded_satisfies_quiesces_in_walks() {
         (gossips, "timer_firings = { gossip = 255 }"),
     ];
     for (script, bound) in cases {
-        let checked = strict(scenario(&format!("{QUIESCES}\n{bound}")), script).simulate(walks());
-        assert_warning(&checked, None);
+        let checked = scripted(scenario(&format!("{QUIESCES}\n{bound}")), script).simulate(walks());
+        assert_omission(&checked, None);
         assert_eq!(checked.checked_by("quiesces"), ["simulation"]);
     }
 }
@@ -352,28 +350,28 @@ fn updates(succeeds: bool) -> Check<Model> {
     } else {
         replies::<false>
     };
-    strict(scenario("nodes = 1\ncalls = 1"), script)
+    scripted(scenario("nodes = 1\ncalls = 1"), script)
 }
 
 #[test]
 fn resumed_search_counts_an_update_of_an_earlier_process() {
-    for (first_succeeds, warning) in [(true, None), (false, NO_UPDATE)] {
+    for (first_succeeds, omission) in [(true, None), (false, NO_UPDATE)] {
         let folder = tempfile::tempdir().unwrap();
         for succeeds in [first_succeeds, false, false] {
             let checked = updates(succeeds).run_on_disk(&Disk::checkpoint(folder.path()));
-            assert_warning(&checked.unwrap(), warning);
+            assert_omission(&checked.unwrap(), omission);
         }
     }
 }
 
 #[test]
 fn distributed_search_counts_an_update_of_another_process() {
-    for (successes, warning) in [([false, true], None), ([false, false], NO_UPDATE)] {
+    for (successes, omission) in [([false, true], None), ([false, false], NO_UPDATE)] {
         thread::scope(|scope| {
             for (process, succeeds) in Process::workers(2).into_iter().zip(successes) {
                 scope.spawn(move || {
                     let checked = updates(succeeds).run_distributed(&process);
-                    assert_warning(&checked.unwrap(), warning);
+                    assert_omission(&checked.unwrap(), omission);
                 });
             }
         });

@@ -137,7 +137,10 @@ fn pass_states_its_backups_and_its_order_of_ids() {
 fn backup_that_no_data_loss_can_restore_is_reported() {
     let models = vec![model("counter", counters(Generation::Fresh, 1).check())];
     let output = command(models, "check --bound data_losses=0", 0);
-    assert!(output.contains("never injected: backups"), "{output}");
+    assert!(
+        output.contains("--bound waives no_fault:backups"),
+        "{output}"
+    );
 }
 
 #[test]

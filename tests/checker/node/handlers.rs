@@ -152,11 +152,12 @@ fn unknown_recipient_is_an_error_with_the_inputs() {
 }
 
 #[test]
-fn node_without_ops_gets_a_warning_unless_no_call_is_requested() {
+fn node_without_ops_is_inconclusive_unless_no_call_is_requested() {
     for calls in [0, 1] {
         let scenario = Scenario::without_faults().calls(calls).converges(false);
-        let text = Nodes::<Ids>::replayed(scenario).run().to_string();
-        assert_eq!(text.contains("warning: no call"), calls > 0, "{text}");
+        let checked = Nodes::<Ids>::replayed(scenario).run();
+        assert_eq!(checked.holds(), calls == 0, "{checked}");
+        assert_eq!(checked.to_string().contains("no call is made"), calls > 0);
     }
 }
 
@@ -218,24 +219,12 @@ impl<const ECHOES: bool> Node for Counter<ECHOES> {
 fn cloned_and_replayed_nodes_have_equal_state_counts() {
     let scenario = Scenario::standard().calls(1).timer_messages(1);
     let scenario = scenario.eventual(DataType::Counter).expect(1);
-    let cloned = Nodes::<Counter<false>>::cloned(scenario.clone()).run();
-    let replayed = Nodes::<Counter<false>>::replayed(scenario).run();
+    let run = |nodes: Nodes<Counter<false>>| nodes.check().allow("vacuous:eventual").run();
+    let cloned = run(Nodes::cloned(scenario.clone()));
+    let replayed = run(Nodes::replayed(scenario));
     cloned.assert_holds();
     replayed.assert_holds();
     assert_eq!(cloned.states(), replayed.states());
-}
-
-#[test]
-fn incomplete_search_warns_of_an_unchecked_final_view_if_its_level_is_checked() {
-    let scenario = Scenario::standard().calls(1).converges(false);
-    let scenario = scenario.eventual(DataType::Counter);
-    for (property, warns) in [("eventual", true), ("assertions", false)] {
-        let check = Nodes::<Counter<false>>::cloned(scenario.clone()).check();
-        let checked = check.only(property).max_states(3).run();
-        assert_eq!(checked.verdict(property), Verdict::Unknown, "{checked}");
-        let warning = "`eventual_final_view` is not checked";
-        assert_eq!(checked.to_string().contains(warning), warns, "{checked}");
-    }
 }
 
 #[test]
@@ -426,7 +415,7 @@ fn link_fails_only_if_one_of_its_ends_is_faulty() {
             let checked = Nodes::<Tally>::cloned(fault(scenario, 1).faulty_nodes([faulty]))
                 .eventually_always("once", |views| views[1] == Some(1))
                 .run();
-            assert_eq!(checked.holds(), faulty == 2, "{checked}");
+            assert_eq!(checked.has_violation(), faulty != 2, "{checked}");
         }
     }
 }

@@ -80,8 +80,9 @@ fn assert_undecided(checked: &Checked<Model>) {
     assert!(!checked.has_violation(), "{checked}");
     let sampled = checked.sampled().unwrap();
     assert_eq!(sampled.undecided, 1, "{checked}");
-    for lines in [&sampled.warnings, &sampled.restrictions] {
-        assert!(lines.concat().contains("raise `settle_steps`"), "{checked}");
+    let omission = &checked.omissions()[0].message;
+    for text in [omission, &sampled.restrictions.concat()] {
+        assert!(text.contains("raise `settle_steps`"), "{checked}");
     }
 }
 

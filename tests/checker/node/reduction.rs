@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use concord_checker::checker::{AuditReport, Bounds, Diagnostics, Disk, Limits, Progress};
 use concord_checker::cluster::{ActionOf, Faults};
-use concord_checker::{Check, Checked, Verdict};
+use concord_checker::{Check, Verdict};
 use concord_node::{Context, Method, Model, Node, Nodes, Scenario};
 use fuzzer::{seed, sized, soak};
 use rand::{RngExt, SeedableRng};
@@ -177,10 +177,6 @@ fn unreduced(check: Check<Model>) -> Check<Model> {
     check.always("anything", |_, _| true)
 }
 
-fn warnings(checked: &Checked<Model>) -> &[String] {
-    &checked.assurance().unwrap().warnings
-}
-
 #[test]
 fn reduced_search_matches_unreduced_search() {
     println!("seed {}", seed());
@@ -201,7 +197,7 @@ fn reduced_search_matches_unreduced_search() {
         assert!(reduced.is_complete(), "{report}");
         let has_all_bases = *bases.lock().unwrap() == *all_bases.lock().unwrap();
         assert!(has_all_bases, "{report}");
-        assert_eq!(warnings(&reduced), warnings(&full), "{report}");
+        assert_eq!(reduced.omissions(), full.omissions(), "{report}");
         for property in SAFETY {
             assert_eq!(reduced.steps(property), full.steps(property), "{report}");
         }
@@ -260,6 +256,7 @@ fn added_predicates_see_budgets_and_incarnations() {
         .sometimes("spent", |model, state| model.spent(state).losses == 1)
         .sometimes("restarted", |_, state| state.hosts[0].lives == 2)
         .sometimes("struck", |_, state| state.struck != 0)
+        .allow("no_view")
         .run();
     checked.assert_holds();
 }

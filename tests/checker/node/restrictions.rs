@@ -21,6 +21,13 @@ fn search<N: Node>(nodes: Nodes<N>) -> Checked<Model> {
 }
 
 #[track_caller]
+fn assert_omits(checked: &Checked<Model>, name: &str) {
+    let names = Vec::from_iter(checked.omissions().iter().map(|it| it.name.as_str()));
+    assert_eq!(names, [name], "{checked}");
+    assert!(!checked.holds(), "{checked}");
+}
+
+#[track_caller]
 fn assert_verdict(checked: &Checked<Model>, property: &str, verdict: Verdict, text: &str) {
     assert_eq!(checked.verdict(property), verdict, "{checked}");
     assert!(checked.to_string().contains(text), "{checked}");
@@ -157,11 +164,7 @@ fn cycle_that_slow_timers_cause_is_inconclusive_and_the_timer_is_named() {
         Verdict::Unknown,
         "because it waits for messages",
     );
-    let warnings = &checked.assurance().unwrap().warnings;
-    assert_eq!(
-        warnings,
-        &["timer never fires: flush, because it waits for messages"]
-    );
+    assert_omits(&checked, "no_timer:flush");
 }
 
 /// At its first start, node 0 saves an id and announces it once.
@@ -450,33 +453,24 @@ impl Node for Leader {
 }
 
 #[test]
-fn timer_that_the_bound_on_firings_keeps_from_expiring_fails_a_strict_check() {
+fn timer_that_the_bound_on_firings_keeps_from_expiring_is_an_omission() {
     let check = |firings| {
         let scenario = Scenario::without_faults()
             .calls(0)
             .converges(false)
             .fifo(true)
             .timer_firings(firings);
-        Nodes::<Leader>::cloned(scenario).check().strict().run()
+        Nodes::<Leader>::cloned(scenario).run()
     };
-    assert_verdict(
-        &check(2),
-        "no_warnings",
-        Verdict::Violated,
-        "timer never fires: takeover",
-    );
+    assert_omits(&check(2), "no_timer:takeover");
     assert_verdict(&check(12), "assertions", Verdict::Violated, "two leaders");
 }
 
 #[test]
-fn bound_on_a_timer_that_no_node_sets_gives_a_warning() {
+fn bound_on_a_timer_that_no_node_sets_is_an_omission() {
     let text = "calls = 0\nconverges = false\norder = 'fifo'\ntimer_firings = { '*' = 12, beet = 1, takeover = 0 }";
     let checked = Nodes::<Leader>::cloned(Scenario::read(text.as_bytes()).unwrap()).run();
-    let warnings = &checked.assurance().unwrap().warnings;
-    assert_eq!(
-        warnings,
-        &["`timer_firings` names beet, but no node sets such a timer"]
-    );
+    assert_omits(&checked, "no_timer:beet");
 }
 
 #[test]

@@ -76,7 +76,7 @@ fn lost_announcement() -> tempfile::TempDir {
 }
 
 #[test]
-fn simulation_warns_if_it_checks_less_than_it_seems_to() {
+fn simulation_says_if_it_checks_less_than_it_seems_to() {
     let simulate = |scenario, flags: &str| {
         let arguments = format!("simulate announcer {flags}");
         command(models(Announces::AtOnce, scenario), &arguments, 3)
@@ -85,15 +85,18 @@ fn simulation_warns_if_it_checks_less_than_it_seems_to() {
         one_write().crashes(1).converges(false).quiesces(true),
         "--walks 5",
     );
-    assert!(!plain.contains("warning"), "{plain}");
+    assert!(!plain.contains("not checked"), "{plain}");
     assert!(plain.contains("writes precede its crash"), "{plain}");
 
     let linearizable = one_write().linearizable(Model::Register);
     let causal = one_write().causal(Model::Register).converges(false);
     for (text, warning) in [
         (simulate(linearizable, "--walks 5"), "no read returns"),
-        (simulate(causal, "--walks 5"), "`causal_final_view` is not"),
-        (simulate(one_write(), "--timeout 1e-9"), "no walk has ended"),
+        (simulate(causal, "--walks 5"), "`causal` is vacuous"),
+        (
+            simulate(one_write(), "--timeout 1e-9"),
+            "cut short: the timeout ended",
+        ),
         (
             simulate(
                 Scenario::without_faults().calls(0).quiesces(true),

@@ -333,7 +333,12 @@ fn consistency_level_reads_infinity_as_an_unset_register() {
         let text = format!("{level} = 'register'\ncalls = [[{{ type = 'read' }}], []]");
         let scenario = || Scenario::read(text.as_bytes()).unwrap();
         let plain = Nodes::<Viewer<f64>>::replayed(scenario());
-        plain.config([f64::INFINITY; 2]).run().assert_holds();
+        let checked = plain.config([f64::INFINITY; 2]).run();
+        assert_eq!(
+            checked.verdict(level),
+            concord_checker::Verdict::Holds,
+            "{checked}"
+        );
         let optional = Nodes::<Viewer<Option<f64>>>::replayed(scenario());
         let checked = optional.config([Some(f64::INFINITY); 2]).run();
         assert_refuses(&checked, "reply", "Some(infinity) becomes null");
@@ -420,23 +425,19 @@ impl Node for Replier {
 }
 
 #[test]
-fn only_different_replies_within_one_step_fail_a_strict_check() {
+fn only_different_replies_within_one_step_are_an_omission() {
     let scenario = one_call().clients([[()]]).converges(false);
-    for (offsets, warns) in [([0_u8, 0], false), ([0, 1], true)] {
+    for (offsets, differ) in [([0_u8, 0], false), ([0, 1], true)] {
         let check = || {
             Nodes::<Replier>::cloned(scenario.clone())
                 .config(offsets)
                 .check()
         };
-        check().run().assert_holds();
-        for checked in [
-            check().strict().run(),
-            check().strict().simulate(Walks::new(1, 20, 10)),
-        ] {
-            assert_eq!(checked.has_violation(), warns, "{checked}");
+        assert_eq!(check().run().holds(), !differ);
+        for checked in [check().run(), check().simulate(Walks::new(1, 20, 10))] {
             assert_eq!(
                 checked.to_string().contains("two different replies"),
-                warns,
+                differ,
                 "{checked}"
             );
         }

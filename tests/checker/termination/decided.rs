@@ -73,9 +73,6 @@ fn open_property_keeps_a_large_search_going() {
         checks.extend([
             Check::new(Tree(LATE)),
             check().eventually("grows", |_, state| *state > 1),
-            check()
-                .strict()
-                .warn_unless("no late state", |_, state| *state == LATE),
         ]);
     }
     for check in checks {

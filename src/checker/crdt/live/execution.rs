@@ -20,6 +20,7 @@ use super::report::Record;
 use super::{LiveSimulator, WalkOptions};
 use crate::cluster::letter;
 use crate::crdt::bounds::{Bounds, Delivery};
+use crate::crdt::coverage::NO_CONCURRENCY;
 use crate::crdt::diagnosis;
 use crate::crdt::invariant::InvariantInfo;
 use crate::crdt::properties::{COMPARED, CONVERGES, NO_PANIC};
@@ -249,6 +250,12 @@ impl LiveExecution {
             {
                 self.log.reached.push(COMPARED);
                 self.log.activity.add(Fact::Compared);
+            }
+            if self.log.reached == [COMPARED]
+                && self.log.activity.has(&Fact::Changed)
+                && self.observer.were_concurrent(replicas)
+            {
+                self.log.reached.push(NO_CONCURRENCY);
             }
             if differs && self.is_open(CONVERGES) {
                 let operations = self

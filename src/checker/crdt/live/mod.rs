@@ -20,11 +20,13 @@ use super::invariant::{self, InvariantInfo};
 use super::overtaking;
 use super::properties::{COMPARED, CONVERGES, NO_PANIC};
 use super::spec::SpecificationInfo;
+use crate::engine::vacuity;
 use crate::restriction;
+use concord_search::omission::Omission;
 use concord_search::readable::counted;
 use concord_search::simulator::{
-    ASCII_FRESH, Activity, EventKind, Execution, Fact, Probe, Profile, REPLICAS, Scope, Setup,
-    Simulator, Work,
+    ASCII_FRESH, Activity, EventKind, Execution, Fact, Methods, Probe, Profile, REPLICAS, Scope,
+    Setup, Simulator, Work,
 };
 
 /// The budget of a kind of step that only the length of a walk limits.
@@ -34,8 +36,8 @@ const UNLIMITED: usize = usize::MAX;
 const MIN_SYNCS: usize = 6;
 /// The maximum number of replicas in a walk, if the type takes any number and the user has set none.
 const MAX_DRAWN_REPLICAS: u8 = 4;
-/// The number of states that a strict check searches by default, under causal delivery and without faults.
-const STRICT_STATES: usize = 400_000;
+/// The number of states that a check searches by default, under causal delivery and without faults.
+const DEFAULT_STATES: usize = 400_000;
 
 /// The extent of walks, relative to the bounds of the search.
 #[derive(Clone, Copy, PartialEq)]
@@ -151,7 +153,7 @@ impl Simulator for LiveSimulator {
         ];
         let cost: usize = factors.iter().map(|count| count + 1).product();
         Work {
-            states: STRICT_STATES / cost,
+            states: DEFAULT_STATES / cost,
             ..Work::IN_PROCESS
         }
     }
@@ -234,14 +236,20 @@ impl Simulator for LiveSimulator {
         }
     }
 
-    fn warnings(&self, activity: &Activity, is_exhaustive: bool) -> Vec<String> {
+    fn omissions(&self, activity: &Activity, methods: Methods) -> Vec<Omission> {
+        let steps = self.options.steps().join(", ");
+        if !methods.has_walks && !steps.is_empty() {
+            let message = format!("only walks exercise {steps}; set `walks`, or omit `operations`");
+            return vec![Omission::new("no_walks", message)];
+        }
         // A complete search has stronger premises of its own.
-        if is_exhaustive || !activity.has(&Fact::MaybeUpdated) {
+        if methods.is_exhaustive || !activity.has(&Fact::MaybeUpdated) {
             Vec::new()
         } else if !activity.has(&Fact::Changed) {
-            vec!["no update ever succeeds: no operation changes a value".to_owned()]
+            let message = "no update ever succeeds: no operation changes a value; let `ops` offer one that does";
+            vec![Omission::new("no_update", message)]
         } else if !activity.has(&Fact::Compared) {
-            vec!["no two replicas were compared after an exchange".to_owned()]
+            vec![vacuity::unreached(COMPARED)]
         } else {
             let names = self
                 .specifications

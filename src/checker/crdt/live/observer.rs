@@ -71,6 +71,16 @@ impl Observer {
         counterpart
     }
 
+    /// Returns whether two replicas have recently each had an operation that the other lacked. Their readings are
+    /// causally closed, so these operations are concurrent.
+    pub(super) fn were_concurrent(&self, replicas: [u8; 2]) -> bool {
+        let [ones, others] = replicas.map(|replica| &self.recent[usize::from(replica)]);
+        ones.iter().any(|one| {
+            let mut others = others.iter();
+            others.any(|other| !one.seen.is_subset(&other.seen) && !other.seen.is_subset(&one.seen))
+        })
+    }
+
     /// Returns why a reading violates the specification with this index, or else whether that constrains it.
     pub(super) fn evaluate(
         &self,

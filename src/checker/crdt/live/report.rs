@@ -16,6 +16,7 @@ use crate::cluster::letter;
 use crate::crdt::bounds::Delivery;
 use crate::crdt::diagnosis::{self, Healing};
 use crate::crdt::networks::Network;
+use crate::crdt::overtaking;
 use crate::crdt::properties::{CONVERGES, NO_PANIC};
 use crate::crdt::test_code::TestCode;
 
@@ -348,6 +349,9 @@ impl LiveExecution {
             lines.push(format!(
                 "{name} sent no message, and the bounds allow no sync that could carry it"
             ));
+        }
+        if self.recorded().has_duplicates && self.bounds.only_overtakes() {
+            lines.push(overtaking::REMEDY.to_owned());
         }
         lines.push("histories:".to_owned());
         for (replica, steps) in (0..).zip(histories) {

@@ -5,7 +5,7 @@
 //! type; [`Specification::project`] adapts it to other types.
 //!
 //! A specification is checked whenever a replica's set of operations is causally closed. If that set never has an
-//! operation that the specification constrains, the check gives a [warning](super::Report::warnings).
+//! operation that the specification constrains, that is an [omission](super::Report::omissions).
 
 mod list;
 mod map;

@@ -234,13 +234,9 @@ impl Decision<'_> {
             if self.work.is_some() {
                 return find(WITNESS_WALKS, None);
             }
-            let missing = find(u64::MAX, Some(deadline))?;
-            // A slow machine must not cost a strict check its proof.
-            if model.options.denies_warnings {
-                find(WITNESS_WALKS, None)
-            } else {
-                Some(missing)
-            }
+            find(u64::MAX, Some(deadline))?;
+            // A slow machine must not cost a check its proof.
+            find(WITNESS_WALKS, None)
         });
         match missing {
             Ok(missing) => {

@@ -43,10 +43,8 @@ pub(crate) type Describe<'f, 'm> = dyn FnMut(&[Change]) -> Description<'m> + 'f;
 /// The settings of a check that may exceed the model's default bound.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct OpenCheck {
-    /// The time for larger searches and for walks, if it is not the default.
+    /// The time until which larger searches and walks go on beyond the default extent.
     pub budget: Option<Duration>,
-    /// Whether the timeout of the limits is a default, so that the stages count CPU time in spite of it.
-    pub has_default_timeout: bool,
     /// The user's limit on states. The limits of the check may have the lower one of a round.
     pub max_states: Option<usize>,
     pub seed: u64,
@@ -72,10 +70,6 @@ pub(crate) struct Plan<'a> {
     pub(crate) work: Option<Work>,
     /// The user's limit on states. The limits of the search may have the lower one of a round.
     pub(crate) max_states: Option<usize>,
-    /// Whether the user has set the timeout of the limits.
-    pub(crate) has_timeout: bool,
-    /// Whether other runs get a part of the time until the timeout.
-    pub(crate) shares_timeout: bool,
     /// Whether the user has asked for the number of walks, so that a pass needs them all.
     pub(crate) needs_all_walks: bool,
 }
@@ -93,8 +87,6 @@ impl<'a> Plan<'a> {
             fixed: Vec::new(),
             work: None,
             max_states: search.limits.max_states,
-            has_timeout: search.limits.timeout.is_some(),
-            shares_timeout: false,
             needs_all_walks: false,
         }
     }
@@ -106,18 +98,14 @@ impl<'a> Plan<'a> {
         open: Option<OpenCheck>,
     ) -> Result<(Description<'m>, Findings), SearchError> {
         let timeout = self.search.limits.timeout;
-        self.has_timeout &= open.is_none_or(|open| !open.has_default_timeout);
-        let stopwatch = time::stopwatch(timeout.filter(|_| self.has_timeout));
+        let stopwatch = time::stopwatch(timeout);
         let mut models = Models::new(describe);
         self.walks.seed = open.map_or(0, |open| open.seed);
         let model = models.with(&[]);
         let budget = open.map(|open| Budget {
-            time: open.budget.unwrap_or(stages::DEFAULT_TIME),
+            spare: open.budget,
             timeout,
-            is_strict: model.options.denies_warnings,
-            is_bounded: self.max_states.or(self.search.max_depth).is_some(),
         });
-        self.shares_timeout = budget.is_some_and(|it| Some(it.time) < timeout);
         let simulator = model.schema().simulator.as_ref();
         let open = budget.zip(OpenBound::of(model));
         let requested_walks = simulator.map_or(0, |it| it.requested_walks());
@@ -178,7 +166,7 @@ impl<'a> Plan<'a> {
             worker: Some(Workers::one()),
             searched: None,
             walked: None,
-            pace: Pace::Time,
+            pace: Pace::Whole,
             largest: 0,
             estimate: Duration::ZERO,
             is_cut_off: false,
@@ -192,9 +180,12 @@ impl<'a> Plan<'a> {
         }
         let mut findings = execution.take_findings();
         let model = execution.models.take(&findings.changes);
-        findings.warn_if_empty(&model, self.walks);
+        // A sample has further omissions, once it is known to be complete.
+        if !self.walks.is_sample {
+            findings.conclude_omissions(&model);
+        }
         findings.credit_methods();
-        findings.add_cuts(&model, execution.cuts);
+        findings.add_cuts(execution.cuts);
         Ok((model, findings))
     }
 }
@@ -318,7 +309,7 @@ impl<'a> Execution<'a, '_, '_> {
                     .end
                     .map(|end| end.max(self.stopwatch.elapsed() + min_time));
                 let deadline = self.deadline(end);
-                // Walks that the user has counted after a search keep all of the time.
+                // Walks that are counted after a search keep all of the time.
                 let is_counted = stage.end.is_none() && self.searched.is_some();
                 let own = if is_counted {
                     deadline
@@ -327,10 +318,6 @@ impl<'a> Execution<'a, '_, '_> {
                 };
                 self.walk(own, |it, model| it.walk_live(model));
                 self.probe_by_walks(deadline);
-            }
-            Task::Omit => {
-                let stop = self.plan.max_states.map(|_| Stop::States);
-                self.cut(stop, "the check before its larger searches and walks");
             }
             Task::Audit => self.audit()?,
             _ => {}
@@ -451,9 +438,10 @@ impl<'a> Execution<'a, '_, '_> {
         Ok(())
     }
 
-    /// Adds a restriction if a limit that depends on the machine has prevented a larger search.
+    /// Adds a restriction if a limit that depends on the machine has prevented a search beyond the default extent.
     fn report_shortage(&mut self, stop: Option<Stop>, (name, value): Change) {
         let shortage = match stop {
+            _ if self.pace != Pace::Spare => return,
             Some(Stop::Time) => restriction::NO_TIME,
             Some(Stop::Memory) => restriction::NO_MEMORY,
             _ => return,
@@ -558,8 +546,8 @@ impl<'a> Execution<'a, '_, '_> {
             diagnosis.unfinished = Some(findings.run.bounds.clone());
         }
         let model = self.models.with(&findings.changes);
-        let may_pass = findings.run.complete && !findings.has_violation() && self.cuts.is_empty();
-        diagnosis.is_required = model.options.denies_warnings && may_pass;
+        diagnosis.is_required =
+            findings.run.complete && !findings.has_violation() && self.cuts.is_empty();
         self.searched = Some(apply_diagnosis(diagnosis, model, self.plan, findings)?);
         Ok(())
     }
@@ -578,7 +566,9 @@ impl<'a> Execution<'a, '_, '_> {
         };
         let mut findings = match self.searched.take() {
             Some(mut searched) if walked.error().is_none() => {
-                if let (Some(Stop::Time), Some(sampled)) = (walked.stop, &mut walked.sampled) {
+                if let (Some(Stop::Time), Some(sampled)) = (walked.stop, &mut walked.sampled)
+                    && self.cuts.is_empty()
+                {
                     let count = self.plan.walks.count;
                     sampled
                         .restrictions

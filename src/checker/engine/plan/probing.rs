@@ -1,6 +1,5 @@
-//! Runs the searches and the walks of a model's [`Probe`], and adds their results to a pass as caveats.
+//! Runs the searches and the walks of a model's [`Probe`]. Their violations fail the check like any other.
 
-use concord_counterexample::format::Counterexample;
 use concord_search::error::SearchError;
 use concord_search::invalid::catch_mistake;
 use concord_search::limits::{Limits, Stop};
@@ -29,15 +28,13 @@ pub(super) struct Probed {
     /// The workload of the largest search that has finished, or 0.
     workload: u64,
     has_walked: bool,
-    warning: Option<String>,
     is_interrupted: bool,
 }
 
 impl<'a> Execution<'a, '_, '_> {
-    /// Returns the model's probe, unless it has ended. A variant has none, because it gets no warnings.
+    /// Returns the model's probe, unless an interrupt has ended it.
     fn probe(&mut self) -> Option<Probe> {
-        let has_ended = self.probed.warning.is_some() || self.probed.is_interrupted;
-        if has_ended || self.plan.search.job.variant.is_some() {
+        if self.probed.is_interrupted {
             return None;
         }
         let model = self.models.any();
@@ -47,7 +44,7 @@ impl<'a> Execution<'a, '_, '_> {
         simulator.probe(&scope)
     }
 
-    /// Searches with each workload up to that of the model's own search, so that a warning has few steps.
+    /// Searches with each workload up to that of the model's own search, so that a counterexample has few steps.
     pub(super) fn probe_by_search(
         &mut self,
         may_search: bool,
@@ -79,16 +76,18 @@ impl<'a> Execution<'a, '_, '_> {
                 ..self.plan.search
             };
             let findings = self.search_probe(&probe, workload, search);
-            if is_required && findings.stop == Some(Stop::Time) {
-                let warning = format!("the timeout ended the search with 1 {}", probe.step);
-                self.probed.warning.get_or_insert(warning);
-            } else if findings.stop.is_some_and(|stop| stop != Stop::States)
-                && (self.work().is_some() || findings.run.states < MAX_STATES)
-            {
+            let is_due = is_required || self.work().is_some() || findings.run.states < MAX_STATES;
+            if is_due && findings.stop.is_some_and(|stop| stop != Stop::States) {
                 let part = format!("the search with 1 {}", probe.step);
                 self.cut(findings.stop, &part);
             }
-            if self.agree(self.probed.warning.is_some() || !findings.run.complete)? {
+            self.probed.is_interrupted = findings.stop == Some(Stop::Interrupt);
+            let is_final = findings.has_violation() || findings.error().is_some();
+            let has_ended = is_final || !findings.run.complete;
+            if is_final {
+                self.adopt(findings);
+            }
+            if self.agree(has_ended)? {
                 break;
             }
             self.probed.workload = workload;
@@ -104,20 +103,37 @@ impl<'a> Execution<'a, '_, '_> {
     }
 
     fn search_probe(&mut self, probe: &Probe, workload: u64, search: Search<'_>) -> Findings {
-        let model = self
-            .models
-            .audited(&[(probe.workload, workload), (probe.bound, 1)]);
+        let changes = vec![(probe.workload, workload), (probe.bound, 1)];
+        let model = self.models.audited(&changes);
         // A smaller workload may not reach the goal of a liveness property that the user has added.
         let model = &model.with(|options| options.safety_only = true);
-        let findings = search.run_in_memory(model);
-        let violated = findings
-            .properties
-            .iter()
-            .filter(|it| it.verdict == Verdict::Violated);
-        let paths = violated.filter_map(|it| it.record(model, search.job));
-        let shortest = paths.min_by_key(|found| found.steps.len());
-        self.probed.add(probe, &findings, shortest.as_ref());
-        findings
+        Findings {
+            changes,
+            ..search.run_in_memory(model)
+        }
+    }
+
+    /// Reports the violation or the error of a probe's search. Its workload may be too small for the other verdicts and
+    /// for some actions, so these remain those of the model's own search.
+    fn adopt(&mut self, mut probed: Findings) {
+        if let Some(own) = self.searched.as_mut().filter(|_| probed.error().is_none()) {
+            let mut properties = std::mem::take(&mut own.properties);
+            for finding in probed.properties {
+                let name = finding.property.doc.name;
+                match properties
+                    .iter_mut()
+                    .find(|it| it.property.doc.name == name)
+                {
+                    _ if finding.verdict != Verdict::Violated => {}
+                    Some(known) => *known = finding,
+                    None => properties.push(finding),
+                }
+            }
+            probed.properties = properties;
+            probed.run.actions.retain(|_, count| *count > 0);
+            probed.run.omissions.clear();
+        }
+        self.accept(probed);
     }
 
     /// Returns the end of the model's own walks, which leaves time for those of its probe.
@@ -162,17 +178,16 @@ impl<'a> Execution<'a, '_, '_> {
         let model = self.models.with(&[]);
         let findings = catch_mistake(|| simulation.walk_live(model))
             .unwrap_or_else(|error| Findings::invalid(model, plan.search.job, &error));
-        let found = findings
-            .simulated
-            .first()
-            .map(|saved| &saved.counterexample);
-        self.probed.add(&probe, &findings, found);
+        self.probed.is_interrupted = findings.stop == Some(Stop::Interrupt);
         self.probed.has_walked |= findings.walks() > 0;
-        let min_steps = self.plan.work.filter(|_| self.work().is_none());
-        let min_steps = min_steps.map_or(u64::MAX, |work| work.walk_steps / WALK_RATIO);
-        if findings.stop == Some(Stop::Time) && findings.run.transitions < min_steps {
-            let part = format!("the random walks with {}s", probe.step);
-            self.cut(findings.stop, &part);
+        if findings.has_violation() || findings.error().is_some() {
+            self.walked = Some(findings);
+        } else if findings.stop == Some(Stop::Time) {
+            // A simulation may take fewer of these walks, as it may of its own.
+            if self.searched.is_some() || findings.walks() == 0 {
+                let part = format!("the random walks with {}s", probe.step);
+                self.cut(findings.stop, &part);
+            }
         }
     }
 
@@ -185,12 +200,6 @@ impl<'a> Execution<'a, '_, '_> {
         if probed.is_interrupted {
             findings.stop = Some(Stop::Interrupt);
         }
-        if let Some(warning) = probed.warning {
-            if let Some(warnings) = findings.warnings_mut() {
-                warnings.push(warning);
-            }
-            return;
-        }
         if let Some(assurance) = findings.assurance.as_mut().filter(|_| probed.workload > 0) {
             let mut remaining = format!("at most 1 {}", probe.step);
             if findings.run.bounds[probe.workload] != probed.workload {
@@ -201,22 +210,6 @@ impl<'a> Execution<'a, '_, '_> {
         }
         if let Some(sampled) = findings.sampled.as_mut().filter(|_| probed.has_walked) {
             sampled.restrictions.retain(|it| it != probe.restriction);
-        }
-    }
-}
-
-impl Probed {
-    fn add(&mut self, probe: &Probe, findings: &Findings, found: Option<&Counterexample>) {
-        self.is_interrupted = findings.stop == Some(Stop::Interrupt);
-        if let Some(found) = found {
-            let steps = Vec::from_iter(found.steps.iter().map(|step| &*step.text));
-            self.warning = Some((probe.warning)(
-                &found.property,
-                &steps.join(", "),
-                &found.bounds,
-            ));
-        } else if let Some(why) = findings.failure() {
-            self.warning = Some(format!("the check fails with 1 {}: {why}", probe.step));
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The lists of stages that the entry points run. Each is a policy: what must finish for a pass, and how the time is shared.
+//! The lists of stages that the entry points run. Each is a policy: what must finish for a pass, and how a timeout is shared.
 
 use std::time::Duration;
 
@@ -8,11 +8,9 @@ use concord_search::time::share;
 use super::Change;
 use crate::engine::simulation::campaign::scope;
 
-/// The time of a check whose workload the user has not bounded.
-pub(crate) const DEFAULT_TIME: Duration = Duration::from_secs(10);
-/// The share of the time that searches may take. Walks get the rest.
+/// The share of the spare time that searches may take. Walks get the rest.
 const SEARCH_SHARE: f64 = 0.5;
-/// The share of the time after which a probe leaves the rest to the walks.
+/// The share of the spare time after which a probe leaves the rest to the walks.
 const PROBE_END: f64 = 0.65;
 /// The share of the time that walks get even if a required search does not finish.
 const MIN_WALK_SHARE: f64 = 0.1;
@@ -28,8 +26,8 @@ pub(crate) struct Stage {
 /// The measure of how much a stage does.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Pace {
-    /// It does as much as fits before its end.
-    Time,
+    /// It runs until it has finished.
+    Whole,
     /// It does its part of the default extent, which is the same on every machine.
     Work,
     /// It goes beyond the default extent if time is left, so its end cuts nothing that a pass needs.
@@ -49,8 +47,6 @@ pub(super) enum Task {
     WalkStates,
     /// Takes random walks on live replicas, for at least this time.
     WalkLive { min_time: Duration },
-    /// Reports that a limit on states or depth has turned off the larger searches and the walks.
-    Omit,
     /// Repeats a required search that the end of its stage has cut off.
     Resume,
     /// Tests that the code behind the searched models is deterministic.
@@ -85,7 +81,7 @@ impl Task {
         Stage {
             task: self,
             end: end.into(),
-            pace: Pace::Time,
+            pace: Pace::Whole,
         }
     }
 }
@@ -96,24 +92,23 @@ impl Stage {
     }
 }
 
-/// The time and the limits of a check whose workload the user has not bounded.
-#[derive(Clone, Copy)]
+/// The times of a check whose workload the user has not bounded.
+#[derive(Clone, Copy, Default)]
 pub(crate) struct Budget {
-    /// The time that the stages share.
-    pub(crate) time: Duration,
+    /// The time until which the check goes beyond its default extent.
+    pub(crate) spare: Option<Duration>,
     pub(crate) timeout: Option<Duration>,
-    /// Whether the check must cover the default extent.
-    pub(crate) is_strict: bool,
-    /// Whether the user has limited the states or the depth.
-    pub(crate) is_bounded: bool,
 }
 
 impl Budget {
+    fn min_walk_time(self) -> Duration {
+        let time = self.spare.into_iter().chain(self.timeout).min();
+        share(time.unwrap_or_default(), MIN_WALK_SHARE)
+    }
+
     /// Returns the time after which the searches must leave the rest of the timeout to the walks.
     fn last_search(self) -> Option<Duration> {
-        let reserve = |timeout: Duration| share(self.time.min(timeout), MIN_WALK_SHARE);
-        self.timeout
-            .map(|timeout| timeout.saturating_sub(reserve(timeout)))
+        Some(self.timeout?.saturating_sub(self.min_walk_time()))
     }
 }
 
@@ -126,14 +121,8 @@ pub(crate) fn decision() -> Vec<Stage> {
 /// larger searches and walks, and any other gets walks if it `has_walks`.
 pub(crate) fn check(open: Option<(Budget, OpenBound)>, has_walks: bool) -> Vec<Stage> {
     let mut stages = match open {
-        Some((budget, bound)) if budget.is_strict || !budget.is_bounded => {
-            open_check(bound, budget)
-        }
-        _ => {
-            let tasks = [Task::Decide(None), Task::Probe].into_iter();
-            let tasks = tasks.chain(open.map(|_| Task::Omit));
-            tasks.map(|task| task.until(None)).collect()
-        }
+        Some((budget, bound)) => open_check(bound, budget),
+        None => vec![Task::Decide(None).until(None), Task::Probe.until(None)],
     };
     if has_walks {
         stages.extend(live_walks());
@@ -148,8 +137,7 @@ fn open_check(bound: OpenBound, budget: Budget) -> Vec<Stage> {
     let required = Task::Decide(None);
     let mut stages = vec![match budget.last_search() {
         Some(end) => required.until(end),
-        None if budget.is_strict => required.until(None).at(Pace::Work),
-        None => required.until(share(budget.time, SEARCH_SHARE)),
+        None => required.until(None).at(Pace::Work),
     }];
     stages.extend(beyond(bound, false, budget));
     stages.extend(budget.timeout.is_none().then(|| Task::Resume.until(None)));
@@ -159,8 +147,7 @@ fn open_check(bound: OpenBound, budget: Budget) -> Vec<Stage> {
 /// Returns the stages of a `Convergence`, which starts at one operation so that a counterexample has as few as possible.
 /// Without a `budget`, the required value of the bound is also the last.
 pub(crate) fn convergence(bound: OpenBound, budget: Option<Budget>) -> Vec<Stage> {
-    let end = budget.filter(|it| !it.is_strict).map(|it| it.time);
-    let decide = |value| Task::Decide(Some((bound.name, value))).until(end);
+    let decide = |value| Task::Decide(Some((bound.name, value))).until(None);
     let mut stages: Vec<_> = (bound.required.min(1)..=bound.required)
         .map(decide)
         .collect();
@@ -194,28 +181,24 @@ pub(crate) fn needs_state_walks(model: &Description<'_>) -> bool {
     properties.any(|it| !it.kind.is_liveness() && !simulator.checks(it.doc.name))
 }
 
-/// Returns the stages that follow the required search. They can find a violation or extend a pass to a larger bound.
-/// Only a strict check needs them for a pass, and it does that work before it spends the rest of a timeout.
+/// Returns the stages that follow the required search: the default extent, and then more of the same in the spare time.
 fn beyond(bound: OpenBound, is_thorough: bool, budget: Budget) -> Vec<Stage> {
     let enlarge = Task::Enlarge { bound, is_thorough };
     let walk = Task::WalkLive {
-        min_time: share(budget.time, MIN_WALK_SHARE),
+        min_time: budget.min_walk_time(),
     };
-    let timed = [
-        enlarge.until(share(budget.time, SEARCH_SHARE)),
-        Task::Probe.until(share(budget.time, PROBE_END)),
-        walk.until(budget.time),
-    ];
-    if !budget.is_strict {
-        return timed.into();
-    }
     let counted = [
         enlarge.until(budget.last_search()),
         Task::Probe.until(budget.last_search()),
         walk.until(None),
     ];
     let mut stages = Vec::from(counted.map(|stage| stage.at(Pace::Work)));
-    if budget.timeout.is_some() {
+    if let Some(time) = budget.spare {
+        let timed = [
+            enlarge.until(share(time, SEARCH_SHARE)),
+            Task::Probe.until(share(time, PROBE_END)),
+            walk.until(time),
+        ];
         stages.extend(timed.map(|stage| stage.at(Pace::Spare)));
     }
     stages

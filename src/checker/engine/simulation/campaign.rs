@@ -17,6 +17,7 @@ use concord_search::error::SearchError;
 use concord_search::invalid::{catch_mistake, refuse};
 use concord_search::limits::{Clock, Notice, Observer, Progress, Stop};
 use concord_search::model::{Description, Kind};
+use concord_search::omission::Omission;
 use concord_search::readable::counted;
 use concord_search::sampling::Sampling;
 use concord_search::simulator::run::{System, Walk, Walker, Witness};
@@ -35,8 +36,7 @@ use crate::restriction;
 const MAX_GROUPS: usize = 8;
 /// The number of walks without a failure that the audit replays.
 const AUDITED_WALKS: usize = 4;
-/// The number of undecided walks after a search that cause a warning. The time may allow fewer, which can all be
-/// undecided by chance.
+/// The number of undecided walks after a search that are an omission. Fewer can all be undecided by chance.
 const MIN_UNDECIDED_WALKS: u64 = 20;
 /// The stack of a thread that runs nodes. A node may need as much as a main thread has.
 const STACK_BYTES: usize = 16 << 20;
@@ -75,6 +75,7 @@ pub(super) struct Sample {
     pub(super) reached: Vec<&'static str>,
     /// The properties that every walk has left undecided.
     pub(super) undecided: Vec<&'static str>,
+    pub(super) omissions: Vec<Omission>,
     pub(super) activity: Activity,
     pub(super) covered: WalkCoverage,
     /// The number of events of each kind that has occurred or should have.
@@ -202,18 +203,8 @@ impl Campaign<'_> {
                 .restrictions
                 .push(format!("{} {advice}", restriction::UNDECIDED_WALK));
         }
-        if self.simulation.is_alone {
-            sample.sampling.warnings = self.warnings(system, &sample);
-        }
-        let has_enough_walks =
-            self.simulation.is_alone || sample.sampling.walks >= MIN_UNDECIDED_WALKS;
-        if has_enough_walks && sample.sampling.findings.is_empty() {
-            for property in &sample.undecided {
-                sample
-                    .sampling
-                    .warnings
-                    .push(vacuity::undecided(property, tally.advice));
-            }
+        if sample.sampling.walks > 0 && sample.sampling.findings.is_empty() {
+            sample.omissions = self.omissions(system, &sample, tally.advice);
         }
         let time = limits
             .timeout
@@ -280,19 +271,26 @@ impl Campaign<'_> {
         sample
     }
 
-    /// Returns the ways in which the walks have checked less than they seem to.
-    fn warnings(&self, system: &System<'_>, sample: &Sample) -> Vec<String> {
-        let mut warnings = self.model.schema().certain_warnings.clone();
-        if sample.sampling.walks == 0 {
-            warnings.push("no walk has ended, so nothing is checked".to_owned());
-        } else if sample.sampling.findings.is_empty() {
-            for premise in &system.profile.premises {
-                if !sample.reached.contains(premise) {
-                    warnings.push((*premise).to_owned());
-                }
-            }
+    /// Returns the premises that no walk has met, and the properties that none has decided.
+    fn omissions(
+        &self,
+        system: &System<'_>,
+        sample: &Sample,
+        advice: Option<&str>,
+    ) -> Vec<Omission> {
+        let is_alone = self.simulation.is_alone;
+        let mut omissions = Vec::new();
+        // A search has these premises too.
+        if is_alone {
+            let premises = system.profile.premises.iter().copied();
+            let unmet = premises.filter(|it| !sample.reached.contains(&it.message.as_str()));
+            omissions.extend(unmet.cloned());
         }
-        warnings
+        if is_alone || sample.sampling.walks >= MIN_UNDECIDED_WALKS {
+            let undecided = sample.undecided.iter();
+            omissions.extend(undecided.map(|property| vacuity::undecided(property, advice)));
+        }
+        omissions
     }
 
     fn walk(&self, system: &System<'_>, clock: &Clock<'_>, tally: &mut Tally) {
@@ -434,6 +432,7 @@ impl Tally {
             findings: Vec::new(),
             reached: Vec::new(),
             undecided: Vec::new(),
+            omissions: Vec::new(),
             activity: Activity::default(),
             covered: WalkCoverage::new(EventKind::COUNT),
             actions: kinds.map(|kind| (kind.name(), 0)).collect(),

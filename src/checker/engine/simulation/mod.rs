@@ -224,6 +224,8 @@ impl Simulation<'_> {
         }
         findings.stop = sample.stop;
         findings.activity = sample.activity;
+        findings.met = sample.reached;
+        findings.run.omissions = sample.omissions;
         findings.run.transitions = sample.sampling.steps;
         findings.run.actions = sample.actions;
         findings.coverage = Some(Coverage {

@@ -7,6 +7,7 @@ use concord_search::diagnostics::Diagnosis;
 use concord_search::invalid::refuse;
 use concord_search::limits::{Clock, Observer, Progress, Stop};
 use concord_search::model::{Description, Kind, Verdict};
+use concord_search::omission::Omission;
 use concord_search::pool::ThreadPool;
 use concord_search::properties::Expectation;
 use concord_search::sampling::Sampling;
@@ -53,12 +54,15 @@ pub(super) fn run(simulation: &Simulation<'_>, model: &Description<'_>) -> Findi
     let properties = (0..model.properties.len()).filter_map(|index| walks.finding(index));
     let properties = properties.collect();
     let covered = &walks.covered;
-    let findings = Findings {
+    let mut findings = Findings {
         stop: stop.or_else(|| clock.stop()),
         properties,
         sampled: (settles || plan.walks.is_sample && is_alone).then(|| walks.sampling()),
         ..simulation.findings(model, covered, &covered.actions, clock)
     };
+    if findings.sampled.is_some() && !walks.is_enough() {
+        findings.run.omissions = walks.omissions();
+    }
     let findings = apply_diagnosis(Diagnosis::of([model]), model, plan, findings);
     findings.expect("there is no other process to lose")
 }
@@ -163,22 +167,20 @@ impl ModelWalks<'_> {
         sampling.steps = self.covered.actions.iter().sum();
         sampling.settle_steps = self.settle_steps.unwrap_or(0);
         sampling.undecided = self.undecided;
-        // A violation ends the walks early.
-        if !self.is_enough() {
-            let warning = |(name, _)| {
-                format!("`{name}` is never triggered: its premise holds in no state of the walks")
-            };
-            sampling.warnings.extend(self.untriggered().map(warning));
-            for (property, walk) in self.model.properties.iter().zip(&self.deciding) {
-                if property.kind.is_liveness() && walk.is_none() && self.undecided == sampling.walks
-                {
-                    sampling
-                        .warnings
-                        .push(vacuity::undecided(property.doc.name, None));
-                }
+        sampling
+    }
+
+    /// Returns the omissions of walks that no violation has ended early.
+    fn omissions(&self) -> Vec<Omission> {
+        let untriggered = self.untriggered().map(|(name, _)| name);
+        let mut omissions = Vec::from_iter(untriggered.map(vacuity::untriggered));
+        let has_settled = self.undecided < self.covered.walks;
+        for (property, walk) in self.model.properties.iter().zip(&self.deciding) {
+            if property.kind.is_liveness() && walk.is_none() && !has_settled {
+                omissions.push(vacuity::undecided(property.doc.name, None));
             }
         }
-        sampling
+        omissions
     }
 
     /// Returns the name of each checked `leads_to` property that no walk has triggered, with the mask of its trigger.

@@ -53,11 +53,13 @@ pub(crate) fn check(mut plan: Plan<'_>, model: &Description<'_>) -> Outcome {
         if !model.schema().premises.is_empty() {
             assurance
                 .restrictions
-                .push("walks do not evaluate the conditions of `warn_unless`".to_owned());
+                .push("walks do not evaluate the conditions of `requires`".to_owned());
         }
-        assurance.warnings = warnings(model, &findings);
         findings.assurance = Some(assurance);
-        findings.deny_warnings(model, Strategy::Simulation);
+        let mut omissions = std::mem::take(&mut findings.run.omissions);
+        omissions.extend(vacuity::unwitnessed(model, &findings.run, &|_| false));
+        findings.omit(omissions, findings.run.complete);
+        findings.conclude_omissions(model);
         findings.credit_methods();
     }
     let mut outcome = findings.outcome(model, plan.search.job, plan.search.observer);
@@ -102,17 +104,4 @@ fn complete(findings: &mut Findings) {
             .properties
             .push(finding.by(Strategy::Simulation).because(why));
     }
-}
-
-/// Returns the ways in which a complete sample has checked less than it seems to.
-fn warnings(model: &Description<'_>, findings: &Findings) -> Vec<String> {
-    let Some(sampled) = findings.sampled.as_ref().filter(|_| findings.run.complete) else {
-        return Vec::new();
-    };
-    let mut warnings = [&sampled.warnings[..], &model.schema().certain_warnings].concat();
-    if findings.properties.is_empty() {
-        warnings.push("no property is checked".to_owned());
-    }
-    warnings.extend(vacuity::unwitnessed(model, &findings.run, &|_| false));
-    warnings
 }

@@ -3,6 +3,7 @@
 use concord_counterexample::path::Path;
 use concord_search::limits::Clock;
 use concord_search::model::{Description, Kind, Verdict};
+use concord_search::omission;
 use concord_search::walk::{Policy, WalkCoverage};
 
 use super::random_walk::Walker;
@@ -35,10 +36,15 @@ pub(in crate::engine) fn find(
     let unlimited = Clock::start(&limits);
     for number in 0.. {
         let unreached = open.iter().find(|index| !model.premises.contains(index));
-        let warning = || vacuity::unwitnessed(model, &findings.run, &|it| open.contains(&it)).pop();
-        let missing = match unreached {
-            Some(index) => format!("`{}`", model.properties[*index].doc.name),
-            None => format!("the opposite of \"{}\"", warning()?),
+        let mut omissions = vacuity::unwitnessed(model, &findings.run, &|it| open.contains(&it));
+        omission::allow(&mut omissions, &model.schema().allowed);
+        let missing = match (unreached, omissions.iter().find(|it| !it.is_allowed)) {
+            (Some(index), _) => format!("`{}`", model.properties[*index].doc.name),
+            (None, Some(omission)) => format!("the opposite of \"{}\"", omission.message),
+            (None, None) => {
+                findings.run.omissions = omissions;
+                return None;
+            }
         };
         if number >= max_walks || number >= MIN_WALKS && clock.stop().is_some() {
             return Some(missing);

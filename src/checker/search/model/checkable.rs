@@ -4,6 +4,7 @@ use std::fmt::Debug;
 use std::hash::Hash;
 use std::time::Duration;
 
+use crate::omission::Omission;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -53,7 +54,7 @@ pub trait Checkable:
         self.kinds().contains(&kind)
     }
 
-    /// Returns whether a declared action kind may go untaken without a warning or a failure. Reports omit it if it
+    /// Returns whether a declared action kind may go untaken without being an omission or a failure. Reports omit it if it
     /// does.
     fn is_optional(&self, _kind: &str) -> bool {
         false
@@ -244,16 +245,16 @@ pub trait Checkable:
         Vec::new()
     }
 
-    /// Returns the name of each nonzero fault bound, with the action kinds that inject the fault. A complete search
-    /// warns if it takes none of them.
+    /// Returns the name of each nonzero fault bound, with the action kinds that inject the fault. It is an omission if a
+    /// complete search takes none of them.
     #[doc(hidden)]
     fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)> {
         Vec::new()
     }
 
-    /// Returns the model's own conditions for `Check::warn_unless`, with their warnings.
+    /// Returns the model's own conditions for `Check::requires`, with their omissions.
     #[doc(hidden)]
-    fn premises(&self) -> Vec<(String, Predicate<Self>)> {
+    fn premises(&self) -> Vec<(Omission, Predicate<Self>)> {
         Vec::new()
     }
 
@@ -263,9 +264,9 @@ pub trait Checkable:
         Vec::new()
     }
 
-    /// Returns the warnings for a complete search that only the model can know.
+    /// Returns the omissions of a complete search that only the model can know.
     #[doc(hidden)]
-    fn warnings(&self) -> Vec<String> {
+    fn omissions(&self) -> Vec<Omission> {
         Vec::new()
     }
 

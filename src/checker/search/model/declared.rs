@@ -3,6 +3,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
+use crate::omission::Omission;
 use serde::Deserialize as _;
 use serde_json::Value;
 use stateright::Model;
@@ -45,7 +46,7 @@ type Classifier<'a, S, A> = Box<dyn Fn(Option<&S>, &A) -> (u16, Option<Instance>
 #[doc(hidden)]
 pub struct Tabling<'a>(pub Box<dyn Learner + 'a>, pub Machine);
 
-type Premises<M> = fn(&M) -> Vec<(String, Predicate<M>)>;
+type Premises<M> = fn(&M) -> Vec<(Omission, Predicate<M>)>;
 type Step<M, S = <M as Model>::State> = fn(&M, &S, <M as Model>::Action) -> Option<S>;
 
 /// Function pointers to the [`Checkable`] methods that a search calls, for code that knows only `M: Model`.
@@ -135,7 +136,7 @@ pub trait Declared {
     fn restrictions(&self, occurred: &dyn Fn(&str) -> bool) -> Vec<String>;
     fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)>;
     fn deepening(&self) -> Vec<Deepening>;
-    fn warnings(&self) -> Vec<String>;
+    fn omissions(&self) -> Vec<Omission>;
     fn times(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Vec<Duration>;
     fn spurious(
         &self,
@@ -267,8 +268,8 @@ impl<M: Checkable> Declared for M {
         Checkable::deepening(self)
     }
 
-    fn warnings(&self) -> Vec<String> {
-        Checkable::warnings(self)
+    fn omissions(&self) -> Vec<Omission> {
+        Checkable::omissions(self)
     }
 
     fn times(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Vec<Duration> {

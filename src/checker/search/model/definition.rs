@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::omission::Omission;
 use stateright::Model;
 
 use super::bound::set_by_name;
@@ -103,7 +104,7 @@ pub struct Parameter<M> {
 pub struct Premise<M: Model> {
     /// The property that needs the condition, or `None` for the whole check.
     pub property: Option<&'static str>,
-    pub warning: String,
+    pub omission: Omission,
     pub condition: Condition<M>,
 }
 
@@ -116,6 +117,8 @@ pub struct Settings {
     pub skips_comparisons: bool,
     /// The names of the properties to check; all if empty.
     pub only: Vec<String>,
+    /// The names of the omissions that are intended.
+    pub allowed: Vec<String>,
 }
 
 /// The properties, fairness, parameters and other settings that a check adds to a [`Model`].
@@ -135,7 +138,10 @@ pub struct Definition<M: Model> {
     pub transitions: Vec<(&'static str, TransitionFn<M>)>,
     pub premises: Vec<Premise<M>>,
     pub restrictions: Vec<String>,
-    pub certain_warnings: Vec<String>,
+    /// The omissions that are known before the check.
+    pub omissions: Vec<Omission>,
+    /// The names of the omissions that are intended.
+    pub allowed: Vec<String>,
     /// The names of the model's own properties that are checked whenever any other is.
     pub required: &'static [&'static str],
     pub deadlock: bool,
@@ -225,7 +231,8 @@ impl<M: Model + 'static> Definition<M> {
             transitions: Vec::new(),
             premises: Vec::new(),
             restrictions: Vec::new(),
-            certain_warnings: Vec::new(),
+            omissions: Vec::new(),
+            allowed: Vec::new(),
             required: &[],
             deadlock: false,
             termination: Vec::new(),
@@ -310,19 +317,18 @@ impl<M: Model + 'static> Definition<M> {
         let mut selected = schema.select(&self.only, settings).into_iter();
         conditions.retain(|_| selected.next() == Some(true));
         for premise in &self.premises {
-            if schema.add_premise(premise.property, &premise.warning) {
+            if schema.checks(premise.property) {
+                schema.premises.push(premise.omission.clone());
                 conditions.push(premise.condition.clone());
             }
         }
-        for (warning, predicate) in self.hooks.iter().flat_map(|hooks| (hooks.premises)(model)) {
-            schema.add_premise(None, &warning);
+        for (omission, predicate) in self.hooks.iter().flat_map(|hooks| (hooks.premises)(model)) {
+            schema.premises.push(omission);
             conditions.push(Condition::Own(predicate));
         }
+        schema.omissions.clone_from(&self.omissions);
+        schema.allowed = [&self.allowed[..], &settings.allowed].concat();
         schema.restrictions.clone_from(&self.restrictions);
-        schema.certain_warnings.clone_from(&self.certain_warnings);
-        schema
-            .certain_warnings
-            .retain(|warning| schema.premises.contains(warning));
         schema.limit_predicates(conditions.len());
         conditions
     }

@@ -74,8 +74,8 @@ pub struct Options {
     pub is_depth_first: bool,
     /// Whether a pass must find its depth and its examples in its first search.
     pub is_breadth_first: bool,
-    /// Whether a warning fails the check.
-    pub denies_warnings: bool,
+    /// Whether no bound waives a requirement.
+    pub is_strict: bool,
 }
 
 /// How a search treats the transitions that leave the model's boundary.

@@ -9,6 +9,7 @@ use super::{
     Bounds, COMPUTABLE, Kind, NO_DEADLOCK, Property, PropertyInfo, Settings, is_comparison,
 };
 use crate::diagnostics::Diagnostics;
+use crate::omission::Omission;
 use crate::proof::Prover;
 use crate::simulator::Simulator;
 
@@ -26,10 +27,13 @@ pub struct Schema {
     pub properties: Vec<PropertyInfo>,
     /// The properties that `--property`, `--no-comparisons` or `Check::only` excludes from the check.
     pub skipped: Vec<PropertyInfo>,
-    /// The warning of each premise. Their predicates follow those of the properties.
-    pub premises: Vec<String>,
-    /// The warnings of the premises that no state can satisfy. They also apply to an incomplete search.
-    pub certain_warnings: Vec<String>,
+    /// For each premise, the omission that applies unless a state satisfies it. Their predicates follow those of the
+    /// properties.
+    pub premises: Vec<Omission>,
+    /// The omissions that are known before the check.
+    pub omissions: Vec<Omission>,
+    /// The names of the omissions that the user has allowed.
+    pub allowed: Vec<String>,
     /// The restrictions that were added through `Check`.
     pub restrictions: Vec<String>,
     pub(super) checks_deadlock: bool,
@@ -145,11 +149,9 @@ impl Schema {
         stays
     }
 
-    /// Adds a premise, unless its property is not selected. Returns whether it was added.
-    pub(super) fn add_premise(&mut self, property: Option<&str>, warning: &str) -> bool {
-        let is_needed = property.is_none_or(|name| self.bit(name).is_some());
-        self.premises.extend(is_needed.then(|| warning.to_owned()));
-        is_needed
+    /// Returns whether this property is selected. `None` stands for the whole check.
+    pub(super) fn checks(&self, property: Option<&str>) -> bool {
+        property.is_none_or(|name| self.bit(name).is_some())
     }
 
     /// Records an error if `count` predicates are too many.

@@ -1,9 +1,7 @@
 //! The parts of a check that go beyond the model's own bounds.
 
-use serde_json::{Map, Value};
-
-/// The default extent of a strict check, in units that do not depend on the machine. Each amount takes an optimized
-/// build about as long as its stage has in a check that counts time.
+/// The default extent of a check, in units that do not depend on the machine. Each amount takes an optimized build of
+/// simple code a few seconds.
 #[derive(Clone, Copy)]
 pub struct Work {
     /// The number of states of all searches.
@@ -33,8 +31,8 @@ impl Work {
     }
 }
 
-/// A kind of step that the model omits, although most real systems have it. A check explores it separately, and reports
-/// a violation as a warning.
+/// A kind of step that the model omits, although most real systems have it. A check explores it separately,
+/// because it multiplies the states.
 #[derive(Clone, Copy)]
 pub struct Probe {
     /// The name of the bound on such steps.
@@ -47,6 +45,4 @@ pub struct Probe {
     pub restriction: &'static str,
     /// Whether the executions so far show that such a step may be possible.
     pub is_relevant: bool,
-    /// Returns the warning for a property, the steps that violate it, and their bounds.
-    pub warning: fn(&str, &str, &Map<String, Value>) -> String,
 }

@@ -16,6 +16,7 @@ mod similarity;
 
 use std::ops::RangeInclusive;
 
+use crate::omission::Omission;
 use serde_json::{Map, Value};
 
 pub use activity::{Activity, Fact};
@@ -78,8 +79,16 @@ pub struct Profile {
     pub is_audited: bool,
     /// The ways in which the runs are gentler than reality.
     pub restrictions: Vec<String>,
-    /// The warnings that apply unless some run lists them in [`Log::reached`].
-    pub premises: Vec<&'static str>,
+    /// The omissions that apply unless some run lists their messages in [`Log::reached`].
+    pub premises: Vec<&'static Omission>,
+}
+
+/// The methods by which a check has gathered its [`Activity`].
+#[derive(Clone, Copy)]
+pub struct Methods {
+    /// Whether a search or a proof has covered a whole state space.
+    pub is_exhaustive: bool,
+    pub has_walks: bool,
 }
 
 /// The parameters of one execution.
@@ -111,7 +120,7 @@ pub trait Simulator: Send + Sync {
     /// Returns the name and the maximum of the bound on the workload, unless the user has set it.
     fn open_bound(&self, scope: &Scope) -> Option<(&'static str, u64)>;
 
-    /// Returns the default extent of a strict check whose workload has no bound.
+    /// Returns the default extent of a check whose workload has no bound.
     fn work(&self) -> Work;
 
     /// Returns the number of walks that the user wants after the search of a bounded workload.
@@ -127,9 +136,8 @@ pub trait Simulator: Send + Sync {
     /// Describes the executions within a scope.
     fn profile(&self, scope: &Scope) -> Profile;
 
-    /// Returns the warnings of an empty pass, given the facts of its walks and of its proof. `is_exhaustive` means that
-    /// a search or a proof has covered a whole state space.
-    fn warnings(&self, _activity: &Activity, _is_exhaustive: bool) -> Vec<String> {
+    /// Returns the omissions of a check, given the facts of its walks and of its proof.
+    fn omissions(&self, _activity: &Activity, _methods: Methods) -> Vec<Omission> {
         Vec::new()
     }
 

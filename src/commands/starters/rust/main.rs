@@ -105,7 +105,6 @@ fn check_counter() -> Report {
         .delivery(Delivery::Never)
         .merges(2, |counter| counter.counts.clone())
         .satisfies(spec::counter())
-        .strict()
         .run()
 }
 
@@ -118,7 +117,7 @@ fn check_servers() -> Checked<Model> {
         .duplicates(1)
         .timer_messages(1)
         .expect(1);
-    Nodes::<Server>::cloned(scenario).check().strict().run()
+    Nodes::<Server>::cloned(scenario).check().run()
 }
 
 fn main() -> ExitCode {

@@ -1,4 +1,4 @@
-//! Tests that wrong symmetries, vacuous checks and other modelling mistakes get an error or a warning.
+//! Tests that wrong symmetries, vacuous checks and other modelling mistakes get an error or an omission.
 
 use concord_checker::checker::{Bounds, Checkable, Claim, Judgement, Limits, Walks};
 use concord_checker::registry::{Budget, Subject as _};
@@ -90,10 +90,6 @@ fn duplicate_and_unknown_names_are_refused() {
         &|| check().sometimes("p", |_, _| true),
         "two properties are named `p`",
     );
-    assert_refused(
-        &|| check().always("no_warnings", |_, _| true).strict(),
-        "two properties are named `no_warnings`",
-    );
     assert_refused(&|| check().only("q"), "no property `q`");
     let named = concord_checker::model("m", check()).variant("bug", &["p", "q"], check());
     let run = named
@@ -104,28 +100,32 @@ fn duplicate_and_unknown_names_are_refused() {
 }
 
 #[test]
-fn warnings_fail_only_a_strict_check() {
+fn omission_keeps_a_check_from_holding_unless_it_is_allowed() {
     let premise = |x| Check::new(grid(2)).leads_to("p", move |_, point| point.0 == x, |_, _| true);
     let stuck =
         || Check::new(plane(|_| vec![go(0, "Leave", at(OUTSIDE))])).always("p", |_, _| true);
     let cases: [(&(dyn Fn() -> _ + Sync), _); 5] = [
-        (&|| Check::new(grid(1)), "warning: no property"),
-        (&|| premise(2).safety_only(), "warning: no property"),
-        (&|| premise(3), "warning: `p` is never triggered"),
-        (&stuck, "warning: actions never taken: Leave"),
+        (&|| Check::new(grid(1)), "no_property"),
+        (&|| premise(2).safety_only(), "no_property"),
+        (&|| premise(3), "vacuous:p"),
+        (&stuck, "no_action:Leave"),
         (
             &|| Check::new(grid(0)).always_step("p", |_, _, _, _| false),
-            "warning: `p` constrains no transition",
+            "vacuous:p",
         ),
     ];
-    for (check, warning) in cases {
+    for (check, name) in cases {
         for checked in everywhere(check) {
-            checked.assert_holds();
-            assert_says(checked, warning);
+            assert!(!checked.holds() && !checked.has_violation(), "{checked}");
+            assert_says(checked, &format!("allow({name:?})"));
         }
-        assert!(!check().strict().run().holds());
+        assert!(!check().allow("another").run().holds());
+        for checked in everywhere(&|| check().allow(name)) {
+            checked.assert_holds();
+            assert_says(checked, &format!("allowed {name}: "));
+        }
     }
-    everywhere(&|| premise(2).strict())
+    everywhere(&|| premise(2))
         .iter()
         .for_each(Checked::assert_holds);
 }

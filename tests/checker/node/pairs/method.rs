@@ -163,14 +163,19 @@ fn unreachable_sometimes_fails_despite_a_proof() {
 }
 
 #[test]
-fn fault_without_a_witness_is_still_a_warning() {
+fn fault_without_a_witness_is_still_an_omission() {
+    let alone = Scenario::without_faults().partitions(1).clients([[1]]);
+    let checked = gossip(alone.clone()).check().run();
+    assert!(!checked.holds(), "{checked}");
+    assert_eq!(checked.omissions()[0].name, "no_fault:partitions");
+    let check = gossip(alone).check().allow("no_fault:partitions");
+    check.method(Method::Pairs).run().assert_holds();
+}
+
+#[test]
+fn single_node_needs_no_fault_of_messages() {
     let alone = Scenario::standard().clients([[1]]);
-    let checked = gossip(alone).check().strict().run();
-    assert_eq!(
-        checked.verdict("no_warnings"),
-        Verdict::Violated,
-        "{checked}"
-    );
+    gossip(alone).check().run().assert_holds();
 }
 
 #[test]

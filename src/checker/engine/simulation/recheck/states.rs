@@ -21,7 +21,7 @@ use crate::engine::simulation::settle::{self, Ending};
 
 /// The default maximum number of states of a required search.
 const MAX_STATES: usize = 5_000_000;
-/// The words in a node's warning that a bound ends the virtual time early.
+/// The words in a node's omission that a bound ends the virtual time early.
 const STOPS_TIME: &str = "stops the time";
 
 /// The check that must finish before a bug counts as fixed.
@@ -272,12 +272,12 @@ impl Open<'_, '_> {
         let mut properties = findings.properties.iter();
         let finding = properties.find(|it| it.property.doc.name == suspect.recorded.property);
         let holds = finding.map_or(findings.run.complete, |it| it.verdict == Verdict::Holds);
-        let mut warnings = findings.assurance.iter().flat_map(|it| &it.warnings);
-        if let Some(warning) = warnings.find(|it| it.contains(STOPS_TIME))
+        let mut messages = findings.run.omissions.iter().map(|it| &it.message);
+        if let Some(message) = messages.find(|it| it.contains(STOPS_TIME))
             && !suspect.has_replayed
             && !self.has_reached_time
         {
-            self.case.update(Recheck::Inconclusive(warning.clone()));
+            self.case.update(Recheck::Inconclusive(message.clone()));
         }
         self.case.update(match (self.requirement, max_depth) {
             _ if holds => Recheck::Fixed,
