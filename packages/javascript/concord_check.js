@@ -10,6 +10,9 @@ const path = require("node:path");
 const { fileURLToPath } = require("node:url");
 
 const [PASS, FAIL, INCONCLUSIVE] = [0, 1, 3];
+// The lines of a report for an omission that is not allowed, and for a cut.
+const OMISSION = /^\s*not checked:/m;
+const CUT = /^\s*cut short:/m;
 
 /**
  * @typedef {object} CheckOptions
@@ -18,8 +21,9 @@ const [PASS, FAIL, INCONCLUSIVE] = [0, 1, 3];
  *   ones are replayed before the search, as regression tests.
  * @property {string | { href: string }} [cwd] The path or URL of the folder in which the node runs. The other paths are relative to it.
  * @property {number} [timeout] The maximum time of the replay and of the search, in seconds. A runner cannot interrupt them.
+ * @property {readonly string[]} [allow] The names of intended omissions, such as `["no_view"]`. Any other fails the test.
  * @property {boolean} [allowInconclusive] Whether a search that reaches a limit passes, with a warning.
- * @property {boolean} [allowWarnings] Whether a search passes despite a warning, such as an unchecked property.
+ * @property {boolean} [allowWarnings] Whether a search passes despite harmless warnings and waived requirements.
  * @property {readonly string[]} [args] Further arguments of the search, such as `["--bound", "crashes=2"]`.
  */
 
@@ -32,27 +36,24 @@ const [PASS, FAIL, INCONCLUSIVE] = [0, 1, 3];
  * @throws {Error} If the check could not run, for example because the node did not start.
  */
 function check(node, options = {}) {
-  const { cwd, args, allowWarnings } = replay(node, options, check);
-  // A runner may hide the output of a test that passes, so nobody would see a warning.
-  const strict = allowWarnings ? [] : ["--strict"];
-  run("the check", ["check", ...strict, ...args], { cwd, caller: check, allowInconclusive: options.allowInconclusive });
+  const { cwd, args } = replay(node, options, check);
+  run("the check", ["check", ...args], { cwd, caller: check, allowInconclusive: options.allowInconclusive });
 }
 
 /**
  * Runs random walks, and passes if none violates a property. This proves nothing. The walks end after `timeout`, or as
- * `args` such as `["--walks", "500"]` say. `allowInconclusive` concerns only the replay.
+ * `args` such as `["--walks", "500"]` say. The test fails if `timeout` cuts them short, because `allowInconclusive`
+ * concerns only the replay.
  * @param {string | readonly string[]} node
  * @param {CheckOptions} [options]
  * @returns {void}
- * @throws {AssertionError} If a property is violated.
+ * @throws {AssertionError} If a property is violated, the walks are cut short, or they have an omission that is not allowed.
  * @throws {Error} If the simulation could not run.
  */
 function simulate(node, options = {}) {
-  const { cwd, args, allowWarnings } = replay(node, options, simulate);
+  const { cwd, args } = replay(node, options, simulate);
   // Walks that find nothing are always inconclusive.
-  const report = run("the simulation", ["simulate", ...args], { cwd, caller: simulate, success: INCONCLUSIVE });
-  const warnings = allowWarnings ? null : report.match(/^\s*(warning|never taken):.*/gm);
-  if (warnings) throw new AssertionError({ message: ["the simulation has warnings", ...warnings].join("\n"), stackStartFn: simulate });
+  run("the simulation", ["simulate", ...args], { cwd, caller: simulate, success: INCONCLUSIVE });
 }
 
 /**
@@ -63,24 +64,28 @@ function simulate(node, options = {}) {
  */
 function replay(node, options, caller) {
   if (typeof options !== "object") throw new TypeError('the options must be an object, such as { scenario: "scenario.toml" }');
-  const { scenario, counterexamples, cwd: folder = ".", timeout, allowInconclusive, allowWarnings, args = [], ...unknown } = options;
+  const { scenario, counterexamples, cwd: folder = ".", timeout, allow = [], allowInconclusive, allowWarnings, args = [], ...unknown } = options;
   // A misspelled `scenario` would check something else.
   if (Object.keys(unknown).length > 0) throw new TypeError(`unknown option ${Object.keys(unknown).join(", ")}`);
   if (!Array.isArray(args)) throw new TypeError("args must be an array of words");
+  if (!Array.isArray(allow)) throw new TypeError("allow must be an array of names");
   const cwd = typeof folder === "string" ? folder : fileURLToPath(folder.href);
   if (!fs.statSync(cwd).isDirectory()) throw new Error(`${cwd} is not a folder`);
   const common = [`--node=${typeof node === "string" ? node : node.map(quote).join(" ")}`];
   if (scenario !== undefined) common.push(`--scenario=${scenario}`);
   if (timeout !== undefined) common.push(`--timeout=${timeout}`);
-  if (counterexamples === undefined) return { cwd, allowWarnings, args: [...common, ...args] };
+  // A runner may hide the output of a test that passes, so nobody would see a warning.
+  const strict = allowWarnings ? [] : ["--strict"];
+  const search = [...common, ...strict, ...allow.map((name) => `--allow=${name}`)];
+  if (counterexamples === undefined) return { cwd, args: [...search, ...args] };
   const saved = savedFolders(path.resolve(cwd, counterexamples));
   const rerun = ["rerun", ...common, "--expect=holds", "--states=changes", "--", ...saved];
   if (saved.length > 0) run("the replay of saved counterexamples", rerun, { cwd, caller, allowInconclusive });
-  return { cwd, allowWarnings, args: [...common, `--out=${counterexamples}`, ...args] };
+  return { cwd, args: [...search, `--out=${counterexamples}`, ...args] };
 }
 
 /**
- * Runs concord, and returns its report. `success` is the exit code of a pass.
+ * Runs concord, and throws unless it passes. `success` is the exit code of a pass.
  * @param {string} subject
  * @param {string[]} args
  * @param {{ cwd: string, caller: Function, allowInconclusive?: boolean, success?: number }} options
@@ -94,7 +99,12 @@ function run(subject, args, { cwd, caller, allowInconclusive, success = PASS }) 
   const result = spawnSync(command, args, { cwd, env, stdio: ["ignore", "pipe", "pipe"], encoding: "utf8", maxBuffer: Infinity });
   if (result.error) throw new Error(`cannot start ${command}; install it, or set CONCORD_BIN to its path`, { cause: result.error });
   const report = (result.stderr + result.stdout).trimEnd();
-  if (result.status === success) {
+  if (result.status === INCONCLUSIVE && OMISSION.test(report)) {
+    const advice = "exercise what was not checked, or name it in `allow`";
+    throw new AssertionError({ message: `${subject} is inconclusive; ${advice}\n${report}`, stackStartFn: caller });
+  } else if (result.status === INCONCLUSIVE && success === INCONCLUSIVE && CUT.test(report)) {
+    throw new AssertionError({ message: `${subject} is cut short; raise the limit\n${report}`, stackStartFn: caller });
+  } else if (result.status === success) {
     console.log(report);
   } else if (result.status === FAIL) {
     throw new AssertionError({ message: `${subject} failed\n${report}`, stackStartFn: caller });
@@ -106,7 +116,6 @@ function run(subject, args, { cwd, caller, allowInconclusive, success = PASS }) 
   } else {
     throw new Error(`${subject} could not run (${result.signal ?? `exit code ${result.status}`})\n${report}`);
   }
-  return report;
 }
 
 /**

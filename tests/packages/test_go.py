@@ -25,6 +25,18 @@ func TestAllowed(t *testing.T) {
 	concordtest.Check(t, "go run .", allowed)
 }
 
+func TestOmission(t *testing.T) {
+	options := concordtest.CheckOptions{Scenario: "idle.toml", AllowInconclusive: true}
+	options.AllowWarnings = true
+	concordtest.Check(t, "go run ./viewless", options)
+}
+
+func TestNamedOmission(t *testing.T) {
+	options := concordtest.CheckOptions{Scenario: "idle.toml"}
+	options.Allow = []string{"no_view", "no_action:deliver"}
+	concordtest.Check(t, "go run ./viewless", options)
+}
+
 func TestMissingNode(t *testing.T) {
 	concordtest.Check(t, "missing", concordtest.CheckOptions{AllowInconclusive: true})
 }
@@ -34,6 +46,13 @@ func TestStreams(t *testing.T) {
 		t.Fatal("the import has redirected standard output")
 	}
 }
+"""
+
+VIEWLESS = """package main
+
+import concord "concord-check"
+
+func main() { _ = concord.NewNode[struct{}, struct{}]().Run() }
 """
 
 
@@ -66,11 +85,16 @@ def test_imported_helper_tells_the_outcomes_apart(project: Project, wheel: Path)
     (project.folder / "concord_node.go").unlink()
     project.edit("node.go", '"log"', '"log"\n\n\t. "concord-check"')
     project.write("node_test.go", OUTCOMES)
+    project.write("viewless/main.go", VIEWLESS)
+    project.write("idle.toml", "calls = [[], []]")
     report = project.run("go", "test", "-v", code=1)
     for text in [
         "FAIL: TestInconclusive",
         "is inconclusive; raise the limit",
         "PASS: TestAllowed",
+        "FAIL: TestOmission",
+        "name it in Allow",
+        "PASS: TestNamedOmission",
         "FAIL: TestMissingNode",
         "could not run",
         "PASS: TestStreams",

@@ -11,7 +11,7 @@ from project import Project, assert_test_lifecycle
 OUTCOMES = """
 const assert = require("node:assert");
 const { test } = require("node:test");
-const { check } = require("concord-check");
+const { check, simulate } = require("concord-check");
 
 const limited = { scenario: "scenario.toml", args: ["--max-states", "5"] };
 
@@ -22,11 +22,24 @@ test("an inconclusive check fails", () => {
 test("an allowed inconclusive check passes", () => {
   check("node node.js", { ...limited, allowInconclusive: true });
 });
-test("a warning fails unless it is allowed", () => {
+test("an omission fails unless it is named", () => {
   const viewless = ["node", "--eval", "new (require('concord-check/node').Node)().run()"];
   require("node:fs").writeFileSync("idle.toml", "calls = [[], []]");
-  assert.throws(() => check(viewless, { scenario: "idle.toml" }), /`converges` is not checked/);
-  check(viewless, { scenario: "idle.toml", allowWarnings: true });
+  const others = ["no_action:deliver", "no_call"];
+  for (const [run, args] of [[check, []], [simulate, ["--walks=5"]]]) {
+    const options = { scenario: "idle.toml", args };
+    assert.throws(() => run(viewless, options), /no_view/);
+    const lenient = { ...options, allow: others, allowWarnings: true, allowInconclusive: true };
+    assert.throws(() => run(viewless, lenient), /name it in `allow`/);
+    assert.throws(() => run(viewless, { ...options, allow: "no_view" }), /array of names/);
+    run(viewless, { ...options, allow: ["no_view", ...others] });
+  }
+});
+test("a cut simulation fails", () => {
+  const options = { scenario: "scenario.toml", timeout: 1, args: ["--walks=100000000"] };
+  for (const allowWarnings of [false, true]) {
+    assert.throws(() => simulate("node node.js", { ...options, allowWarnings }), /cut short/);
+  }
 });
 test("a missing node is no violation", () => {
   const expected = { name: "Error", message: /cannot start `missing`/ };
@@ -85,7 +98,7 @@ import { type Host, run } from "concord-check/async";
 import { type Message, Node } from "concord-check/node";
 
 new Node().on("add", (msg: Message) => msg.src.length);
-check(["node", "node.js"], { allowInconclusive: true });
+check(["node", "node.js"], { allow: ["no_view"], allowInconclusive: true });
 simulate("node app.js", { args: ["--walks", "5"] });
 run(class { start(host: Host) { host.send(host.peers[0], 1); } }, { tolerate: [RangeError] });
 // @ts-expect-error
@@ -127,7 +140,7 @@ def test_installed_helper_tells_the_outcomes_apart(project: Project, npm_project
     install(project, npm_project, "commonjs")
     concord(project, "init", "--language=javascript", ".")
     project.write("node.test.js", OUTCOMES)
-    assert "# pass 5" in project.run("node", "--test", "--test-reporter=tap")
+    assert "# pass 6" in project.run("node", "--test", "--test-reporter=tap")
 
 
 def test_simulate_finds_and_replays_the_bug_of_an_asynchronous_program(
@@ -144,7 +157,10 @@ def test_simulate_finds_and_replays_the_bug_of_an_asynchronous_program(
     assert "30 walks" in project.run("node", "--test")
 
     # Node.js stands in for concord, and so runs the script that has the subcommand's name.
-    for subcommand, code in ("rerun", 0), ("simulate", 3):
+    for subcommand, code in (
+        ("rerun", "0"),
+        ("simulate", "process.argv.includes('--strict') ? 1 : 3"),
+    ):
         script = f"console.log('warning: unchecked'); process.exitCode = {code};"
         project.write(f"{subcommand}.js", script)
     node = project.run("node", "--print", "process.execPath").strip()
@@ -153,7 +169,7 @@ def test_simulate_finds_and_replays_the_bug_of_an_asynchronous_program(
     else:
         (project.folder / "warns").symlink_to(node)
     project.environment["CONCORD_BIN"] = "warns"
-    assert "the simulation has warnings" in project.run("node", "--test", code=1)
+    assert "the simulation failed" in project.run("node", "--test", code=1)
 
 
 def test_importing_a_node_leaves_the_streams_alone(project: Project, npm_project: Path) -> None:

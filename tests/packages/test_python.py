@@ -9,7 +9,7 @@ from project import ROOT, Project, assert_test_lifecycle
 OUTCOMES = """
 import sys
 import pytest
-from concord_check import check
+from concord_check import check, simulate
 
 NODE = [sys.executable, "node.py"]
 LIMITED = {"scenario": "scenario.toml", "args": ["--max-states", "5"]}
@@ -22,14 +22,26 @@ def test_allowed_inconclusive_check_warns():
     with pytest.warns(match="is inconclusive"):
         check(NODE, **LIMITED, allow_inconclusive=True)
 
-def test_warning_fails_unless_allowed(tmp_path):
+@pytest.mark.parametrize("run, args", [(check, []), (simulate, ["--walks=5"])])
+def test_omission_fails_unless_it_is_named(tmp_path, run, args):
     scenario = tmp_path / "idle.toml"
     scenario.write_text("calls = [[], []]")
     viewless = [sys.executable, "-c", "import concord_node; concord_node.Node().run()"]
-    with pytest.raises(AssertionError, match="`converges` is not checked"):
-        check(viewless, scenario=scenario)
-    with pytest.warns(match="`converges` is not checked"):
-        check(viewless, scenario=scenario, allow_warnings=True)
+    options = {"scenario": scenario, "args": args}
+    others = ["no_action:deliver", "no_call"]
+    with pytest.raises(AssertionError, match="no_view"):
+        run(viewless, **options)
+    with pytest.raises(AssertionError, match="name it in `allow`"):
+        run(viewless, **options, allow=others, allow_warnings=True, allow_inconclusive=True)
+    with pytest.raises(TypeError, match="list of names"):
+        run(viewless, **options, allow="no_view")
+    run(viewless, **options, allow=["no_view", *others])
+
+def test_cut_simulation_fails():
+    options = {"scenario": "scenario.toml", "timeout": 1, "args": ["--walks=100000000"]}
+    for allow_warnings in [False, True]:
+        with pytest.raises(AssertionError, match="cut short"):
+            simulate(NODE, **options, allow_warnings=allow_warnings, allow_inconclusive=True)
 
 def test_disabled_assertions_are_refused(monkeypatch):
     monkeypatch.setenv("PYTHONOPTIMIZE", "1")
@@ -95,7 +107,7 @@ def test_pytest_finds_the_seeded_bug_with_the_installed_modules(
 def test_copied_helper_tells_the_outcomes_apart(project: Project, wheel: Path) -> None:
     init(project, wheel, "--test", ".")
     project.write("test_outcomes.py", OUTCOMES)
-    assert "5 passed" in project.run(wheel / "pytest", "test_outcomes.py")
+    assert "7 passed" in project.run(wheel / "pytest", "test_outcomes.py")
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="the runtime needs os.fork")

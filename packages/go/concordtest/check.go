@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -25,9 +26,11 @@ type CheckOptions struct {
 	Dir string
 	// Timeout is the maximum time of the replay and of the search. Zero means no limit.
 	Timeout time.Duration
+	// Allow has the names of intended omissions, such as "no_view". Any other fails the test.
+	Allow []string
 	// AllowInconclusive lets a search that reaches a limit pass.
 	AllowInconclusive bool
-	// AllowWarnings lets a search pass despite a warning, such as an unchecked property.
+	// AllowWarnings lets a search pass despite harmless warnings and waived requirements.
 	AllowWarnings bool
 	// Args are further arguments of the search, such as "--bound", "crashes=2".
 	Args []string
@@ -51,6 +54,9 @@ func Check(t testing.TB, node string, options CheckOptions) {
 	// `go test` hides the log of a test that passes, so nobody would see a warning.
 	if !options.AllowWarnings {
 		search = append(search, "--strict")
+	}
+	for _, name := range options.Allow {
+		search = append(search, "--allow="+name)
 	}
 	if options.Counterexamples != "" {
 		search = append(search, "--out="+options.Counterexamples)
@@ -83,6 +89,8 @@ func (options CheckOptions) savedFolders() []string {
 func (options CheckOptions) run(t testing.TB, subject string, args []string) {
 	t.Helper()
 	const failed, inconclusive = 1, 3
+	// A report has this line for each omission that is not allowed.
+	omission := regexp.MustCompile(`(?m)^\s*not checked:`)
 	program := "concord"
 	if path := os.Getenv("CONCORD_BIN"); path != "" {
 		program, _ = filepath.Abs(path)
@@ -102,6 +110,8 @@ func (options CheckOptions) run(t testing.TB, subject string, args []string) {
 		t.Fatalf("cannot start concord: %v; install it, or set CONCORD_BIN to its path", err)
 	case exit.ExitCode() == failed:
 		t.Fatalf("%s failed\n%s", subject, report)
+	case exit.ExitCode() == inconclusive && omission.MatchString(report):
+		t.Fatalf("%s is inconclusive; exercise what was not checked, or name it in Allow\n%s", subject, report)
 	case exit.ExitCode() == inconclusive && options.AllowInconclusive:
 		t.Logf("%s is inconclusive\n%s", subject, report)
 	case exit.ExitCode() == inconclusive:

@@ -14,8 +14,8 @@ from pathlib import Path
 
 _StrPath = str | os.PathLike[str]
 _PASS, _FAIL, _INCONCLUSIVE = 0, 1, 3
-# The starts of the lines that say that a run has exercised less than it seems to.
-_WARNINGS = ("warning:", "never taken:")
+# The starts of a report's lines. An omission has such a line only if it is not allowed.
+_WARNING, _OMISSION, _CUT = "warning:", "not checked:", "cut short:"
 
 
 def check(
@@ -25,6 +25,7 @@ def check(
     counterexamples: _StrPath | None = None,
     cwd: _StrPath = ".",
     timeout: float | None = None,
+    allow: Sequence[str] = (),
     allow_inconclusive: bool = False,
     allow_warnings: bool = False,
     args: Sequence[str] = (),
@@ -38,8 +39,9 @@ def check(
             saved ones are replayed before the search, as regression tests.
         cwd: The folder in which the node runs. The other paths are relative to it.
         timeout: The maximum time of the replay and of the search, in seconds.
+        allow: The names of intended omissions, such as `["no_view"]`. Any other fails the test.
         allow_inconclusive: Whether a search that reaches a limit passes, with a warning.
-        allow_warnings: Whether a search passes despite a warning, such as an unchecked property.
+        allow_warnings: Whether a search passes despite harmless warnings and waived requirements.
         args: Further arguments of the search, such as `["--bound", "crashes=2"]`.
 
     Raises:
@@ -47,10 +49,9 @@ def check(
         RuntimeError: The check could not run, for example because the node did not start.
     """
     __tracebackhide__ = True  # pytest then shows the caller's line in place of this function.
+    tolerance = _tolerance(allow, allow_warnings)
     options = _replay(node, scenario, counterexamples, cwd, timeout, allow_inconclusive, args)
-    # A runner hides the output of a test that passes, so nobody would see a warning.
-    strict = [] if allow_warnings else ["--strict"]
-    _run("the check", ["check", *strict, *options], cwd, allow_inconclusive)
+    _run("the check", ["check", *tolerance, *options], cwd, allow_inconclusive)
 
 
 def simulate(
@@ -60,6 +61,7 @@ def simulate(
     counterexamples: _StrPath | None = None,
     cwd: _StrPath = ".",
     timeout: float | None = None,
+    allow: Sequence[str] = (),
     allow_inconclusive: bool = False,
     allow_warnings: bool = False,
     args: Sequence[str] = (),
@@ -67,14 +69,23 @@ def simulate(
     """Runs random walks, and passes if none violates a property. This proves nothing.
 
     The arguments and exceptions are those of `check`. The walks end after `timeout`, or as `args`
-    such as `["--walks", "500"]` say. `allow_inconclusive` concerns only the replay.
+    such as `["--walks", "500"]` say. The test fails if `timeout` cuts them short, because
+    `allow_inconclusive` concerns only the replay.
     """
     __tracebackhide__ = True
+    tolerance = _tolerance(allow, allow_warnings)
     options = _replay(node, scenario, counterexamples, cwd, timeout, allow_inconclusive, args)
     # Walks that find nothing are always inconclusive.
-    found = _run("the simulation", ["simulate", *options], cwd, success=_INCONCLUSIVE)
-    if found and not allow_warnings:
-        raise AssertionError("\n".join(["the simulation has warnings", *found]))
+    _run("the simulation", ["simulate", *tolerance, *options], cwd, success=_INCONCLUSIVE)
+
+
+def _tolerance(allow: Sequence[str], allow_warnings: bool) -> list[str]:
+    """Returns the options that say what a pass may lack."""
+    if isinstance(allow, str):
+        raise TypeError(f"allow must be a list of names, such as {[allow]}")
+    # A runner hides the output of a test that passes, so nobody would see a warning.
+    strict = [] if allow_warnings else ["--strict"]
+    return [*strict, *(f"--allow={name}" for name in allow)]
 
 
 def _replay(
@@ -115,8 +126,8 @@ def _run(
     *,
     success: int = _PASS,
     stacklevel: int = 3,
-) -> list[str]:
-    """Runs concord, and returns its warnings. `success` is the exit code of a pass."""
+) -> None:
+    """Runs concord, and raises an error unless it passes. `success` is the exit code of a pass."""
     __tracebackhide__ = True
     environment = {**os.environ, "CONCORD_EXIT_WITH_PARENT": "1"}
     # The test runner reports a failure, which may also be an expected one.
@@ -132,20 +143,26 @@ def _run(
         errors="replace",
     )
     report = result.stdout.rstrip()
-    if result.returncode == success:
+    lines = [line.strip() for line in report.splitlines()]
+    is_inconclusive = result.returncode == _INCONCLUSIVE
+    is_cut = is_inconclusive and any(line.startswith(_CUT) for line in lines)
+    if is_inconclusive and any(line.startswith(_OMISSION) for line in lines):
+        advice = "exercise what was not checked, or name it in `allow`"
+        raise AssertionError(f"{subject} is inconclusive; {advice}\n{report}")
+    elif result.returncode == success and is_cut:
+        raise AssertionError(f"{subject} is cut short; raise the limit\n{report}")
+    elif result.returncode == success:
         # A report has arrows, which the default encoding of a pipe on Windows lacks.
         encoding = sys.stdout.encoding or "utf-8"
         print(report.encode(encoding, "backslashreplace").decode(encoding))
-        found = [it for it in map(str.strip, report.splitlines()) if it.startswith(_WARNINGS)]
-        for warning in found:
-            warnings.warn(warning, stacklevel=stacklevel)
-        return found
+        for line in lines:
+            if line.startswith(_WARNING):
+                warnings.warn(line, stacklevel=stacklevel)
     elif result.returncode == _FAIL:
         raise AssertionError(f"{subject} failed\n{report}")
-    elif result.returncode == _INCONCLUSIVE and allow_inconclusive:
+    elif is_inconclusive and allow_inconclusive:
         warnings.warn(f"{subject} is inconclusive\n{report}", stacklevel=stacklevel)
-        return []
-    elif result.returncode == _INCONCLUSIVE:
+    elif is_inconclusive:
         advice = "raise the limit, or pass allow_inconclusive=True"
         raise AssertionError(f"{subject} is inconclusive; {advice}\n{report}")
     else:
