@@ -17,7 +17,7 @@ const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cli/foreign/pro
 /// The node's variant, the arguments and the exit code of each command. Later ones read the files of earlier ones.
 #[rustfmt::skip]
 const COMMANDS: &[(&str, &str, i32)] = &[
-    ("correct", "check --scenario scenario.toml --node-timeout 60", 0),
+    ("correct", "check --scenario scenario.toml --node-timeout 60 --allow vacuous:linearizable --allow no_concurrency", 0),
     ("keyed", "check --bound calls=1", 0),
     ("overcounts", "check --scenario scenario.toml --out found", 1),
     ("overcounts", "rerun found --scenario scenario.toml", 0),
@@ -29,8 +29,8 @@ const COMMANDS: &[(&str, &str, i32)] = &[
     ("correct", "check --scenario proved.toml --method pairs", 0),
     ("correct", "check --scenario proved.toml --method search", 0),
     ("overcounts", "check --scenario proved.toml --method pairs", 3),
-    ("correct", "check --scenario causal.json --method search", 0),
-    ("timed", "check --scenario timed.toml --method search", 0),
+    ("correct", "check --scenario causal.json --method search --allow vacuous:causal", 0),
+    ("timed", "check --scenario timed.toml --method search --allow vacuous:eventual --allow vacuous:read_your_writes --allow vacuous:monotonic_reads", 0),
     ("connected", "check --scenario connected.toml --method search", 1),
     ("correct", "simulate --scenario scenario.toml --walks 3", 3),
     ("overcounts", "simulate --scenario scenario.toml --walks 50", 1),
