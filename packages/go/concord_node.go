@@ -95,6 +95,8 @@ type Node[D, V any] struct {
 	instances      map[int]nodeInstance[D, V]
 	// The number of ids that the node has drawn, or nil if the command does not count them.
 	freshIDs *int
+	// The seed of the order of fresh ids, which only a walk has.
+	idSeed *uint32
 	// The background sites in the folder of each handler that has run.
 	sites map[string]backgroundSites
 }
@@ -104,6 +106,7 @@ type nodeInstance[D, V any] struct {
 	state    nodeSnapshot[D, V]
 	time     *float64
 	freshIDs *int
+	idSeed   *uint32
 }
 
 type nodeRequest struct {
@@ -113,7 +116,8 @@ type nodeRequest struct {
 	Choices               []int
 	Seed                  *uint32
 	Time                  *float64
-	FreshIDs              *int `json:"fresh_ids"`
+	FreshIDs              *int    `json:"fresh_ids"`
+	IDSeed                *uint32 `json:"id_seed"`
 	Instance              *int
 	Resume                bool
 	Skip                  []string
@@ -305,7 +309,7 @@ func (n *Node[D, V]) Choose(count int) int {
 }
 
 // FreshID returns an id that no node draws twice, even after a data loss. It replaces a random UUID.
-// A check covers only one order of the ids, in which a later one may be smaller.
+// A search covers one order of the ids, in which a later one may be smaller. Each walk has a random order.
 func (n *Node[D, V]) FreshID() string {
 	if !n.isHandling {
 		panic("only a handler that concord runs can draw a fresh id")
@@ -315,9 +319,13 @@ func (n *Node[D, V]) FreshID() string {
 	}
 	drawn := *n.freshIDs
 	*n.freshIDs = drawn + 1
+	index := sort.SearchStrings(n.ids, n.id)
+	// The last dash keeps one id from being a prefix of another.
+	if n.idSeed != nil {
+		return fmt.Sprintf("id%03d-%d-%d", randomBits(*n.idSeed, 8*drawn+index)%1000, drawn, index)
+	}
 	// The ids go down and up in turn, so that no node can rely on their order.
-	// The dash keeps one id from being a prefix of another.
-	return fmt.Sprintf("id%03d-%d", (drawn^1)+1, sort.SearchStrings(n.ids, n.id))
+	return fmt.Sprintf("id%03d-%d", (drawn^1)+1, index)
 }
 
 // Now returns the virtual time since the first start. A search has no later time, so Now then ends
@@ -449,6 +457,9 @@ func (n *Node[D, V]) answer(request nodeRequest) Body {
 	if n.freshIDs != nil && *n.freshIDs > 0 {
 		answer["fresh_ids"] = *n.freshIDs
 	}
+	if request.IDSeed != nil {
+		answer["id_seed"] = *request.IDSeed
+	}
 	skips := map[string]bool{}
 	for _, field := range request.Skip {
 		skips[field] = isLive
@@ -471,7 +482,7 @@ func (n *Node[D, V]) answer(request nodeRequest) Body {
 			answer["view_reads_clock"] = true
 		}
 		answer["instance"] = request.Instance
-		n.instances[*request.Instance] = nodeInstance[D, V]{n.snapshot(), n.time, n.freshIDs}
+		n.instances[*request.Instance] = nodeInstance[D, V]{n.snapshot(), n.time, n.freshIDs, n.idSeed}
 	}
 	return answer
 }
@@ -482,7 +493,7 @@ func (n *Node[D, V]) snapshot() nodeSnapshot[D, V] {
 
 // load resumes or restores the node of a request. It returns its start if it is new.
 func (n *Node[D, V]) load(request nodeRequest) (start []nodeInput) {
-	node := nodeInstance[D, V]{freshIDs: request.FreshIDs}
+	node := nodeInstance[D, V]{freshIDs: request.FreshIDs, idSeed: request.IDSeed}
 	if request.Resume {
 		var isKept bool
 		if node, isKept = n.instances[*request.Instance]; !isKept {
@@ -498,7 +509,7 @@ func (n *Node[D, V]) load(request nodeRequest) (start []nodeInput) {
 		delete(n.instances, *request.Instance)
 	}
 	n.Durable, n.Volatile, n.timers, n.time = node.state.Durable, node.state.Volatile, node.state.Timers, node.time
-	n.freshIDs = node.freshIDs
+	n.freshIDs, n.idSeed = node.freshIDs, node.idSeed
 	return start
 }
 

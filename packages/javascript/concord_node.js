@@ -76,6 +76,8 @@ class Node {
   #drawn = [];
   /** @type {number | undefined} The number of ids that the node has drawn, if the command counts them. */
   #freshIds;
+  /** @type {number | undefined} The seed of the order of fresh ids, which only a walk has. */
+  #idSeed;
   #isHandling = false;
   /** @type {number | undefined} */
   #time;
@@ -86,7 +88,7 @@ class Node {
   #sends = [];
   /** @type {[number, Body][]} */
   #replies = [];
-  /** @type {Map<number, [Body, Body, Map<string, number | null>, number | undefined, number | undefined]>} The nodes of a simulation. */
+  /** @type {Map<number, [Body, Body, Map<string, number | null>, number | undefined, number | undefined, number | undefined]>} The nodes of a simulation. */
   #instances = new Map();
   #letterIds;
   #background = new BackgroundWork(() => [this.durable, this.volatile, this.#sends, this.#replies, [...this.#timers]]);
@@ -238,16 +240,20 @@ class Node {
 
   /**
    * Returns an id that no node draws twice, even after a data loss. It replaces `randomUUID`.
-   * A check covers only one order of the ids, in which a later one may be smaller.
+   * A search covers one order of the ids, in which a later one may be smaller. Each walk has a random order.
    * @returns {string}
    */
   freshId() {
     if (!this.#isHandling) throw new Error("only a handler that concord runs can draw a fresh id");
     const drawn = this.#freshIds ?? this.#need({ unsupported: "`freshId` needs a newer release of `concord`" });
     this.#freshIds = drawn + 1;
+    const index = this.nodeIds.indexOf(this.nodeId);
+    // The last dash keeps one id from being a prefix of another.
+    if (this.#idSeed !== undefined) {
+      return `id${String(random(this.#idSeed, 8 * drawn + index) % 1000).padStart(3, "0")}-${drawn}-${index}`;
+    }
     // The ids go down and up in turn, so that no node can rely on their order.
-    // The dash keeps one id from being a prefix of another.
-    return `id${String((drawn ^ 1) + 1).padStart(3, "0")}-${this.nodeIds.indexOf(this.nodeId)}`;
+    return `id${String((drawn ^ 1) + 1).padStart(3, "0")}-${index}`;
   }
 
   /**
@@ -329,7 +335,7 @@ class Node {
       [this.#time, this.#hasReadClock] = [request.time ?? this.#time, false];
       const observers = [...this.#observers].filter(([field]) => !skip.includes(field));
       const observed = Object.fromEntries(observers.map(([field, observe]) => [field, copy(observe() ?? null, [field])]));
-      if (isLive) this.#instances.set(instance, [this.durable, this.volatile, this.#timers, this.#time, this.#freshIds]);
+      if (isLive) this.#instances.set(instance, [this.durable, this.volatile, this.#timers, this.#time, this.#freshIds, this.#idSeed]);
       return {
         ...observed,
         instance,
@@ -343,6 +349,7 @@ class Node {
         ...(this.#localInvariants.size > 0 && { local_invariants: [...this.#localInvariants.keys()].sort() }),
         ...(reset.length > 0 && { reset }),
         fresh_ids: this.#freshIds || undefined,
+        id_seed: request.id_seed ?? undefined,
         view_reads_clock: (isLive && this.#hasReadClock) || undefined,
         ...(this.#historyInvariants.size > 0 && { history_invariants: [...this.#historyInvariants.keys()].sort() }),
       };
@@ -355,14 +362,15 @@ class Node {
    * Resumes or restores the node of a request. Returns its start if it is new.
    * @param {Body} request
    */
-  #load({ instance, resume, state, inputs, choices, seed, fresh_ids: freshIds }) {
+  #load({ instance, resume, state, inputs, choices, seed, fresh_ids: freshIds, id_seed: idSeed }) {
     const kept = this.#instances.get(instance);
     // An instance returns only after a step that succeeds, so requests after a failure fail too.
     this.#instances.delete(instance);
     this.#freshIds = freshIds;
+    this.#idSeed = idSeed ?? undefined;
     if (resume) {
       if (!kept) throw new Error("an earlier step of this instance has failed");
-      [this.durable, this.volatile, this.#timers, this.#time, this.#freshIds] = kept;
+      [this.durable, this.volatile, this.#timers, this.#time, this.#freshIds, this.#idSeed] = kept;
     } else if (state) {
       this.#restore(state);
     } else if (inputs[0]?.durable === undefined) {

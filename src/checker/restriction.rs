@@ -19,6 +19,8 @@ pub const MERGED_MESSAGES: &str = "equal messages merged";
 pub const ATOMIC_WRITES: &str = "a step's writes precede its crash";
 /// A restriction of nodes.
 pub const ONE_ID_ORDER: &str = "one order of fresh ids";
+/// A restriction of walks of nodes.
+pub const RANDOM_ID_ORDER: &str = "each walk orders fresh ids at random";
 /// A restriction of nodes.
 pub const IDEAL_CONNECTIONS: &str =
     "connections have unlimited buffers, and are accepted before they are connected";

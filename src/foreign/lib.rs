@@ -75,7 +75,7 @@ impl ForeignNode {
             nodes: scenario.node_count(),
             is_audited: scenario.audit,
             stderr: Default::default(),
-            replays: Default::default(),
+            support: Default::default(),
         });
         let second = move || Ok(new_table(Connection::new(program.start()?)));
         Ok(ForeignNode {

@@ -32,6 +32,8 @@ pub(crate) struct StepRequest<'a> {
     /// Present even if it is 0, so that a library can tell that fresh ids are supported. A live instance keeps its own.
     #[serde(skip_serializing_if = "Option::is_none")]
     fresh_ids: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    id_seed: Option<u32>,
     inputs: Vec<InputFields<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     instance: Option<u8>,
@@ -61,6 +63,8 @@ pub(crate) struct Live {
     pub(crate) wanted: Wanted,
     /// The moment of a read without an input, if the view depends on it.
     pub(crate) moment: Option<Moment>,
+    /// See [`Moment::id_seed`].
+    pub(crate) id_seed: Option<u32>,
 }
 
 /// An input in a request. The fields are sorted, because a node that matches text may rely on their order.
@@ -181,6 +185,7 @@ impl<'a> StepRequest<'a> {
         };
         StepRequest {
             fresh_ids: Some(fresh_ids),
+            id_seed: None,
             choices: start.map_or(&[], |(start, _)| &start.choices),
             inputs: inputs
                 .map(|(input, moment)| InputFields::new(input, moment))
@@ -212,6 +217,7 @@ impl<'a> StepRequest<'a> {
         self.resume = live.resume;
         self.machine = self.machine.filter(|_| !live.resume);
         self.fresh_ids = self.fresh_ids.filter(|_| !live.resume);
+        self.id_seed = live.id_seed.filter(|_| !live.resume);
         if let Some(moment) = live.moment {
             self.time = Some(millis(moment.time));
             self.date = date(moment);
@@ -408,6 +414,7 @@ fn parse_fields(
     let mut answer = Answer {
         view_reads_clock: fields.take("view_reads_clock", "true or false")? == Some(true),
         has_ops: ops.is_some(),
+        takes_id_seed: (fields.take::<u32>("id_seed", "the request's `id_seed`")?).is_some(),
         has_machine: fields.take("machine", "true or false")? == Some(true),
         has_connections: commands.is_some(),
         commands: commands.unwrap_or_default(),

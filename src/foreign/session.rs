@@ -41,8 +41,16 @@ pub(crate) struct Sessions {
     pub(crate) is_audited: bool,
     /// The end of the standard error of the last process that has stopped.
     pub(crate) stderr: Mutex<String>,
-    /// Whether the program has neither live instances nor snapshots, once that is known.
-    pub(crate) replays: OnceLock<bool>,
+    /// The program's support for walks, once it is known.
+    pub(crate) support: OnceLock<Support>,
+}
+
+/// The optional parts of the protocol that a program's answer to a start reveals.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Support {
+    /// Whether the program has neither live instances nor snapshots.
+    replays: bool,
+    takes_id_seed: bool,
 }
 
 /// Stops the process when its thread ends, even if a replica that has failed still refers to it.
@@ -67,12 +75,16 @@ struct Session {
     has_aborted: bool,
     /// The messages that nodes have sent on receipt, with their senders and receivers, while they are collected.
     side_messages: Option<Vec<(u8, u8, Json)>>,
+    /// The seed of the fresh ids of new nodes whose inputs have no moments.
+    id_seed: Option<u32>,
 }
 
 /// The state of an instance, as far as its requests need it.
 #[derive(Clone, Default)]
 struct Node {
     place: [u8; 2],
+    /// See [`Moment::id_seed`].
+    id_seed: Option<u32>,
     /// The inputs since the start, or since the last restart from a durable value, which is the first.
     inputs: Vec<(Input, Option<Moment>)>,
     /// The number of inputs that the program has processed.
@@ -133,6 +145,7 @@ impl Sessions {
                     is_audited: self.is_audited,
                     has_aborted: false,
                     side_messages: None,
+                    id_seed: None,
                 };
                 Guard(Arc::clone(self), Rc::new(session.into()))
             });
@@ -140,21 +153,40 @@ impl Sessions {
         })
     }
 
-    /// Returns whether the answer to a start has neither an instance nor a snapshot.
-    fn probe(&self) -> Option<bool> {
-        let start = Input::from(Event::Start);
-        let inputs = [(&start, Some(Moment::default()))].into_iter();
+    fn support(&self) -> Support {
+        *(self.support).get_or_init(|| self.probe().unwrap_or_default())
+    }
+
+    fn probe(&self) -> Option<Support> {
+        let mut start = Input::from(Event::Start);
         let live = Live {
             instance: 0,
             resume: false,
             wanted: Wanted::default(),
             moment: None,
+            id_seed: Some(0),
         };
-        let request = StepRequest::new([0, self.nodes], None, inputs).live(live);
-        let line = self.connection.process().ask(request.to_line()).ok()?;
-        let (answer, instance) =
-            protocol::parse_live_answer(&line, self.nodes, &mut KnownOps::default()).ok()?;
-        Some(instance.is_none() && answer.status.state.is_none())
+        while start.choices.len() <= MAX_CHOICES {
+            let inputs = [(&start, Some(Moment::default()))].into_iter();
+            let request = StepRequest::new([0, self.nodes], None, inputs).live(live);
+            let line = self.connection.process().ask(request.to_line()).ok()?;
+            let (answer, instance) =
+                protocol::parse_live_answer(&line, self.nodes, &mut KnownOps::default()).ok()?;
+            if answer.choose.is_none() {
+                return Some(Support {
+                    replays: instance.is_none() && answer.status.state.is_none(),
+                    // A failure repeats no field, and the order of the ids may have caused it.
+                    takes_id_seed: answer.takes_id_seed || answer.failure.is_some(),
+                });
+            }
+            start.choices.push(0);
+        }
+        None
+    }
+
+    /// Sets the seed of the fresh ids for this thread's next execution of the CRDT check.
+    pub(crate) fn seed_ids(self: &Arc<Self>, seed: Option<u32>) {
+        self.session().borrow_mut().id_seed = seed;
     }
 
     /// Runs an execution of the CRDT check. If it settles, delivers the messages that it has lost because they were sent
@@ -185,15 +217,13 @@ impl Sessions {
 
     /// Returns a node without inputs, which replaces this thread's earlier one with that index.
     pub(crate) fn remote(self: &Arc<Self>, node: u8, nodes: u8) -> Remote {
-        let place = [node, nodes];
-        Remote::new(
-            self.session(),
-            node,
-            Node {
-                place,
-                ..Node::default()
-            },
-        )
+        let session = self.session();
+        let new = Node {
+            place: [node, nodes],
+            id_seed: session.borrow().id_seed,
+            ..Node::default()
+        };
+        Remote::new(session, node, new)
     }
 }
 
@@ -226,7 +256,11 @@ impl LiveRuntime for Sessions {
     }
 
     fn replays(&self) -> bool {
-        *self.replays.get_or_init(|| self.probe() == Some(true))
+        self.support().replays
+    }
+
+    fn takes_id_seed(&self) -> bool {
+        self.support().takes_id_seed
     }
 }
 
@@ -251,8 +285,12 @@ impl Remote {
         if matches!(event, Event::Restart { durable: Some(_) }) {
             *node = Node {
                 place: node.place,
+                id_seed: node.id_seed,
                 ..Node::default()
             };
+        }
+        if let Some(moment) = moment {
+            node.id_seed = moment.id_seed;
         }
         let input = Input {
             fresh_ids,
@@ -379,6 +417,7 @@ impl Node {
             resume: resumed.is_some(),
             wanted: request.wanted,
             moment: request.moment,
+            id_seed: self.id_seed,
         };
         StepRequest::new(self.place, from, inputs)
             .live(live)

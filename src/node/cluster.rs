@@ -12,6 +12,7 @@ use concord_checker::checker::{Deepening, Mark, MarkKind};
 use concord_checker::cluster::{
     self, Action, Cause, Effect, Packet, Protocol, Seen, State, call_of, letter,
 };
+use concord_checker::history::Model as DataType;
 use concord_checker::readable;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -22,6 +23,7 @@ use crate::json::{Json, stable_hash};
 use crate::operations::Operations;
 use crate::properties::{CLOCK_DRIFT, UNMERGED};
 use crate::scenario::stem;
+use crate::sightings::Sightings;
 use crate::step::{Event, Failure, Input, Status, Timer};
 use crate::table::{NodeState, Step, Table, inputs};
 use crate::timer_coverage::TimerCoverage;
@@ -50,6 +52,8 @@ pub struct Adapter {
     pub(crate) records_operations: bool,
     /// Whether a property also reads the session of each operation.
     pub(crate) records_sessions: bool,
+    /// The data type of the views, if a property reads [`Ghost::sightings`].
+    pub(crate) sighted_type: Option<DataType>,
     /// Whether a property reads [`Ghost::has_unknown_outcome`].
     pub(crate) records_unknown_outcomes: bool,
     /// Whether retransmissions are merged.
@@ -148,6 +152,12 @@ pub enum Tick {
 #[derive(Clone, Default, PartialEq, Eq, Hash, Serialize)]
 pub struct Ghost {
     pub(crate) operations: Operations,
+    /// The digests of saved states omit this field and the next, which follow from the steps.
+    #[serde(skip)]
+    pub(crate) sightings: Sightings,
+    /// The number of data losses so far, if sightings are recorded.
+    #[serde(skip)]
+    data_losses: u8,
     /// Whether a crash has abandoned a call that may or may not take effect.
     pub(crate) has_unknown_outcome: bool,
     /// Whether a handler has failed, if `quiesces` is checked. A predicate that reads both the network and the nodes would
@@ -307,6 +317,22 @@ impl Adapter {
         let sends = messages.chain(new_segments.cloned()).collect();
         clocks.update(node, timers, resets, sends, is_start && seen.life == 0);
         clocks.elapse(timing);
+    }
+
+    /// Updates the sightings after a transition of a node, whose calls and replies are already recorded.
+    fn observe_view(&self, ghost: &mut Ghost, seen: &Seen<'_, Self>, data_type: DataType) {
+        let node = seen.node as u8;
+        if let Cause::DataLoss = seen.cause {
+            ghost.data_losses += 1;
+            ghost.sightings.forget(node);
+        }
+        let before = seen.before.and_then(Machine::view);
+        let after = seen.after.and_then(Machine::view);
+        let operations = &ghost.operations;
+        (ghost.sightings).record(data_type, operations, node, before, after);
+        let has_budget = ghost.data_losses < seen.faults.data_losses;
+        let may_lose_data = |node| has_budget && self.faulty_nodes() >> node & 1 == 1;
+        ghost.sightings.prune(data_type, operations, may_lose_data);
     }
 
     fn cover_timers(&self, seen: &Seen<'_, Self>) {
@@ -472,6 +498,10 @@ impl Machine {
             phase: Phase::Starting,
             firings: Vec::new(),
         }
+    }
+
+    pub(crate) fn view(&self) -> Option<&Json> {
+        self.state.as_ref()?.view.as_ref()
     }
 
     pub(crate) fn has_failed(&self) -> bool {
@@ -826,6 +856,9 @@ impl Protocol for Adapter {
             }
         }
         operations.abandon(seen.abandoned);
+        if let Some(data_type) = self.sighted_type {
+            self.observe_view(ghost, seen, data_type);
+        }
     }
 
     fn write_name(&self, _: &Disk) -> &'static str {
@@ -907,7 +940,7 @@ impl Protocol for Adapter {
     }
 
     fn view(&self, _: &Disk, machine: Option<&Machine>) -> Option<String> {
-        Some(machine?.state.as_ref()?.view.as_ref()?.to_string())
+        Some(machine?.view()?.to_string())
     }
 
     fn message_text(&self, message: &Message) -> String {

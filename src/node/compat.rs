@@ -24,6 +24,7 @@ pub fn simplified_check(
         ..
     } = properties::model(table, scenario, features);
     nodes.is_simplified = true;
+    nodes.sighted_type = None;
     if !features.has_offers {
         nodes.any_call = Call::Body(Json::new(1));
     }

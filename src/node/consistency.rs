@@ -1,13 +1,17 @@
 //! The consistency levels that a scenario can require of the calls and replies.
 
 use std::fmt::{self, Display};
+use std::slice;
 
 use concord_checker::checker::Omission;
-use concord_checker::history::{Causal, Eventual, History, Limits, Model, Operation, Outcome};
+use concord_checker::history::{
+    Causal, Eventual, History, Limits, Model, Operation, Outcome, Violation,
+};
 use serde_json::{Value, json};
 
 use crate::json::Json;
-use crate::operations::{Operations, is_read};
+use crate::operations::{Operations, final_reads, is_read};
+use crate::sightings::{ShownHistory, Sightings};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Level {
@@ -148,20 +152,33 @@ impl Consistency {
 
     /// Returns why the operations so far violate the level, if they do. Fails if one does not fit the data type.
     pub(crate) fn violation(self, operations: &Operations) -> Result<Option<String>, Unchecked> {
-        let violation = self.check(operations.history());
-        violation.map_err(|error| Unchecked {
-            why: format!("a call does not fit `{self}`: {error}"),
-            ..error
-        })
+        let history = operations.history().map_err(Unchecked::from);
+        match history.and_then(|history| self.check(history)) {
+            Ok(violation) => Ok(violation.as_ref().map(reason)),
+            Err(error) => Err(Unchecked {
+                why: format!("a call does not fit `{self}`: {error}"),
+                ..error
+            }),
+        }
     }
 
     /// Like [`Consistency::violation`], for an execution that ends with `view` at every node.
     pub(crate) fn final_violation(
         self,
         operations: &Operations,
+        sightings: &Sightings,
         view: &Json,
     ) -> Result<Option<String>, Unchecked> {
-        self.check(operations.final_history(view)).or_else(|error| {
+        let check = || {
+            let mut history = operations.lasting_history()?;
+            history.extend(final_reads(&history, view, operations.len() as u64)?);
+            if let Some(violation) = self.check(history)? {
+                return Ok(Some(reason(&violation)));
+            }
+            let shown = sightings.history(self.model, operations);
+            shown.map_or(Ok(None), |shown| self.lost_sighting(shown, view))
+        };
+        check().or_else(|error| {
             self.violation(operations)?;
             Err(Unchecked {
                 why: format!("the view {view} does not fit `{self}`: {error}"),
@@ -170,11 +187,43 @@ impl Consistency {
         })
     }
 
-    fn check(
-        self,
-        operations: Result<Vec<Operation>, String>,
-    ) -> Result<Option<String>, Unchecked> {
-        let operations = operations?;
+    /// Returns why the final view lacks an update that an earlier view has shown, if it does.
+    ///
+    /// Only the final view must have the form of a read, so a value that no updates explain is ignored.
+    fn lost_sighting(self, shown: ShownHistory, view: &Json) -> Result<Option<String>, Unchecked> {
+        let ShownHistory {
+            calls,
+            mut reads,
+            end,
+        } = shown;
+        let finals = final_reads(&calls, view, end)?;
+        let is_explained =
+            |read: &Operation| match self.check([&calls, slice::from_ref(read)].concat()) {
+                Ok(violation) => violation.is_none(),
+                Err(error) => error.is_limit,
+            };
+        loop {
+            let result = self.check([&calls[..], &reads, &finals].concat());
+            let is_suspect = |read: &Operation| match &result {
+                Ok(None) => false,
+                Ok(Some(violation)) => {
+                    (violation.operations.iter()).any(|it| it.process == read.process)
+                }
+                Err(error) => !error.is_limit,
+            };
+            let count = reads.len();
+            reads.retain(|read| !is_suspect(read) || is_explained(read));
+            if reads.len() == count {
+                reads.retain(is_suspect);
+                let causes = reads
+                    .iter()
+                    .map(|read| format!("; the view of {}", read.process));
+                return Ok(result?.map(|violation| reason(&violation) + &String::from_iter(causes)));
+            }
+        }
+    }
+
+    fn check(self, operations: Vec<Operation>) -> Result<Option<Violation>, Unchecked> {
         if operations.is_empty() {
             return Ok(None);
         }
@@ -208,10 +257,14 @@ impl Consistency {
                 is_limit: true,
             });
         }
-        Ok(report.violation.map(|violation| match violation.pattern {
-            Some(pattern) => format!("{pattern}: {}", violation.message),
-            None => violation.message,
-        }))
+        Ok(report.violation)
+    }
+}
+
+fn reason(violation: &Violation) -> String {
+    match violation.pattern {
+        Some(pattern) => format!("{pattern}: {}", violation.message),
+        None => violation.message.clone(),
     }
 }
 

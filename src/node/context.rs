@@ -13,9 +13,9 @@ use serde::de::DeserializeOwned;
 
 use crate::connections::{Command, Connection, ConnectionEvent};
 use crate::executor::Runtime;
-use crate::json::Json;
 use crate::json::infinity::Marked;
 use crate::json::round_trip::{self, Original, SavedValues, Usage, Usages};
+use crate::json::{Json, stable_hash};
 use crate::simulation::Moment;
 use crate::step::{
     Answer, Event, Failure, Input, MAX_DURATION, MAX_OPTIONS, NEEDS_TIME, Status, Timer,
@@ -204,8 +204,8 @@ impl<N: Node> Context<N> {
 
     /// Returns an id that no node draws twice in an execution, even after a data loss. Use it in place of a random UUID.
     ///
-    /// Unlike [`Context::choose`], it does not branch the search. The check therefore covers only one order of the ids.
-    /// As with random ones, a later id may be smaller than an earlier one. No id is 0.
+    /// Unlike [`Context::choose`], it does not branch the search, which therefore covers only one order of the ids. Each
+    /// walk has a random order. As with random ids, a later one may be smaller than an earlier one. No id is 0.
     ///
     /// # Example
     ///
@@ -228,11 +228,19 @@ impl<N: Node> Context<N> {
     /// }
     /// ```
     pub fn fresh_id(&mut self) -> u64 {
-        let drawn = self.answer.status.fresh_ids;
+        let drawn = u64::from(self.answer.status.fresh_ids);
         self.answer.status.fresh_ids += 1;
-        // The ids go down and up in turn, which exposes a node that takes the greater id for the newer one.
-        let rank = u64::from(drawn ^ 1) + 1;
-        10 * rank + u64::from(self.node)
+        let node = u64::from(self.node);
+        let rank = match self.moment.and_then(|moment| moment.id_seed) {
+            // Three random digits decide the order, and those of the count around them keep the id unique.
+            Some(seed) => {
+                let random = stable_hash(&[seed.into(), node, drawn]) % 1000;
+                (drawn / 1000 * 1000 + random) * 1000 + drawn % 1000
+            }
+            // The ids go down and up in turn, which exposes a node that takes the greater id for the newer one.
+            None => drawn ^ 1,
+        };
+        10 * (rank + 1) + node
     }
 
     /// Ends the step with a violation of the property `assertions`, unless the condition holds.

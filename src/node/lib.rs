@@ -68,6 +68,7 @@ mod pairs;
 mod paths;
 mod properties;
 mod scenario;
+mod sightings;
 mod simulation;
 mod snapshots;
 mod step;
@@ -109,7 +110,9 @@ pub mod internal {
     pub use crate::pairs::{NOT_INDUCTIVE, with_prover};
     pub use crate::properties::{Features, Predicate, check};
     pub use crate::scenario::{CrdtOptions, Delivery, SPECIFICATIONS};
-    pub use crate::simulation::{Instance, LiveRuntime, Machine, Moment, NodeSimulator, Wanted};
+    pub use crate::simulation::{
+        IdOrder, Instance, LiveRuntime, Machine, Moment, NodeSimulator, Wanted,
+    };
     pub use crate::snapshots::Snapshots;
     pub use crate::step::{
         Answer, Event, Failure, Input, MAX_CHOICES, MAX_OPTIONS, MAX_OUTPUTS, NEEDS_TIME, Status,

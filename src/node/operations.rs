@@ -54,6 +54,13 @@ pub struct Summary<'a> {
     pub(crate) returned: Option<usize>,
 }
 
+/// A call that is no read.
+pub(crate) struct Update {
+    pub(crate) id: u32,
+    pub(crate) node: u8,
+    pub(crate) operation: Operation,
+}
+
 impl Operations {
     /// Returns the calls in the order of invocation. They must have been recorded with their sessions.
     #[must_use]
@@ -137,12 +144,15 @@ impl Operations {
         self.0.insert(self.0.len() - later.count(), new);
     }
 
+    /// Returns each call of the data type, after its position.
+    fn invocations(&self) -> impl Iterator<Item = (u64, &Record)> {
+        let calls = (0..).zip(&self.0).filter(|(_, record)| !record.is_reply);
+        calls.filter(|(_, call)| call.body["type"] != "topology")
+    }
+
     /// Returns each call with its reply, and the positions of both.
     fn calls(&self) -> impl Iterator<Item = ((u64, &Record), Option<(u64, &Record)>)> {
-        let records = || (0..).zip(&self.0);
-        let calls = records().filter(|(_, record)| !record.is_reply);
-        let calls = calls.filter(|(_, call)| call.body["type"] != "topology");
-        calls.map(move |call| {
+        self.invocations().map(move |call| {
             (
                 call,
                 (call.0..)
@@ -195,35 +205,75 @@ impl Operations {
         operations.collect()
     }
 
-    /// Returns the history of an execution that has ended with `view` at every node, with a final read of each key.
-    pub(crate) fn final_history(&self, view: &Json) -> Result<Vec<Operation>, String> {
+    /// Like [`Operations::history`], but a call before its node's data loss has an unknown outcome. A replica that answers
+    /// without its peers cannot prevent that the loss undoes an acknowledged update.
+    pub(crate) fn lasting_history(&self) -> Result<Vec<Operation>, String> {
         let mut history = self.history()?;
-        // A final read must have the form of a reply.
-        let view = &view.unmarked();
-        // A replica that answers without its peers cannot prevent that a data loss undoes an acknowledged update.
         for (operation, ((_, call), _)) in history.iter_mut().zip(self.calls()) {
             let is_erased = call.session.is_some_and(|session| session.data_losses > 0);
             if is_erased && operation.outcome == Outcome::Ok {
                 operation.outcome = Outcome::Info;
             }
         }
-        let end = self.0.len() as u64;
-        let keys: IndexSet<_> = history.iter().map(|call| call.key.clone()).collect();
-        for key in keys {
-            let value = match &key {
-                None => &**view,
-                Some(_) if !view.is_object() && !view.is_null() => {
-                    return Err("expected an object with a field for each key".to_owned());
-                }
-                Some(Value::String(key)) => &view[key],
-                Some(key) => &view[key.to_string()],
-            };
-            let mut read = Operation::new("view", "read", ()).mark_final();
-            read.key = key;
-            history.push(read.during(end, end).ok(value.clone()));
-        }
         Ok(history)
     }
+
+    /// Returns the updates of the [lasting history](Operations::lasting_history), if it is valid and has sessions.
+    pub(crate) fn updates(&self) -> Vec<Update> {
+        let history = self.lasting_history().unwrap_or_default().into_iter();
+        let updates = history.zip(self.calls()).filter(|(it, _)| !is_read(it));
+        let updates = updates.filter_map(|(operation, ((_, call), _))| {
+            Some(Update {
+                id: call.id,
+                node: call.session?.node,
+                operation,
+            })
+        });
+        updates.collect()
+    }
+
+    /// Returns the sorted ids of the updates.
+    pub(crate) fn update_ids(&self) -> Vec<u32> {
+        let is_update = |call: &&Record| !call.body["type"].as_str().is_some_and(is_read_function);
+        let updates = self.invocations().map(|(_, call)| call).filter(is_update);
+        let mut ids = Vec::from_iter(updates.map(|call| call.id));
+        ids.sort_unstable();
+        ids
+    }
+
+    pub(crate) fn has_keys(&self) -> bool {
+        let first = self.invocations().next();
+        first.is_some_and(|(_, call)| call.body.get("key").is_some())
+    }
+}
+
+/// Returns a final read of each key of a history that has ended with `view` at every node.
+pub(crate) fn final_reads(
+    history: &[Operation],
+    view: &Json,
+    position: u64,
+) -> Result<Vec<Operation>, String> {
+    // A final read must have the form of a reply.
+    let view = &view.unmarked();
+    let keys: IndexSet<_> = history.iter().map(|call| &call.key).collect();
+    let reads = keys.into_iter().map(|key| {
+        let value = match key {
+            None => &**view,
+            Some(_) if !view.is_object() && !view.is_null() => {
+                return Err("expected an object with a field for each key".to_owned());
+            }
+            Some(key) => &view[field_of(key)],
+        };
+        let mut read = Operation::new("view", "read", ()).mark_final();
+        read.key.clone_from(key);
+        Ok(read.during(position, position).ok(value.clone()))
+    });
+    reads.collect()
+}
+
+/// Returns the name of a key's field in a view.
+pub(crate) fn field_of(key: &Value) -> String {
+    key.as_str().map_or_else(|| key.to_string(), str::to_owned)
 }
 
 impl Record {
@@ -259,7 +309,11 @@ impl Display for Session {
 }
 
 pub(crate) fn is_read(operation: &Operation) -> bool {
-    matches!(&*operation.function, "read" | "get" | "contains")
+    is_read_function(&operation.function)
+}
+
+fn is_read_function(name: &str) -> bool {
+    matches!(name, "read" | "get" | "contains")
 }
 
 fn operation(call: &Record, process: String) -> Result<Operation, String> {

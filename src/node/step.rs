@@ -166,6 +166,8 @@ pub struct Answer {
     pub has_connections: bool,
     /// Whether a program simulates a machine, with a date and with crashes within steps.
     pub has_machine: bool,
+    /// Whether a program has repeated the seed of the order of its fresh ids.
+    pub takes_id_seed: bool,
     /// The place at which the node has crashed within this step, as a phrase.
     pub crashed: Option<String>,
     /// The exceptions that nothing has handled for long, although the program still may.

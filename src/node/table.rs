@@ -78,6 +78,8 @@ pub(crate) struct Memo {
     pub(crate) recorded_reactions: usize,
     /// The timers of the searched model, which checkpoints and other processes get with the facts.
     pub(crate) timer_coverage: Arc<TimerCoverage>,
+    /// Whether a node of a walk has drawn a fresh id.
+    pub(crate) has_live_ids: bool,
 }
 
 impl Table {
@@ -94,6 +96,7 @@ impl Table {
             activity: Activity::default(),
             recorded_reactions: 0,
             timer_coverage: Arc::default(),
+            has_live_ids: false,
         })))
     }
 

@@ -386,6 +386,21 @@ def check_order_of_ids_is_stated(project: Project) -> None:
             project.require(is_stated, f"{model} does not state its order of ids once", report)
 
 
+def check_walks_order_ids_at_random(project: Project) -> None:
+    scenario = project.scenario(nodes=2, calls=1, crdt={"operations": 1, "merges": 1})
+    start = "def start() -> None:\n"
+    # No id of a search is that large.
+    larger = f'{start}    assert node.fresh_id() < "id500"\n'
+    for model in ["node/cluster", "node/crdt"]:
+        arguments = [scenario, model, "--seed=1", "--walks=20", "--depth=5"]
+        with project.edited((start, larger)):
+            project.run("simulate", f"{model} with large ids", 1, *arguments)
+        with project.edited((start, f"{start}    node.fresh_id()\n")):
+            report = " ".join(project.run("simulate", model, 3, *arguments).split())
+        is_stated = "each walk orders fresh ids at random" in report
+        project.require(is_stated, f"the walks of {model} do not state their order", report)
+
+
 def check_simulated_timers(project: Project) -> None:
     calls = [[GENERATE, {"type": "disarm"}, GENERATE]]
     scenario = project.scenario(calls=calls, crashes=1, settle_steps=20)
@@ -409,6 +424,15 @@ def check_fresh_ids(project: Project) -> None:
             ({"inputs": [draw], "fresh_ids": 2, "node": 1, "nodes": 2}, '"id004-1"'),
             ({"inputs": [restart, draw], "fresh_ids": 0, "instance": 0}, {"fresh_ids": 8}),
             ({"inputs": [draw], "instance": 0, "resume": True}, {"fresh_ids": 10}),
+            # A walk's seed orders the ids, and an instance keeps it.
+            ({"inputs": [draw], "fresh_ids": 0, "id_seed": 7}, '"id180-0-0"'),
+            (
+                {"inputs": [draw], "fresh_ids": 0, "id_seed": 0, "node": 1, "nodes": 2},
+                '"id963-0-1"',
+            ),
+            ({"fresh_ids": 0, "id_seed": 7, "instance": 1}, {"id_seed": 7}),
+            ({"inputs": [draw], "instance": 1, "resume": True}, '"id180-0-0"'),
+            ({"inputs": [draw], "fresh_ids": 0}, {"id_seed": None}),
             # An older command neither sends nor accepts the field.
             ({}, {"fresh_ids": None, "view": False}),
             ({"inputs": [draw]}, "needs a newer release"),
@@ -546,6 +570,7 @@ def check_language(concord: Path, language: Language) -> Counts:
         if language.name == "python":
             check_nondeterministic_walks(project)
             check_order_of_ids_is_stated(project)
+            check_walks_order_ids_at_random(project)
         untimed = project.with_fixture(FIXTURES)
         counts |= check_fixture(untimed, CASES)
         check_simulated_choices(untimed)

@@ -46,8 +46,8 @@ Invariant = Callable[[list[Any]], "bool | str"]
 LocalInvariant = Callable[[Any], "bool | str"]
 HistoryInvariant = Callable[[list[Body], list[Any]], "bool | str"]
 _Path = list[Any]
-# A simulated node: its durable and volatile state, timers, time and number of fresh ids.
-_Instance = tuple[Body, Body, dict[str, float | None], float | None, int | None]
+# A simulated node: durable and volatile state, timers, time, and the count and seed of fresh ids.
+_Instance = tuple[Body, Body, dict[str, float | None], float | None, int | None, int | None]
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 _CONTAINERS = (dict, list)
 # The methods that change a node, those that change JSON data, and the functions that end a process.
@@ -92,6 +92,7 @@ class Node:
         self._drawn: list[int] = []
         # The number of ids that the node has drawn, or None if the command does not count them.
         self._fresh_ids: int | None = None
+        self._id_seed: int | None = None
         self._is_handling = False
         self._time: float | None = None
         self._has_read_clock = False
@@ -196,7 +197,8 @@ class Node:
     def fresh_id(self) -> str:
         """Returns an id that no node draws twice, even after a data loss. It replaces `uuid4`.
 
-        A check covers only one order of the ids, in which a later one may be smaller.
+        A search covers one order of the ids, in which a later one may be smaller. Each walk has a
+        random order.
         """
         if not self._is_handling:
             raise RuntimeError("only a handler that concord runs can draw a fresh id")
@@ -204,9 +206,12 @@ class Node:
         if drawn is None:
             raise _Needed({"unsupported": "`fresh_id` needs a newer release of `concord`"})
         self._fresh_ids = drawn + 1
+        index = self.node_ids.index(self.node_id)
+        # The last dash keeps one id from being a prefix of another.
+        if self._id_seed is not None:
+            return f"id{_random(self._id_seed, 8 * drawn + index) % 1000:03}-{drawn}-{index}"
         # The ids go down and up in turn, so that no node can rely on their order.
-        # The dash keeps one id from being a prefix of another.
-        return f"id{(drawn ^ 1) + 1:03}-{self.node_ids.index(self.node_id)}"
+        return f"id{(drawn ^ 1) + 1:03}-{index}"
 
     def now(self) -> float:
         """Returns the virtual milliseconds since the first start. A search has no later time."""
@@ -290,8 +295,10 @@ class Node:
             if self._has_read_clock:
                 observed["view_reads_clock"] = True
             observed["instance"] = instance = request["instance"]
-            kept = (self.durable, self.volatile, self._timers, self._time, self._fresh_ids)
-            self._instances[instance] = kept
+            kept = (self.durable, self.volatile, self._timers, self._time)
+            self._instances[instance] = (*kept, self._fresh_ids, self._id_seed)
+        if request.get("id_seed") is not None:
+            observed["id_seed"] = request["id_seed"]
         optional = {
             "reset": sorted(name for name in self._resets if self._timers.get(name) is not None),
             "local_invariants": sorted(self._local_invariants),
@@ -314,11 +321,12 @@ class Node:
         inputs = request["inputs"]
         # An instance returns only after a step that succeeds, so requests after a failure fail too.
         instance = self._instances.pop(request.get("instance", -1), None)
-        self._fresh_ids = request.get("fresh_ids")
+        self._fresh_ids, self._id_seed = request.get("fresh_ids"), request.get("id_seed")
         if request.get("resume"):
             if instance is None:
                 raise LookupError("an earlier step of this instance has failed")
-            self.durable, self.volatile, self._timers, self._time, self._fresh_ids = instance
+            self.durable, self.volatile, self._timers, self._time = instance[:4]
+            self._fresh_ids, self._id_seed = instance[4:]
         elif request.get("state") is not None:
             self._restore(request["state"])
         elif not (inputs and "durable" in inputs[0]):

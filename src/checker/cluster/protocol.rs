@@ -782,6 +782,8 @@ pub struct Seen<'a, P: Protocol> {
     pub abandoned: &'a [u32],
     /// All nodes after the transition.
     pub hosts: &'a [Arc<Host<P>>],
+    /// The fault budgets of a whole execution.
+    pub faults: Faults,
 }
 
 /// Returns the token of call number `index` of client number `client`.

@@ -626,6 +626,7 @@ impl<P: Protocol> Cluster<P> {
             disk: after.durable(&self.protocol),
             abandoned: observation.abandoned,
             hosts,
+            faults: self.bounds.faults,
         };
         self.protocol.observe(&mut ghost, &seen);
         ghost

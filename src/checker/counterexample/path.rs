@@ -222,6 +222,25 @@ impl Path {
         }
     }
 
+    /// Returns whether the steps from `start` on close only by their digests, and violate a liveness property as a cycle
+    /// once they are repeated. The first lap of a saved cycle may change a history variable that its release lacked.
+    pub(super) fn violates_on_second_lap(
+        &self,
+        model: &Description<'_>,
+        property: usize,
+        start: usize,
+    ) -> bool {
+        let end = self.actions.len();
+        let has_last_digest = |state| model.digest(state) == model.digest(self.last());
+        if start >= end || self.closes(start) || !has_last_digest(&self.states[start]) {
+            return false;
+        }
+        let mut path = self.clone();
+        let mut lap = self.actions[start..].iter();
+        lap.all(|action| path.take(model, action.clone()))
+            && path.objection(model, property, Some(end)).is_none()
+    }
+
     /// Returns whether the steps from `start` on form a cycle.
     pub(crate) fn closes(&self, start: usize) -> bool {
         start < self.actions.len() && self.states[start] == *self.last()

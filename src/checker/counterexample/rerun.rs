@@ -298,7 +298,11 @@ pub fn reproduce(
         }
     };
     let objection = |path: &Path| match property {
-        Some(property) => path.objection(model, property, recorded.cycle_start),
+        Some(property) => {
+            let start = recorded.cycle_start;
+            let recurs = |start| path.violates_on_second_lap(model, property, start);
+            (path.objection(model, property, start)).filter(|_| !start.is_some_and(recurs))
+        }
         None => explains?(model, path.last(), explanation?.unexplained.as_ref()?)
             .then(|| "the model explains the next line of the log".to_owned()),
     };

@@ -93,7 +93,13 @@ const EXPLANATIONS: &[Explanation] = &[
     Explanation {
         text: Is(restriction::ONE_ID_ORDER),
         meaning: "A bug can need the ids to compare in another way.",
-        remedy: "Let `choose` decide the comparison.",
+        remedy: "Run `simulate`, whose walks try other orders, or let `choose` decide the comparison. If walks have \
+            this restriction too, update the node's library.",
+    },
+    Explanation {
+        text: Is(restriction::RANDOM_ID_ORDER),
+        meaning: "The ids compare as random UUIDs would, so the walks can miss a bug that needs a rare order.",
+        remedy: "Take more walks, or let `choose` decide the comparison.",
     },
     Explanation {
         text: Is(restriction::IDEAL_CONNECTIONS),

@@ -19,7 +19,8 @@ use concord_checker::simulator::{
 };
 use concord_checker::{Check, model};
 use concord_node::internal::{
-    CrdtOptions, Delivery, Evaluation, Features, Json, LiveRuntime as _, Table, missing_update,
+    CrdtOptions, Delivery, Evaluation, Features, IdOrder, Json, LiveRuntime as _, Table,
+    missing_update,
 };
 
 use self::live::Live;
@@ -252,7 +253,11 @@ impl Simulator for Validated {
         profile
             .restrictions
             .extend(restrictions.map(|text| (*text).to_owned()));
-        profile.restrictions.extend(self.table.id_restriction());
+        let id_order = IdOrder::of(scope, &*self.sessions);
+        profile
+            .restrictions
+            .extend(id_order.restriction(&self.table));
+        profile.recorded_bound = id_order.recorded_bound();
         profile
     }
 
@@ -265,6 +270,8 @@ impl Simulator for Validated {
     }
 
     fn start(&self, setup: Setup<'_>) -> Box<dyn Execution> {
+        let id_order = IdOrder::of(setup.scope, &*self.sessions);
+        self.sessions.seed_ids(id_order.seed(setup.seed));
         self.simulator.start(setup)
     }
 

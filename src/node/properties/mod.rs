@@ -192,6 +192,9 @@ pub(crate) fn model(table: &Arc<Table>, scenario: &Scenario, features: &Features
         records_sessions: has_history_invariant
             || (scenario.consistencies())
                 .any(|consistency| consistency.level != Level::Linearizable),
+        sighted_type: (scenario.consistencies())
+            .find(|it| scenario.converges && it.level.final_property().is_some())
+            .map(|it| it.model),
         records_unknown_outcomes: scenario.expect.is_some(),
         merges: true,
         has_connections: features.has_connections,

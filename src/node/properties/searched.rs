@@ -14,6 +14,7 @@ use crate::consistency::Consistency;
 use crate::executor::Evaluation;
 use crate::json::Json;
 use crate::operations::Operations;
+use crate::sightings::Sightings;
 use crate::{Model, Scenario};
 
 type State = cluster::State<Adapter>;
@@ -144,16 +145,15 @@ impl Observation for Searched<'_> {
     }
 
     fn view(&self, node: u8) -> Option<&Json> {
-        self.state
-            .machine(node.into())?
-            .state
-            .as_ref()?
-            .view
-            .as_ref()
+        self.state.machine(node.into())?.view()
     }
 
     fn operations(&self) -> &Operations {
         &self.state.ghost().operations
+    }
+
+    fn sightings(&self) -> &Sightings {
+        &self.state.ghost().sightings
     }
 
     fn has_unknown_outcome(&self) -> bool {

@@ -12,6 +12,7 @@ use crate::consistency::{CallsPredicate, Consistency, Unchecked, successful};
 use crate::executor::Evaluation;
 use crate::json::Json;
 use crate::operations::Operations;
+use crate::sightings::Sightings;
 use crate::step::Failure;
 
 pub(crate) const NO_EXCEPTION: &str = "no_exception";
@@ -37,6 +38,8 @@ pub(crate) trait Observation {
     fn view(&self, node: u8) -> Option<&Json>;
 
     fn operations(&self) -> &Operations;
+
+    fn sightings(&self) -> &Sightings;
 
     /// Returns whether a crash has abandoned a call that may or may not take effect.
     fn has_unknown_outcome(&self) -> bool;
@@ -214,7 +217,9 @@ impl Property {
             }
             Property::FinalView(_, consistency) => match agreed_view(cluster) {
                 Some(view) => {
-                    let check = |it: Consistency| it.final_violation(cluster.operations(), view);
+                    let check = |it: Consistency| {
+                        it.final_violation(cluster.operations(), cluster.sightings(), view)
+                    };
                     return cluster.check_history(*consistency, &check);
                 }
                 None => false,

@@ -16,6 +16,7 @@ use crate::operations::Operations;
 use crate::properties::table::{
     self, EXPECTED_VALUE, HistoryCheck, Observation, Premise, Property, QUIESCES,
 };
+use crate::sightings::Sightings;
 use crate::step::Failure;
 
 /// The maximum number of states that the check of one walk's history may search.
@@ -237,6 +238,10 @@ impl Observation for Cluster {
 
     fn operations(&self) -> &Operations {
         &self.operations
+    }
+
+    fn sightings(&self) -> &Sightings {
+        &self.sightings
     }
 
     fn has_unknown_outcome(&self) -> bool {

@@ -32,6 +32,7 @@ use crate::consistency::Level;
 use crate::json::{Json, stable_hash};
 use crate::operations::Operations;
 use crate::scenario::stem;
+use crate::sightings::Sightings;
 use crate::step::{self, Answer, FORGOTTEN_IDS, Status, Timer};
 
 /// The virtual time in nanoseconds at which the clocks stop, after 292 years. Later deadlines could overflow.
@@ -62,6 +63,7 @@ pub(super) struct Cluster {
     /// Whether no event has happened, other than the setting of clocks.
     pub(super) is_new: bool,
     pub(super) operations: Operations,
+    pub(super) sightings: Sightings,
     /// The characters that calls have used for `"$fresh"`.
     pub(super) used_fresh: HashSet<char>,
     /// Whether a crash has abandoned a call that may or may not take effect.
@@ -200,6 +202,7 @@ impl Cluster {
             has_timed_out: false,
             is_new: true,
             operations: Operations::default(),
+            sightings: Sightings::default(),
             used_fresh: HashSet::default(),
             has_unknown_outcome: false,
             turn: None,
@@ -303,18 +306,19 @@ impl Cluster {
         };
         let date = self.plan.machine.map(|_| self.date(node));
         let host = &mut self.hosts[usize::from(node)];
+        let is_start = matches!(
+            input,
+            Some(step::Event::Start | step::Event::Restart { .. })
+        );
         let mut moment = None;
         if input.is_some() || host.answer.view_reads_clock {
             host.known_time = self.now;
             let time = host.clock.read(self.now);
-            let is_start = matches!(
-                input,
-                Some(step::Event::Start | step::Event::Restart { .. })
-            );
             moment = Some(Moment {
                 time,
                 seed: event.seed,
                 fresh_ids: if is_start { host.fresh_ids } else { 0 },
+                id_seed: self.plan.id_order.seed(self.seed),
                 machine: self.plan.machine,
                 date: date.filter(|date| *date != time),
                 crash_point: NonZeroU32::new(event.crash_point),
@@ -340,11 +344,19 @@ impl Cluster {
         if answer.status.fresh_ids < host.fresh_ids {
             abort_check(FORGOTTEN_IDS);
         }
+        if host.fresh_ids == 0 && answer.status.fresh_ids > 0 {
+            self.plan.table.memo().has_live_ids = true;
+        }
         host.fresh_ids = answer.status.fresh_ids;
         let old_view = host.view.take().flatten();
         host.view = (wanted.view && !has_crashed).then(|| answer.status.view.clone());
         let new_view = host.view.as_ref().and_then(Option::as_ref);
         let effect = SideEffect::of_views(old_view.as_ref(), new_view);
+        if let Some(data_type) = self.plan.sighted_type {
+            // A restart shows its view anew, because a data loss has ended the earlier sightings.
+            let before = old_view.as_ref().filter(|_| !is_start);
+            (self.sightings).record(data_type, &self.operations, node, before, new_view);
+        }
         if let Some(view) = &host.view {
             activity::record_view(
                 &mut self.log.activity,
@@ -483,6 +495,7 @@ impl Cluster {
     /// Replaces the disk of a crashed node by its backup, or else by an empty one.
     fn lose_data(&mut self, node: u8) {
         self.operations.end_session(node);
+        self.sightings.forget(node);
         let instance = self.plan.instance(node, self.count(), self.purpose);
         let host = self.host_mut(node);
         host.instance = instance;

@@ -25,6 +25,8 @@ pub struct Moment {
     pub seed: u32,
     /// The value of [`Input::fresh_ids`].
     pub fresh_ids: u32,
+    /// The seed of the order of fresh ids, which is the same throughout a walk. Without one, they have the search's order.
+    pub id_seed: Option<u32>,
     /// The parameters of the node's machine. Without one, the further fields are empty.
     pub machine: Option<Machine>,
     /// The node's date, unless it equals `time`.
@@ -83,6 +85,11 @@ pub trait LiveRuntime: Send + Sync {
     /// Returns whether each step repeats all earlier inputs of its node.
     fn replays(&self) -> bool {
         false
+    }
+
+    /// Returns whether the nodes order their fresh ids by [`Moment::id_seed`].
+    fn takes_id_seed(&self) -> bool {
+        true
     }
 }
 

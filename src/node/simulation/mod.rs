@@ -8,6 +8,7 @@ mod clock;
 mod connections;
 mod execution;
 mod fast_forward;
+mod ids;
 mod instance;
 mod machine;
 mod network;
@@ -22,6 +23,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use concord_checker::checker::Bounds;
 use concord_checker::checker::Omission;
 use concord_checker::cluster::{ClientProgram, Faults};
+use concord_checker::history::Model as DataType;
 use concord_checker::readable::counted;
 use concord_checker::restriction;
 use concord_checker::simulator::Methods;
@@ -29,6 +31,7 @@ use concord_checker::simulator::{
     Activity, EventKind, Execution, Profile, Purpose, Scope, Setup, Simulator, Work,
 };
 
+pub use ids::IdOrder;
 pub(crate) use instance::Local;
 pub use instance::{Instance, LiveRuntime, Moment, Wanted};
 pub use machine::Machine;
@@ -83,6 +86,9 @@ struct Plan {
     /// Whether a property reads the calls and replies.
     records_operations: bool,
     records_sessions: bool,
+    /// The data type of the views, if a property reads what they have shown.
+    sighted_type: Option<DataType>,
+    id_order: IdOrder,
 }
 
 impl Plan {
@@ -255,6 +261,13 @@ impl NodeSimulator {
                 },
             );
         }
+        let machine =
+            Machine::of(scenario, scope, is_default_drift).filter(|_| self.features.has_machine);
+        // A machine's programs draw real UUIDs, from the seeds of their steps.
+        let id_order = match machine {
+            Some(_) => IdOrder::Fixed,
+            None => IdOrder::of(scope, &*self.runtime),
+        };
         Plan {
             premises,
             table: Arc::clone(&self.table),
@@ -262,14 +275,15 @@ impl NodeSimulator {
             scenario: scenario.clone(),
             has_view: self.features.has_view,
             has_connections: self.features.has_connections,
-            machine: Machine::of(scenario, scope, is_default_drift)
-                .filter(|_| self.features.has_machine),
+            machine,
             properties: self.properties.clone(),
             workload,
             faults: Budgets::new(model.bounds.faults, backups, lifts),
             drift_ppm: drift_ppm.unwrap_or(MILLION / 100),
             records_operations: adapter.records_operations,
             records_sessions: adapter.records_sessions,
+            sighted_type: adapter.sighted_type,
+            id_order,
         }
     }
 }
@@ -329,7 +343,7 @@ impl Simulator for NodeSimulator {
             restrictions.push(restriction::ATOMIC_WRITES.to_owned());
         }
         restrictions.extend(scenario.walk_restrictions(plan.drift_ppm, self.table.has_durations()));
-        restrictions.extend(self.table.id_restriction());
+        restrictions.extend(plan.id_order.restriction(&self.table));
         restrictions.push(format!(
             "{} for up to {MAX_CALM_TIMEOUTS} timeouts, or after an idle year",
             restriction::SETTLED_WALK
@@ -351,7 +365,8 @@ impl Simulator for NodeSimulator {
             kinds,
             settle_steps,
             lifted,
-            recorded_bound: plan.machine.map(Machine::recorded_bound),
+            recorded_bound: (plan.machine.map(Machine::recorded_bound))
+                .or(plan.id_order.recorded_bound()),
             has_crash_points: plan.machine.is_some(),
             premises: premises.map(|it| it.omission).collect(),
             is_audited: scenario.audit,

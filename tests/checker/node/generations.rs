@@ -1,6 +1,7 @@
 //! Tests of fresh ids and restored backups.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
 use std::time::Duration;
 
 use concord_checker::history::Model as DataType;
@@ -125,11 +126,14 @@ fn walks_pass_only_a_fresh_generation() {
 
 #[test]
 fn pass_states_its_backups_and_its_order_of_ids() {
-    for (arguments, code) in [("check --strict", 0), (SIMULATE, 3)] {
+    for (arguments, code, order) in [
+        ("check --strict", 0, "one order of fresh ids"),
+        (SIMULATE, 3, "each walk orders fresh ids at random"),
+    ] {
         let check = counters(Generation::Fresh, 1).check();
         let output = command(vec![model("counter", check)], arguments, code);
         assert!(output.contains("backups=1"), "{output}");
-        assert!(output.contains("one order of fresh ids"), "{output}");
+        assert!(output.contains(order), "{output}");
     }
 }
 
@@ -240,6 +244,67 @@ fn no_id_is_drawn_twice() {
             assert!(!walked.has_violation(), "{walked}");
         }
     }
+}
+
+/// Returns two nodes whose views are their first ids, with the invariant that these are in a given order.
+fn ordered_drawers(is_ascending: bool) -> Nodes<Drawer> {
+    let nodes = Nodes::<Drawer>::cloned(draws(&[&[()], &[()]])).config(Mode::Saves);
+    nodes.invariant("ordered", move |views| {
+        let ids = views[0].flatten().zip(views[1].flatten());
+        ids.is_none_or(|(a, b)| (a < b) == is_ascending)
+    })
+}
+
+#[test]
+fn walks_try_both_orders_of_the_ids_of_two_nodes() {
+    ordered_drawers(true).run().assert_holds();
+    for is_ascending in [true, false] {
+        let walked = ordered_drawers(is_ascending).simulate(Walks::mixed(1, 30));
+        assert_eq!(walked.verdict("ordered"), Verdict::Violated, "{walked}");
+    }
+}
+
+#[test]
+fn walks_try_every_order_of_three_ids_of_one_node() {
+    for order in [
+        [0, 1, 2],
+        [0, 2, 1],
+        [1, 0, 2],
+        [1, 2, 0],
+        [2, 0, 1],
+        [2, 1, 0],
+    ] {
+        let nodes = Nodes::<Drawer>::cloned(draws(&[&[()]])).config(Mode::Saves);
+        let nodes = nodes.history_invariant("unordered", move |calls, _| {
+            let mut replies = calls.iter().flat_map(|call| &call.reply);
+            replies.all(|ids| !order.map(|index| ids[index]).is_sorted())
+        });
+        let walked = nodes.simulate(Walks::mixed(1, 60));
+        assert_eq!(walked.verdict("unordered"), Verdict::Violated, "{walked}");
+    }
+}
+
+#[test]
+fn saved_walk_keeps_its_order_of_ids() {
+    let folder = TempDir::new().unwrap();
+    let out = folder.path().display();
+    let models = || vec![model("counter", ordered_drawers(true).check())];
+    command(models(), &format!("{SIMULATE} --out {out}"), 1);
+    let output = command(models(), &format!("rerun {out}"), 0);
+    assert!(output.contains("confirmed"), "{output}");
+
+    // A file of an earlier release lacks the bound, and has the order of the search.
+    let path = fs::read_dir(&folder)
+        .unwrap()
+        .next()
+        .unwrap()
+        .unwrap()
+        .path();
+    let mut saved: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+    let bounds = saved["bounds"].as_object_mut().unwrap();
+    bounds.remove("random_ids").unwrap();
+    fs::write(&path, saved.to_string()).unwrap();
+    command(models(), &format!("rerun {out}"), 1);
 }
 
 #[test]

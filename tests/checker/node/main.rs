@@ -18,6 +18,7 @@ mod pairs;
 mod reduction;
 mod rerun;
 mod restrictions;
+mod sightings;
 mod simulate;
 mod sources;
 mod stalls;
