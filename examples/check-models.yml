@@ -45,11 +45,11 @@ jobs:
         with:
           path: ${{ env.CACHED }}
           key: ${{ steps.cache.outputs.cache-primary-key }}
-      # Fails on a violation or a warning (exit code 1), and if a limit cuts the check short (3). A strict check does the
+      # Fails on a violation (exit code 1), and if a check is cut short or exercises too little (3). A check does the
       # same work on every runner. With --timeout, it could go on until that has passed.
       - timeout-minutes: 25
         run: >-
-          cargo run --locked --release --bin "$PROGRAM" -- check --strict
+          cargo run --locked --release --bin "$PROGRAM" -- check
           --partition ${{ matrix.shard }}/${{ strategy.job-total }}
           --junit junit.xml --out counterexamples
       - uses: actions/upload-artifact@v7

@@ -1,4 +1,4 @@
-# Checks the node on every commit. A violation fails the job, and so does a warning.
+# Checks the node on every commit. A violation fails the job, and so does an inconclusive check.
 name: concord
 
 on: [push, pull_request]
@@ -16,10 +16,10 @@ jobs:
       # If the node has dependencies, install them here too.
       - run: @INSTALL@
       - working-directory: @FOLDER@
-        # A strict check does the same work on every runner. With --timeout, it could go on until that has passed.
+        # A check does the same work on every runner. With --timeout, it could go on until that has passed.
         timeout-minutes: 25
         run: >-
-          concord check --node "@NODE@" --scenario scenario.toml --strict
+          concord check --node "@NODE@" --scenario scenario.toml
           --junit "$RUNNER_TEMP/junit.xml" --out "$RUNNER_TEMP/counterexamples"
       - uses: actions/upload-artifact@v7
         if: ${{ !cancelled() }}
