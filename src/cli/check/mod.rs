@@ -113,7 +113,7 @@ pub struct Check {
     max_states: Option<u64>,
 
     /// Maximum time for all runs together, in seconds. The smallest models finish first. The audit of a node can take
-    /// as long again, and the hint about growing state and the audit of the walks can each take a further quarter. A
+    /// as long again, or 30 seconds before a pass, and the hint about growing state and the audit of the walks can each take a further quarter. A
     /// running handler ends first, and a counterexample is still replayed. A Rust model that does not return is
     /// reported as inconclusive after five more seconds, or a twentieth of the running time if that is longer.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]

@@ -134,9 +134,12 @@ enum Workload {
 }
 
 impl Workload {
-    /// Returns whether a simulation without a call has an omission. Only `calls = 0` asks for none.
+    /// Returns whether a simulation without a call has an omission. Only `calls = 0` and empty lists ask for none.
     fn expects_calls(&self) -> bool {
-        !matches!(self, Workload::Free(_, Some(0)))
+        match self {
+            Workload::Listed(clients) => clients.iter().any(|client| !client.calls.is_empty()),
+            Workload::Free(_, max) => *max != Some(0),
+        }
     }
 }
 

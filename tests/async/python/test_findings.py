@@ -43,7 +43,7 @@ def test_time_passes_in_an_idle_system(tools: Tools) -> None:
     assert "violates converges" in tools.simulate("expiry.py --stuck", {"calls": 0}, code=VIOLATED)
 
 
-def test_simulation_without_calls_warns(tools: Tools) -> None:
+def test_simulation_without_calls_says_so(tools: Tools) -> None:
     report = tools.simulate("lease.py 10", {"converges": False}, "--walks=1", code=NOTHING_FOUND)
     assert "no call is made" in report
 

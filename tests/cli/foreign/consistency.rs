@@ -35,7 +35,7 @@ type Case<'a> = (&'a str, &'a str, &'a str, &'a str);
 fn assert_cases(code: i32, cases: &[Case<'_>]) {
     for (store, calls, keys, text) in cases {
         println!("{store}: {calls}, {keys}");
-        let ran = project(calls, keys).check(&format!("store-{store}"), "--strict");
+        let ran = project(calls, keys).check(&format!("store-{store}"), "");
         assert_ran(&ran, code, &[text]);
     }
 }
@@ -95,13 +95,12 @@ fn final_view_must_have_the_acknowledged_updates() {
 
 #[test]
 #[rustfmt::skip]
-fn level_that_checks_nothing_warns() {
-    assert_cases(1, &[
+fn level_that_checks_nothing_is_inconclusive() {
+    assert_cases(3, &[
         ("set", "r +1", "'causal':'set'", "no read sees an update"),
         ("set", "+1 | r", "'causal':'set'", "no two calls to one node succeed"),
         ("kv", "w1=1 r2", "'eventual':'kv','read_your_writes':true", "`read_your_writes` is vacuous"),
         ("set", "+1 r", "'eventual':'set','monotonic_reads':true", "`monotonic_reads` is vacuous"),
-        ("set", "+1 r", "'eventual':'set','converges':false", "`eventual_final_view` is not checked"),
     ]);
 }
 

@@ -118,10 +118,10 @@ fn call_ids_are_unique_across_nodes_and_restarts() {
 
 #[test]
 fn node_gets_only_calls_that_it_offers() {
-    assert_checks("passive", "", "", 1, &["replicas_compared"]);
-    let warning = "concurrent updates were never compared";
-    assert_checks("one_writer", "", "", 0, &[warning]);
-    assert_checks("one_writer", "", "--strict", 1, &[warning]);
+    assert_checks("passive", "", "", 3, &["replicas_compared"]);
+    let omission = "concurrent updates were never compared";
+    assert_checks("one_writer", "", "", 3, &[omission]);
+    assert_checks("one_writer", "", "--allow no_concurrency", 0, &[omission]);
 }
 
 #[test]
@@ -173,15 +173,27 @@ fn exit_during_the_healing_of_a_violation_does_not_lose_it() {
 #[test]
 fn state_overtakes_the_message_of_a_call_by_default() {
     let keys = "operations = 2\nmerges = 2";
-    let flags = "--strict --bound replicas=2";
+    let flags = "--bound replicas=2";
     assert_checks("syncs_and_responds", keys, flags, 0, &["overtaken"]);
-    assert_checks("syncs_and_recounts", keys, flags, 1, &["overtakes"]);
+    assert_checks(
+        "syncs_and_recounts",
+        keys,
+        flags,
+        1,
+        &["a sync has overtaken"],
+    );
     let explicit = format!("{keys}\nduplicates = 0");
     assert_checks("syncs_and_recounts", &explicit, flags, 0, &[]);
     // Without `delivery`, only syncs are duplicated.
     let repeating = format!("{keys}\nduplicates = 1");
     assert_checks("syncs_and_responds", &repeating, flags, 0, &["overtaken"]);
-    assert_checks("syncs_and_recounts", &repeating, flags, 1, &["overtakes"]);
+    assert_checks(
+        "syncs_and_recounts",
+        &repeating,
+        flags,
+        1,
+        &["a sync has overtaken"],
+    );
 }
 
 #[test]

@@ -292,7 +292,7 @@ fn workflow_is_at_the_root_and_quotes_its_folder() {
         "--git https://host/concord concord",
         "actions/setup-go@",
         "--node \"go run .\"",
-        "--scenario scenario.toml --strict\n",
+        "--scenario scenario.toml\n",
     ] {
         assert!(workflow.contains(part), "{workflow}");
     }

@@ -261,7 +261,7 @@ fn scenario_properties_hold_or_report_their_values() {
         ("operations-once", "calls = [[1, 1], []]\nduplicates = 1", "", 1, &["a reads 2, b reads 3"]),
         ("snapshot", "calls = [[1], []]\nfast_timers = true", "", 0, &["PASS  1 run, 1 "]),
         // Acknowledgements neither pile up, nor keep their sender's timer from firing.
-        ("acknowledges", three, "--max-states 500000", 0, &[]),
+        ("acknowledges", three, "--max-states 500000", 3, &[]),
         ("offers", "[crdt]", "", 2, &["needs `merges` or `requests`"]),
         ("chooses", three, "", 0, &[]),
         ("chooses_first", "calls = [[1], []]", "", 0, &[]),
@@ -276,18 +276,19 @@ fn scenario_properties_hold_or_report_their_values() {
         ("assertion", SMALL, "--property no_exception", 1, &["assertions is violated"]),
         ("snapshot", SMALL, "", 0, &["verified for this cluster and any number of losses, duplicates and partitions"]),
         ("snapshot", SMALL, "--method search", 0, &["restrictions: at most 2 messages of a timer per link\n"]),
-        ("snapshot", SMALL, "--max-states 400", 0, &["at most 1 message", "timer_messages=2 searched only up to 400 states"]),
+        ("snapshot", SMALL, "--max-states 400", 3, &["at most 1 message", "timer_messages=2 searched only up to 400 states"]),
         // A time limit searches in rounds of growing size, which must not end the second search early.
         ("snapshot", FAULTY, "--timeout 600 --method search", 0, &["at most 2 messages"]),
         ("snapshot", "calls = [[1], []]\nslow_timers = true", "", 0, &["restrictions: timers wait for all messages\n"]),
         ("snapshot", "calls = [[1], []]\norder = 'fifo'\nfast_timers = true", "--method search", 0, &["restrictions: equal messages merged\n"]),
         ("snapshot", "calls = [[1], []]\ndata_losses = 1\nexpect = 1", "", 1, &["lose_data a"]),
-        ("operations-once", "calls = [[], []]\nlosses = 1", "--strict", 1, &["fault never injected: losses=1"]),
-        ("register-forwards", "calls = [[{ type = 'write', value = 1 }]]\nlinearizable = 'register'", "--strict", 1, &["no read returns"]),
-        ("register-forwards", register, "--max-states 3", 3, &["`converges` is not checked"]),
-        ("snapshot", "calls = [[1], []]", "--bound replicas=1", 0, &["no two replicas were compared"]),
-        ("snapshot", "calls = [[1], []]", "--bound replicas=1 --strict", 1, &["no two replicas were compared"]),
-        ("register-forwards", register, "", 0, &["`converges` is not checked"]),
+        ("operations-once", "calls = [[], []]\nlosses = 1", "", 3, &["fault never injected: losses=1"]),
+        ("register-forwards", "calls = [[{ type = 'write', value = 1 }]]\nlinearizable = 'register'", "", 3, &["no read returns"]),
+        ("register-forwards", register, "--max-states 3", 3, &["`converges` needs a `view`"]),
+        ("snapshot", "calls = [[1], []]", "--bound replicas=1", 0, &["--bound waives vacuous:converges"]),
+        ("snapshot", "calls = [[1], []]", "--bound replicas=1 --strict", 3, &["no two replicas were compared"]),
+        ("register-forwards", register, "", 3, &["`converges` needs a `view`"]),
+        ("register-forwards", register, "--allow no_view", 0, &["allowed no_view"]),
         ("register-forwards", register, "--bound losses=1", 1, &["calls_return is violated", "at b never gets a reply"]),
         ("register-stale", register, "", 1, &["linearizable is violated in 2 steps"]),
         ("offers", crdt, "--bound replicas=3 --bound operations=2", 0, &[]),
@@ -429,7 +430,13 @@ fn audit_names_a_dependence_on_the_order_of_keys() {
 #[test]
 fn audit_reports_that_its_time_limit_cut_it_short() {
     let project = Project::new("calls = [[1], []]");
-    let check = |flags| project.check("slow_replay", &format!("--timeout 1{flags}"));
+    // A pass gets the whole audit, so the search must end early.
+    let check = |flags| {
+        project.check(
+            "slow_replay",
+            &format!("--timeout 1 --max-states 20{flags}"),
+        )
+    };
     assert!(check("").output.contains("audit, cut short: "));
     let document = check(" --format json").document();
     assert_valid(&document);

@@ -189,5 +189,6 @@ fn crdt_check_states_that_it_ignores_durations_and_history_invariants() {
         "timers fire only to sync, all at once",
         "`history_invariants` are not checked",
     ];
-    assert_ran(&ran, 0, &parts);
+    // The node's view never changes, so it has no concurrent updates.
+    assert_ran(&ran, 3, &parts);
 }
