@@ -52,7 +52,7 @@ pub(crate) fn stateright_finds_the_same_states_and_verdicts(system: &System) {
     } in &searches[..count]
     {
         match smaller(system, subject.name()) {
-            Some(subject) => compare(&*subject, &check(&*subject, None, &limits(1)).0.run),
+            Some(subject) => compare(&*subject, &check(&*subject, None, &limits(1)).run),
             None => compare(&**subject, &outcome.run),
         }
     }

@@ -36,7 +36,7 @@ fn assert_code(mapping: &str, text: &str, flags: &str, code: u8) -> String {
         directory.path().display()
     );
     let models = [concord_checker::model("q", queue(3, 3))];
-    command(&models, arguments.trim_end(), code.into());
+    command(&models, arguments.trim_end(), code);
     validated.to_string()
 }
 
