@@ -184,6 +184,8 @@ impl Campaign<'_> {
         }
 
         let mut sample = tally.sample;
+        // The walks can reveal a restriction, for example by drawing a fresh id.
+        sample.sampling.restrictions = self.simulator.profile(&system.scope).restrictions;
         // The restrictions of a data type say which faults it has, because its duplicates are no events of their own.
         if !system.profile.kinds.contains(&EventKind::Apply) {
             let faults = FAULTS.iter();
@@ -426,7 +428,6 @@ impl Tally {
         let kinds = system.profile.kinds.iter();
         let mut sampling = Sampling::with_seed(seed);
         sampling.settle_steps = system.profile.settle_steps;
-        sampling.restrictions = system.profile.restrictions.clone();
         let sample = Sample {
             sampling,
             findings: Vec::new(),
