@@ -85,11 +85,16 @@ fn report_states_that_a_large_space_was_sampled() {
     let models = [model("count", count_to(800_000))];
     command(
         &models,
-        "check",
+        "check --threads 1",
         0,
         "64-bit fingerprint, and a sample by Eq",
     );
-    command(&models, "check --exact", 0, "states compared exactly");
+    command(
+        &models,
+        "check --threads 1 --exact",
+        0,
+        "states compared exactly",
+    );
 }
 
 #[test]

@@ -18,12 +18,8 @@ use super::spec::SpecificationInfo;
 use super::state::State;
 use crate::restriction;
 
-/// The message of the omission for a check that has not reached `replicas_compared`.
-pub(crate) const NOTHING_COMPARED: &str = "no two replicas were compared after an exchange; use at least 2 replicas, let \
-    `ops` offer an operation, and let `apply` return a message, or allow `merges`, `deltas`, `requests` or `sessions`";
-
 /// The message of the omission for a check that has compared only sequential updates.
-pub(super) const NO_CONCURRENCY: &str = "concurrent updates were never compared; allow two operations, and enough syncs to exchange them";
+pub(super) const NO_CONCURRENCY: &str = "concurrent updates were never compared; allow two operations that change the value, and enough syncs to exchange them";
 
 /// Returns the ways in which the model is smaller than a real system.
 pub(super) fn restrictions(model: &ConvergenceModel) -> Vec<String> {

@@ -68,11 +68,8 @@ use std::hash::Hash;
 
 pub use bounds::Delivery;
 pub use convergence::Convergence;
-pub(crate) use coverage::NOTHING_COMPARED;
 pub use model::ConvergenceModel;
 pub use networks::{Network, NetworkTable};
-#[doc(hidden)]
-pub use properties::COMPARED;
 pub use report::{Exhaustive, Report, Sampled};
 pub use schedule::Schedule;
 #[cfg(feature = "proptest")]

@@ -1,5 +1,6 @@
 //! The properties that every CRDT check has: convergence, absence of panics, and the user's specifications and invariants.
 
+pub(super) use crate::engine::vacuity::COMPARED;
 use concord_search::model::{Claim, Predicate, Stated};
 
 use super::history::Input;
@@ -9,9 +10,6 @@ use super::{diagnosis, invariant};
 
 pub(super) const CONVERGES: &str = "converges";
 pub(super) const NO_PANIC: &str = "no_panic";
-/// The name of the `sometimes` property that two replicas were compared. For `concord-cli`; not part of the public API.
-#[doc(hidden)]
-pub const COMPARED: &str = "replicas_compared";
 
 type Explainer = fn(&ConvergenceModel, &State) -> String;
 

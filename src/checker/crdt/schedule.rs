@@ -7,12 +7,12 @@ use concord_search::model::Checkable as _;
 
 use super::action::Kind;
 use super::bounds::Delivery;
-use super::coverage::NOTHING_COMPARED;
 use super::live::Reach;
 use super::model::ConvergenceModel;
 use super::run::describe;
 use super::violation::Violation;
 use crate::engine::simulation::shrink::Shrinker;
+use crate::engine::vacuity::NOTHING_COMPARED;
 
 /// A list of choices that selects one execution of a replicated type.
 /// [`Convergence::replay`](super::Convergence::replay) runs it.

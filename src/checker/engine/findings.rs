@@ -18,8 +18,7 @@ use concord_search::simulator::Activity;
 use super::plan::Change;
 use super::report::{PropertyVerdict, Reference, Run, Strategy};
 use super::simulation::Coverage;
-use super::vacuity;
-use crate::crdt::COMPARED;
+use super::vacuity::{self, COMPARED};
 
 /// The result of a run: its report, its counterexamples, and the limit that ended it.
 #[derive(Clone, Debug)]

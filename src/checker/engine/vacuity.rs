@@ -8,7 +8,12 @@ use concord_search::simulator::{Fact, Methods};
 
 use super::findings::{Findings, Job};
 use super::report::Run;
-use crate::crdt;
+
+/// The name of a data type's `sometimes` property that two replicas were compared.
+pub(crate) const COMPARED: &str = "replicas_compared";
+/// The message of the omission for a check that has not reached [`COMPARED`].
+pub(crate) const NOTHING_COMPARED: &str = "no two replicas were compared after an exchange; use at least 2 replicas, let \
+    `ops` offer an operation, and let `apply` return a message, or allow `merges`, `deltas`, `requests` or `sessions`";
 
 /// Rejects an invalid model, or a variant that expects a violation of an unknown or `sometimes` property.
 pub(super) fn validate(model: &Description<'_>, job: Job<'_>) {
@@ -50,6 +55,11 @@ pub(super) fn of_search(model: &Description<'_>, explored: &Explored, run: &Run)
             let why = "it constrains transitions, and the model has none; enable an action";
             omissions.push(Omission::vacuous(property.doc.name, why));
         }
+    }
+    // Data types and nodes say more precisely what has not happened.
+    if run.states == 1 && model.schema().simulator.is_none() {
+        let message = "the model never leaves its initial state; enable an action that changes it";
+        omissions.push(Omission::new("no_change", message));
     }
     omissions.extend(unwitnessed(model, run, &|index| {
         let is_ahead = explored.ahead.reached & model.compiled.claims[index].mask() != 0;
@@ -100,8 +110,8 @@ pub(super) fn untaken_action(kind: &str) -> Omission {
 
 /// Returns the omission for a `sometimes` property that no state satisfies.
 pub(crate) fn unreached(property: &str) -> Omission {
-    let message = if property == crdt::COMPARED {
-        crdt::NOTHING_COMPARED.to_owned()
+    let message = if property == COMPARED {
+        NOTHING_COMPARED.to_owned()
     } else {
         format!("no state satisfies `{property}`; check the model, or raise the bounds")
     };

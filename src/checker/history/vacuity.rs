@@ -55,6 +55,30 @@ impl History {
                  record the times with a running clock",
             );
         }
+        if !has_sessions && report.omissions.is_empty() && self.reads_only_initial_values(report) {
+            report.omit(
+                "no_read",
+                "no read follows or overlaps an update of its key, so only initial values were compared; \
+                 read a key after its update",
+            );
+        }
+    }
+
+    /// Returns whether only reads have constrained the verdict, each of which has ended before its key was updated.
+    fn reads_only_initial_values(&self, report: &Report) -> bool {
+        let mut reads = 0;
+        for indices in &FinalReads::new(self, true).keys {
+            let operations = indices.iter().map(|index| &self.operations[*index]);
+            let (queries, updates): (Vec<_>, Vec<_>) = operations
+                .filter(|operation| is_relevant(operation))
+                .partition(|operation| is_query(operation));
+            let first_update = updates.iter().map(|it| it.invoked.position).min();
+            if first_update.is_some_and(|start| queries.iter().any(|read| read.end() >= start)) {
+                return false;
+            }
+            reads += queries.len();
+        }
+        report.counts.constraining <= reads
     }
 
     /// Returns whether reads are marked as final, but none of them succeeded.

@@ -186,6 +186,11 @@ pub(crate) fn omissions(
     is_exhaustive: bool,
 ) -> Vec<Omission> {
     let mut omissions = Vec::from_iter(missing_update(activity));
+    if omissions.is_empty() && scenario.converges && !activity.has(&Fact::Changed) {
+        let message = "no node's data ever changes, so the views converge trivially; \
+            add an update to the calls, or set `converges = false`";
+        omissions.push(Omission::new("no_change", message));
+    }
     omissions.extend(replies::omission(activity));
     if activity.has(&Fact::Connecting) && !activity.has(&Fact::Accepted) {
         omissions.push(Omission::new("no_connection", NO_CONNECTION));

@@ -100,7 +100,12 @@ fn broken(logs: &[String]) -> Option<Rule> {
     let histories = logs.iter().filter_map(|log| {
         let (replayed, history) =
             together::replay("log", Cursor::new(log)).expect("it is in memory");
-        assert_eq!(replayed.verdict(), "conforms", "{replayed:?}");
+        let expected = if replayed.steps == 0 {
+            "inconclusive"
+        } else {
+            "conforms"
+        };
+        assert_eq!(replayed.verdict(), expected, "{replayed:?}");
         history
     });
     let judged = together::judge(&Vec::from_iter(histories));

@@ -76,6 +76,21 @@ fn property_selection_keeps_the_deadlock_flag() {
 }
 
 #[test]
+fn history_whose_reads_cannot_see_an_update_is_inconclusive() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("history.jsonl");
+    let arguments = format!("history --model kv {}", file.display());
+    let write = r#"{"process":0,"f":"write","key":"x","input":1,"call":2,"return":3}"#;
+    for (key, [call, end], code) in [("x", [0, 1], 3), ("y", [4, 5], 3), ("x", [1, 4], 0)] {
+        let times = format!(r#""call":{call},"return":{end}"#);
+        let read = format!(r#"{{"process":1,"f":"read","key":"{key}","output":null,{times}}}"#);
+        fs::write(&file, format!("{write}\n{read}\n")).unwrap();
+        command(&[], &arguments, code);
+        command(&[], &format!("{arguments} --allow no_read"), 0);
+    }
+}
+
+#[test]
 fn history_without_a_successful_read_is_inconclusive() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("history.jsonl");

@@ -54,7 +54,7 @@ fn network_table_reports_the_weakest_safe_networks() {
     );
     assert_eq!(weakest(rga(false)), ["causal order, no duplicates"]);
     assert_eq!(weakest(naive_set().operations(3)), [""; 0]);
-    let merged = Bag::check(|_, _| {}).merges(1, Bag::value).operations(2);
+    let merged = Bag::check(|_, _| {}).merges(2, Bag::value).operations(2);
     let merged = merged.delivery(Delivery::Never);
     assert_eq!(weakest(merged), ["sync only, with duplicates"]);
 

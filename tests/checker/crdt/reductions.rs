@@ -6,7 +6,7 @@ use std::hash::{BuildHasher, Hash};
 use std::sync::{Arc, Mutex};
 
 use concord::checker::{Counterexample, Walks};
-use concord::crdt::{COMPARED, Convergence, ConvergenceModel, Delivery, Replicated};
+use concord::crdt::{Convergence, ConvergenceModel, Delivery, Replicated};
 use concord::{Check, Verdict};
 use foldhash::quality::FixedState;
 use fuzzer::{sized, soak};
@@ -209,7 +209,7 @@ fn reductions_and_walks_preserve_verdicts_on_random_types() {
         let unreduced = reduced.clone().unreduced();
         let [reduced, unreduced] = [reduced, unreduced].map(|model| Check::new(model).run());
         assert_eq!(reduced.error(), None, "{context}");
-        for property in [CONVERGES, COMPARED] {
+        for property in [CONVERGES, "replicas_compared"] {
             let verdicts = [&reduced, &unreduced].map(|it| it.verdict(property));
             assert_eq!(verdicts[0], verdicts[1], "{context}\n{unreduced}");
         }

@@ -102,7 +102,8 @@ fn duplicated_field_is_an_error_only_if_it_is_needed() {
         let text = format!(
             "{{\"f\":\"read\",\"call\":0,\"return\":1,\"value\":null}}\n{{{record},\"call\":2,\"return\":3}}\n"
         );
-        Ok::<_, LogError>(check(&History::parse("h", text.as_bytes())?, Model::Register).verdict)
+        let history = History::parse("h", text.as_bytes())?.allow("no_read");
+        Ok::<_, LogError>(check(&history, Model::Register).verdict)
     };
     let error = check(r#""f":"read","value":1,"value":null"#).unwrap_err();
     assert!(error.why.contains("`value` is duplicated"), "{error}");

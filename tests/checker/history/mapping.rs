@@ -326,6 +326,7 @@ fn etcd_example_checks_the_values_and_the_omissions_of_scans() {
             success(),
         );
         etcd.transaction(&[("b", Some("2"), 0), ("c", None, 0)], success());
+        etcd.get("a", Some("1"), 0);
         let mut input = json!({"Type": "range", "Range": {"Start": "b", "End": "e", "Limit": 0, "Revision": 0}});
         etcd.push(input.clone(), json!({"Range": null, "Error": "timeout"}));
         for (name, value) in options.as_object().unwrap() {

@@ -40,7 +40,11 @@ fn independent_tuples_are_keys_and_other_pairs_are_values() {
         )
     };
     assert_eq!(verdict(&log("[1 nil]", "[1 5]")), Conformance::Conforms);
-    assert_eq!(verdict(&log("[2 nil]", "[2 nil]")), Conformance::Conforms);
+    // The read of another key cannot see the write.
+    assert_eq!(
+        verdict(&log("[2 nil]", "[2 nil]")),
+        Conformance::Inconclusive
+    );
     assert_eq!(verdict(&log("[2 nil]", "[2 5]")), Conformance::Refused);
     assert_eq!(verdict(&log("nil", "[1 5]")), Conformance::Conforms);
     assert_eq!(verdict(&log("nil", "[2 nil]")), Conformance::Refused);

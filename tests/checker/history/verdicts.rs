@@ -191,7 +191,6 @@ fn history_is_inconclusive_if_updates_were_attempted_and_none_took_effect() {
             vec![write(0).failed(), write(1).ok(()), read(2).ok(1)],
             false,
         ),
-        (vec![read(0).failed(), read(1), read(2).ok(())], false),
     ] {
         let history = History::from_iter(operations);
         for report in [
@@ -265,8 +264,15 @@ fn equal_times_are_inconclusive_only_if_they_hide_an_order_that_matters() {
         (unset_calls.collect(), true),
         (vec![write(0, 5), read(1, 5).ok(())], false),
         (vec![write(0, 0), read(0, 0).ok(1)], false),
-        (vec![write(0, 0).key(0), read(1, 0).key(1).ok(())], false),
-        (vec![read(0, 0).ok(()), read(1, 0).ok(())], false),
+        (
+            vec![
+                write(0, 0).key(0),
+                read(0, 0).key(0).ok(1),
+                read(1, 0).key(1).ok(()),
+                read(2, 0).key(1).ok(()),
+            ],
+            false,
+        ),
     ] {
         let report = check(&History::from_iter(operations), Model::Register);
         assert_omits(&report, "no_order", is_vacuous);

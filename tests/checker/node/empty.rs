@@ -80,9 +80,10 @@ impl<const CONNECTS: bool> Node for Scripted<CONNECTS> {
     }
 }
 
+/// Returns a check of these nodes, which need not change their numbers.
 fn scripted(scenario: Scenario, script: Script) -> Check<Model> {
     let nodes = Nodes::<Scripted>::cloned(scenario).config(script);
-    nodes.check().threads(1)
+    nodes.check().threads(1).allow("no_change")
 }
 
 fn scenario(text: &str) -> Scenario {
@@ -104,7 +105,10 @@ fn assert_omission(checked: &Checked<Model>, omission: Option<&str>) {
         assert!(checked.to_string().contains(&line), "{checked}");
         assert!(!checked.holds(), "{checked}");
     } else {
-        assert_eq!(checked.omissions(), [], "{checked}");
+        assert!(
+            checked.omissions().iter().all(|it| it.is_allowed),
+            "{checked}"
+        );
     }
 }
 
@@ -203,6 +207,27 @@ fn view_that_changes_apart_from_failed_updates_keeps_the_omission() {
 }
 
 #[test]
+fn nodes_whose_data_never_changes_converge_only_trivially() {
+    let ignores: Script = |_, input, context| {
+        if let Input::Call(id, _) = input {
+            context.broadcast(());
+            context.reply(id, json!("ok"));
+        }
+    };
+    let cases = [
+        ("calls = 1", ignores, true),
+        ("calls = 0", gossips, true),
+        ("calls = 1\nconverges = false", ignores, false),
+    ];
+    for (text, script, is_trivial) in cases {
+        let nodes = || Nodes::<Scripted>::cloned(scenario(text)).config(script);
+        let omission = is_trivial.then_some("no node's data ever changes");
+        assert_omission(&nodes().run(), omission);
+        assert_omission(&nodes().simulate(walks()), omission);
+    }
+}
+
+#[test]
 fn update_that_fails_in_a_later_step_is_an_omission() {
     let times_out: Script = |pending, input, context| match input {
         Input::Call(id, _) => {
@@ -235,7 +260,7 @@ fn connections_are_an_omission_only_if_all_are_refused() {
     ];
     for (script, omission) in cases {
         let nodes = || Nodes::<Scripted<true>>::cloned(scenario("nodes = 1\ncalls = 0"));
-        let check = || nodes().config(script).check().threads(1);
+        let check = || nodes().config(script).check().threads(1).allow("no_change");
         assert_omission(&check().run(), omission);
         assert_omission(&check().simulate(walks()), omission);
     }
@@ -286,7 +311,7 @@ fn property_that_no_walk_decides_is_unchecked_and_fails_a_strict_simulation() {
         (diverges, "--strict", 1),
         (gossips, "--strict", 3),
     ] {
-        let check = Nodes::<Scripted>::cloned(bounded()).config(script).check();
+        let check = scripted(bounded(), script);
         let arguments = format!("simulate gossip --walks 3 {flag}");
         command(vec![model("gossip", check)], &arguments, code);
     }

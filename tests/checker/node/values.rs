@@ -164,7 +164,11 @@ fn harmless_conversions_are_accepted_in_every_place() {
         Sample::Ping(1),
     ] {
         for (place, _) in PLACES {
-            decoding(place, &sample).run().assert_holds();
+            decoding(place, &sample)
+                .check()
+                .allow("no_change")
+                .run()
+                .assert_holds();
         }
         _ = carrier(
             one_call()
@@ -231,6 +235,8 @@ fn changed_values_that_nothing_reads_are_accepted() {
 #[test]
 fn compared_view_is_refused_only_if_another_view_has_its_json() {
     carrier(one_call(), Place::View, &shadowed_write())
+        .check()
+        .allow("no_change")
         .run()
         .assert_holds();
     for sample in [Sample::Pong(1), Sample::Float(Some(f64::NAN))] {

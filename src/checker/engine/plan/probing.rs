@@ -113,8 +113,8 @@ impl<'a> Execution<'a, '_, '_> {
         }
     }
 
-    /// Reports the violation or the error of a probe's search. Its workload may be too small for the other verdicts and
-    /// for some actions, so these remain those of the model's own search.
+    /// Reports the violation or the error of a probe's search. Its workload may be too small for the other verdicts, for
+    /// some actions and for the premises, so these remain those of the model's own search.
     fn adopt(&mut self, mut probed: Findings) {
         if let Some(own) = self.searched.as_mut().filter(|_| probed.error().is_none()) {
             let mut properties = std::mem::take(&mut own.properties);
@@ -131,7 +131,10 @@ impl<'a> Execution<'a, '_, '_> {
             }
             probed.properties = properties;
             probed.run.actions.retain(|_, count| *count > 0);
-            probed.run.omissions.clear();
+            probed.run.omissions = std::mem::take(&mut own.run.omissions);
+            if let Some((probed, own)) = probed.assurance.as_mut().zip(own.assurance.as_mut()) {
+                probed.pending = std::mem::take(&mut own.pending);
+            }
         }
         self.accept(probed);
     }

@@ -104,11 +104,15 @@ fn omission_keeps_a_check_from_holding_unless_it_is_allowed() {
     let premise = |x| Check::new(grid(2)).leads_to("p", move |_, point| point.0 == x, |_, _| true);
     let stuck =
         || Check::new(plane(|_| vec![go(0, "Leave", at(OUTSIDE))])).always("p", |_, _| true);
-    let cases: [(&(dyn Fn() -> _ + Sync), _); 5] = [
+    let cases: [(&(dyn Fn() -> _ + Sync), _); 6] = [
         (&|| Check::new(grid(1)), "no_property"),
         (&|| premise(2).safety_only(), "no_property"),
         (&|| premise(3), "vacuous:p"),
         (&stuck, "no_action:Leave"),
+        (
+            &|| Check::new(grid(0)).always("p", |_, _| true),
+            "no_change",
+        ),
         (
             &|| Check::new(grid(0)).always_step("p", |_, _, _, _| false),
             "vacuous:p",
@@ -120,7 +124,7 @@ fn omission_keeps_a_check_from_holding_unless_it_is_allowed() {
             assert_says(checked, &format!("allow({name:?})"));
         }
         assert!(!check().allow("another").run().holds());
-        for checked in everywhere(&|| check().allow(name)) {
+        for checked in everywhere(&|| check().allow(name).allow("no_change")) {
             checked.assert_holds();
             assert_says(checked, &format!("allowed {name}: "));
         }

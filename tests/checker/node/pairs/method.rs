@@ -295,7 +295,11 @@ fn slow_proof_ends_an_endless_search() {
         .nodes(8)
         .clients([[0; 0]])
         .audit(false);
-    let checked = Nodes::<Slow>::cloned(scenario).check().threads(2).run();
+    let checked = Nodes::<Slow>::cloned(scenario)
+        .check()
+        .allow("no_change")
+        .threads(2)
+        .run();
     checked.assert_holds();
     assert!(checked.assurance().unwrap().proof.is_some(), "{checked}");
 }

@@ -507,6 +507,6 @@ fn divergence_reports_expected_and_actual_results() {
     let steps = trace("text", "a ack peer=b seq=1 -> {\"send_log\":0}");
     assert_eq!(verdict(&steps), "diverges 2 ack");
     let document = run(&steps).to_json("causal", "x")["divergence"].to_string();
-    let expected = r#"{"actual":{"fails":"ack_beyond_log"},"expected":{"returns":{"send_log":0}},"line":2,"op":"ack","reference":{"fails":"ack_beyond_log"},"trace":{"returns":{"send_log":0}}}"#;
+    let expected = r#"{"actual":{"fails":"ack_beyond_log"},"defects":[],"expected":{"returns":{"send_log":0}},"line":2,"op":"ack","reference":{"fails":"ack_beyond_log"},"trace":{"returns":{"send_log":0}}}"#;
     assert_eq!(document, expected);
 }
