@@ -1,41 +1,31 @@
-//! Tests that data stored by earlier releases still opens completely. `tests/cli/saved` holds their files and the values
-//! that they read back (`expected.json`). `format5` is from 0.1.2, `mappings` from 0.1.3, and the rest from the first release.
-//! Databases and long files are compressed with gzip.
+//! Tests that data stored by earlier releases still opens completely in the library. `tests/nodes/saved.rs` opens the
+//! stores of nodes. `mappings` is from 0.1.3, and the other data here from the first release.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
-use std::io::{self, Write};
-use std::path::Path;
-use std::sync::Arc;
+use std::fs;
 
+use common::saved::{self, SAVED};
 use concord::adapters::catalog::MvccStore;
-use concord::adapters::causal::{Durable, DurableReplica, Folder};
 use concord::adapters::pullsync::ChunkStore;
-use concord::adapters::{Counter, Database, Durability, Offline, SharedCounter, StatsTables};
+use concord::adapters::{Database, StatsTables};
 use concord::processes::Part;
 use concord::systems::catalog::durable::{
     Changes, changes_since, delta_floor, next_route_id, routes_at, snapshot,
 };
 use concord::systems::catalog::{KeyRange, Level, Route, Store, delta::Delta};
-use concord::systems::causal::trace::live::Look;
-use concord::systems::causal::{self, Clock, Group, Name, Profile};
 use concord::systems::counter::Generation;
 use concord::systems::map::SortedMap;
 use concord::systems::merkle::driver::Backend as _;
 use concord::systems::merkle::value;
 use concord::systems::pullsync::limits::{BINS, MAX};
 use concord::systems::pullsync::{Address, Storage as _};
-use concord::systems::replay::Answer;
 use concord::systems::{catalog, stats};
 use data_encoding::HEXLOWER;
-use flate2::read::GzDecoder;
 use serde_json::{Map, Value, json};
 use sha3::{Digest as _, Sha3_256};
 use tempfile::{TempDir, tempdir};
 
 use crate::support::concord;
-
-const SAVED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cli/saved");
 
 /// A cache size of at least one database page.
 const CACHE: usize = 1 << 16;
@@ -43,92 +33,14 @@ const CACHE: usize = 1 << 16;
 /// Returns an unpacked copy of a saved folder, because opening writes to it, and the expected values by name.
 pub(crate) fn copied(folder: &str) -> (TempDir, Map<String, Value>) {
     let copy = tempdir().unwrap();
-    copy_into(&Path::new(SAVED).join(folder), copy.path());
+    saved::unpack(folder, copy.path());
     let expected = fs::read(copy.path().join("expected.json")).unwrap();
     (copy, serde_json::from_slice(&expected).unwrap())
 }
 
-fn copy_into(from: &Path, to: &Path) {
-    for entry in fs::read_dir(from).unwrap() {
-        let from = entry.unwrap().path();
-        let to = to.join(from.file_name().unwrap());
-        if from.is_dir() {
-            fs::create_dir(&to).unwrap();
-            copy_into(&from, &to);
-        } else if from.extension().is_some_and(|extension| extension == "gz") {
-            let mut packed = GzDecoder::new(File::open(&from).unwrap());
-            let mut unpacked = File::create(to.with_extension("")).unwrap();
-            io::copy(&mut packed, &mut unpacked).unwrap();
-        } else {
-            let mut copy = File::create(to).unwrap();
-            copy.write_all(&fs::read(from).unwrap()).unwrap();
-        }
-    }
-}
-
-/// Settings of the member `me` of the group a, b, c.
-fn member(me: &str) -> Arc<causal::Settings> {
-    let group = Group::new(["a", "b", "c"].map(Name::new)).unwrap();
-    Arc::new(causal::Settings {
-        profile: Profile::Framed,
-        me: group.node(me).unwrap(),
-        initial: Clock::zero(group.size()),
-        group,
-        strategies: causal::Strategies::CORRECT,
-    })
-}
-
-/// Parses a read-only query, optionally followed by a user.
-fn look(question: &str) -> Look {
-    match question.split_once(' ').unwrap_or((question, "")) {
-        ("clock", _) => Look::Clock,
-        ("log", _) => Look::Log,
-        ("send_log", _) => Look::SendLog,
-        ("orset", user) => Look::Orset(user.into()),
-        ("values", user) => Look::Values {
-            user: user.into(),
-            mailbox: None,
-        },
-        _ => panic!("{question} is no look"),
-    }
-}
-
-#[test]
-fn saved_causal_directories_and_traces_still_open() {
-    for (how, migrates_at) in [("stopped", 1), ("killed", 1), ("stopped", 3), ("killed", 3)] {
-        let (home, expected) = copied(&format!("causal/{how}"));
-        for (name, answers) in &expected {
-            let trace = home.path().join(format!("{name}.jsonl"));
-            // Each format is opened twice, because the second time it reads its own files.
-            for opening in 1..=migrates_at + 1 {
-                let folder = Folder::open(home.path().join(name)).unwrap();
-                let check = |ask: &mut dyn FnMut(&Look) -> Answer| {
-                    for (question, answer) in answers.as_object().unwrap() {
-                        let (found, answer) =
-                            (ask(&look(question)), Answer::Returns(answer.clone()));
-                        assert_eq!(found, answer, "{how} {name}, {question}, opening {opening}");
-                    }
-                };
-                if opening < migrates_at {
-                    let mut node = Durable::open(folder, member(name), Some(&trace)).unwrap();
-                    check(&mut |look| node.look(look).unwrap());
-                    node.close().unwrap();
-                } else {
-                    let mut node =
-                        DurableReplica::open(folder, member(name), Some(&trace)).unwrap();
-                    check(&mut |look| node.look(look).unwrap());
-                    node.close().unwrap();
-                }
-            }
-            let ran = concord(&["replay", "causal", trace.to_str().unwrap()], b"");
-            assert_eq!(ran.code, 0, "{how} {name}: {ran:?}");
-        }
-    }
-}
-
 #[test]
 fn saved_pullsync_stores_keep_chunks_and_intervals() {
-    let (home, expected) = copied("pullsync");
+    let (home, expected) = copied("pullsync/format1");
     let address = |text: &Value| {
         let bytes = HEXLOWER.decode(text.as_str().unwrap().as_bytes());
         Address(bytes.unwrap().try_into().unwrap())
@@ -165,48 +77,6 @@ fn saved_pullsync_stores_keep_chunks_and_intervals() {
             "sha3_256": HEXLOWER.encode(&content.finalize()),
         });
         assert_eq!(&found, expected, "{name}");
-    }
-}
-
-#[test]
-fn saved_counter_stores_open_and_keep_counting() {
-    let (home, expected) = copied("databases");
-    let file = |name| home.path().join(name);
-    let hex = |heads: Vec<[u8; 32]>| -> Vec<String> {
-        heads.iter().map(|head| HEXLOWER.encode(head)).collect()
-    };
-    let counts = |name: &str| expected[name]["reads"].as_object().unwrap();
-
-    let mut counter = Counter::open(file("counter.redb"), "a").unwrap();
-    assert_eq!(json!(hex(counter.heads())), expected["counter"]["heads"]);
-    for (key, count) in counts("counter") {
-        assert_eq!(json!(counter.read(key).unwrap()), *count, "{key}");
-    }
-    counter.increment("/", &mut Offline).unwrap();
-    assert_eq!(counter.read("/").unwrap(), 4);
-
-    let file = file("shared.redb");
-    let shared = SharedCounter::open(file, "a", Offline, Durability::EachIncrement).unwrap();
-    assert_eq!(json!(hex(shared.heads())), expected["shared"]["heads"]);
-    for (key, count) in counts("shared") {
-        assert_eq!(json!(shared.read(key)), *count, "{key}");
-    }
-    shared.writer().increment("/").unwrap();
-    assert_eq!(shared.read("/"), 4);
-}
-
-/// The nodes ran with `--durability on-demand`. The log of `killed` has flagged records, of which the last are unsynced.
-#[test]
-fn saved_counter_stores_of_format_5_keep_unsynced_counts() {
-    let (home, expected) = copied("format5");
-    for name in ["killed.redb", "stopped.redb"] {
-        let file = home.path().join(name);
-        let verified = concord(&["verify", file.to_str().unwrap()], b"");
-        assert_eq!(verified.code, 0, "{verified:?}");
-        let counter = SharedCounter::open(file, "a", Offline, Durability::EachIncrement).unwrap();
-        for (key, count) in &expected {
-            assert_eq!(json!(counter.read(key)), *count, "{name}: {key}");
-        }
     }
 }
 

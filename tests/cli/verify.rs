@@ -13,13 +13,13 @@ use crate::support::{Ran, concord};
 
 /// The folder, name and kind of each saved store.
 const STORES: [(&str, &str, &str); 7] = [
-    ("databases", "counter.redb", "counter"),
+    ("counter/format1", "counter.redb", "counter"),
     ("databases", "stats.redb", "stats"),
     ("databases", "catalog2.redb", "catalog"),
-    ("pullsync", "killed.redb", "pullsync"),
-    ("pullsync", "stopped.redb", "pullsync"),
-    ("causal/killed", "b", "causal"),
-    ("causal/stopped", "a", "causal"),
+    ("pullsync/format1", "killed.redb", "pullsync"),
+    ("pullsync/format1", "stopped.redb", "pullsync"),
+    ("causal/format1-killed", "b", "causal"),
+    ("causal/format1-stopped", "a", "causal"),
 ];
 
 /// Runs the command, and asserts that it changes nothing.
@@ -49,7 +49,7 @@ fn verify_accepts_intact_stores_of_every_kind() {
 
 #[test]
 fn verify_names_the_table_and_the_bytes_of_damage() {
-    let (copy, _) = copied("databases");
+    let (copy, _) = copied("counter/format1");
     let path = copy.path().join("counter.redb");
     let mut bytes = fs::read(&path).unwrap();
     let key = b"/STATS/incr/";

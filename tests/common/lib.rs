@@ -9,6 +9,7 @@ pub mod peer;
 pub mod process;
 pub mod proxy;
 pub mod resp;
+pub mod saved;
 pub mod served;
 
 use std::fmt::Debug;

@@ -7,6 +7,7 @@ mod counter;
 #[cfg(unix)]
 mod operations;
 mod pullsync;
+mod saved;
 
 /// Raises this process's soft limit of open files, which is 256 on macOS, for a test that holds hundreds of sockets.
 #[cfg(unix)]
