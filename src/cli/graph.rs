@@ -7,7 +7,7 @@ use std::thread;
 
 use anyhow::{Context, Result, anyhow, bail};
 use clap::{Args, ValueEnum};
-use concord_checker::checker::{CORRECT, Saved, Sequence, run_name};
+use concord_checker::checker::{CORRECT, Explanation, Saved, Sequence, run_name};
 use concord_checker::conformance::records::read_document;
 
 use crate::options::BudgetName;
@@ -141,11 +141,16 @@ impl Graph {
         let found = &saved.counterexample;
         // Files from earlier releases have no explanation, so the model computes one.
         let now = || registry.find(&found.model)?.explain(found);
-        let Some(explanation) = saved.explanation.clone().or_else(now) else {
-            bail!(
-                "{} has no saved diagram, and its steps are no longer possible",
+        let explanation = match saved.explanation.clone().or_else(now) {
+            Some(explanation) => explanation,
+            None if self.format == Some(GraphFormat::Itf) => bail!(
+                "{} has no saved states, and its model is gone or has changed; `--format svg` draws its steps",
                 self.name
-            );
+            ),
+            None => {
+                console.note("the file has no saved diagram, and its model is gone or has changed: drawing only the steps");
+                Explanation::of_steps(found)
+            }
         };
         let sequence = Sequence::of(found, &explanation);
         match self.format.unwrap_or(GraphFormat::Svg) {

@@ -350,6 +350,12 @@ impl Loaded {
         let recorded = &self.saved.counterexample;
         let _working = self.subject.as_ref().map(|it| Working::on(it.name()));
         let Some(subject) = &self.subject else {
+            if recorded.system != "node" && registry.system(&recorded.system).is_ok() {
+                return Ok(Reproduction::unusable(format!(
+                    "the model `{}` is gone, so its steps cannot be replayed; `graph` still draws them",
+                    recorded.model
+                )));
+            }
             let hint = match &*recorded.system {
                 "node" => Some("pass the --node and --scenario that it was found with"),
                 _ => registry.install_hint,

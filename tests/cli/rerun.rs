@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
+use common::saved::SAVED;
 use serde_json::{Value, json};
 use tempfile::{TempDir, tempdir};
 
@@ -234,25 +235,63 @@ fn worst_file_determines_the_exit_code() {
     );
 }
 
-/// `tests/cli/saved/counterexamples` holds counterexamples of the first release, whose models' states have changed
-/// since.
+/// Returns a counterexample of the first release, which saved no diagram.
+fn first_release(name: &str) -> String {
+    format!("{SAVED}/counterexamples/{name}.json")
+}
+
 #[test]
 fn first_release_counterexamples_are_still_confirmed() {
-    let folder = concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/tests/cli/saved/counterexamples"
+    let files = [
+        "broadcast-capacity_one-upstream-no_phantom",
+        "catalog-deltas-split_without_delta-delta_log_contiguous",
+        "stats-documented-total_loss-sum_of_nodes",
+    ];
+    let [broadcast, catalog, stats] = &files.map(first_release);
+    let ran = concord(
+        &["rerun", broadcast, catalog, stats, "--states", "none"],
+        b"",
     );
-    let ran = concord(&["rerun", folder, "--states", "none"], b"");
     assert_eq!(ran.code, 0, "{ran:?}");
     assert!(
-        ran.output
-            .contains("still violated: the states differ from the beginning")
-    );
-    assert!(
-        ran.output
-            .contains("CTR-S12: Every processed block is a head"),
+        ran.output.contains("BRC-S9: Every Next call returns"),
         "{ran:?}"
     );
+}
+
+#[test]
+fn first_release_counterexamples_show_their_steps_with_or_without_their_model() {
+    let directory = tempfile::tempdir().unwrap();
+    let gone = directory.path().join("gone.json");
+    for entry in fs::read_dir(format!("{SAVED}/counterexamples")).unwrap() {
+        let file = entry.unwrap().path();
+        let mut saved: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
+        let model = format!("{}/removed", saved["system"].as_str().unwrap());
+        saved["model"] = json!(model);
+        fs::write(&gone, saved.to_string()).unwrap();
+        let (file, gone) = (file.to_str().unwrap(), gone.to_str().unwrap());
+        let steps = saved["steps"].as_array().unwrap();
+
+        let title = format!("<title>{} steps that violate", steps.len());
+        for path in [file, gone] {
+            let ran = concord(&["graph", path], b"");
+            assert!(ran.code == 0 && ran.output.contains(&title), "{ran:?}");
+        }
+        let drawn = concord(&["graph", gone, "--format", "mermaid"], b"");
+        let replayed = concord(&["rerun", gone], b"");
+        assert_eq!((drawn.code, replayed.code), (0, 2), "{file}");
+        let verdict = format!("the model `{model}` is gone");
+        assert!(replayed.output.contains(&verdict), "{replayed:?}");
+        for step in steps {
+            // Mermaid escapes punctuation, and the terminal wraps lines.
+            let text = step["text"].as_str().unwrap();
+            let verb = text.split([' ', ':']).next().unwrap();
+            assert!(drawn.output.contains(verb), "{verb}: {drawn:?}");
+            assert!(replayed.output.contains(verb), "{verb}: {replayed:?}");
+        }
+        let states = concord(&["graph", gone, "--format", "itf"], b"");
+        assert!(states.code == 2 && states.errors.contains("has no saved states"));
+    }
 }
 
 #[test]
@@ -292,7 +331,7 @@ fn counterexample_of_a_missing_model_is_still_printed() {
     assert_eq!(ran.code, 2);
     assert!(
         ran.output
-            .contains("unusable: there is no model `gone/guarded`"),
+            .contains("unusable: the model `gone/guarded` is gone"),
         "{ran:?}"
     );
     assert!(

@@ -159,7 +159,11 @@ fn pullsync_stores_of_every_format_keep_their_chunks() {
         let stores = Stores::unpack(&format!("pullsync/format{format}"));
         for name in stores.expected.keys() {
             let store = format!("{name}.redb");
-            let flags = format!("--overlay {} --store {store}", name.repeat(64));
+            let mut flags = format!("--overlay {} --store {store}", name.repeat(64));
+            // A node whose batches have changed forgets its intervals.
+            for batch in if format == 6 { "123" } else { "" }.chars() {
+                flags += &format!(" --batch {}", String::from(batch).repeat(64));
+            }
             stores.check("pullsync", name, &store, &flags, upload);
         }
     }

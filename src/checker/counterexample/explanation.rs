@@ -2,7 +2,7 @@
 //! the model.
 
 use concord_search::limits::Provisional;
-use concord_search::model::{Lane, Mark};
+use concord_search::model::{Lane, Mark, MarkKind};
 use concord_search::readable::{self, Selection};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -97,6 +97,17 @@ impl Explanation {
             steps: steps.collect(),
             ..Explanation::default()
         }
+    }
+
+    /// Returns a diagram with each step of `found` on a single lane, which needs neither the model nor a saved diagram.
+    #[must_use]
+    pub fn of_steps(found: &Counterexample) -> Self {
+        let lane = Lane {
+            name: found.system.clone(),
+            runs: true,
+        };
+        let marks = vec![vec![Mark::new(MarkKind::Local, &lane.name)]; found.steps.len()];
+        Self::drawn(vec![lane], marks)
     }
 
     /// Returns the whole state before the first step and after each, as readable values.
