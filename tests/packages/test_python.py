@@ -82,7 +82,8 @@ import sys
 from concord_check import simulate
 
 def test_counter():
-    simulate([sys.executable, "node.py"], counterexamples="found", args=["--walks=5"])
+    command = [sys.executable, "node.py"]
+    simulate(command, counterexamples="found", allow=["no_change"], args=["--walks=5"])
 """
 
 

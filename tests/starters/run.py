@@ -155,6 +155,8 @@ class Case:
     scenario: dict[str, Any]
     violates: str | None = None
     shows: tuple[str, ...] = ()
+    # The intended omissions of a case that holds.
+    allows: tuple[str, ...] = ()
 
 
 WRITE, READ, ARM = {"type": "write", "value": 1}, {"type": "read"}, {"type": "arm"}
@@ -182,7 +184,7 @@ DISK_FAULTS = {"crashes": 1, "data_losses": 1, "backups": 1}
 TIMED_CASES = [
     Case("durations", {"calls": [[{"type": "disarm"}], []], "crashes": 1}),
     # A beat takes at most 100 (1 + d) ms, and the watchdog at least 150.5 (1 - d): d = 0.2016.
-    Case("small drift", {"calls": [[]], "clock_drift": 0.201}),
+    Case("small drift", {"calls": [[]], "clock_drift": 0.201}, allows=("vacuous:unique_ids",)),
     Case("large drift", {"calls": [[]], "clock_drift": 0.202}, "quiet", ("timer watchdog",)),
     Case("restarted period", {"calls": [[{"type": "postpone"}]]}, "quiet"),
     Case("history", {"calls": [[GENERATE, GENERATE]]}),
@@ -314,7 +316,8 @@ def check_fixture(project: Project, cases: list[Case]) -> Counts:
     for case in cases:
         scenario = project.scenario(**case.scenario)
         if case.violates is None:
-            counts |= project.holds(case.name, scenario, "--method=search")
+            allows = [f"--allow={name}" for name in case.allows]
+            counts |= project.holds(case.name, scenario, "--method=search", *allows)
             continue
         report = project.check(case.name, 1, scenario)
         for part in [f"violates {case.violates}", *case.shows]:
@@ -378,7 +381,7 @@ def check_nondeterministic_walks(project: Project) -> None:
 
 
 def check_order_of_ids_is_stated(project: Project) -> None:
-    scenario = project.scenario(nodes=2, calls=1, crdt={"operations": 1, "merges": 1})
+    scenario = project.scenario(nodes=2, calls=1, crdt={"operations": 2, "merges": 2})
     with project.edited(('"add_ok"}', '"add_ok", "tag": node.fresh_id()}')):
         for model in ["node/cluster", "node/crdt"]:
             report = " ".join(project.check(model, 0, scenario, model).split())

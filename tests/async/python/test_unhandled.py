@@ -377,9 +377,8 @@ def test_exception_behind_an_endless_wait_is_no_fix(tools: Tools) -> None:
     for flag, code in ("--collect", 0), ("--wait", NOTHING_FOUND):
         # A rerun takes at least these walks. Further ones depend on its spare time.
         report = tools.simulate(f"jobs.py {flag}", keys, "--walks=4", code=NOTHING_FOUND)
-        assert ("warning: no walk has handled the exception KeyError at jobs.py" in report) == (
-            code != 0
-        )
+        omission = "not checked: no walk has handled the exception KeyError at jobs.py"
+        assert (omission in report) == (code != 0)
         options = tools.options(f"jobs.py {flag}", keys)
         report = tools.run(tools.concord, "rerun", *options, "found", "--expect=holds", code=code)
         assert ("no execution has handled the exception KeyError" in report) == (code != 0)
