@@ -1,4 +1,5 @@
-//! Checks that the replicated counter refines a textbook PN-counter under crashes, message loss and duplication.
+//! Checks that two `PnCounters` refine a textbook PN-counter, under restarts and the loss, duplication and reordering
+//! of messages.
 //!
 //! `cargo run --release -p concord-examples --example refinement -- check`
 
@@ -6,25 +7,24 @@ use std::process::ExitCode;
 
 use concord::Check;
 use concord::models::check::Named;
-use concord::models::cluster::{
-    ClientProgram, Cluster, ClusterBounds, Faults, Publications, State, Timers,
-};
-use concord::models::counter::{self, Call, Counter, Generations};
 use concord::stateright::Model;
-use concord::systems::counter::{Commit, Direction, Small};
-use concord::systems::merkle::Disk;
+use concord::systems::counter::{CounterDelta, Direction, Generation, PnCounters};
 
-/// A replica of the textbook counter: the increments and decrements of each of two nodes.
-type Vector = [[u64; 2]; 2];
+const KEY: &str = "likes";
+const NAMES: [&str; 2] = ["a", "b"];
+const MAX_COUNTS: usize = 3;
 
-/// A state-based PN-counter on two nodes. It has no blocks, generations, disks or crashes.
+/// A replica of the textbook counter: the increments of node a, and the decrements of node b.
+type Vector = [u128; 2];
+
+/// A state-based PN-counter on two nodes. It has no generations, messages, disks or restarts.
 struct Textbook;
 
 enum Step {
-    /// A node adds one to its own increments (0) or decrements (1).
-    Count { node: usize, sign: usize },
-    /// A node merges totals of its peer, which may be out of date.
-    Merge { node: usize, totals: [u64; 2] },
+    /// A node adds one to its own total.
+    Count { node: usize },
+    /// A node merges a total of its peer, which may be out of date.
+    Merge { node: usize, total: u128 },
 }
 
 impl Model for Textbook {
@@ -37,81 +37,126 @@ impl Model for Textbook {
 
     fn actions(&self, replicas: &Self::State, steps: &mut Vec<Step>) {
         for (node, peer) in [(0, 1), (1, 0)] {
-            steps.extend([0, 1].map(|sign| Step::Count { node, sign }));
-            let [ups, downs] = replicas[peer][peer];
-            let earlier = (0..=ups).flat_map(|up| (0..=downs).map(move |down| [up, down]));
-            steps.extend(earlier.map(|totals| Step::Merge { node, totals }));
+            steps.push(Step::Count { node });
+            steps.extend((0..=replicas[peer][peer]).map(|total| Step::Merge { node, total }));
         }
     }
 
     fn next_state(&self, replicas: &Self::State, step: Step) -> Option<Self::State> {
         let mut next = *replicas;
         match step {
-            Step::Count { node, sign } => next[node][node][sign] += 1,
-            Step::Merge { node, totals } => {
-                for (known, total) in next[node][1 - node].iter_mut().zip(totals) {
-                    *known = total.max(*known);
+            Step::Count { node } => next[node][node] += 1,
+            Step::Merge { node, total } => next[node][1 - node] = total.max(next[node][1 - node]),
+        }
+        Some(next)
+    }
+}
+
+/// Two nodes that keep their counters on a disk, and send them after each count.
+struct Pair {
+    /// The seeded bug: a node does not save what it has merged.
+    forgets_merges: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Node {
+    counters: PnCounters,
+    has_restarted: bool,
+    disk: CounterDelta,
+    /// Every message that the node has sent. Each can arrive at any time, and any number of times.
+    sent: Vec<CounterDelta>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+enum Action {
+    Count { node: usize },
+    Receive { node: usize, message: usize },
+    Restart { node: usize },
+}
+
+impl Model for Pair {
+    type State = [Node; 2];
+    type Action = Action;
+
+    fn init_states(&self) -> Vec<Self::State> {
+        vec![NAMES.map(|name| {
+            let counters = PnCounters::new(name, Generation([1; 16]));
+            Node {
+                disk: counters.snapshot(),
+                counters,
+                has_restarted: false,
+                sent: Vec::new(),
+            }
+        })]
+    }
+
+    fn actions(&self, nodes: &Self::State, actions: &mut Vec<Action>) {
+        for (node, peer) in [(0, 1), (1, 0)] {
+            if nodes[node].sent.len() + nodes[peer].sent.len() < MAX_COUNTS {
+                actions.push(Action::Count { node });
+            }
+            let messages = 0..nodes[peer].sent.len();
+            actions.extend(messages.map(|message| Action::Receive { node, message }));
+            if !nodes[node].has_restarted {
+                actions.push(Action::Restart { node });
+            }
+        }
+    }
+
+    fn next_state(&self, nodes: &Self::State, action: Action) -> Option<Self::State> {
+        let mut next = nodes.clone();
+        match action {
+            Action::Count { node } => {
+                let own = &mut next[node];
+                let counted = match node {
+                    0 => own.counters.increment(KEY, 1),
+                    _ => own.counters.decrement(KEY, 1),
+                };
+                counted.expect("small amounts do not overflow");
+                own.disk = own.counters.snapshot();
+                own.sent.push(own.counters.snapshot());
+            }
+            Action::Receive { node, message } => {
+                let own = &mut next[node];
+                own.counters.merge(&nodes[1 - node].sent[message]);
+                if !self.forgets_merges {
+                    own.disk = own.counters.snapshot();
                 }
+            }
+            Action::Restart { node } => {
+                let own = &mut next[node];
+                own.counters = PnCounters::new(NAMES[node], Generation([2; 16]));
+                own.counters.merge(&own.disk);
+                own.has_restarted = true;
             }
         }
         Some(next)
     }
 }
 
-/// Returns a disk's totals as a textbook replica, by summing the generations of each node.
-fn vector(disk: &Disk<Small>) -> Vector {
-    let mut vector = Vector::default();
-    for (key, entry) in disk.entries.iter() {
-        vector[usize::from(key.node)][usize::from(key.direction == Direction::Decr)] += entry.value;
-    }
-    vector
+/// The refinement mapping: returns the textbook replicas, in which the generations of each node are summed.
+fn replicas(_: &Pair, nodes: &[Node; 2]) -> [Vector; 2] {
+    let vector =
+        |node: &Node| [Direction::Incr, Direction::Decr].map(|it| node.counters.sum(KEY, it));
+    nodes.each_ref().map(vector)
 }
 
-/// The refinement mapping: returns the textbook replicas that correspond to a cluster state.
-fn replicas(cluster: &Cluster<Counter>, state: &State<Counter>) -> [Vector; 2] {
-    let mut vectors = cluster.images(state).map(vector);
-    std::array::from_fn(|_| vectors.next().unwrap_or_default())
+/// Returns whether every node reads the textbook value. The counter does not go below zero.
+fn reads_agree(pair: &Pair, nodes: &[Node; 2]) -> bool {
+    let mut both = nodes.iter().zip(replicas(pair, nodes));
+    both.all(|(node, [up, down])| u128::from(node.counters.value(KEY)) == up.saturating_sub(down))
 }
 
-/// Returns whether every running node reads the textbook value. The counter does not go below zero.
-fn reads_agree(cluster: &Cluster<Counter>, state: &State<Counter>) -> bool {
-    state.machines().all(|(node, machine)| {
-        let [a, b] = replicas(cluster, state)[node];
-        machine.value(&0) == Ok((a[0] + b[0]).saturating_sub(a[1] + b[1]))
-    })
-}
-
-fn check(generations: Generations) -> Check<Cluster<Counter>> {
-    let (up, down) = (Call::Increment(0), Call::Decrement(0));
-    let bounds = ClusterBounds {
-        replicas: 2,
-        clients: ClientProgram::of(&[(0, &[up, up, up]), (1, &[down])]),
-        faults: Faults {
-            crashes: 1,
-            losses: 1,
-            duplicates: 1,
-            ..Faults::default()
-        },
-        timers: Timers::AfterDelivery,
-        publications: Publications::AtOnce,
-        ..ClusterBounds::default()
-    };
-    let mut cluster = counter::cluster(Commit::EachBump, bounds);
-    cluster.protocol.generations = generations;
-    cluster.claims = |_| Vec::new();
-    Check::new(cluster)
+fn check(pair: Pair) -> Check<Pair> {
+    Check::new(pair)
         .refines("pn_counter", Textbook, replicas)
         .always("reads", reads_agree)
         .fail_fast()
 }
 
 fn model() -> Named {
-    let correct = concord::model("counter", check(Generations::Fresh));
-    correct.variant(
-        "generation_reused",
-        &["pn_counter"],
-        check(Generations::Reused),
-    )
+    let [correct, buggy] = [false, true].map(|forgets_merges| check(Pair { forgets_merges }));
+    concord::model("counter", correct).variant("merges_forgotten", &["pn_counter"], buggy)
 }
 
 fn main() -> ExitCode {
@@ -119,18 +164,12 @@ fn main() -> ExitCode {
 }
 
 #[test]
-fn counter_refines_the_textbook_unless_generations_are_reused() {
+fn counter_refines_the_textbook_unless_merges_are_forgotten() {
     use concord::models::checker::{Judgement, Limits};
     use concord::models::registry::{Budget, Subject as _};
 
-    let assert_passes = |model: &Named, variant| {
-        let run = model
-            .check(variant, Budget::Quick, &Limits::default(), &())
-            .run;
-        assert_eq!(run.judgement(), Judgement::Pass, "{run:?}");
-    };
-    let mut model = model();
-    assert_passes(&model, Some("generation_reused"));
-    assert_eq!(model.set_bound("calls", common::soak(2, 4)), Ok(()));
-    assert_passes(&model, None);
+    for variant in [None, Some("merges_forgotten")] {
+        let outcome = model().check(variant, Budget::Quick, &Limits::default(), &());
+        assert_eq!(outcome.run.judgement(), Judgement::Pass, "{outcome:?}");
+    }
 }

@@ -3,12 +3,11 @@
 use concord_model_definitions::causal::{incarnations, node, reference};
 use concord_model_definitions::replay;
 
-use crate::checking;
 use crate::registry::{NotExpressible, Subject, System};
+use crate::{checking, fixed_upstream};
 
 #[doc(hidden)]
-pub use concord_model_definitions::causal::{Applies, Causal, Tick, Wire, oracle, workload};
-pub use concord_model_definitions::causal::{Call, Packet};
+pub use concord_model_definitions::causal::{oracle, workload};
 
 /// Causal's entry in the registry.
 pub const SYSTEM: System = System {
@@ -22,19 +21,15 @@ pub const SYSTEM: System = System {
 
 const NODE: &str = "Checks the current core, `causal::replica::Replica`, which nodes run.";
 const CODEC: &str = "Checks the current core's decoder, `causal::framed`, which nodes run.";
-const REFERENCE: &str =
-    "Checks the reference core, `causal::State` or a part of it, which nodes do not run.";
+const REFERENCE: &str = "Checks the reference core, `causal::State`, which nodes do not run.";
 const COMPAT: &str =
     "Checks compatibility code, `causal::incarnation`: the handshake of storage format 2.";
 
 fn models() -> Vec<Box<dyn Subject>> {
     let groups = [
-        checking(REFERENCE, reference::models()),
+        checking(REFERENCE, [reference::model()]),
         checking(COMPAT, [incarnations::model()]),
-        checking(REFERENCE, [reference::delivery::model()]),
         checking(CODEC, [node::wire::model()]),
-        checking(REFERENCE, [reference::crdt::model()]),
-        checking(REFERENCE, reference::scenarios::models()),
         checking(NODE, node::models()),
         checking(NODE, [node::damage::model()]),
         checking(NODE, [node::transfers::model()]),
@@ -43,6 +38,10 @@ fn models() -> Vec<Box<dyn Subject>> {
 }
 
 const NOT_EXPRESSIBLE: &[NotExpressible] = &[
+    fixed_upstream("D3"),
+    fixed_upstream("D4"),
+    fixed_upstream("D7"),
+    fixed_upstream("D11"),
     NotExpressible {
         id: "D13",
         reason: "A race between threads of one process, which the core's atomic steps cannot \
@@ -58,6 +57,8 @@ const NOT_EXPRESSIBLE: &[NotExpressible] = &[
         reason: "A client stalls while its call holds a lock, but calls are atomic in a model. \
             loom finds the deadlock (silent_client).",
     },
+    fixed_upstream("D19"),
+    fixed_upstream("D20"),
     NotExpressible {
         id: "D21",
         reason: "Open connections belong to the transport, which is not modeled. An adapter test \
@@ -79,6 +80,8 @@ const NOT_EXPRESSIBLE: &[NotExpressible] = &[
         reason: "Closing a node while threads wait or write. loom finds the thread that waits \
             forever (silent_close).",
     },
+    fixed_upstream("D25"),
+    fixed_upstream("D26"),
     NotExpressible {
         id: "D30",
         reason: "The models treat a failed write as a crash, so there is no in-memory state to \

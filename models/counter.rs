@@ -3,10 +3,9 @@
 use concord_model_definitions::counter::{log, node, reference};
 use concord_model_definitions::replay;
 
-use crate::checking;
 use crate::registry::{NotExpressible, Subject, System};
+use crate::{checking, fixed_upstream};
 
-pub use concord_model_definitions::counter::reference::{Call, Counter, Generations, cluster};
 #[doc(hidden)]
 pub use concord_model_definitions::counter::workload;
 
@@ -32,11 +31,16 @@ pub const SYSTEM: System = System {
             reason: "The defect leaks a started store. The core takes its generation as an \
                 argument and starts nothing.",
         },
+        fixed_upstream("C-H1"),
         NotExpressible {
             id: "C-H2",
             reason: "The defect violates no invariant: a local write is visible before it returns, \
                 so the total read from the store equals the total in memory.",
         },
+        fixed_upstream("C-H3"),
+        fixed_upstream("C-H4"),
+        fixed_upstream("C-H5"),
+        fixed_upstream("C-H6"),
     ],
 };
 
@@ -48,9 +52,6 @@ fn models() -> Vec<Box<dyn Subject>> {
     let groups = [
         checking(REFERENCE, reference::clusters()),
         checking(REFERENCE, [reference::reads::model()]),
-        checking(REFERENCE, [reference::calls::model()]),
-        checking(REFERENCE, [reference::store::model()]),
-        checking(REFERENCE, [reference::three_writers::model()]),
         checking(NODE, node::transfers()),
         checking(NODE, [node::crdt::model()]),
         checking(NODE, [node::network::model()]),

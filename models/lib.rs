@@ -17,7 +17,7 @@ pub use concord_scale as scale;
 
 use concord_model_definitions as definitions;
 use definitions::sampled::Sample;
-use registry::{Precompiled, Subject, System};
+use registry::{NotExpressible, Precompiled, Subject, System};
 
 /// Every system, in the order of reports.
 // Each `SYSTEM` names functions. A closure in a constant is compiled again by every crate that uses the constant.
@@ -64,4 +64,12 @@ fn checking<M: checker::Checkable>(
     named
         .map(|model| model.with_summary(summary).into())
         .collect()
+}
+
+/// Accounts for a defect that has no variant because upstream has fixed it.
+const fn fixed_upstream(id: &'static str) -> NotExpressible {
+    NotExpressible {
+        id,
+        reason: "Upstream has fixed it, and the models of its design show only the open defects.",
+    }
 }

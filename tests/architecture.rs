@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use concord::models::cluster::{Cluster, Protocol, State};
-use concord::models::{causal, counter, pullsync, stats};
+use concord::models::cluster::{Protocol, State};
+use concord::models::{pullsync, stats};
 use concord::systems;
 
 /// The crates in `src/systems`.
@@ -50,16 +50,11 @@ fn machine_of<P: Protocol>(state: &State<P>) -> Option<&P::Machine> {
 /// Asserts, by compiling, that the nodes of each model run the real core.
 #[test]
 fn the_state_of_each_model_holds_the_core() {
-    type Counter = systems::counter::State<systems::counter::Small>;
     type Stats = systems::stats::State<systems::stats::Small>;
-    let counters: fn(&State<counter::Counter>) -> Option<&Counter> = machine_of;
     let statistics: fn(&State<stats::Stats>) -> Option<&Stats> = machine_of;
-    let nodes: fn(&State<causal::Causal>) -> Option<&systems::causal::State> = machine_of;
-    let name = std::any::type_name::<Cluster<counter::Counter>>();
-    assert!(name.contains("counter"), "{name}");
     let members: fn(&State<pullsync::chain::Chain>) -> Option<&pullsync::chain::Member> =
         machine_of;
-    let _ = (counters, statistics, nodes, members);
+    let _ = (statistics, members);
 }
 
 /// Oracles may import a system's data types, but none of its helpers, codecs, merges or orderings.
@@ -142,7 +137,6 @@ fn shells_import_no_concurrency_primitives_directly() {
             "core::sync",
             "parking_lot",
             "loom",
-            "shuttle",
         ] {
             assert!(!text.contains(name), "{}: {name}", path.display());
         }

@@ -1,64 +1,97 @@
-//! Model-based testing: schedules generated from a model drive real `causal` nodes, with real files and TLS.
+//! Model-based testing: schedules generated from the model of a counter node drive another implementation, two
+//! `PnCounters`.
 //!
-//! `cargo run -p concord-examples --example driven` shows that the nodes follow every schedule, and prints the schedule that catches a node
-//! with a seeded bug.
+//! `cargo run -p concord-examples --example driven` shows that the replicas follow every schedule, and prints the schedule
+//! that catches replicas with a seeded bug.
 
-mod observed;
-mod pair;
 mod schedule;
 
+use std::collections::HashMap;
+
 use anyhow::{Context, Result, bail};
-use bytes::Bytes;
-use concord::models::causal::{Call, Packet};
-use concord::systems::causal::{Request, framed};
+use concord::systems::counter::{CounterDelta, Generation, PnCounters};
 
-use pair::{NAMES, Pair};
-use schedule::{Action, Schedule, schedules};
+use schedule::{Action, MessageName, Schedule, schedules};
 
-const CASES: &str = "concord cases causal/framed_operations --cover pairs --bound calls=3";
+const CASES: &str = "concord cases counter/crdt --cover pairs";
+const KEY: &str = "likes";
+const NAMES: [&str; 2] = ["a", "b"];
 
-#[derive(Clone, Copy)]
-enum Subject {
-    Node,
-    /// A node with a seeded bug: it reads only the first message of a transfer, but confirms all of them.
-    Twin,
+/// The implementation under test.
+struct Replicas {
+    counters: [PnCounters; 2],
+    messages: HashMap<MessageName, CounterDelta>,
+    /// The seeded bug: a replica that reloads keeps its generation, but not its totals.
+    reloads_nothing: bool,
 }
 
-impl Subject {
-    fn reads(self, bulk: &[u8]) -> Result<&[u8]> {
-        Ok(match self {
-            Self::Node => bulk,
-            Self::Twin => &bulk[..framed::first_frame(bulk)?.1],
-        })
+impl Replicas {
+    fn correct() -> Self {
+        Self {
+            counters: NAMES.map(empty),
+            messages: HashMap::new(),
+            reloads_nothing: false,
+        }
+    }
+
+    fn buggy() -> Self {
+        Self {
+            reloads_nothing: true,
+            ..Self::correct()
+        }
+    }
+
+    fn take(&mut self, action: &Action) -> Result<()> {
+        match *action {
+            Action::Apply {
+                replica,
+                ref op,
+                sends,
+            } => {
+                let counters = &mut self.counters[replica];
+                // The model's message has only the total that this operation changes.
+                counters.take_changes();
+                match op.1.parse::<i64>()? {
+                    amount @ 0.. => counters.increment(KEY, amount.unsigned_abs())?,
+                    amount => counters.decrement(KEY, amount.unsigned_abs())?,
+                };
+                self.messages.insert(sends, counters.take_changes());
+            }
+            Action::Receive { replica, receives } | Action::Duplicate { replica, receives } => {
+                let message = self.messages.get(&receives).context("an unsent message")?;
+                self.counters[replica].merge(message);
+            }
+            Action::Session => {
+                let [a, b] = &mut self.counters;
+                a.merge(&b.snapshot());
+                b.merge(&a.snapshot());
+            }
+            Action::Reload { replica } => {
+                let saved = self.counters[replica].snapshot();
+                self.counters[replica] = empty(NAMES[replica]);
+                if !self.reloads_nothing {
+                    self.counters[replica].merge(&saved);
+                }
+            }
+        }
+        Ok(())
     }
 }
 
-/// Runs a schedule. If the nodes diverge from the model, returns the steps so far and the difference.
-fn drive(subject: Subject, pair: &mut Pair, schedule: &Schedule) -> Result<Option<String>> {
+fn empty(name: &str) -> PnCounters {
+    PnCounters::new(name, Generation([1; 16]))
+}
+
+/// Runs a schedule. If the replicas diverge from the model, returns the steps so far and the difference.
+fn drive(mut replicas: Replicas, schedule: &Schedule) -> Result<Option<String>> {
     let mut report = format!("schedule {}:", schedule.case);
-    // The model has at most one transfer in flight.
-    let mut sent = Bytes::new();
     for step in &schedule.steps {
         report += &format!("\n  {}", step.text);
-        match step.action.clone() {
-            Action::Submit { client, call } => match call {
-                Call::Submit(Request::Framed(request)) => pair.submit(client, request)?,
-                other => bail!("{other:?} is no call of this model"),
-            },
-            Action::Flush { node } => sent = pair.flush(node)?,
-            Action::Deliver { to, message } => match message {
-                Packet::Transfer { wire, .. } if wire.0 != sent => {
-                    return Ok(Some(format!("{report}\nthe node sent {sent:?}")));
-                }
-                Packet::Transfer { .. } => pair.deliver(to, subject.reads(&sent)?)?,
-                Packet::Stored { .. } => pair.confirm(to)?,
-            },
-        }
-        for (at, name) in NAMES.iter().enumerate() {
-            let found = observed::of_node(pair, at)?;
-            let expected = observed::of_model(&step.after[name]);
-            if found != expected {
-                report += &format!("\n{name} shows  {found}\nexpected {expected}");
+        replicas.take(&step.args)?;
+        for (name, counters) in NAMES.into_iter().zip(&replicas.counters) {
+            let (found, expected) = (counters.difference(KEY), step.after[name]);
+            if found != i128::from(expected) {
+                report += &format!("\n{name} reads {found}, expected {expected}");
                 return Ok(Some(report));
             }
         }
@@ -66,12 +99,10 @@ fn drive(subject: Subject, pair: &mut Pair, schedule: &Schedule) -> Result<Optio
     Ok(None)
 }
 
-/// Runs each schedule on new nodes, and returns the report of the first one that fails.
-fn first_failure(subject: Subject, schedules: &[Schedule]) -> Result<Option<String>> {
+/// Runs each schedule on new replicas, and returns the report of the first one that fails.
+fn first_failure(new: fn() -> Replicas, schedules: &[Schedule]) -> Result<Option<String>> {
     for schedule in schedules {
-        let mut pair = Pair::start()?;
-        let driven = drive(subject, &mut pair, schedule);
-        pair.stop()?;
+        let driven = drive(new(), schedule);
         if let Some(report) = driven.with_context(|| format!("schedule {}", schedule.case))? {
             return Ok(Some(report));
         }
@@ -81,16 +112,16 @@ fn first_failure(subject: Subject, schedules: &[Schedule]) -> Result<Option<Stri
 
 fn main() -> Result<()> {
     let schedules = schedules(CASES)?;
-    if let Some(report) = first_failure(Subject::Node, &schedules)? {
-        bail!("the node fails {report}");
+    if let Some(report) = first_failure(Replicas::correct, &schedules)? {
+        bail!("the replicas fail {report}");
     }
-    println!("the node follows all {} schedules", schedules.len());
-    let report = first_failure(Subject::Twin, &schedules)?.context("the twin escapes")?;
-    println!("the twin is caught by {report}");
+    println!("the replicas follow all {} schedules", schedules.len());
+    let report = first_failure(Replicas::buggy, &schedules)?.context("the bug escapes")?;
+    println!("the seeded bug is caught by {report}");
     Ok(())
 }
 
 #[test]
-fn correct_node_conforms_and_buggy_node_is_caught() -> Result<()> {
+fn correct_replicas_conform_and_buggy_ones_are_caught() -> Result<()> {
     main()
 }

@@ -1,5 +1,6 @@
 //! Parses the schedules that `concord cases` prints.
 
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::io;
 use std::sync::Arc;
@@ -7,7 +8,6 @@ use std::sync::Arc;
 use anyhow::{Context, Result, ensure};
 use concord::cli::{self, Console};
 use concord::models::SYSTEMS;
-use concord::models::causal::{Call, Packet};
 use serde::Deserialize;
 use serde_json::{Deserializer, Value};
 
@@ -18,28 +18,40 @@ pub(crate) struct Schedule {
 
 #[derive(Deserialize)]
 pub(crate) struct Step {
-    #[serde(flatten)]
-    pub(crate) action: Action,
+    pub(crate) args: Action,
     pub(crate) text: String,
-    /// The model's state after this step.
-    pub(crate) after: Value,
+    /// The value of each replica after this step.
+    pub(crate) after: BTreeMap<String, i64>,
 }
 
-#[derive(Clone, Debug, Deserialize)]
-#[serde(tag = "kind", content = "args", rename_all = "snake_case")]
+#[derive(Deserialize)]
+#[serde(tag = "kind")]
 pub(crate) enum Action {
-    /// A client submits a call to the node with the same index.
-    Submit {
-        client: usize,
-        call: Call,
+    Apply {
+        replica: usize,
+        /// The operation's index and its amount.
+        op: (usize, String),
+        sends: MessageName,
     },
-    Flush {
-        node: usize,
+    Receive {
+        replica: usize,
+        receives: MessageName,
     },
-    Deliver {
-        to: usize,
-        message: Packet,
+    Duplicate {
+        replica: usize,
+        receives: MessageName,
     },
+    /// Both replicas exchange all that they have.
+    Session,
+    Reload {
+        replica: usize,
+    },
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Deserialize)]
+pub(crate) struct MessageName {
+    sender: usize,
+    number: usize,
 }
 
 /// Runs a `concord cases` command in this process, and returns its schedules.

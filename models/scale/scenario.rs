@@ -1,6 +1,6 @@
 //! The parameters of a simulation.
 
-use concord_systems::{causal, counter, pullsync};
+use concord_systems::pullsync;
 use serde::Serialize;
 
 /// The duration of the workload, during which clients write, replicas crash and partitions occur.
@@ -8,27 +8,27 @@ pub const WORKLOAD_MS: u64 = 60_000;
 /// The maximum time for the replicas to converge after the workload.
 pub const DEADLINE_MS: u64 = 600_000;
 
-/// The system that every replica runs, with its strategies.
+/// The system that every replica runs.
 #[derive(Clone, Copy, Debug)]
 pub enum Core {
-    Counter(counter::Strategies),
-    Causal(causal::Strategies),
+    Counter,
+    Causal,
     Pullsync(pullsync::Strategies),
 }
 
 impl Core {
-    /// Every system that can be simulated, with its correct strategies.
+    /// Every system that can be simulated, without seeded bugs.
     pub const CORRECT: [Self; 3] = [
-        Self::Counter(counter::Strategies::CORRECT),
-        Self::Causal(causal::Strategies::CORRECT),
+        Self::Counter,
+        Self::Causal,
         Self::Pullsync(pullsync::Strategies::CORRECT),
     ];
 
     /// Returns the name of the core's system.
     pub const fn name(self) -> &'static str {
         match self {
-            Self::Counter(_) => "counter",
-            Self::Causal(_) => "causal",
+            Self::Counter => "counter",
+            Self::Causal => "causal",
             Self::Pullsync(_) => "pullsync",
         }
     }
@@ -36,8 +36,8 @@ impl Core {
     /// Returns a number of operations that is still practical with 10,000 replicas.
     pub const fn default_operations(self) -> u64 {
         match self {
-            Self::Counter(_) => 100,
-            Self::Causal(_) => 3,
+            Self::Counter => 100,
+            Self::Causal => 3,
             Self::Pullsync(_) => 20,
         }
     }
@@ -45,8 +45,8 @@ impl Core {
     /// Returns the maximum number of replicas. All of them share the memory of one process.
     const fn max_replicas(self) -> u64 {
         match self {
-            Self::Counter(_) => 100_000,
-            Self::Causal(_) => 10_000,
+            Self::Counter => 100_000,
+            Self::Causal => 10_000,
             Self::Pullsync(_) => 20_000,
         }
     }
@@ -55,8 +55,8 @@ impl Core {
     /// clock entry per replica.
     fn max_operations(self, replicas: u64) -> u64 {
         let most = match self {
-            Self::Counter(_) | Self::Pullsync(_) => 10_000_000 / replicas,
-            Self::Causal(_) => 500_000_000 / replicas.pow(2),
+            Self::Counter | Self::Pullsync(_) => 10_000_000 / replicas,
+            Self::Causal => 500_000_000 / replicas.pow(2),
         };
         most.min(10_000)
     }

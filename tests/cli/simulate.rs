@@ -71,15 +71,17 @@ fn panic_during_a_walk_is_a_counterexample() {
 fn walk_counterexample_beyond_search_bounds_is_confirmed() {
     let folder = tempfile::tempdir().unwrap();
     let out = folder.path().to_str().unwrap();
-    let variant = "counter/replicated@latest_arrival_wins";
+    let variant = "counter/network@state_overwrites";
     concord(
-        &["simulate", variant, "--bound", "calls=20", "--out", out],
+        &["simulate", variant, "--bound", "calls=6", "--out", out],
         b"",
     );
     let rerun = concord(&["rerun", out], b"");
     assert_eq!(rerun.code, 0, "{rerun:?}");
     assert!(
-        rerun.output.contains("merge_function.json: confirmed"),
+        rerun
+            .output
+            .contains("counted_exactly_once.json: confirmed"),
         "{rerun:?}"
     );
 }
@@ -139,7 +141,7 @@ fn simulate_rejects_unsupported_flags() {
         ("counter --replicas 5 --plot .", "cannot write"),
         ("counter --replicas 5 --walks 5", "cannot be used with"),
         ("counter --loss 5 --walks 5", "cannot be used with"),
-        ("counter/replicated --loss 5", "--replicas"),
+        ("counter/network --loss 5", "--replicas"),
         ("catalog --replicas 5", "counter, causal, pullsync"),
     ] {
         let ran = simulate(arguments);
@@ -149,36 +151,26 @@ fn simulate_rejects_unsupported_flags() {
 }
 
 #[test]
-fn counter_storage_grows_with_operations_only_in_the_reference_core() {
-    let stored = |core: &str, operations: u64| {
+fn counter_storage_does_not_grow_with_operations() {
+    let stored = |operations: u64| {
         let calm = "--churn 0 --partitions 0 --loss 0 --format json";
-        let arguments = format!("counter --replicas 4 --operations {operations} {calm} {core}");
+        let arguments = format!("counter --replicas 4 --operations {operations} {calm}");
         let document = simulate(&arguments).document();
         document["runs"][0]["storage_bytes"].as_u64().unwrap()
     };
-    assert_eq!(stored("", 500), stored("", 50));
-    assert!(stored("--reference", 500) > 5 * stored("--reference", 50));
+    assert_eq!(stored(500), stored(50));
 }
 
 #[test]
-fn causal_survives_lost_disks_only_in_the_node_core() {
-    let disks_lost = |core: &str| {
-        let ran = simulate(&format!(
-            "causal --replicas 20 --churn 100 --format json {core}"
-        ));
-        assert_eq!(ran.code, 0, "{ran:?}");
-        ran.document()["runs"][0]["faults"]["disks_lost"].clone()
-    };
-    assert_ne!(disks_lost(""), 0);
-    assert_eq!(disks_lost("--reference"), 0);
+fn causal_survives_lost_disks() {
+    let ran = simulate("causal --replicas 20 --churn 100 --format json");
+    assert_eq!(ran.code, 0, "{ran:?}");
+    assert_ne!(ran.document()["runs"][0]["faults"]["disks_lost"], 0);
 }
 
 #[test]
 fn causal_document_states_the_heartbeat_restriction() {
-    let restriction = |core: &str| {
-        let arguments = format!("causal --replicas 3 --format json {core}");
-        simulate(&arguments).document()["restriction"].clone()
-    };
-    assert!(restriction("").as_str().unwrap().starts_with("heartbeats:"));
-    assert!(restriction("--reference").is_null());
+    let document = simulate("causal --replicas 3 --format json").document();
+    let restriction = document["restriction"].as_str().unwrap();
+    assert!(restriction.starts_with("heartbeats:"));
 }

@@ -44,12 +44,8 @@ fn higher_crash_bound_enables_recovery_actions() {
         ("losses", 0),
         ("duplicates", 0),
     ];
-    for (name, kind) in [
-        ("causal/text", "crash_in_recovery"),
-        ("causal/framed_operations", "apply"),
-    ] {
-        let outcome = model(name, &calm).check(None, Budget::Quick, &Limits::default(), &());
-        assert!(outcome.counterexamples.is_empty(), "{name}");
-        assert!(outcome.run.actions[kind] > 0, "{name}");
-    }
+    let model = model("causal/framed", &calm);
+    let outcome = model.check(None, Budget::Quick, &Limits::default(), &());
+    assert_eq!(outcome.counterexamples, []);
+    assert!(outcome.run.actions["crash_in_recovery"] > 0);
 }

@@ -165,9 +165,9 @@ fn faults_that_a_statement_allows_do_not_violate_it() {
             "delivered_reaches_all",
         ),
         (
-            "counter/recovery",
+            "counter/replicated",
             &[("deaths", 1), ("calls", 1)],
-            "recovery",
+            "convergence",
         ),
     ] {
         let outcome = check(&*model(name, bounds), None, &limits(2));
@@ -202,7 +202,7 @@ fn cores_hold_under_other_faults_of_the_real_network() {
 fn divergence_after_a_block_is_lost_everywhere_names_that_assumption() {
     let found = serde_json::from_str(include_str!("lost_ancestor.json")).expect("it is JSON");
     assert_eq!(
-        broken_assumption(&*model("counter/recovery", &[]), &found).as_deref(),
+        broken_assumption(&*model("counter/replicated", &[]), &found).as_deref(),
         Some(
             "convergence assumes that some replica still has each ancestor of a stored block, but \
              crashes=1 and closes=1 and data_losses=1 (broken in step 11)"
@@ -213,10 +213,7 @@ fn divergence_after_a_block_is_lost_everywhere_names_that_assumption() {
 #[test]
 #[ignore = "long"]
 fn causal_delivery_survives_a_partition() {
-    let model = model(
-        "causal/text_three_writers",
-        &[("calls", 2), ("partitions", 1)],
-    );
+    let model = model("causal/writers", &[("calls", 2), ("partitions", 1)]);
     let outcome = check(&*model, None, &limits(2));
     assert!(outcome.run.complete);
     assert_eq!(outcome.counterexamples, []);

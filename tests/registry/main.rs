@@ -19,7 +19,6 @@ mod runs;
 mod scale;
 mod second_opinion;
 mod walks;
-mod workloads;
 
 // The unit tests of the models, which would otherwise be optimized a second time.
 #[path = "../../models/definitions/mismatch.rs"]

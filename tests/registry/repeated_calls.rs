@@ -40,9 +40,8 @@ fn distinct_calls(walks: &[Vec<Value>], kind: &str) -> usize {
 #[ignore = "long"]
 fn added_calls_are_distinct() {
     for (name, calls, kind, writes) in [
-        ("causal/text", 4, "submit", 4),
         ("causal/framed", 4, "submit", 4),
-        ("causal/text_three_writers", 7, "submit", 7),
+        ("causal/writers", 7, "submit", 7),
         ("pullsync/forgeries", 4, "put", 4),
         ("pullsync/stores", 6, "put", 6),
         ("pullsync/restarts", 6, "delete", 3),
@@ -56,21 +55,19 @@ fn added_calls_are_distinct() {
 /// A repeated create would be refused, and would not advance the clock.
 #[test]
 fn added_causal_calls_are_accepted() {
-    for name in ["causal/text_three_writers", "causal/framed_three_writers"] {
-        let walks = walks(&*model(name, 6));
-        let has_all = |step: &Value| {
-            let clock = &step["after"]["a"]["clock"];
-            ["a", "b", "c"].iter().all(|member| clock[member] == 2)
-        };
-        assert!(walks.iter().flatten().any(has_all), "{name}");
-    }
+    let walks = walks(&*model("causal/framed", 6));
+    let has_all = |step: &Value| {
+        let clock = &step["after"]["a"]["clock"];
+        clock["a"] == 4 && clock["b"] == 2
+    };
+    assert!(walks.iter().flatten().any(has_all));
 }
 
 #[test]
 fn properties_hold_with_added_calls() {
     for (name, calls) in [
-        ("causal/text_operations", 20),
-        ("causal/framed_operations", 20),
+        ("causal/framed", 9),
+        ("causal/writers", 12),
         ("pullsync/forgeries", 11),
         ("pullsync/restarts", 12),
         ("pullsync/uploaders", 12),

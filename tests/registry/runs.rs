@@ -15,13 +15,9 @@ const MAX_SMALL_STATES: u64 = 3_000;
 /// That maximum for the variant `unfair`.
 const MAX_UNFAIR_STATES: u64 = 2_500;
 /// The models that only the full suite searches. They have few states, but their steps are slow without optimization.
-const SLOW_MODELS: [&str; 10] = [
+const SLOW_MODELS: &[&str] = &[
     "catalog/large_store",
     "causal/damage",
-    "causal/framed_three_writers",
-    "causal/text_three_writers",
-    "counter/calls",
-    "counter/store",
     "pullsync/bins",
     "pullsync/forgeries",
     "pullsync/large_intervals",

@@ -50,68 +50,6 @@ macro_rules! request {
     }};
 }
 
-/// Constructors of calls in the text profile.
-pub(super) mod text {
-    use concord_systems::causal::{Name, Request, TextRequest};
-
-    use super::{Call, USER, Wire};
-
-    fn submit(request: TextRequest) -> Call {
-        Call::Submit(Request::Text(request))
-    }
-
-    /// Returns a call that creates a mailbox.
-    pub(in crate::causal) fn create(mailbox: &str, tag: &str) -> Call {
-        submit(request!(TextRequest::Create: mailbox, tag))
-    }
-
-    /// Returns a call that deletes a mailbox.
-    pub(in crate::causal) fn delete(mailbox: &str) -> Call {
-        submit(request!(TextRequest::Delete: mailbox))
-    }
-
-    /// Returns a call that appends a mail to a mailbox.
-    pub(in crate::causal) fn append(mailbox: &str, value: &str, tag: &str) -> Call {
-        submit(request!(TextRequest::Append: mailbox, value, tag, contents = value.to_owned()))
-    }
-
-    /// Returns a call that expunges a mail from a mailbox.
-    pub(in crate::causal) fn expunge(mailbox: &str, value: &str) -> Call {
-        submit(request!(TextRequest::Expunge: mailbox, value))
-    }
-
-    /// Returns a call that replaces the mail `value` by the mail `new`.
-    pub(in crate::causal) fn store(mailbox: &str, value: &str, new: &str, tag: &str) -> Call {
-        submit(
-            request!(TextRequest::Store: mailbox, value, new_value = new, tag, contents = new.to_owned()),
-        )
-    }
-
-    /// Returns a call that renames a mailbox with one mail.
-    pub(in crate::causal) fn rename(mailbox: &str, new: &str, tag: &str, mail_tag: &str) -> Call {
-        submit(
-            request!(TextRequest::Rename: mailbox, new_mailbox = new, tag, mail_tags = [Name::new(mail_tag)]),
-        )
-    }
-
-    /// Returns a call that broadcasts a raw payload.
-    pub(in crate::causal) fn send(payload: &'static str) -> Call {
-        submit(TextRequest::Send {
-            payload: payload.into(),
-        })
-    }
-
-    /// Returns a call in which a non-member sends an empty line.
-    pub(in crate::causal) fn garbage() -> Call {
-        line("")
-    }
-
-    /// Returns a call in which a non-member sends this line.
-    pub(in crate::causal) fn line(line: &str) -> Call {
-        Call::Stranger(Wire(format!("{line}\r\n").into()))
-    }
-}
-
 /// Constructors of calls in the framed profile.
 pub(super) mod framed {
     use concord_systems::causal::{FramedRequest, Request, framed};

@@ -98,10 +98,6 @@ struct Replicas {
     #[arg(long, value_name = "N", default_value_t = 2)]
     partitions: u64,
 
-    /// Run the reference core of `counter` or `causal` instead of the core that nodes run.
-    #[arg(long)]
-    reference: bool,
-
     /// Also plot the results to this SVG file.
     #[arg(long, value_name = "FILE")]
     plot: Option<PathBuf>,
@@ -117,7 +113,7 @@ impl Replicas {
         let core = core(registry, &common.name)?;
         let scenarios = self.scenarios(core, common.seed)?;
         let mut figures = Figures::new(core.name());
-        if matches!(core, Core::Causal(_)) && !self.reference {
+        if matches!(core, Core::Causal) {
             figures.restriction = Some(scale::CAUSAL_RESTRICTION);
         }
         // Fail early if the plot file is not writable. A stream would keep the empty plot.
@@ -129,7 +125,7 @@ impl Replicas {
             .timeout
             .and_then(|timeout| Instant::now().checked_add(timeout));
         for scenario in scenarios {
-            let run = measure(core, self.reference, scenario, deadline, console)?;
+            let run = measure(core, scenario, deadline, console)?;
             figures.runs.push(run);
             if run.outcome.verdict == Verdict::Stopped {
                 break;
@@ -192,7 +188,6 @@ fn core(registry: &Registry, name: &str) -> Result<Core> {
 
 fn measure(
     core: Core,
-    is_reference: bool,
     scenario: Scenario,
     deadline: Option<Instant>,
     console: &Console<'_>,
@@ -209,11 +204,7 @@ fn measure(
         console.interrupt.load(Ordering::Relaxed)
             || deadline.is_some_and(|deadline| Instant::now() >= deadline)
     };
-    let outcome = if is_reference {
-        scale::simulate(core, &scenario, should_stop)?
-    } else {
-        scale::simulate_nodes(core, &scenario, &mut should_stop)?
-    };
+    let outcome = scale::simulate(core, &scenario, &mut should_stop)?;
     Ok(Run {
         scenario,
         outcome,

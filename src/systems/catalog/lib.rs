@@ -47,7 +47,7 @@ pub mod task;
 #[cfg(feature = "trace")]
 pub mod trace;
 
-// The shell imports `crate::sync`, so that loom and shuttle can compile it with their own primitives.
+// The shell imports `crate::sync`, so that loom can compile it with its own primitives.
 use concord_base::sync;
 
 pub use delta::{Change, Delta};

@@ -40,7 +40,7 @@ pub mod transfer;
 #[doc(hidden)]
 pub mod wal;
 
-// The shell imports `crate::sync`, so that loom and shuttle can compile it with their own primitives.
+// The shell imports `crate::sync`, so that loom can compile it with its own primitives.
 use concord_base::sync;
 
 pub use dense::Totals;

@@ -50,7 +50,7 @@ pub mod trace;
 mod version;
 pub mod wire;
 
-// The shell imports `crate::sync`, so that loom and shuttle can compile it with their own primitives.
+// The shell imports `crate::sync`, so that loom can compile it with its own primitives.
 use concord_base::sync;
 
 pub use bits::BitVector;

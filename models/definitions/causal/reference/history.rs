@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use concord_systems::causal::strategy::{Identity, Stamping};
+use concord_systems::causal::strategy::Identity;
 use concord_systems::causal::{Change, Clock, Disk, Log, Message, Node, Settings, State, Write};
 use concord_systems::map::{FlatMap, SortedMap, SortedSet};
 use serde::Serialize;
@@ -24,8 +24,6 @@ pub struct History {
     pub delivered: Vec<SortedSet<Id>>,
     /// Every message that any node delivered or submitted.
     pub messages: SortedMap<Id, Arc<Message>>,
-    /// The causal past of each message: the messages that its sender had delivered or submitted earlier.
-    past: FlatMap<Id, SortedSet<Id>>,
     /// The bytes of each message when it was first sent.
     wires: FlatMap<Id, Bytes>,
     /// The messages that must not be lost: their submit was acknowledged, or their send log record is complete.
@@ -38,8 +36,6 @@ pub struct History {
 /// One flag per property, which stays set once the property is violated.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct Broken {
-    /// A message was delivered before one of its causal predecessors.
-    pub causal_order: bool,
     /// A message was delivered twice.
     pub exactly_once: bool,
     /// A message was delivered before its sender's previous message.
@@ -56,8 +52,6 @@ pub(super) struct Broken {
     pub codec_round_trip: bool,
     /// A message left the send log before every peer had stored it.
     pub no_loss: bool,
-    /// A node recorded a confirmation of messages that the peer has not durably stored.
-    pub ack_honest: bool,
 }
 
 impl History {
@@ -88,20 +82,16 @@ impl History {
         }
     }
 
-    /// Checks `no_loss` and `ack_honest` on the disks of all nodes.
+    /// Checks `no_loss` on the disks of all nodes.
     pub(super) fn survey(&mut self, protocol: &Causal, hosts: &[Arc<Host<Causal>>]) {
         let held = Held::of(protocol, hosts, &self.delivered);
         self.broken.no_loss |= !held.keeps(&self.promised);
-        self.broken.ack_honest |= !held.is_acked_honestly(protocol, hosts);
     }
 
-    /// Records a delivery, and checks `causal_order`, `exactly_once` and `no_gap`.
+    /// Records a delivery, and checks `exactly_once` and `no_gap`.
     fn note_delivery(&mut self, node: usize, message: &Arc<Message>, settings: &Settings) {
         let id = (message.sender, message.seq());
         let before = &self.delivered[node];
-        if message.sender.index() == node {
-            self.past.insert(id, before.clone());
-        }
         let is_known = |earlier: &Id| before.contains(earlier);
         let first = settings.initial.get(id.0) + 1;
         let (name, shown) = (letter(node as u8), || display::id(id));
@@ -121,17 +111,6 @@ impl History {
             display::id((id.0, id.1 - 1)),
             display::ids(before.keys())
         );
-        if let Some(past) = self.past.get(&id) {
-            flag!(
-                self.broken,
-                causal_order,
-                !past.keys().all(is_known),
-                "{name} delivers {}, which depends on {}, after delivering only {}",
-                shown(),
-                display::ids(past.keys()),
-                display::ids(before.keys())
-            );
-        }
         self.delivered[node].insert(id, ());
         self.messages.insert(id, Arc::clone(message));
     }
@@ -307,17 +286,10 @@ fn runs(protocol: &Causal, event: &Event<Causal>) -> bool {
     }
 }
 
-/// Returns whether a step may have removed a log entry or raised a cursor, which an append never does. Returns `false`
-/// if messages are stamped late, because the send log then does not identify them.
-pub(super) fn may_lose(
-    protocol: &Causal,
-    cause: &Cause<Causal>,
-    crashed: bool,
-    effects: &[Effect<Causal>],
-) -> bool {
+/// Returns whether a step may have removed a log entry or raised a cursor, which an append never does.
+pub(super) fn may_lose(cause: &Cause<Causal>, crashed: bool, effects: &[Effect<Causal>]) -> bool {
     let takes = |durable: &Durable| !matches!(durable.write, Write::Append { .. });
-    protocol.settings[0].strategies.stamping == Stamping::AtSubmit
-        && (crashed || matches!(cause, Cause::Start) || writes(effects).any(takes))
+    crashed || matches!(cause, Cause::Start) || writes(effects).any(takes)
 }
 
 /// The messages that each node durably holds: those in its send log, and those that it has received or delivered.
@@ -363,25 +335,6 @@ impl Held {
                 display::ids(&self.sent[sender]),
                 braced(lacking().map(|peer| letter(peer as u8)))
             )
-        })
-    }
-
-    fn is_acked_honestly(&self, protocol: &Causal, hosts: &[Arc<Host<Causal>>]) -> bool {
-        protocol.settings.iter().zip(hosts).all(|(settings, host)| {
-            let (me, cursors) = (settings.me, &host.durable(protocol).record.cursors);
-            settings.group.peers(me).all(|peer| {
-                let stored = &self.stored[peer.index()];
-                let mut acked = settings.initial.get(me) + 1..=cursors.get(peer);
-                !violates!(
-                    "ack_honest",
-                    !acked.all(|seq| stored.contains(&(me, seq))),
-                    "{0} records that {1} confirmed up to {2}, but {1} has stored only {3}",
-                    text::name(me),
-                    text::name(peer),
-                    display::id((me, cursors.get(peer))),
-                    display::ids(stored)
-                )
-            })
         })
     }
 }

@@ -1,7 +1,6 @@
 //! Properties of causal on a cluster (spec 8).
 
-use concord_systems::causal::strategy::Stamping;
-use concord_systems::causal::{Disk, Halt, Profile, Record, State};
+use concord_systems::causal::{Disk, Halt, Record, State};
 
 use crate::assumptions::{no_cut_link, no_disk_loss};
 use crate::checker::{Fairness, Stated};
@@ -28,20 +27,9 @@ const FAIR: Fairness = Fairness {
 /// Returns the properties that apply within the cluster's bounds.
 pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     let fairness = fairness_if(cluster.protocol.fair, FAIR);
-    // With late stamping, a node applies a message before its clock counts it.
-    let stamping = cluster.protocol.settings[0].strategies.stamping;
-    let is_stamped_first = stamping != Stamping::AtSend;
     let crashes = cluster.bounds.faults.crashes > 0;
     let has_strangers = workload(cluster).any(|call| matches!(call, Call::Stranger(_)));
     let named = [
-        unbroken!(causal_order)
-            .stated(
-                "No node delivers a message before its causal predecessors: the messages that its \
-                 sender had delivered or submitted earlier. Assumes that no disk is lost or \
-                 restored.",
-            )
-            .assumes(no_disk_loss())
-            .witness("waited_for_another"),
         unbroken!(exactly_once)
             .stated(
                 "No node delivers a message twice, and its sets equal the result of applying each \
@@ -58,8 +46,7 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
                  messages delivered from that member. Assumes that no disk is lost or restored.",
             )
             .assumes(no_disk_loss())
-            .witness("converged_after_every_fault")
-            .when(is_stamped_first),
+            .witness("converged_after_every_fault"),
         unbroken!(clock_monotone)
             .stated(
                 "No entry of a vector clock decreases, even across a crash. Assumes that no disk \
@@ -79,13 +66,6 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
                 "A message that was acknowledged, or completely written to the send log, stays in \
                  that log until every peer has stored or delivered it. Assumes that no disk is \
                  lost or restored.",
-            )
-            .assumes(no_disk_loss())
-            .witness("converged_after_every_fault"),
-        unbroken!(ack_honest)
-            .stated(
-                "A node records a message as confirmed only if the peer has durably stored it. \
-                 Assumes that no disk is lost or restored.",
             )
             .assumes(no_disk_loss())
             .witness("converged_after_every_fault"),
@@ -113,13 +93,12 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
                  clocks and sets are equal. Assumes that no disk is lost or restored.",
             )
             .assumes(no_disk_loss())
-            .witness("concurrent_messages")
-            .when(is_stamped_first),
+            .witness("concurrent_messages"),
         unbroken!(codec_round_trip)
             .stated(
-"Every sent message decodes to the message that was submitted. Assumes that no disk \
-                 is lost or restored.",
-)
+                "Every sent message decodes to the message that was submitted. Assumes that no \
+                 disk is lost or restored.",
+            )
             .assumes(no_disk_loss())
             .witness("rest_after_work"),
         always_eventually!("eventual_delivery", delivered_everywhere, fairness)
@@ -173,32 +152,6 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         CRASHED,
         "A node crashed at this crash point (spec 6.5) during an operation.",
     ));
-    properties
-}
-
-/// Returns the properties of a fault-free cluster whose clients run every operation.
-pub(super) fn of_operations(cluster: &Cluster) -> Vec<Stated<Cluster>> {
-    const CLAIMED: &[&str] = &[
-        "no_poison",
-        "convergence",
-        "concurrent_messages",
-        "opaque_delivered",
-        "rest_after_work",
-    ];
-    // No variant of `causal/framed_operations` violates these properties.
-    const OF_TEXT: &[&str] = &["exactly_once", "codec_round_trip"];
-    let is_text = cluster.protocol.settings[0].profile == Profile::Text;
-    let mut properties = properties(cluster);
-    properties.retain(|property| {
-        let name = &property.claim.name;
-        CLAIMED.contains(name) || is_text && OF_TEXT.contains(name)
-    });
-    for property in &mut properties {
-        // No message arrives twice here, so the interesting case is concurrent messages.
-        if property.claim.name == "exactly_once" {
-            property.witness = Some("concurrent_messages");
-        }
-    }
     properties
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use concord_systems::causal::{
-    self, Change, Disk, Input, LogName, Node, Output, Profile, Request, Settings, State, framed,
+    self, Change, Disk, Input, LogName, Node, Output, Request, Settings, State, framed,
 };
 use concord_systems::machine::Machine as _;
 use data_encoding::HEXLOWER;
@@ -16,7 +16,7 @@ use crate::readable;
 use crate::rounds::Rounds;
 
 use super::history::{self, History};
-use crate::causal::{calls, display, records, text};
+use crate::causal::{calls, display, text};
 
 type Effects = Vec<Effect<Causal>>;
 
@@ -166,11 +166,6 @@ impl Point {
 }
 
 impl Causal {
-    /// Returns the group's profile.
-    pub fn profile(&self) -> Profile {
-        self.settings[0].profile
-    }
-
     /// Steps the core, turns its writes into effects, and passes its other outputs to `answer`.
     fn drive(
         &self,
@@ -188,20 +183,6 @@ impl Causal {
                 Output::Sync => effects.push(Effect::Sync),
                 output => answer(output, effects),
             }
-        }
-    }
-
-    /// Returns the first transfer of a flush that ends with message `upto`. The text profile sends one message per
-    /// connection, and the next after its confirmation.
-    fn transfer(&self, wire: Bytes, upto: u64) -> Packet {
-        let settings = &self.settings[0];
-        let records = records::of_wire(settings.profile, &wire);
-        let last = records
-            .last()
-            .and_then(|record| records::decoded(settings, record));
-        Packet::Transfer {
-            upto: last.map_or(upto, |message| message.seq()),
-            wire: Wire(wire),
         }
     }
 
@@ -227,7 +208,7 @@ impl Causal {
             unreachable!("only appends can be torn");
         };
         let mut done = 0;
-        for cut in self.cuts(&bytes) {
+        for cut in Self::cuts(&bytes) {
             effects.push(append(log, bytes.slice(done..cut), torn));
             done = cut;
         }
@@ -235,19 +216,17 @@ impl Causal {
     }
 
     /// Returns the offsets at which a crash may tear an append.
-    fn cuts(&self, bytes: &[u8]) -> Vec<usize> {
+    fn cuts(bytes: &[u8]) -> Vec<usize> {
         let last = bytes.len() - 1;
         let mut cuts = vec![1, last];
-        if self.profile() == Profile::Framed {
-            let mut border = 0;
-            let mut rounds = Rounds::of("the splitting into frames");
-            while let Ok((_, length)) = framed::first_frame(&bytes[border..]) {
-                rounds.count();
-                border += length;
-                cuts.push(border);
-                if border >= bytes.len() {
-                    break;
-                }
+        let mut border = 0;
+        let mut rounds = Rounds::of("the splitting into frames");
+        while let Ok((_, length)) = framed::first_frame(&bytes[border..]) {
+            rounds.count();
+            border += length;
+            cuts.push(border);
+            if border >= bytes.len() {
+                break;
             }
         }
         cuts.retain(|cut| (1..=last).contains(cut));
@@ -345,7 +324,8 @@ impl Protocol for Causal {
                     };
                     let upto = flushed.upto;
                     if let Some(wire) = flushed.wire.into_iter().next() {
-                        let message = self.transfer(wire, upto);
+                        let wire = Wire(wire);
+                        let message = Packet::Transfer { upto, wire };
                         let to = peer.index();
                         effects.push(Effect::Send { to, message });
                     }
@@ -401,7 +381,7 @@ impl Protocol for Causal {
     }
 
     fn surveys(&self, cause: &Cause<Self>, crashed: bool, effects: &[Effect<Self>]) -> bool {
-        history::may_lose(self, cause, crashed, effects)
+        history::may_lose(cause, crashed, effects)
     }
 
     fn survey(&self, history: &mut History, hosts: &[Arc<Host<Self>>]) {
@@ -451,7 +431,7 @@ impl Protocol for Causal {
     }
 
     fn readable_history(&self, history: &History) -> Value {
-        let derived = ["messages", "past", "wires", "promised", "clocks"];
+        let derived = ["messages", "wires", "promised", "clocks"];
         readable::without(changing(history), &derived)
     }
 

@@ -4,17 +4,16 @@ use concord_systems::counter::{Small, SmallAddress, SmallKey, State};
 use concord_systems::merkle::Block;
 
 use crate::cluster::{Action, letter};
-use crate::merkle::{changed_writer, fall_text, fallen_entries};
+use crate::merkle::{fall_text, fallen_entries};
 use crate::predicates::{at_some_node, image, last_step, node_name};
 
-use super::grouped::larger_total;
 use super::properties::{Cluster, GlobalState};
-use super::protocol::{self, Counter, bumps_text, higher_write};
+use super::protocol::{Counter, bumps_text};
 
 type Actions = [Action<Counter>];
 
 /// Returns a sub-counter's short name, as used in step descriptions, followed by its spelled-out meaning.
-pub(super) fn sub_counter(key: &SmallKey) -> String {
+fn sub_counter(key: &SmallKey) -> String {
     let (node, bumps) = (letter(key.node), bumps_text(key.direction, key.key));
     format!(
         "the sub-counter {key:?} ({node}'s {bumps} in generation {})",
@@ -52,60 +51,11 @@ fn unstored_write() -> String {
     "the last write was lost in the crash before it reached the disk".to_owned()
 }
 
-pub(super) fn height_fell(cluster: &Cluster, states: &[GlobalState], _: &Actions) -> String {
-    let cause = own_block(cluster, last_step(states)).and_then(|(node, machine, block)| {
-        let last = higher_write(&cluster.protocol, machine, block)?;
-        Some(format!(
-            "{} wrote {:?}={} at height {}, but the same generation already wrote at height {last}",
-            node_name(node),
-            block.key,
-            block.value,
-            block.height
-        ))
-    });
-    cause.unwrap_or_else(unstored_write)
-}
-
-pub(super) fn flushed_total_fell(cluster: &Cluster, states: &[GlobalState], _: &Actions) -> String {
-    let cause = own_block(cluster, last_step(states)).and_then(|(node, machine, block)| {
-        let earlier = larger_total(machine, block)?;
-        Some(format!(
-            "{} wrote the total {} to {}, but expected more than the earlier total {earlier}",
-            node_name(node),
-            block.value,
-            sub_counter(&block.key)
-        ))
-    });
-    cause.unwrap_or_else(unstored_write)
-}
-
 pub(super) fn sub_counter_fell(cluster: &Cluster, states: &[GlobalState], _: &Actions) -> String {
     let (before, after) = last_step(states);
     let cause = at_some_node(cluster, before, |node, disk| {
         let (key, was, now) = fallen_entries(disk, image(cluster, after, node)).next()?;
         Some(format!("{} {}", sub_counter(key), fall_text(was, now)))
-    });
-    cause.unwrap_or_default()
-}
-
-pub(super) fn sum_fell(cluster: &Cluster, states: &[GlobalState], _: &Actions) -> String {
-    let (before, after) = last_step(states);
-    let cause = at_some_node(cluster, before, |node, disk| {
-        let ((direction, key), was, now) = protocol::fallen_sum(disk, image(cluster, after, node))?;
-        let bumps = bumps_text(direction, key);
-        Some(format!("the sum of {bumps} {}", fall_text(was, now)))
-    });
-    cause.unwrap_or_default()
-}
-
-pub(super) fn second_writer(_: &Cluster, states: &[GlobalState], _: &Actions) -> String {
-    let (before, after) = last_step(states);
-    let writers = changed_writer(&before.ghost().writers, &after.ghost().writers);
-    let cause = writers.map(|(key, first, second)| {
-        let [first, second] =
-            [first, second].map(|(node, life)| format!("{} in life {}", letter(*node), life + 1));
-        let key = sub_counter(key);
-        format!("{key} was written by {first}, and then by {second}")
     });
     cause.unwrap_or_default()
 }
@@ -123,16 +73,4 @@ pub(super) fn sum_not_raised(cluster: &Cluster, states: &[GlobalState], _: &Acti
         ))
     });
     cause.unwrap_or_else(unstored_write)
-}
-
-pub(super) fn promise_broken(cluster: &Cluster, states: &[GlobalState], _: &Actions) -> String {
-    let (before, after) = last_step(states);
-    let mut crashed = before
-        .machines()
-        .filter(|(node, _)| after.machine(*node).is_none());
-    let cause = crashed.find_map(|(node, machine)| {
-        let disk = image(cluster, after, node);
-        after.ghost().promises.lost_total(machine, disk)
-    });
-    cause.unwrap_or_default()
 }

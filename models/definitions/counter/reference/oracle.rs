@@ -13,12 +13,3 @@ pub(super) fn sum(disk: &Disk<Small>, direction: Direction, key: u8) -> u64 {
     }
     sum
 }
-
-/// Returns the value that a read must return: increments minus decrements, clamped at zero.
-pub(super) fn value(disk: &Disk<Small>, key: u8) -> u64 {
-    let (incr, decr) = (
-        sum(disk, Direction::Incr, key),
-        sum(disk, Direction::Decr, key),
-    );
-    incr.saturating_sub(decr)
-}

@@ -5,8 +5,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use concord_systems::counter::{
-    DataKey, Difference, Direction, EmptyRead, Failure, Generation, Input, Output, QueryEnd, State,
-    Strategies, Text,
+    DataKey, Direction, Failure, Generation, Input, Output, QueryEnd, State, Strategies, Text,
 };
 use concord_systems::merkle::Disk;
 use concord_systems::merkle::driver::drive;
@@ -66,11 +65,9 @@ struct Reading {
 struct Flags {
     /// Whether a read returned a value that the counter never had during that read.
     torn: bool,
-    /// Whether a read did not return increments minus decrements, although no other key was updated.
-    wrong: bool,
     /// Whether a read returned a wrong value because closing the store truncated its query.
     truncated: bool,
-    /// Whether a read without concurrent updates was wrong after other keys had been updated.
+    /// Whether a read without concurrent updates was wrong.
     leaked: bool,
     /// Whether a read succeeded although an update occurred during it.
     interleaved: bool,
@@ -155,29 +152,22 @@ impl Reads {
         };
         let flags = &mut process.flags;
         flags.refused |= result == Err(Failure::Closed);
-        match result {
-            Ok(value) => {
-                let possible = value.is_some_and(|value| reading.values.contains(&value));
-                let mut others = process.counted.iter().enumerate();
-                let alone =
-                    others.all(|(key, bumps)| key == usize::from(reading.key) || *bumps == (0, 0));
-                flags.interleaved |= reading.interleaved;
-                if !possible {
-                    match (reading.cut, reading.interleaved) {
-                        (true, _) => flags.truncated = true,
-                        (false, true) => flags.torn = true,
-                        (false, false) if alone => flags.wrong = true,
-                        (false, false) => flags.leaked = true,
-                    }
-                }
+        let Ok(value) = result else {
+            return;
+        };
+        flags.interleaved |= reading.interleaved;
+        if !value.is_some_and(|value| reading.values.contains(&value)) {
+            match (reading.cut, reading.interleaved) {
+                (true, _) => flags.truncated = true,
+                (false, true) => flags.torn = true,
+                (false, false) => flags.leaked = true,
             }
-            Err(failure) => flags.wrong |= failure == Failure::NotFound,
         }
     }
 }
 
 /// Removes the generation from the key of an entry, for models in which it is constant.
-pub(super) fn without_generation(key: &str) -> String {
+fn without_generation(key: &str) -> String {
     let path = key.rsplit_once('/').map_or(key, |(path, _)| path);
     path.to_owned()
 }
@@ -352,16 +342,8 @@ impl Checkable for Reads {
 }
 
 /// Returns the properties of `counter/reads`.
-pub(super) fn properties(_: &Reads) -> Vec<Stated<Reads>> {
+fn properties(_: &Reads) -> Vec<Stated<Reads>> {
     vec![
-        Claim::always("read_is_difference", |_, process| !process.flags.wrong)
-            .stated(
-                "A read without concurrent activity returns the sum of the counter's increment \
-                 entries minus the sum of its decrement entries, clamped at zero.",
-            )
-            .explains_path(wrong_read)
-            .id("CTR-S8")
-            .witness("deficit"),
         Claim::always("atomic_read", |_, process| !process.flags.torn)
             .stated(
                 "A read returns a value that the counter had at some instant between its call and \
@@ -428,7 +410,7 @@ fn wrong_read(_: &Reads, states: &[Process], actions: &[Action]) -> String {
 }
 
 /// Returns the model without defects.
-pub(super) fn correct(budget: Budget) -> Reads {
+fn correct(budget: Budget) -> Reads {
     let (bumps, reads) = match budget {
         Budget::Quick => (3, 1),
         Budget::Full => (4, 2),
@@ -444,8 +426,8 @@ pub(super) fn correct(budget: Budget) -> Reads {
 type Variant = VariantOf<Reads>;
 
 /// Returns the variants of `counter/reads`.
-pub(super) fn variants() -> Vec<Variant> {
-    use Status::{Fixed, Present};
+fn variants() -> Vec<Variant> {
+    use Status::Present;
     const UPSTREAM: Strategies = Strategies::UPSTREAM;
     vec![
         Variant::upstream(
@@ -479,20 +461,6 @@ pub(super) fn variants() -> Vec<Variant> {
             Present,
             "A query that is truncated by closing the store is treated as complete.",
             |model| model.strategies.closed_reads = UPSTREAM.closed_reads,
-        ),
-        Variant::upstream(
-            "empty_read_fails",
-            &["C-H6"],
-            &["read_is_difference"],
-            Fixed,
-            "Reading a key without entries returns an error.",
-            |model| model.strategies.empty_read = EmptyRead::Error,
-        ),
-        Variant::mutant(
-            "difference_wraps",
-            &["read_is_difference"],
-            "A negative value wraps around to a huge number instead of being clamped at zero.",
-            |model| model.strategies.difference = Difference::Wrapping,
         ),
     ]
 }
