@@ -50,7 +50,7 @@ impl Replicas {
             } => {
                 let counters = &mut self.counters[replica];
                 // The model's message has only the total that this operation changes.
-                counters.take_changes();
+                let _earlier = counters.take_changes();
                 match op.1.parse::<i64>()? {
                     amount @ 0.. => counters.increment(KEY, amount.unsigned_abs())?,
                     amount => counters.decrement(KEY, amount.unsigned_abs())?,

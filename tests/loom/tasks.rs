@@ -1,4 +1,4 @@
-//! Drives futures with the test crate's primitives, so that loom and shuttle report a lost wake-up as a deadlock.
+//! Drives futures with loom's primitives, so that it reports a lost wake-up as a deadlock.
 
 use std::future::Future;
 use std::mem::ManuallyDrop;

@@ -1,8 +1,8 @@
 //! The synchronization primitives of the shells, the thread-safe wrappers around the cores. No other file of the
 //! systems uses any directly.
 //!
-//! Shells import this module as `crate::sync`. Loom and shuttle compile the same shell files against their own versions
-//! of these names, called *twins* (`tests/loom`, `tests/shuttle`). The atomic numbers and [`fence`] have no twins: the
+//! Shells import this module as `crate::sync`. The loom tests compile the same shell files against their own versions
+//! of these names, called *twins* (`tests/loom`). The atomic numbers and [`fence`] have no twins: the
 //! tests compile their real source. The results rely on these assumptions:
 //!
 //! - [`let_in`] allows no more interleavings than its twin.

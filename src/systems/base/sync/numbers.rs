@@ -1,4 +1,4 @@
-//! Atomic numbers with fixed orderings. Loom and shuttle compile this file over their own atomics, so they test these
+//! Atomic numbers with fixed orderings. The loom tests compile this file over their own atomics, so they test these
 //! very orderings.
 
 use super::atomic::{self, AtomicU64, Ordering};
