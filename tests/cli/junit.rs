@@ -12,8 +12,12 @@ use crate::toy;
 use crate::validate::Folder;
 
 const FILL: &str = "{\"kind\":\"fill\",\"args\":0}\n";
-const HISTORY: &str =
-    "{:process 0, :type :invoke, :f :read}\n{:process 0, :type :ok, :f :read, :value nil}\n";
+const HISTORY: &str = "\
+{:process 0, :type :invoke, :f :write, :value 1}
+{:process 0, :type :ok, :f :write, :value 1}
+{:process 0, :type :invoke, :f :read}
+{:process 0, :type :ok, :f :read, :value 1}
+";
 
 /// Returns a folder with inputs, and with the passing report `junit` of an earlier command.
 fn folder() -> Folder {
