@@ -5,11 +5,12 @@
 
 use std::collections::HashMap;
 use std::hint::black_box;
+use std::num::NonZeroU64;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, RwLock};
 
 use concord_catalog::shell::{Accessor, Found, SharedEngine};
-use concord_catalog::{Level, Settings};
+use concord_catalog::{EngineOptions, Level, Settings};
 use concord_goals::Bound::AtLeast;
 use rand::SeedableRng as _;
 use rand::seq::SliceRandom as _;
@@ -51,7 +52,12 @@ struct Ours {
 
 impl Ours {
     fn new(threshold: u64) -> Self {
-        let engine = SharedEngine::new(Settings::strict(Level::One), false, threshold, 2);
+        let options = EngineOptions {
+            split_threshold: NonZeroU64::new(threshold),
+            stripes: 2,
+            ..EngineOptions::default()
+        };
+        let engine = SharedEngine::new(Settings::strict(Level::One), options);
         let table = routes::<Key>(ROUTES);
         engine.apply_snapshot(1, &table).expect("it is sound");
         let keys = table

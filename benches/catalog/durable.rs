@@ -3,7 +3,8 @@
 use std::hint::black_box;
 
 use concord_catalog::durable::{Changes, SavePlan, changes_since};
-use concord_catalog::{Level, Memory, Route, Settings};
+use concord_catalog::store::Memory;
+use concord_catalog::{Level, Route, Settings};
 use criterion::{BatchSize, Bencher, BenchmarkId, Throughput};
 
 use super::CpuTime;

@@ -10,9 +10,10 @@ use std::hint::black_box;
 
 use bytes::Bytes;
 use concord_base::sync::Published;
+use concord_catalog::engine::EngineRoute;
 use concord_catalog::engine::table::owner;
 use concord_catalog::shell::SharedEngine;
-use concord_catalog::{EngineRoute, Route, RouteTable};
+use concord_catalog::{Route, RouteTable};
 use concord_goals::Bound::{AtLeast, AtMost};
 use criterion::{BenchmarkGroup, BenchmarkId, Throughput};
 use support::Goals;

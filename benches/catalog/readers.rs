@@ -4,8 +4,9 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
 use std::time::Duration;
 
+use concord_catalog::Route;
+use concord_catalog::engine::EngineRoute;
 use concord_catalog::shell::SharedEngine;
-use concord_catalog::{EngineRoute, Route};
 use concord_goals::Bound::AtLeast;
 use support::Goals;
 use support::pairs::{Pairs, TOGETHER, Threads};

@@ -6,9 +6,9 @@ use std::ops::Bound::{Included, Unbounded};
 use std::sync::RwLock;
 
 use bytes::Bytes;
-use concord_catalog::engine::table;
+use concord_catalog::engine::{EngineRoute, table};
 use concord_catalog::shell::{Reader, SharedEngine};
-use concord_catalog::{EngineRoute, Level, Route, RouteTable, Settings};
+use concord_catalog::{EngineOptions, Level, Route, RouteTable, Settings};
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use rangemap::RangeMap;
@@ -99,7 +99,11 @@ pub(super) trait Table<K> {
 /// Looks up keys directly in concord's shared engine.
 impl<K: Shape> Table<K> for SharedEngine {
     fn of(routes: &[Route]) -> Self {
-        let engine = Self::new(Settings::strict(Level::One), false, 0, 2);
+        let options = EngineOptions {
+            stripes: 2,
+            ..EngineOptions::default()
+        };
+        let engine = Self::new(Settings::strict(Level::One), options);
         engine.apply_snapshot(1, routes).expect("they are sound");
         engine
     }

@@ -13,12 +13,12 @@ pub fn counter(source: &mut dyn Source, reference: Reference) -> io::Result<Repl
 
 /// Replays a trace of `stats`.
 pub fn stats(source: &mut dyn Source, reference: Reference) -> io::Result<Replayed> {
-    concord_systems::stats::trace::replay_against(source, reference)
+    concord_systems::stats::replay::replay_against(source, reference)
 }
 
 /// Replays a trace of `broadcast`.
 pub fn broadcast(source: &mut dyn Source, reference: Reference) -> io::Result<Replayed> {
-    concord_systems::broadcast::trace::replay_against(source, reference)
+    concord_systems::broadcast::replay::replay_against(source, reference)
 }
 
 /// Replays a trace of `causal`, which has only the correct reference.
@@ -33,5 +33,5 @@ pub fn pullsync(source: &mut dyn Source, _: Reference) -> io::Result<Replayed> {
 
 /// Replays a trace of `catalog`, which has only the correct reference.
 pub fn catalog(source: &mut dyn Source, _: Reference) -> io::Result<Replayed> {
-    concord_systems::catalog::trace::replay(source)
+    concord_systems::catalog::replay::replay(source)
 }

@@ -15,9 +15,9 @@ use std::fmt;
 use std::num::NonZeroU64;
 use std::ops::RangeInclusive;
 
-use concord_broadcast::{
-    Channel, Choice, Choices, Next, NextStep, Progress, Receive, ReceiveStep, Strategies,
-};
+use concord_broadcast::Channel;
+use concord_broadcast::call::{Choice, Choices, Next, NextStep, Progress, Receive, ReceiveStep};
+use concord_broadcast::strategy::Strategies;
 use stateright::{Checker, Expectation, HasDiscoveries, Model, Property};
 
 /// The numbers of producers that the model supports.

@@ -16,9 +16,11 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::RangeInclusive;
 
-use concord_catalog::durable::{self, Step};
-use concord_catalog::{CommitAt, Error, Memory, Mutation, RouteTable, Store};
-use concord_catalog::{Level, Route, SavePlan, Settings, Snapshot, SplitPlan, Strategies};
+use concord_catalog::durable::{self, Snapshot, Step};
+use concord_catalog::store::{CommitAt, Memory, Mutation};
+use concord_catalog::strategy::Strategies;
+use concord_catalog::{Error, RouteTable, Store};
+use concord_catalog::{Level, Route, SavePlan, Settings, SplitPlan};
 use stateright::{Checker, Expectation, HasDiscoveries, Model, Property};
 
 /// The numbers of clients that the model supports.

@@ -18,7 +18,7 @@ concord_systems::catalog_split!(catalog_puts;
         { right.id + 1 } => { right.id })]
     #[variant(version_overflows, "The last version can be split.", { version == u64::MAX } => { false })]
     #[variant(id_overflows, "No id needs to remain after both children.", { id + 1 == u64::MAX } => { false })]
-    #[variant(parent_stays, "A split deletes the left child instead of the parent.", { route_key(left.parent) } => { route_key(left.id) })]
+    #[variant(parent_stays, "A split deletes the left child instead of the parent.", { route_key(self.route_id) } => { route_key(left.id) })]
     #[allow(clippy::useless_conversion, reason = "the stand-ins need fewer conversions")]
     mod splitting {
         use concord_prove::prelude::*;
@@ -33,8 +33,8 @@ concord_systems::catalog_split!(catalog_puts;
             start: Bytes,
             end: Option<Bytes>,
             state: u8,
-            parent: u64,
-            split_at: u64,
+            parent: Option<u64>,
+            split_at: Option<u64>,
         }
 
         #[expect(dead_code, reason = "the text fills in these fields")]
@@ -52,6 +52,7 @@ concord_systems::catalog_split!(catalog_puts;
         pub struct SplitPlan {
             expected: u64,
             read_ts: u64,
+            route_id: u64,
             children: Arc<[Route; 2]>,
             commit: Option<Commit>,
         }
@@ -211,13 +212,13 @@ concord_systems::catalog_split!(catalog_puts;
                     Err(error) => return ensure("refusal_has_a_reason", self.explains(&error, id, key)),
                 };
                 let mut follower = self.routes.clone();
-                let Delta(base, changes) = plan.delta(plan.children_at(0));
+                let Delta(base, changes) = plan.delta(plan.children_at(None));
                 ensure("delta_follows_the_version", base == self.version);
                 changes.into_iter().for_each(|Change(id, route)| follower.set(id, route));
                 let Commit(mutations) = plan.commit.as_ref().expect("level 1 builds its batch at once");
                 mutations.iter().for_each(|mutation| self.write(mutation));
                 ensure("delta_equals_the_mutations", follower == self.routes);
-                let Split { commit_ts, left, right, version } = plan.committed(7, 0);
+                let Split { commit_ts, left, right, version } = plan.committed(7, None);
                 let is_stored = |child: Route| self.routes.get(child.id) == Some(child);
                 ensure("result_is_stored", commit_ts == 7 && version == self.version && is_stored(left) && is_stored(right));
             }
@@ -276,8 +277,8 @@ concord_systems::catalog_split!(catalog_puts;
                             start: Bytes::default(),
                             end: None,
                             state: 0,
-                            parent: 0,
-                            split_at: 0,
+                            parent: None,
+                            split_at: None,
                         };
                         *self = Self {
                             version,

@@ -16,7 +16,6 @@ mod merkle;
 mod net;
 pub mod peers;
 pub mod pullsync;
-#[doc(hidden)]
 pub mod resp;
 mod stats;
 mod threads;

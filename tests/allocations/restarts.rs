@@ -137,7 +137,7 @@ fn replay_memory_is_linear_in_restarts() {
         ("causal", causal, causal::trace::replay),
         ("causal, interrupted", interrupted, causal::trace::replay),
         ("counter", counter, counter::trace::replay),
-        ("stats", stats, stats::trace::replay),
+        ("stats", stats, stats::replay::replay),
     ];
     for (name, log, replay) in rows {
         let (few, many) = (bytes(log(500), replay), bytes(log(1000), replay));

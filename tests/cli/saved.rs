@@ -9,10 +9,12 @@ use concord::adapters::catalog::MvccStore;
 use concord::adapters::pullsync::ChunkStore;
 use concord::adapters::{Database, StatsTables};
 use concord::processes::Part;
+use concord::systems::catalog::delta::Delta;
 use concord::systems::catalog::durable::{
     Changes, changes_since, delta_floor, next_route_id, routes_at, snapshot,
 };
-use concord::systems::catalog::{KeyRange, Level, Route, Store, delta::Delta};
+use concord::systems::catalog::store::KeyRange;
+use concord::systems::catalog::{Level, Route, Store};
 use concord::systems::counter::Generation;
 use concord::systems::map::SortedMap;
 use concord::systems::merkle::driver::Backend as _;
@@ -84,8 +86,8 @@ fn saved_pullsync_stores_keep_chunks_and_intervals() {
 fn saved_stats_store_keeps_actions_and_counts() {
     let (home, expected) = copied("databases");
     let file = home.path().join("stats.redb");
-    let mut database = Database::<StatsTables<stats::trace::Ids>>::open(file).unwrap();
-    let stats::Disk { local, store } = database.load().unwrap();
+    let mut database = Database::<StatsTables<stats::replay::Ids>>::open(file).unwrap();
+    let stats::disk::Disk { local, store } = database.load().unwrap();
     let counters = local.counters.iter();
     let counters = counters.map(|((stat, id), count)| json!([stat.segment(), id, count]));
     let entries = store.entries.iter();
@@ -109,15 +111,14 @@ fn route(route: &Route) -> Value {
         HEXLOWER.encode(start),
         end.as_ref().map(|end| HEXLOWER.encode(end)),
     );
-    let (state, parent, split_at) = (route.state, route.parent, route.split_at);
     json!([
         route.id,
         range.0,
         range.1,
         route.group,
-        state,
-        parent,
-        split_at
+        route.state,
+        route.parent.unwrap_or(0),
+        route.split_at.unwrap_or(0)
     ])
 }
 

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use concord::systems::broadcast::{
-    Abort, Choice, Close, Overflow, Publication, Receipt, Strategies, Waiting,
-};
+use concord::systems::broadcast::Receipt;
+use concord::systems::broadcast::call::{Abort, Choice};
+use concord::systems::broadcast::strategy::{Close, Overflow, Publication, Strategies, Waiting};
 
 use concord::models::broadcast::cases::{
     ALL, Case, Outcomes, Returned, TWO_WAIT, W1, W2, W3, W4, W5, W6, W7, W8A, W8B, W8C, W8D, W9,

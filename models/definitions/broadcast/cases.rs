@@ -6,7 +6,9 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use concord_systems::broadcast::{Choice, StateLayout as _, Strategies};
+use concord_systems::broadcast::call::Choice;
+use concord_systems::broadcast::machine::StateLayout as _;
+use concord_systems::broadcast::strategy::Strategies;
 use stateright::Model as _;
 
 use super::program;

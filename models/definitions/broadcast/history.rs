@@ -1,8 +1,8 @@
 //! The history variables of the broadcaster's properties: the fate of every message, and the effects of the last step.
 
-use concord_systems::broadcast::{
-    Call, CallId, NextStep, Output, Receipt, ReceiveStep, StateLayout as _, Stop, Taken,
-};
+use concord_systems::broadcast::call::{NextStep, ReceiveStep, Taken};
+use concord_systems::broadcast::machine::{Call, CallId, Output, StateLayout as _};
+use concord_systems::broadcast::{Receipt, Stop};
 use serde::Serialize;
 
 use crate::processes::{Part, Parts};

@@ -19,7 +19,7 @@ pub mod walks;
 
 use std::num::NonZeroU64;
 
-use concord_systems::broadcast::Strategies;
+use concord_systems::broadcast::strategy::Strategies;
 
 use crate::check::Check;
 use crate::checker::Checkable;

@@ -2,9 +2,9 @@
 
 use std::num::NonZeroU64;
 
-use concord_systems::broadcast::{
-    Call, CallId, Next, NextStep, ReceiveStep, StateLayout as _, Stop,
-};
+use concord_systems::broadcast::Stop;
+use concord_systems::broadcast::call::{Next, NextStep, ReceiveStep};
+use concord_systems::broadcast::machine::{Call, CallId, StateLayout as _};
 
 use crate::checker::{Fairness, Stated};
 use crate::predicates::invariant;

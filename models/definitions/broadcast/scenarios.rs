@@ -5,7 +5,8 @@
 use std::fmt;
 use std::num::NonZeroU64;
 
-use concord_broadcast::{Abort, Receipt, Stop, Taken};
+use concord_broadcast::call::{Abort, Taken};
+use concord_broadcast::{Receipt, Stop};
 use serde::Serialize;
 
 /// A scenario: threads that each make a few calls on one broadcaster.
@@ -20,7 +21,7 @@ pub struct Case {
     /// Whether the parent context is cancelled initially, after the pending messages were received.
     pub cancelled: bool,
     /// The calls of each thread. Each thread's Next calls use that thread's cancellation signal, which [`Call::Signal`]
-    /// selects by thread index and sets to [`concord_broadcast::Reason::Cancelled`]. A publication ends once
+    /// selects by thread index and sets to [`concord_broadcast::call::Reason::Cancelled`]. A publication ends once
     /// all threads that do not publish have ended.
     pub threads: &'static [&'static [Call]],
 }

@@ -3,7 +3,10 @@
 use std::fmt;
 use std::num::NonZeroU64;
 
-use concord_systems::broadcast::{Abort, Call, CallId, Channel, Next, StateLayout, Strategies};
+use concord_systems::broadcast::Channel;
+use concord_systems::broadcast::call::{Abort, Next};
+use concord_systems::broadcast::machine::{Call, CallId, StateLayout};
+use concord_systems::broadcast::strategy::Strategies;
 use serde::{Serialize, Serializer};
 
 use crate::processes::{Part, Parts};
@@ -11,7 +14,7 @@ use crate::processes::{Part, Parts};
 use super::scenarios;
 use super::threads::Program;
 
-/// The broadcaster's state. It has the debug and JSON forms of [`concord_systems::broadcast::State`] and runs the same
+/// The broadcaster's state. It has the debug and JSON forms of [`concord_systems::broadcast::machine::State`] and runs the same
 /// code.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct State {

@@ -7,10 +7,10 @@ use std::collections::VecDeque;
 use std::mem;
 use std::num::NonZeroU64;
 
-use concord_systems::broadcast::{
-    Call, CallId, Choice, Counts, Input, Losses, Output, Progress, Reason, Receipt, Receive, State,
-    Stop, Strategies, Taken,
-};
+use concord_systems::broadcast::call::{Choice, Progress, Reason, Receive, Taken};
+use concord_systems::broadcast::machine::{Call, CallId, Input, Output, State};
+use concord_systems::broadcast::strategy::{Losses, Strategies};
+use concord_systems::broadcast::{Counts, Receipt, Stop};
 use concord_systems::machine::Machine as _;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

@@ -1,8 +1,7 @@
 //! Implements `Checkable` for the threads: bounds, action kinds, and the display of steps and states.
 
-use concord_systems::broadcast::{
-    Broadcast, Call as InCall, CallId, Choice, NextStep, ReceiveStep, StateLayout as _,
-};
+use concord_systems::broadcast::call::{Choice, NextStep, ReceiveStep};
+use concord_systems::broadcast::machine::{Broadcast, Call as InCall, CallId, StateLayout as _};
 use serde_json::Value;
 
 use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark, MarkKind};

@@ -3,10 +3,12 @@
 
 use std::num::NonZeroU64;
 
-use concord_systems::broadcast::{
-    Broadcast, Call as InCall, CallId, Choice, Choices, Input, NextStep, Output, Reason,
-    ReceiveStep, StateLayout as _, Stop, Strategies,
+use concord_systems::broadcast::Stop;
+use concord_systems::broadcast::call::{Choice, Choices, NextStep, Reason, ReceiveStep};
+use concord_systems::broadcast::machine::{
+    Broadcast, Call as InCall, CallId, Input, Output, StateLayout as _,
 };
+use concord_systems::broadcast::strategy::Strategies;
 use serde::{Deserialize, Serialize};
 use stateright::{Model, Property as Peer};
 

@@ -2,7 +2,7 @@
 
 use std::num::NonZeroU64;
 
-use concord_systems::broadcast::{
+use concord_systems::broadcast::strategy::{
     Close, Drained, Losses, Mutation, Overflow, Publication, Shutdown, Strategies, Waiting,
 };
 

@@ -1,6 +1,8 @@
 //! Formats keys, routes, deltas and engines for counterexamples.
 
-use concord_systems::catalog::{Change, Delta, Engine, EngineRoute, Route};
+use concord_systems::catalog::delta::{Change, Delta};
+use concord_systems::catalog::engine::EngineRoute;
+use concord_systems::catalog::{Engine, Route};
 use serde_json::Value;
 
 use crate::readable;
@@ -38,8 +40,8 @@ pub(super) fn group(group: Option<u64>) -> String {
 pub(super) fn route(route: &Route) -> String {
     let range = range(&route.start, route.end.as_deref());
     let owner = owner(Some((route.group, route.state)));
-    let parent = nonzero("parent #", route.parent);
-    let split_at = nonzero("split at ", route.split_at);
+    let parent = nonzero("parent #", route.parent.unwrap_or(0));
+    let split_at = nonzero("split at ", route.split_at.unwrap_or(0));
     format!("#{} {range} {owner}{parent}{split_at}", route.id)
 }
 

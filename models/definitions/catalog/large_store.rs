@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use concord_systems::catalog::codec::encode_route;
+use concord_systems::catalog::durable::Split;
 use concord_systems::catalog::store::summary::TableId;
-use concord_systems::catalog::strategy::{Children, Fixes};
+use concord_systems::catalog::store::{CommitAt, Memory, Mutation, Op};
+use concord_systems::catalog::strategy::{Children, Fixes, Strategies};
 use concord_systems::catalog::{
-    CommitAt, Engine, Error, Level, Memory, Mutation, Op, Route, Settings, Split, SplitPlan,
-    Store as _, Strategies, durable, keys,
+    Engine, EngineOptions, Error, Level, Route, Settings, SplitPlan, Store as _, durable, keys,
 };
 use serde::{Deserialize, Serialize};
 
@@ -104,7 +105,7 @@ fn ok<T>(result: Result<T, Error>) -> Result<T, String> {
 }
 
 fn record(route: &Route) -> Result<Bytes, String> {
-    let level = if route.split_at == 0 {
+    let level = if route.split_at.is_none() {
         Level::One
     } else {
         Level::Two
@@ -113,11 +114,11 @@ fn record(route: &Route) -> Result<Bytes, String> {
 }
 
 /// Splits off the last two one-byte keys of a route.
-fn halves(parent: &Route, id: u64, split_at: u64) -> [Route; 2] {
+fn halves(parent: &Route, id: u64, split_at: Option<u64>) -> [Route; 2] {
     let middle = key(parent.end.as_ref().map_or(u8::MAX, |end| end[0]) - 2);
     let child = Route {
         id,
-        parent: parent.id,
+        parent: Some(parent.id),
         split_at,
         ..parent.clone()
     };
@@ -158,7 +159,7 @@ impl World {
         batch.push(Mutation::put(keys::route(1), record(&route)?));
         let mut store = Memory::default();
         ok(store.apply(&batch, 0, CommitAt::After(0)))?;
-        let engine = Engine::new(settings, false, 0).with_fixes(Fixes::NONE);
+        let engine = Engine::new(settings, EngineOptions::default()).with_fixes(Fixes::NONE);
         let mut world = Self {
             settings,
             store,
@@ -187,11 +188,7 @@ impl World {
         };
         let parent = table.routes.first().ok_or("the table is empty")?;
         let (commit_ts, version) = (table.read_ts + 1, table.version + 1);
-        let split_at = if settings.level == Level::Two {
-            commit_ts
-        } else {
-            0
-        };
+        let split_at = (settings.level == Level::Two).then_some(commit_ts);
         let [left, right] = halves(parent, self.largest_id + 1, split_at);
         self.largest_id = right.id;
         if let Some(splits) = &mut self.splits {
@@ -200,7 +197,7 @@ impl World {
         self.splits
             .take_if(|splits| splits.len() > REMEMBERED.into());
         let routes = [&[left.clone(), right.clone()], &table.routes[1..]].concat();
-        let mut remote = Engine::new(*settings, false, 0).with_fixes(Fixes::NONE);
+        let mut remote = Engine::new(*settings, EngineOptions::default()).with_fixes(Fixes::NONE);
         let engine = if is_local {
             &mut self.engine
         } else {
@@ -235,21 +232,21 @@ impl World {
     }
 
     fn imitate(&mut self, parent: &Route, last: u64, difference: Difference) -> Comparison {
-        let [mut left, mut right] = halves(parent, self.largest_id + 1, 0);
+        let [mut left, mut right] = halves(parent, self.largest_id + 1, None);
         let (mut expire_at, mut commit_ts) = (0, last + 1);
         match difference {
             Difference::Gap => right.start = key(right.start[0] + 1),
             Difference::Shorter => right.end = Some(key(right.start[0] + 1)),
-            Difference::OtherParent => right.parent = 0,
+            Difference::OtherParent => right.parent = None,
             Difference::ReusedId => left.id = self.largest_id,
             Difference::EqualIds => left.id = right.id,
             Difference::Expiring => expire_at = u64::MAX,
-            Difference::LevelTwo => right.split_at = 1,
+            Difference::LevelTwo => right.split_at = Some(1),
             Difference::Backdated => commit_ts = last,
         }
         self.largest_id = right.id;
         self.is_sound &=
-            expire_at == 0 && (right.split_at == 0 || self.settings.level == Level::Two);
+            expire_at == 0 && (right.split_at.is_none() || self.settings.level == Level::Two);
         let batch = [
             Mutation::delete(keys::route(parent.id)),
             Mutation::put(keys::route(left.id), record(&left)?),

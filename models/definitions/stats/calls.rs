@@ -6,9 +6,11 @@ use std::mem;
 use concord_systems::machine::Machine as _;
 use concord_systems::map::{FlatMap, FlatSet};
 use concord_systems::merkle::{self, Image as _};
+use concord_systems::stats::disk::{Disk, Write};
+use concord_systems::stats::space::{Layout, Small};
+use concord_systems::stats::strategy::{Repeats, Strategies};
 use concord_systems::stats::{
-    CallId, Disk, Failure, Input, Layout, Op, Output, Query, Repeats, Returns, Small, Stat, State,
-    Strategies, TweetStats, Write,
+    CallId, Failure, Input, Op, Output, Query, Returns, Stat, State, TweetStats,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

@@ -1,6 +1,8 @@
 //! Displays counters, calls and a node's local records with decoded ids.
 
-use concord_systems::stats::{Local, Small, Space, Stat};
+use concord_systems::stats::Stat;
+use concord_systems::stats::disk::Local;
+use concord_systems::stats::space::{Small, Space};
 use serde_json::Value;
 
 use crate::readable;

@@ -12,7 +12,9 @@ mod protocol;
 pub mod repositories;
 mod variants;
 
-use concord_systems::stats::{Layout, Op, Strategies};
+use concord_systems::stats::Op;
+use concord_systems::stats::space::Layout;
+use concord_systems::stats::strategy::Strategies;
 
 use crate::check::Check;
 use crate::checker::{Checkable, claims};

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use concord_systems::merkle::Disk;
-use concord_systems::stats::{Op, Returns, Small, Stat};
+use concord_systems::stats::space::Small;
+use concord_systems::stats::{Op, Returns, Stat};
 use serde::Serialize;
 
 /// An operation that a user performed at one node.

@@ -1,7 +1,9 @@
 //! The properties of a cluster of tweet statistics.
 
 use concord_systems::merkle::Disk as Store;
-use concord_systems::stats::{Disk, Op, Small, SmallKey, Space, Stat, State};
+use concord_systems::stats::disk::Disk;
+use concord_systems::stats::space::{Small, SmallKey, Space};
+use concord_systems::stats::{Op, Stat, State};
 
 use crate::assumptions::{no_cut_link, no_disk_loss};
 use crate::checker::{Fairness, Stated};

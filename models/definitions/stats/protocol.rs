@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use concord_systems::machine::Machine as _;
 use concord_systems::merkle::{self, Block, Fetched, Image as _, Patience, SortedMap, SortedSet};
-use concord_systems::stats::{
-    CallId, Disk, Failure, Input, Layout, Op, Output, Returns, Small, SmallKey, Stat, State,
-    Strategies, Write,
-};
+use concord_systems::stats::disk::{Disk, Write};
+use concord_systems::stats::space::{Layout, Small, SmallKey};
+use concord_systems::stats::strategy::Strategies;
+use concord_systems::stats::{CallId, Failure, Input, Op, Output, Returns, Stat, State};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 

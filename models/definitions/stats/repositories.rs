@@ -6,9 +6,10 @@ use std::sync::Arc;
 
 use concord_systems::map::FlatSet;
 use concord_systems::merkle::driver::drive;
-use concord_systems::stats::{
-    CallId, Disk, Failure, Input, Layout, Op, Output, Query, Returns, Stat, State, Strategies, Text,
-};
+use concord_systems::stats::disk::Disk;
+use concord_systems::stats::space::{Layout, Text};
+use concord_systems::stats::strategy::Strategies;
+use concord_systems::stats::{CallId, Failure, Input, Op, Output, Query, Returns, Stat, State};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use stateright::Model;
@@ -702,7 +703,7 @@ type Variant = VariantOf<Repositories>;
 /// Returns the variants of `stats/repositories`.
 pub(super) fn variants() -> Vec<Variant> {
     use Status::{Fixed, Present};
-    use concord_systems::stats::{
+    use concord_systems::stats::strategy::{
         Deletion, History, Isolation, Listing, OwnRetweet, PutFailure, QueryFailure, RepeatedLike,
         Repeats, RepliesUnder, ReplyParent, RetweetCounter, Subtraction,
     };

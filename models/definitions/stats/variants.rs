@@ -2,9 +2,10 @@
 //! fault.
 
 use concord_systems::merkle::{LocalWrite, Merge};
-use concord_systems::stats::{
-    Calls, Isolation, Layout, LikeResult, Op, PutValue, RepeatedLike, ReplyParent, Strategies,
-    Subtraction,
+use concord_systems::stats::Op;
+use concord_systems::stats::space::Layout;
+use concord_systems::stats::strategy::{
+    Calls, Isolation, LikeResult, PutValue, RepeatedLike, ReplyParent, Strategies, Subtraction,
 };
 
 use crate::cluster::ClientProgram;

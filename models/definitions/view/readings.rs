@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display};
 use std::sync::Arc;
 
-use concord_systems::catalog::{Engine, EngineRoute};
+use concord_systems::catalog::Engine;
+use concord_systems::catalog::engine::EngineRoute;
 use concord_systems::causal::replica::{MessageId, Store};
 use concord_systems::counter::saturate;
 

@@ -12,9 +12,8 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use bytes::Bytes;
 use concord_systems::catalog::store::rules::{self, Version};
 use concord_systems::catalog::store::summary::{Summary, TableId, TableInfo};
-use concord_systems::catalog::{
-    CommitAt, Error as StoreError, KeyRange, Level, Mutation, Pair, Store, keys,
-};
+use concord_systems::catalog::store::{CommitAt, KeyRange, Mutation, Pair};
+use concord_systems::catalog::{Error as StoreError, Level, Store, keys};
 use data_encoding::HEXLOWER;
 use redb::{
     AccessGuard, Durability, ReadOnlyTable, ReadTransaction, ReadableDatabase, ReadableTable,

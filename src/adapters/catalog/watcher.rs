@@ -1,12 +1,13 @@
 //! A thread that keeps a shared engine up to date with the durable catalog (spec 10 and 13.5).
 
 use std::io;
+use std::num::NonZeroU32;
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use concord_systems::catalog::durable::Syncing;
-use concord_systems::catalog::limits::DEFAULT_INTERVAL;
+use concord_systems::catalog::limits::{DEFAULT_BATCH, DEFAULT_INTERVAL};
 use concord_systems::catalog::shell::SharedEngine;
 use concord_systems::catalog::{Error, Settings, Store};
 
@@ -15,15 +16,15 @@ use concord_systems::catalog::{Error, Settings, Store};
 pub struct Options {
     /// The pause between two syncs. Zero selects the default of 100 ms.
     pub interval: Duration,
-    /// The maximum number of deltas per sync, at level 2. Zero or less selects 128.
-    pub batch: i64,
+    /// The maximum number of deltas per sync, at level 2. The default is 128.
+    pub batch: NonZeroU32,
 }
 
 impl Default for Options {
     fn default() -> Self {
         Self {
             interval: DEFAULT_INTERVAL,
-            batch: 0,
+            batch: const { NonZeroU32::new(DEFAULT_BATCH as u32).expect("it is not 0") },
         }
     }
 }
@@ -55,7 +56,7 @@ impl Watcher {
         };
         let watch = move || {
             loop {
-                let sync = Syncing::begin(options.batch);
+                let sync = Syncing::begin(options.batch.get().into());
                 if let Err(error) = sync.finish(&store, &mut engine, &settings) {
                     failed(&error);
                 }

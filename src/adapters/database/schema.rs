@@ -75,7 +75,6 @@ pub trait Schema: 'static {
     fn apply(to: &WriteTransaction, write: &Self::Write) -> Result<(), redb::Error>;
 
     /// Applies the log records that a crash left, in order. Only the counter's schema has a log.
-    #[doc(hidden)]
     fn replay(_: &WriteTransaction, _: &mut dyn Iterator<Item = &[u8]>) -> Result<(), Flaw> {
         Err(Flaw::unexpected_log())
     }

@@ -38,8 +38,7 @@
 //! assert!(there.publisher().wait_for_subscribers(TOPIC, 1, patience));
 //!
 //! there.broadcast(b"head moved".to_vec())?;
-//! let taken = here.inbox().blocking_next(None)?;
-//! assert_eq!(taken.message.as_deref(), Some(&b"head moved"[..]));
+//! assert_eq!(here.inbox().blocking_take()?.message, b"head moved");
 //!
 //! here.inbox().cancel();
 //! here.publisher().close();
@@ -60,7 +59,6 @@ use std::time::{Duration, Instant};
 
 use concord_systems::broadcast::PubSub;
 use thiserror::Error;
-use zeromq::ZmqError;
 
 use crate::net::listener::{Listener, Service};
 use crate::net::sockets::{Permit, Sockets};
@@ -87,22 +85,13 @@ const PAUSES: [Duration; 2] = [Duration::from_millis(20), Duration::from_secs(1)
 pub enum GossipError {
     /// The listener or its thread could not be set up.
     #[error("{address}: could not listen: {source}; nothing was opened")]
-    Listen {
-        address: String,
-        source: Box<ZmqError>,
-    },
+    Listen { address: String, source: io::Error },
     /// No peer was reached in time. The error names the first one.
     #[error("{peer}: could not subscribe to {topic}: {source}; nothing was subscribed to")]
     Subscribe {
         peer: SocketAddr,
         topic: String,
-        source: Box<ZmqError>,
-    },
-    /// The message was not sent to every subscriber.
-    #[error("could not publish on {topic}: {source}; some subscribers may have the message")]
-    Publish {
-        topic: String,
-        source: Box<ZmqError>,
+        source: io::Error,
     },
     /// The transport is closed.
     #[error(
@@ -151,12 +140,8 @@ impl Gossip {
         peers: impl Into<Box<[SocketAddr]>>,
         patience: Duration,
     ) -> Result<Self, GossipError> {
-        let failed = |address: String| {
-            move |source: io::Error| GossipError::Listen {
-                address,
-                source: Box::new(source.into()),
-            }
-        };
+        let failed =
+            |address: String| move |source: io::Error| GossipError::Listen { address, source };
         let address = listener.local_addr();
         let address = address.map_err(failed("the listener".to_owned()))?;
         let shared = Arc::new(Shared {
@@ -234,7 +219,7 @@ impl PubSub<Vec<u8>> for Gossip {
             GossipError::Subscribe {
                 peer,
                 topic: topic.to_owned(),
-                source: Box::new(source.into()),
+                source,
             }
         };
         let start = Arc::new(Start::new(shared.peers.len(), self.patience));

@@ -4,7 +4,9 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 
 use concord_systems::merkle::SortedMap;
-use concord_systems::stats::{Change, Disk, Local, Space, Stat, Write};
+use concord_systems::stats::Stat;
+use concord_systems::stats::disk::{Change, Disk, Local, Write};
+use concord_systems::stats::space::Space;
 use redb::{
     ReadTransaction, ReadableTable, TableDefinition, TableHandle as _, Value, WriteTransaction,
 };

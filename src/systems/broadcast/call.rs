@@ -7,9 +7,11 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::channel::{Channel, Choices};
+use super::channel::Channel;
+pub use super::channel::Choices;
 use super::faulty;
-use super::message::{Abort, Choice, Reason, Receipt, Stop, Taken};
+pub use super::message::{Abort, Choice, Reason, Taken};
+use super::message::{Receipt, Stop};
 use super::strategy::{Overflow, Shutdown, Waiting};
 
 /// The outcome of one step of a call.

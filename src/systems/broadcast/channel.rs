@@ -10,7 +10,7 @@ use super::message::{Abort, Choice, Counts};
 use super::strategy::{Drained, Losses, Strategies};
 
 /// A bounded queue that behaves like a Go channel, with a mutex and a cancellable parent context (BRC-2). Each method
-/// is one atomic operation; calls ([`super::Receive`], [`super::Next`]) are sequences of them.
+/// is one atomic operation; calls ([`Receive`](crate::call::Receive), [`Next`](crate::call::Next)) are sequences of them.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Channel<M> {
     /// The maximum number of pending messages; at least one.

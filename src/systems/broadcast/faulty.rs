@@ -2,8 +2,8 @@
 
 use super::call::{Next, NextStep, Progress, Receive};
 use super::channel::{Channel, Choices};
-use super::message::{CallId, Choice, Output, Receipt, Stop};
-use super::state::Broadcast;
+use super::machine::{Broadcast, CallId, Output};
+use super::message::{Choice, Receipt, Stop};
 use super::strategy::{Close, Mutation, Overflow};
 
 /// Handles a full queue defectively: discards the new message (B-H2), or releases the mutex before removing the oldest.

@@ -16,11 +16,10 @@ use std::task::Waker;
 
 use smallvec::SmallVec;
 
+use crate::call::{Choice, Choices, Next, NextStep, Progress, Receive, Taken};
+use crate::strategy::{Publication, Strategies};
 use crate::sync::{Arc, Condvar, Hint, Mutex, MutexGuard, is_awaited, let_in, lock};
-use crate::{
-    Channel, Choice, Choices, Counts, Dequeued, Next, NextStep, Progress, Publication, Receipt,
-    Receive, Stop, Strategies, TOPIC, Taken,
-};
+use crate::{Channel, Counts, Dequeued, Receipt, Stop, TOPIC};
 
 // Explicit paths let tests that include this file by `#[path]` find the submodules.
 #[path = "shell/faulty.rs"]

@@ -92,7 +92,7 @@ choices! {
         /// The shell wakes no sleeping thread while another one spins. A seeded bug; the core is unaffected.
         SpinnersOnly,
     }
-    /// Seeded bugs for the properties that no known defect violates. Only [`super::State`] implements them, not the
+    /// Seeded bugs for the properties that no known defect violates. Only [`State`](crate::machine::State) implements them, not the
     /// shell.
     Mutation {
         /// No seeded bug.

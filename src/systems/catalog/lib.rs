@@ -14,8 +14,9 @@
 //! # Ok::<(), concord_catalog::TableError>(())
 //! ```
 //!
-//! [`RouteTable`] is one table as a plain value. The catalog keeps its table in a multi-version store. Each node routes
-//! by an in-memory copy (its *engine*), which a *watcher* keeps up to date.
+//! [`RouteTable`] is one table as a plain value. The catalog keeps its table in a multi-version [`Store`], where a
+//! [`SavePlan`] or a [`SplitPlan`] changes it. Each node routes by an in-memory copy, its [`Engine`], which a [`Task`]
+//! brings up to date. Threads share a [`SharedEngine`](shell::SharedEngine).
 //!
 //! Guarantees (spec section 12): no save or split is lost, every snapshot comes from one commit, ids are never reused,
 //! and once saves stop, every synced engine reaches the durable version. This assumes that each store operation is
@@ -25,7 +26,6 @@
 //! The spec is `docs/spec/catalog.md`; ids such as D1, C4 and H10 refer to its entries. Models: `catalog/*`.
 
 pub mod codec;
-mod compat;
 pub mod delta;
 mod derived;
 pub mod durable;
@@ -34,31 +34,24 @@ mod error;
 pub mod index;
 pub mod keys;
 pub mod limits;
-mod message;
-mod route;
+pub mod machine;
+#[cfg(feature = "trace")]
+pub mod replay;
+pub mod route;
 mod route_table;
 pub mod shell;
-mod state;
-mod step;
 pub mod store;
-#[doc(hidden)]
 pub mod strategy;
 pub mod task;
-#[cfg(feature = "trace")]
-pub mod trace;
 
 // The shell imports `crate::sync`, so that loom can compile it with its own primitives.
 use concord_base::sync;
 
-pub use delta::{Change, Delta};
-pub use durable::{Bootstrapping, SavePlan, Saved, Snapshot, Split, SplitPlan};
-pub use engine::{Access, Engine, EngineRoute, Table};
+pub use durable::{SavePlan, SplitPlan};
+pub use engine::{Engine, EngineOptions};
 pub use error::Error;
-pub use message::{Input, Output, StoreCall};
-pub use route::{Route, catalog_order, floor, normalise, overlap, validate_each};
+pub use route::Route;
 pub use route_table::{RouteTable, TableError};
-pub use state::{Node, State};
-pub use step::StateLayout;
-pub use store::{CommitAt, KeyRange, Memory, Mutation, Op, Pair, Store};
-pub use strategy::{Admission, Level, Settings, Strategies};
-pub use task::{Call, Progress, Returned, Task};
+pub use store::Store;
+pub use strategy::{Admission, Level, Settings};
+pub use task::{Call, Task};

@@ -9,24 +9,38 @@ use serde::{Deserialize, Serialize};
 use super::error::Error;
 use super::limits::LAST_STATE;
 
-/// A route as the catalog stores it: a key range and its owning group (spec 1.1). It is not necessarily valid. `Ord`
-/// compares its fields; tables are sorted by [`catalog_order`].
+/// A route as the catalog stores it: a key range and its owning group (spec 1.1).
+///
+/// ```
+/// use concord_catalog::Route;
+///
+/// // Route 1 assigns the keys from "a" up to "m" to group 7.
+/// let route = Route::new(1, "a".into(), Some("m".into()), 7);
+/// assert_eq!(route.validate(), Ok(()));
+/// assert_eq!(route.parent, None);
+/// ```
+///
+/// A route is not necessarily valid. `Ord` compares its fields; tables are sorted by [`catalog_order`]. Ids and commit
+/// timestamps start at 1, so stores and serialized forms have 0 for a `parent` or `split_at` of `None`, and `Some(0)` is
+/// read back as `None`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Route {
-    /// The id, unique within a table and over time; 0 means no id.
+    /// The id, from 1, unique within a table and over time.
     pub id: u64,
     /// The first key of the half-open range.
     pub start: Bytes,
     /// The exclusive end of the range; `None` if unbounded. An empty end is below every key.
     pub end: Option<Bytes>,
-    /// The replication group that owns the range; 0 means no group.
+    /// The replication group that owns the range, from 1.
     pub group: u64,
     /// The route's state, at most [`LAST_STATE`].
     pub state: u8,
     /// The id of the route that this one was split from. Never checked.
-    pub parent: u64,
-    /// The timestamp of the split that created the route, or 0. Level 2 only (spec 13.1).
-    pub split_at: u64,
+    #[serde(with = "zero_for_none")]
+    pub parent: Option<u64>,
+    /// The timestamp of the split that created the route. Level 2 only (spec 13.1).
+    #[serde(with = "zero_for_none")]
+    pub split_at: Option<u64>,
 }
 
 impl Route {
@@ -39,8 +53,8 @@ impl Route {
             end,
             group,
             state: 0,
-            parent: 0,
-            split_at: 0,
+            parent: None,
+            split_at: None,
         }
     }
 
@@ -62,6 +76,24 @@ impl Route {
             Some(end) if self.start >= end => Err(Error::InvalidRouteRange { route_id }),
             _ => Ok(()),
         }
+    }
+}
+
+/// Reads a stored parent or split timestamp.
+pub(crate) fn unless_zero(stored: u64) -> Option<u64> {
+    (stored != 0).then_some(stored)
+}
+
+/// Serializes a parent or a split timestamp as a plain number.
+pub(crate) mod zero_for_none {
+    use serde::{Deserialize, Deserializer, Serializer};
+
+    pub(crate) fn serialize<S: Serializer>(value: &Option<u64>, to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_u64(value.unwrap_or(0))
+    }
+
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Option<u64>, D::Error> {
+        u64::deserialize(from).map(super::unless_zero)
     }
 }
 

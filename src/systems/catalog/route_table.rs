@@ -10,7 +10,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use crate::durable::halves;
 use crate::error::Error;
 use crate::index::RangeIndex;
-use crate::route::{Route, catalog_order, floor, overlap};
+use crate::route::{Route, catalog_order, floor, overlap, zero_for_none};
 
 /// A table of routes in which no key has two owners.
 ///
@@ -237,6 +237,8 @@ struct RouteFields {
     end: Option<Bytes>,
     group: u64,
     state: u8,
-    parent: u64,
-    split_at: u64,
+    #[serde(with = "zero_for_none")]
+    parent: Option<u64>,
+    #[serde(with = "zero_for_none")]
+    split_at: Option<u64>,
 }

@@ -63,7 +63,7 @@ pub enum Task {
     /// A split that is planned, but not yet committed.
     Splitting(SplitPlan),
     /// A split that is committed, but not yet loaded into the node's engine.
-    Adopting(Split, Adopting),
+    Adopting(Box<Split>, Adopting),
     Bootstrapping(Bootstrapping),
     Syncing(Syncing),
     /// An access that raised its route's load to the threshold; the split of the route is next.
@@ -121,14 +121,12 @@ impl Task {
                 Step::Next(plan) => Step::Next(Self::Splitting(plan)),
                 Step::Done(split) => Step::go_on(split.map(|split| {
                     let adopting = Adopting::begin(split.commit_ts);
-                    Self::Adopting(split, adopting)
+                    Self::Adopting(Box::new(split), adopting)
                 })),
             },
             Self::Adopting(split, adopting) => match adopting.advance(store, engine, settings) {
                 Step::Next(adopting) => Step::Next(Self::Adopting(split, adopting)),
-                Step::Done(adopted) => {
-                    Step::Done(adopted.map(|()| Returned::Split(Box::new(split))))
-                }
+                Step::Done(adopted) => Step::Done(adopted.map(|()| Returned::Split(split))),
             },
             Self::Bootstrapping(bootstrap) => bootstrap
                 .advance(store, engine, settings)

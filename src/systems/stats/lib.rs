@@ -1,28 +1,21 @@
 //! Per-node counters for tweet statistics on a Merkle-CRDT key-value store. This design preceded `counter`, which
 //! writes under new keys (a generation) in each incarnation.
 //!
-//! This design is flawed (spec section 6). With [`Strategies::CORRECT`], [`Layout::Documented`] and no data loss, each
+//! This design is flawed (spec section 6). With [the correct strategies](strategy::Strategies::CORRECT),
+//! [the documented layout](space::Layout::Documented) and no data loss, each
 //! node's entry follows its local counter, and a sum is the sum over the nodes (STA-S1 to S6, S8 to S10, L1, L2). The
 //! loss of one disk breaks that (T-3), which is why `counter` has generations. Peers must be honest, and the
 //! assumptions of the replicated store apply. Spec: `docs/spec/stats.md`. Models: `stats/*`.
 
-mod compat;
-mod disk;
+pub mod disk;
 mod faulty;
 mod message;
-mod space;
+#[cfg(feature = "trace")]
+pub mod replay;
+pub mod space;
 mod state;
 mod step;
-mod strategy;
-#[cfg(feature = "trace")]
-pub mod trace;
+pub mod strategy;
 
-pub use disk::{Change, Disk, Local, Pair, Write};
 pub use message::{CallId, Failure, Input, Op, Output, Query, Returns, Stat, TweetStats};
-pub use space::{Format, Layout, Small, SmallKey, Space, Text};
 pub use state::State;
-pub use strategy::{
-    Calls, Deletion, History, Isolation, LikeResult, Listing, OwnRetweet, PutFailure, PutValue,
-    QueryFailure, RepeatedLike, Repeats, RepliesUnder, ReplyParent, RetweetCounter, Strategies,
-    Subtraction,
-};

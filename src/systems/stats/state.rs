@@ -117,7 +117,6 @@ impl<S: Space> State<S> {
     }
 
     /// Renames a node that has written nothing, so that models can compare such nodes.
-    #[doc(hidden)]
     pub fn rename(&mut self, node: S::Node) {
         self.node = node;
     }

@@ -123,7 +123,6 @@ impl<S: Space> State<S> {
     }
 
     /// Returns the local changes that a call would make, without making them.
-    #[doc(hidden)]
     pub fn preview(&self, op: Op<S::Id>) -> Vec<Change<S::Id>> {
         self.plan(op, false)
             .map_or_else(|_| Vec::new(), |plan| plan.changes)

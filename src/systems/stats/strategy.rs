@@ -1,6 +1,6 @@
 //! Switches between correct and defective node behavior: upstream's current and former defects, and seeded bugs.
 //!
-//! The key layout (T-1) is a format, not a strategy: see [`super::Layout`]. The loss of a disk (T-3) has no fix in this
+//! The key layout (T-1) is a format, not a strategy: see [`Layout`](crate::space::Layout). The loss of a disk (T-3) has no fix in this
 //! design.
 
 use concord_base::{choices, strategies};

@@ -3,10 +3,10 @@
 use bytes::Bytes;
 use concord_adapters::catalog::MvccStore;
 use concord_systems::catalog::durable::{next_route_id, snapshot, version};
+use concord_systems::catalog::route::{floor, overlap};
+use concord_systems::catalog::store::{CommitAt, KeyRange, Memory, Pair};
 use concord_systems::catalog::task::{Call, Task};
-use concord_systems::catalog::{
-    CommitAt, Engine, Error, KeyRange, Level, Memory, Pair, Route, Settings, Store, floor, overlap,
-};
+use concord_systems::catalog::{Engine, EngineOptions, Error, Level, Route, Settings, Store};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
@@ -116,7 +116,11 @@ pub(crate) struct Life {
 impl Life {
     /// Starts a node on `store`.
     pub(crate) fn new(store: MvccStore, settings: Settings) -> Result<Self, Error> {
-        let engine = Engine::new(settings, true, 0);
+        let options = EngineOptions {
+            default_route: true,
+            ..EngineOptions::default()
+        };
+        let engine = Engine::new(settings, options);
         Ok(Self {
             twin: twin(&store)?,
             store,
@@ -247,7 +251,11 @@ fn sound(store: &MvccStore, settings: &Settings) -> Result<Result<(), String>, E
     }
     // Bootstrapping an empty catalog writes, so it runs as an operation instead.
     if now.version > 0 {
-        let mut engine = Engine::new(*settings, true, 0);
+        let options = EngineOptions {
+            default_route: true,
+            ..EngineOptions::default()
+        };
+        let mut engine = Engine::new(*settings, options);
         let mut handle = store.clone();
         Task::run(Call::Bootstrap, &mut handle, &mut engine, settings)?;
         let mirrors = engine.version() == now.version && engine.routes().len() == now.routes.len();

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use concord_adapters::catalog::{MvccStore, Options, Watcher};
 use concord_systems::catalog::durable::Syncing;
 use concord_systems::catalog::shell::SharedEngine;
-use concord_systems::catalog::{Level, Route, SavePlan, Settings, Store, keys};
+use concord_systems::catalog::{EngineOptions, Level, Route, SavePlan, Settings, Store, keys};
 
 const CACHE: usize = 1 << 20;
 
@@ -36,7 +36,11 @@ fn an_engine_follows_the_catalog_until_the_watcher_is_dropped() {
         let settings = Settings::strict(level);
         let folder = tempfile::tempdir().unwrap();
         let mut store = MvccStore::open(folder.path().join("catalog.redb"), CACHE).unwrap();
-        let engine = SharedEngine::new(settings, true, 0, 1);
+        let options = EngineOptions {
+            default_route: true,
+            ..EngineOptions::default()
+        };
+        let engine = SharedEngine::new(settings, options);
         let options = Options {
             interval: Duration::from_millis(1),
             ..Options::default()
@@ -62,7 +66,7 @@ fn engine_follows_a_file_that_is_restored_and_saved_again() {
         let settings = Settings::strict(level);
         let folder = tempfile::tempdir().unwrap();
         let [file, backup] = ["catalog", "backup"].map(|name| folder.path().join(name));
-        let mut engine = SharedEngine::new(settings, false, 0, 1);
+        let mut engine = SharedEngine::new(settings, EngineOptions::default());
         let mut serve = |expected, group| {
             let mut store = MvccStore::open(&file, CACHE).unwrap();
             save(&mut store, &settings, expected, group);
@@ -91,7 +95,7 @@ fn failed_sync_is_reported_and_retried() {
     save(&mut store, &settings, 0, 7);
     let sound = store.get_at(&keys::route(1), 1).unwrap();
     store.put_at(keys::route(1), "?".into(), 2, 0).unwrap();
-    let engine = SharedEngine::new(settings, false, 0, 1);
+    let engine = SharedEngine::new(settings, EngineOptions::default());
     let options = Options {
         interval: Duration::from_millis(1),
         ..Options::default()

@@ -13,7 +13,8 @@ use crate::broadcast::scenarios::{
 };
 use fuzzer::soak;
 
-use crate::broadcast::{Receipt, Stop, Strategies};
+use crate::broadcast::strategy::Strategies;
+use crate::broadcast::{Receipt, Stop};
 use crate::explore::{explore, scaled};
 use crate::process::own_process;
 

@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use loom::thread;
 
-use crate::broadcast::{Inbox, Receipt, Stop, Strategies};
+use crate::broadcast::strategy::Strategies;
+use crate::broadcast::{Inbox, Receipt, Stop};
 use crate::explore::both_ways;
 use crate::tasks::{finish, poll_once};
 

@@ -6,9 +6,9 @@ use crate::broadcast::scenarios::{Case, TWO_WAIT, W2, W3, W4, W5, W6, W7, W8A, W
 
 use loom::thread;
 
-use crate::broadcast::{
-    Choice, Close, Drained, Overflow, Publication, Receipt, Strategies, Waiting,
-};
+use crate::broadcast::Receipt;
+use crate::broadcast::call::Choice;
+use crate::broadcast::strategy::{Close, Drained, Overflow, Publication, Strategies, Waiting};
 use crate::explore::{explore, fails};
 
 use super::checks::{assert_reference, assert_remedied};

@@ -5,7 +5,7 @@ pub use concord_broadcast::*;
 
 // These instrumented types replace the production ones, here and inside the shell.
 #[allow(unused_imports, reason = "tests take what they need")]
-pub use shell::{Broadcaster, Inbox, NextMessage, PubSub, Signal};
+pub use shell::{Broadcaster, Inbox, PubSub};
 
 #[path = "../../../src/systems/broadcast/shell.rs"]
 #[allow(dead_code, reason = "tests take what they need")]

@@ -9,7 +9,8 @@ use std::num::NonZeroU64;
 
 use loom::thread;
 
-use crate::broadcast::{Inbox, Overflow, Strategies};
+use crate::broadcast::Inbox;
+use crate::broadcast::strategy::{Overflow, Strategies};
 use crate::explore::model;
 
 /// Two producers find the queue full. Each drops a message and appends its own, and the mutex keeps the other producer

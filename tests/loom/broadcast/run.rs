@@ -8,9 +8,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use crate::broadcast::scenarios::{Call, Case, Outcome, Returned};
 use loom::thread::{self, JoinHandle};
 
-use crate::broadcast::{
-    Broadcaster, Choice, Counts, Inbox, PubSub, Reason, Signal, Stop, Strategies, Taken,
-};
+use crate::broadcast::call::{Choice, Reason, Taken};
+use crate::broadcast::shell::Signal;
+use crate::broadcast::strategy::Strategies;
+use crate::broadcast::{Broadcaster, Counts, Inbox, PubSub, Stop};
 use crate::sync::{Condvar, Mutex, lock};
 use crate::tasks::finish;
 

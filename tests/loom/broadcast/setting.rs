@@ -2,7 +2,8 @@
 
 use crate::broadcast::scenarios::{Call, Case};
 
-use crate::broadcast::{Choice, Strategies};
+use crate::broadcast::call::Choice;
+use crate::broadcast::strategy::Strategies;
 
 /// How a Next waits.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

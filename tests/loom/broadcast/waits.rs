@@ -4,7 +4,8 @@ use std::num::NonZeroU64;
 
 use loom::thread;
 
-use crate::broadcast::{Inbox, Reason};
+use crate::broadcast::Inbox;
+use crate::broadcast::call::Reason;
 use crate::explore::{both_ways, explore};
 use crate::sync::waking_spuriously;
 

@@ -6,13 +6,13 @@ use crate::explore::{both_ways, explore, fails, reach};
 use crate::process::own_process;
 use crate::sync::{Arc, Count};
 
-use super::shell::{Collect, Counting};
-use super::{CORE, SHELL, accesses, engine, install, joined, loads, routine, shell, sound};
+use super::shell::stripes::{Collect, Counting, Strategies};
+use super::{CORE, SHELL, accesses, engine, install, joined, loads, routine, sound};
 
 /// Runs two counting threads, on separate stripes if available, and one reader. Returns whether the reader saw exactly
 /// one access.
 fn counted(stripes: usize, counting: Counting) -> bool {
-    let how = shell::Strategies { counting, ..SHELL };
+    let how = Strategies { counting, ..SHELL };
     let engine = engine(0, stripes, CORE, how);
     install(&engine, 1, None).expect("it is the first");
     let others = [(); 2].map(|()| accesses(&engine, b"b", 1));
@@ -119,7 +119,7 @@ fn rejected_split_subtracts_each_access_once() {
 /// Counts three accesses to the start of a route with threshold 2, concurrently with a reader. Returns whether the
 /// reader saw the load both before and after it was reset.
 fn looked_at(stripes: usize, collect: Collect) -> bool {
-    let how = shell::Strategies { collect, ..SHELL };
+    let how = Strategies { collect, ..SHELL };
     let engine = engine(2, stripes, CORE, how);
     install(&engine, 1, None).expect("it is the first");
     let other = accesses(&engine, b"a", 3);

@@ -11,25 +11,33 @@ mod accesses;
 mod snapshots;
 mod splits;
 
+use std::num::NonZeroU64;
+
 use loom::thread::{self, JoinHandle};
 
-use shell::SharedEngine;
+use shell::{SharedEngine, stripes};
+use strategy::Strategies;
 
 const CORE: Strategies = Strategies::CORRECT;
-const SHELL: shell::Strategies = shell::Strategies::CORRECT;
+const SHELL: stripes::Strategies = stripes::Strategies::CORRECT;
 
 /// Returns an empty level 1 engine with these strategies.
 fn engine(
     threshold: u64,
     stripes: usize,
     strategies: Strategies,
-    how: shell::Strategies,
+    how: stripes::Strategies,
 ) -> SharedEngine {
     let settings = Settings {
         strategies,
         ..Settings::strict(Level::One)
     };
-    SharedEngine::with(settings, false, threshold, stripes, how)
+    let options = EngineOptions {
+        split_threshold: NonZeroU64::new(threshold),
+        stripes,
+        ..EngineOptions::default()
+    };
+    SharedEngine::with_defects(settings, options, how)
 }
 
 fn sound(threshold: u64, stripes: usize) -> SharedEngine {

@@ -5,10 +5,12 @@ use std::hash::Hash;
 use std::num::NonZeroU64;
 
 use common::cases;
-use concord_systems::broadcast::{
-    Abort, CallId, Channel, Choice, Close, Drained, Input, Losses, Output, Overflow, Publication,
-    Reason, Receipt, Shutdown, State, Stop, Strategies, Taken, Waiting,
+use concord_systems::broadcast::call::{Abort, Choice, Reason, Taken};
+use concord_systems::broadcast::machine::{CallId, Input, Output, State};
+use concord_systems::broadcast::strategy::{
+    Close, Drained, Losses, Overflow, Publication, Shutdown, Strategies, Waiting,
 };
+use concord_systems::broadcast::{Channel, Receipt, Stop};
 use concord_systems::machine::Machine;
 use proptest::prelude::*;
 use proptest::sample::select;

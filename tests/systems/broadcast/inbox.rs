@@ -6,7 +6,9 @@ use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 use std::thread;
 
-use concord_systems::broadcast::{Inbox, Reason, Receipt, Stop, Strategies};
+use concord_systems::broadcast::call::Reason;
+use concord_systems::broadcast::strategy::Strategies;
+use concord_systems::broadcast::{Inbox, Receipt, Stop};
 
 /// Returns an inbox with all fixes enabled.
 pub(crate) fn inbox_of<M>(capacity: u64) -> Inbox<M> {

@@ -8,7 +8,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Wake, Waker};
 
-use concord_systems::broadcast::{Inbox, Overflow, Reason, Receipt, Stop, Strategies};
+use concord_systems::broadcast::call::Reason;
+use concord_systems::broadcast::strategy::{Overflow, Strategies};
+use concord_systems::broadcast::{Inbox, Receipt, Stop};
 
 use super::inbox::inbox_of;
 

@@ -10,10 +10,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 
 use common::cases;
-use concord_systems::broadcast::{
-    Broadcaster, CallId, Choice, Inbox, Input, NextMessage, Output, PubSub, Reason, Receipt,
-    Signal, State, Stop, Strategies, Taken,
-};
+use concord_systems::broadcast::call::{Choice, Reason, Taken};
+use concord_systems::broadcast::machine::{CallId, Input, Output, State};
+use concord_systems::broadcast::shell::{NextMessage, Signal};
+use concord_systems::broadcast::strategy::Strategies;
+use concord_systems::broadcast::{Broadcaster, Inbox, PubSub, Receipt, Stop};
 use concord_systems::machine::Machine;
 use proptest::prelude::*;
 use proptest::sample::subsequence;

@@ -5,7 +5,8 @@ use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
 use common::{assert_round_trip, cases, check_law};
-use concord_systems::broadcast::{Dequeued, Inbox, Stop, Taken};
+use concord_systems::broadcast::call::Taken;
+use concord_systems::broadcast::{Dequeued, Inbox, Stop};
 use proptest::prelude::*;
 
 use super::inbox::inbox_of;

@@ -10,7 +10,8 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
 
 use common::soak;
-use concord_systems::broadcast::{Broadcaster, CAPACITY, PubSub, Receipt, Stop, TOPIC, Taken};
+use concord_systems::broadcast::call::Taken;
+use concord_systems::broadcast::{Broadcaster, CAPACITY, PubSub, Receipt, Stop, TOPIC};
 
 use super::inbox::inbox_of;
 

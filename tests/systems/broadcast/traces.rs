@@ -3,7 +3,7 @@
 use std::io::Cursor;
 
 use common::notation;
-use concord_systems::broadcast::trace::{replay, replay_against};
+use concord_systems::broadcast::replay::{replay, replay_against};
 use concord_systems::replay::{Reference, Replayed};
 use serde_json::{Value, json};
 

@@ -35,7 +35,7 @@ impl Twin {
         let id = self.next_id();
         let child = Route {
             id,
-            parent: old.id,
+            parent: Some(old.id),
             ..old.clone()
         };
         let left = Route {
@@ -65,7 +65,7 @@ impl Twin {
         let merged = Route {
             id: self.next_id(),
             end: right.end.clone(),
-            parent: 0,
+            parent: None,
             ..left.clone()
         };
         self.0.retain(|route| *route != left && *route != right);

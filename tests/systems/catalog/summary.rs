@@ -3,13 +3,16 @@
 use bytes::Bytes;
 use common::assert_distinct;
 use concord_systems::catalog::codec::encode_route;
-use concord_systems::catalog::durable::{self, Adopting, Step};
+use concord_systems::catalog::durable::{self, Adopting, Split, Step};
 use concord_systems::catalog::store::faulty::lose_watermark;
 use concord_systems::catalog::store::summary::TableInfo;
+use concord_systems::catalog::store::{CommitAt, Memory, Mutation};
+use concord_systems::catalog::task::Returned;
 use concord_systems::catalog::{
-    Call, CommitAt, Engine, Error, Level, Memory, Mutation, Returned, Route, Settings, Split,
-    SplitPlan, Store as _, Task, keys,
+    Call, Engine, EngineOptions, Error, Level, Route, Settings, SplitPlan, Store as _, Task, keys,
 };
+
+use crate::splitting_at;
 
 const SETTINGS: Settings = Settings::strict(Level::One);
 
@@ -38,7 +41,7 @@ impl Node {
     fn new() -> Self {
         let mut node = Node {
             store: Memory::default(),
-            engine: Engine::new(SETTINGS, false, 5),
+            engine: Engine::new(SETTINGS, splitting_at(5)),
         };
         let routes = (1..=40).map(route).collect();
         let save = Call::Save {
@@ -54,7 +57,7 @@ impl Node {
     fn commit(&mut self, id: u8) -> Split {
         let version = durable::version(&self.store).unwrap();
         let plan = SplitPlan::prepare(&self.store, &SETTINGS, version, id.into(), &[id, 7]);
-        let mut other = Engine::new(SETTINGS, false, 0);
+        let mut other = Engine::new(SETTINGS, EngineOptions::default());
         plan.unwrap()
             .apply(&mut self.store, &mut other, &SETTINGS)
             .unwrap()
@@ -79,7 +82,7 @@ impl Node {
             .adopt(&self.store, &mut self.engine, &SETTINGS)
             .unwrap();
         let table = durable::snapshot(&self.store, &SETTINGS).unwrap();
-        let mut expected = Engine::new(SETTINGS, false, 0);
+        let mut expected = Engine::new(SETTINGS, EngineOptions::default());
         expected
             .apply_snapshot(table.version, &table.routes)
             .unwrap();
@@ -91,7 +94,7 @@ impl Node {
 fn split_resets_every_local_change_of_the_engine() {
     let changes: [fn(&mut Node); 3] = [
         |node| node.engine.set_loads([3, 4, 2]),
-        |node| assert!(node.engine.access_finish_at(2, 5)),
+        |node| assert!(node.engine.split_if_due(2, 5, &[3, 0])),
         |node| {
             let version = node.commit(9).version;
             node.engine
@@ -187,10 +190,10 @@ fn summary_is_unavailable_if_split_halves_differ_in_level() {
     for levels in [[Level::Two, Level::One], [Level::One, Level::Two]] {
         let Node { mut store, .. } = Node::new();
         let halves = [50, 51].into_iter().zip(levels).map(|(id, level)| {
-            let split_at = u64::from(level == Level::Two);
+            let split_at = (level == Level::Two).then_some(1);
             record(
                 &Route {
-                    parent: 1,
+                    parent: Some(1),
                     split_at,
                     ..route(id)
                 },

@@ -16,7 +16,7 @@ use std::io::Cursor;
 
 use common::alterations::{steps, with};
 use common::notation;
-use concord_systems::catalog::trace::replay;
+use concord_systems::catalog::replay::replay;
 use concord_systems::replay::Replayed;
 use serde_json::Value;
 

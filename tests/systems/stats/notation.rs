@@ -4,7 +4,7 @@ use std::io::Cursor;
 
 use common::notation as steps;
 use concord_systems::replay::{Outcome, Reference, Replayed};
-use concord_systems::stats::trace::replay_against;
+use concord_systems::stats::replay::replay_against;
 use serde_json::json;
 
 pub(crate) fn run(trace: &str) -> Replayed {

@@ -2,12 +2,14 @@
 
 use concord_systems::machine::Machine;
 use concord_systems::merkle;
-use concord_systems::stats::{
-    Calls, Change, Deletion, Disk, Failure, History, Input, Isolation, Layout, LikeResult, Listing,
-    Op, Output, OwnRetweet, PutFailure, PutValue, QueryFailure, RepeatedLike, Repeats,
-    RepliesUnder, ReplyParent, Returns, RetweetCounter, Small, Stat, State, Strategies,
+use concord_systems::stats::disk::{Change, Disk};
+use concord_systems::stats::space::{Layout, Small};
+use concord_systems::stats::strategy::{
+    Calls, Deletion, History, Isolation, LikeResult, Listing, OwnRetweet, PutFailure, PutValue,
+    QueryFailure, RepeatedLike, Repeats, RepliesUnder, ReplyParent, RetweetCounter, Strategies,
     Subtraction,
 };
+use concord_systems::stats::{Failure, Input, Op, Output, Returns, Stat, State};
 
 use super::rig::{Action, Fate, Reply, Rig};
 

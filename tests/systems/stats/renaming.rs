@@ -1,9 +1,8 @@
 //! The core over texts and over small integers: renaming commutes with `step`.
 
-use concord_systems::stats::{
-    Failure, Format, Isolation, Layout, Returns, Small, SmallKey, Space, Stat, Strategies, Text,
-    TweetStats,
-};
+use concord_systems::stats::space::{Format, Layout, Small, SmallKey, Space, Text};
+use concord_systems::stats::strategy::{Isolation, Strategies};
+use concord_systems::stats::{Failure, Returns, Stat, TweetStats};
 use proptest::prelude::*;
 
 use super::rig::{Action, Fate, Rig};

@@ -1,6 +1,9 @@
 //! The small ids of the models behave as the text keys that they stand for.
 
-use concord_systems::stats::{Disk, Format, Isolation, Layout, Small, Space as _, Stat, State};
+use concord_systems::stats::disk::Disk;
+use concord_systems::stats::space::{Format, Layout, Small, Space as _};
+use concord_systems::stats::strategy::Isolation;
+use concord_systems::stats::{Stat, State};
 
 #[test]
 fn id_prefix_matches_decimal_text_prefix() {

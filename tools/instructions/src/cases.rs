@@ -8,7 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use concord_systems::broadcast::{Inbox, Receipt};
 use concord_systems::catalog::shell::SharedEngine;
-use concord_systems::catalog::{Level, Route, Settings};
+use concord_systems::catalog::{EngineOptions, Level, Route, Settings};
 use concord_systems::causal::replica::{Replica, Store, Update};
 use concord_systems::causal::{self, Clock, FramedRequest, Group, Name, Node, Profile};
 use concord_systems::counter::shell::Live;
@@ -252,7 +252,11 @@ fn look_up(calls: u64) {
     let routes: Vec<Route> = routes
         .map(|(id, (start, end))| Route::new(id, start, end, id))
         .collect();
-    let engine = SharedEngine::new(Settings::strict(Level::One), false, 0, 2);
+    let options = EngineOptions {
+        stripes: 2,
+        ..EngineOptions::default()
+    };
+    let engine = SharedEngine::new(Settings::strict(Level::One), options);
     engine.apply_snapshot(1, &routes).expect("it is sound");
     let mut reader = engine.reader();
     let asked: Vec<_> = (ROUTES..2 * ROUTES).map(key).collect();

@@ -62,6 +62,7 @@ const BESIDE: &[&str] = &[
     "index",
     "dense",
     "trace",
+    "replay",
     "strategy",
     "faulty",
     "tests",

@@ -7,10 +7,10 @@ mod view;
 
 use std::num::NonZeroU64;
 
-use concord_systems::broadcast::{
-    Call, CallId, Choice, Choices, Input, NextStep, Output, Overflow, Reason, Receipt, ReceiveStep,
-    State, Stop, Strategies,
-};
+use concord_systems::broadcast::call::{Choice, Choices, NextStep, Reason, ReceiveStep};
+use concord_systems::broadcast::machine::{Call, CallId, Input, Output, State};
+use concord_systems::broadcast::strategy::{Overflow, Strategies};
+use concord_systems::broadcast::{Receipt, Stop};
 use concord_systems::machine::Machine as _;
 use serde_json::{Value, json};
 

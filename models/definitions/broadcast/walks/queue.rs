@@ -3,7 +3,8 @@
 use std::collections::VecDeque;
 use std::hash::{Hash, Hasher};
 
-use concord_systems::broadcast::{Counts, Taken};
+use concord_systems::broadcast::Counts;
+use concord_systems::broadcast::call::Taken;
 
 use super::properties::{ACCOUNTING, MATCHES_QUEUE};
 use crate::sampled::{Violation, require};

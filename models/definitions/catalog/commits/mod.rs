@@ -5,8 +5,9 @@ mod oracle;
 mod properties;
 
 use bytes::Bytes;
+use concord_systems::catalog::delta::Delta;
 use concord_systems::catalog::strategy::Fixes;
-use concord_systems::catalog::{Delta, Engine, Error, Route, Settings};
+use concord_systems::catalog::{Engine, EngineOptions, Error, Route, Settings};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
@@ -175,7 +176,8 @@ impl Commits {
     fn restart(&self, process: &mut Process, node: u8) -> Option<()> {
         process.restarts = process.restarts.checked_sub(1)?;
         let version = process.moves.version();
-        let mut engine = Engine::new(self.settings, false, 0).with_fixes(Fixes::NONE);
+        let mut engine =
+            Engine::new(self.settings, EngineOptions::default()).with_fixes(Fixes::NONE);
         engine
             .apply_snapshot(version, &table(&process.moves, version))
             .ok()?;
@@ -362,7 +364,14 @@ impl Model for Commits {
 
     fn init_states(&self) -> Vec<Process> {
         let node = Node {
-            engine: Engine::new(self.settings, true, 0).with_fixes(Fixes::NONE),
+            engine: Engine::new(
+                self.settings,
+                EngineOptions {
+                    default_route: true,
+                    ..EngineOptions::default()
+                },
+            )
+            .with_fixes(Fixes::NONE),
             had: 1,
         };
         vec![Process {

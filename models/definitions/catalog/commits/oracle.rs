@@ -1,6 +1,6 @@
 //! Computes a key's group by counting its moves.
 
-use concord_systems::catalog::EngineRoute;
+use concord_systems::catalog::engine::EngineRoute;
 use serde::Serialize;
 
 /// The keys that move between groups. Each has its own route.

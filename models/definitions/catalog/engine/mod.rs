@@ -5,10 +5,12 @@ pub(super) mod oracle;
 mod properties;
 pub mod registrations;
 
+use std::num::NonZeroU64;
+
 use bytes::Bytes;
-use concord_systems::catalog::engine::Prepared;
+use concord_systems::catalog::engine::{EngineRoute, Prepared};
 use concord_systems::catalog::strategy::Fixes;
-use concord_systems::catalog::{Engine, EngineRoute, Error, Route, Settings};
+use concord_systems::catalog::{Engine, EngineOptions, Error, Route, Settings};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
@@ -293,7 +295,14 @@ impl Model for Engines {
 
     fn init_states(&self) -> Vec<Process> {
         vec![Process {
-            engine: Engine::new(self.settings, false, THRESHOLD).with_fixes(Fixes::NONE),
+            engine: Engine::new(
+                self.settings,
+                EngineOptions {
+                    split_threshold: NonZeroU64::new(THRESHOLD),
+                    ..EngineOptions::default()
+                },
+            )
+            .with_fixes(Fixes::NONE),
             waiting: Vec::new(),
             prepared: Vec::new(),
             accesses: self.accesses,

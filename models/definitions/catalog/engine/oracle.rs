@@ -1,6 +1,7 @@
 //! Finds the owner of a key by a linear scan of the routes.
 
-use concord_systems::catalog::{EngineRoute, Route};
+use concord_systems::catalog::Route;
+use concord_systems::catalog::engine::EngineRoute;
 
 /// Returns whether a half-open range contains the key.
 pub(in crate::catalog) fn contains(start: &[u8], end: Option<&[u8]>, key: &[u8]) -> bool {

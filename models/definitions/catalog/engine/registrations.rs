@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use concord_systems::catalog::strategy::{EqualStarts, Fixes};
-use concord_systems::catalog::{Engine, Level, Settings};
+use concord_systems::catalog::{Engine, EngineOptions, Level, Settings};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
@@ -99,7 +99,7 @@ impl Model for Registry {
 
     fn init_states(&self) -> Vec<Process> {
         vec![Process {
-            engine: Engine::new(self.settings, false, 0).with_fixes(Fixes::NONE),
+            engine: Engine::new(self.settings, EngineOptions::default()).with_fixes(Fixes::NONE),
             registered: Vec::new(),
             given: Vec::new(),
             restarts: self.restarts,
@@ -132,7 +132,8 @@ impl Model for Registry {
             Action::NextTimestamp => process.given.push(process.engine.next_timestamp()),
             Action::Restart => {
                 process.restarts = process.restarts.checked_sub(1)?;
-                process.engine = Engine::new(self.settings, false, 0).with_fixes(Fixes::NONE);
+                process.engine =
+                    Engine::new(self.settings, EngineOptions::default()).with_fixes(Fixes::NONE);
                 process.registered.clear();
                 if !self.spans_restarts {
                     process.given.clear();

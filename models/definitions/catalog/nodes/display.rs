@@ -2,9 +2,10 @@
 
 use std::fmt::Debug;
 
-use concord_systems::catalog::{
-    KeyRange, Memory, Pair, Settings, Snapshot, StateLayout as _, Store as _, Task, codec, keys,
-};
+use concord_systems::catalog::durable::Snapshot;
+use concord_systems::catalog::machine::StateLayout as _;
+use concord_systems::catalog::store::{KeyRange, Memory, Pair};
+use concord_systems::catalog::{Settings, Store as _, Task, codec, keys};
 use serde_json::Value;
 
 use super::history::{get, raw};
@@ -68,7 +69,7 @@ fn task(task: &Task) -> String {
             let (left, right) = plan.children();
             format!(
                 "splits #{} at {} for version {}",
-                left.parent,
+                left.parent.expect("a child has a parent"),
                 display::key(&right.start),
                 plan.next_version()
             )

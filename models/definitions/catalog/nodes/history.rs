@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use concord_systems::catalog::{
-    Change, Engine, KeyRange, Level, Memory, Route, StateLayout as _, Store as _, codec, keys,
-};
+use concord_systems::catalog::delta::Change;
+use concord_systems::catalog::machine::StateLayout as _;
+use concord_systems::catalog::store::{KeyRange, Memory};
+use concord_systems::catalog::{Engine, Level, Route, Store as _, codec, keys};
 use serde::Serialize;
 use stateright::semantics::{ConsistencyTester as _, LinearizabilityTester};
 

@@ -14,11 +14,11 @@ mod workload;
 
 use std::sync::Arc;
 
+use concord_systems::catalog::durable::Snapshot;
+use concord_systems::catalog::machine::{Input, Node, Output, StateLayout as _, StoreCall};
 use concord_systems::catalog::strategy::{Fixes, Watermark};
-use concord_systems::catalog::{
-    Call, Error, Input, Node, Output, Returned, Settings, Snapshot, StateLayout as _, Store as _,
-    StoreCall, Task,
-};
+use concord_systems::catalog::task::Returned;
+use concord_systems::catalog::{Call, Error, Settings, Store as _, Task};
 use serde::{Deserialize, Serialize};
 use stateright::{Model, Property as Peer};
 

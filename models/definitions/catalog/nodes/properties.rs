@@ -1,8 +1,8 @@
 //! Properties of nodes on one store.
 
-use concord_systems::catalog::{
-    Admission, Engine, EngineRoute, Error, Level, Route, Settings, StateLayout as _, Task, durable,
-};
+use concord_systems::catalog::engine::EngineRoute;
+use concord_systems::catalog::machine::StateLayout as _;
+use concord_systems::catalog::{Admission, Engine, Error, Level, Route, Settings, Task, durable};
 
 use crate::catalog::display;
 use crate::checker::{Assumption, Fairness, Stated};

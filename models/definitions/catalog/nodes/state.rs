@@ -3,13 +3,15 @@
 use std::fmt;
 use std::sync::Arc;
 
+use concord_systems::catalog::Settings;
+use concord_systems::catalog::machine::{Node, StateLayout};
+use concord_systems::catalog::store::Memory;
 use concord_systems::catalog::strategy::Fixes;
-use concord_systems::catalog::{Memory, Node, Settings, StateLayout};
 use serde::Serialize;
 
 use crate::processes::{Part, Parts};
 
-/// The store and its nodes, split into [`Part`]s. It runs the code of [`concord_systems::catalog::State`], and has the
+/// The store and its nodes, split into [`Part`]s. It runs the code of [`concord_systems::catalog::machine::State`], and has the
 /// same `Debug` and JSON forms.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize)]
 pub(super) struct State {
@@ -39,7 +41,7 @@ impl State {
         State {
             settings,
             fixes,
-            store: Part::new(Arc::new(Memory::new(settings.strategies))),
+            store: Part::new(Arc::new(Memory::with_defects(settings.strategies))),
             checkpoint: Part::default(),
             nodes: vec![Part::default(); nodes],
         }

@@ -1,9 +1,8 @@
 //! Variants of the nodes. Each removes a fix, replaces a step or raises a fault budget.
 
-use concord_systems::catalog::Strategies;
 use concord_systems::catalog::strategy::{
     Children, CleanUp, ConflictCheck, Counter, DeltaBase, LateBootstrap, LogRead, Neighbours,
-    Retired, Ring, SplitDelta, Stale, StaleAfterSplit, SyncRead, Timestamp, Watermark,
+    Retired, Ring, SplitDelta, Stale, StaleAfterSplit, Strategies, SyncRead, Timestamp, Watermark,
 };
 
 use crate::registry::{Status, VariantOf};

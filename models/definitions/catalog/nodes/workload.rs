@@ -1,7 +1,9 @@
 //! The workloads of the nodes models: clients' edits, and writes from outside the catalog.
 
 use bytes::Bytes;
-use concord_systems::catalog::{Call, Route, Settings, Snapshot, StoreCall, codec, keys};
+use concord_systems::catalog::durable::Snapshot;
+use concord_systems::catalog::machine::StoreCall;
+use concord_systems::catalog::{Call, Route, Settings, codec, keys};
 use serde::{Deserialize, Serialize};
 
 /// A client of one node. It makes its edits in order, and reads a snapshot before each.

@@ -10,8 +10,9 @@ use concord_systems::catalog::codec::{
     decode_delta, decode_delta_floor, decode_next_route_id, decode_route, decode_version,
     encode_delta, encode_number, encode_route,
 };
+use concord_systems::catalog::delta::{Change, Delta};
 use concord_systems::catalog::strategy::{Level, Settings};
-use concord_systems::catalog::{Change, Delta, Error, Route};
+use concord_systems::catalog::{Error, Route};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 

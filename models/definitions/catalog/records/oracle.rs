@@ -1,6 +1,7 @@
 //! An independent encoder of records. It classifies bytes by encoding every candidate value.
 
-use concord_systems::catalog::{Change, Delta, Route};
+use concord_systems::catalog::Route;
+use concord_systems::catalog::delta::{Change, Delta};
 
 type Code = &'static str;
 
@@ -11,7 +12,7 @@ pub(in crate::catalog) fn route_record(route: &Route, codec: u8) -> Vec<u8> {
         eight(route.id),
         eight(route.group),
         vec![route.state],
-        eight(route.parent),
+        eight(route.parent.unwrap_or(0)),
         counted(&route.start),
     ];
     match &route.end {
@@ -19,7 +20,7 @@ pub(in crate::catalog) fn route_record(route: &Route, codec: u8) -> Vec<u8> {
         Some(end) => fields.extend([vec![1], counted(end)]),
     }
     if codec > 1 {
-        fields.push(eight(route.split_at));
+        fields.push(eight(route.split_at.unwrap_or(0)));
     }
     fields.concat()
 }
@@ -83,7 +84,7 @@ pub(super) fn delta_flaw(delta: &Delta) -> Option<Code> {
 /// Returns whether a reader of this level must decode `raw` as `route`.
 pub(super) fn stands_for(raw: &[u8], route: &Route, level: u8) -> bool {
     match raw.first() {
-        Some(1) => route.split_at == 0 && raw == route_record(route, 1),
+        Some(1) => route.split_at.is_none() && raw == route_record(route, 1),
         Some(2) if level == 2 => raw == route_record(route, 2),
         Some(codec @ 3..) if level == 2 => raw.starts_with(&route_record(route, *codec)),
         _ => false,

@@ -1,9 +1,10 @@
 //! Properties and variants of the record codec.
 
+use concord_systems::catalog::Error;
+use concord_systems::catalog::delta::Delta;
 use concord_systems::catalog::strategy::{
     Level, OpenEnd, Settings, Surplus, Truncation, Validation,
 };
-use concord_systems::catalog::{Delta, Error};
 
 use super::writing::Fields;
 use super::{Number, Outcome, Record, Records, Value, Writing, display, oracle};

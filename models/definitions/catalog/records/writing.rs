@@ -61,10 +61,10 @@ impl Fields {
             Field::Id(id) => route.id = id,
             Field::Group(group) => route.group = group,
             Field::State(state) => route.state = state,
-            Field::Parent(parent) => route.parent = parent,
+            Field::Parent(parent) => route.parent = (parent != 0).then_some(parent),
             Field::Start(place) => route.start = bytes(self.starts[usize::from(place)]),
             Field::End(place) => route.end = self.ends[usize::from(place)].map(bytes),
-            Field::SplitAt(at) => route.split_at = at,
+            Field::SplitAt(at) => route.split_at = (at != 0).then_some(at),
         }
     }
 

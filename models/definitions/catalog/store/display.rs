@@ -1,7 +1,8 @@
 //! Formats the states and call results of the store model for counterexamples.
 
 use bytes::Bytes;
-use concord_systems::catalog::{Memory, Pair, Store as _};
+use concord_systems::catalog::Store as _;
+use concord_systems::catalog::store::{Memory, Pair};
 use serde_json::Value;
 
 use super::{CLIENT_NAMES, Process};

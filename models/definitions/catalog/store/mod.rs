@@ -4,12 +4,11 @@ mod display;
 pub mod oracle;
 
 use bytes::Bytes;
+use concord_systems::catalog::store::{CommitAt, KeyRange, Memory, Mutation, Op};
 use concord_systems::catalog::strategy::{
-    Batch, Compaction, Conflicts, Expiry, LastCommit, ReadGuard, Rollback, ScanEnd,
+    Batch, Compaction, Conflicts, Expiry, LastCommit, ReadGuard, Rollback, ScanEnd, Strategies,
 };
-use concord_systems::catalog::{
-    CommitAt, Error, KeyRange, Memory, Mutation, Op, Store, Strategies,
-};
+use concord_systems::catalog::{Error, Store};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
@@ -297,7 +296,7 @@ impl Model for Stores {
 
     fn init_states(&self) -> Vec<Process> {
         vec![Process {
-            store: Memory::new(self.strategies),
+            store: Memory::with_defects(self.strategies),
             history: History::default(),
             checkpoint: None,
             begun: [None; CLIENTS],

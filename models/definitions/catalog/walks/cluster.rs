@@ -1,9 +1,10 @@
 //! The core beside its reference, with the actions that they take together.
 
+use concord_systems::catalog::durable::Snapshot;
+use concord_systems::catalog::engine::EngineRoute;
+use concord_systems::catalog::machine::{Input, Output, State};
 use concord_systems::catalog::strategy::Fixes;
-use concord_systems::catalog::{
-    Admission, Call, Engine, EngineRoute, Input, Level, Output, Route, Settings, Snapshot, State,
-};
+use concord_systems::catalog::{Admission, Call, Engine, Level, Route, Settings};
 use concord_systems::machine::Machine as _;
 use serde_json::Value;
 
@@ -233,7 +234,7 @@ impl Cluster {
             }
             Event::Split if random.one_in(4) => {
                 let route = random.route(routes);
-                let route_id = random.pick(&[route.id, route.id, route.parent]);
+                let route_id = random.pick(&[route.id, route.id, route.parent.unwrap_or(0)]);
                 Call::Split {
                     expected,
                     route_id,

@@ -1,7 +1,9 @@
 //! Changes to the store from outside the catalog: clients' writes, compaction, backups and damage.
 
 use bytes::Bytes;
-use concord_systems::catalog::{Delta, Input, Mutation, Op, Output, StoreCall};
+use concord_systems::catalog::delta::Delta;
+use concord_systems::catalog::machine::{Input, Output, StoreCall};
+use concord_systems::catalog::store::{Mutation, Op};
 
 use super::action::Edit;
 use super::cluster::Cluster;

@@ -4,7 +4,8 @@ use std::cell::{Cell, Ref, RefCell};
 
 use bytes::Bytes;
 use concord_systems::catalog::store::summary::{TableId, TableInfo};
-use concord_systems::catalog::{CommitAt, Error, KeyRange, Level, Memory, Mutation, Pair, Store};
+use concord_systems::catalog::store::{CommitAt, KeyRange, Memory, Mutation, Pair};
+use concord_systems::catalog::{Error, Level, Store};
 
 use super::action::Fault;
 

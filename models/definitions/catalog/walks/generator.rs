@@ -4,7 +4,8 @@
 //! the shrinker's removal of other steps.
 
 use bytes::Bytes;
-use concord_systems::catalog::{Call, Route, Snapshot};
+use concord_systems::catalog::durable::Snapshot;
+use concord_systems::catalog::{Call, Route};
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 
@@ -119,8 +120,11 @@ impl Generator {
         let next_start = routes.get(at + 1).map(|next| next.start.clone());
         let route = &mut routes[at];
         match (edit, self.below(8)) {
-            (Edit::Change, 0) => route.parent = other.id,
-            (Edit::Change, 1) => route.split_at ^= 1 << 33,
+            (Edit::Change, 0) => route.parent = (other.id != 0).then_some(other.id),
+            (Edit::Change, 1) => {
+                let flipped = route.split_at.unwrap_or(0) ^ (1 << 33);
+                route.split_at = (flipped != 0).then_some(flipped);
+            }
             (Edit::Change, 2) => route.id = id,
             (Edit::Change, 3 | 4) => route.state = self.pick(&[0, 1, 2, 3]),
             (Edit::Change, _) => route.group = self.pick(GROUPS),
@@ -177,8 +181,8 @@ impl Generator {
             2 => half.state = self.pick(&[0, 1, 2, 3]),
             3 => half.start = self.key_within(half),
             4 => half.end = Some(self.key_within(half)),
-            5 => half.id = half.parent,
-            6 => half.parent = other.id,
+            5 => half.id = half.parent.unwrap_or(0),
+            6 => half.parent = (other.id != 0).then_some(other.id),
             _ => {}
         }
     }

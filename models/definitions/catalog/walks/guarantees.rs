@@ -1,8 +1,9 @@
 //! Checks the guarantees of spec 14.4 on the core alone, without the reference.
 
 use bytes::Bytes;
+use concord_systems::catalog::engine::EngineRoute;
 use concord_systems::catalog::strategy::Fixes;
-use concord_systems::catalog::{Engine, EngineRoute, Error, durable};
+use concord_systems::catalog::{Engine, Error, durable};
 
 use super::cluster::Cluster;
 use super::properties::{

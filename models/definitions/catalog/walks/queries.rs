@@ -1,12 +1,12 @@
 //! Compares the contents of the store and the engines, and their answers to queries, with the reference.
 
 use bytes::Bytes;
-use concord_systems::catalog::delta::ChangeKind;
+use concord_systems::catalog::delta::{Change, ChangeKind, Delta};
+use concord_systems::catalog::durable::Snapshot;
 use concord_systems::catalog::index::{Index, RangeIndex};
-use concord_systems::catalog::{
-    Change, Delta, Engine, Error, KeyRange, Pair, Route, RouteTable, Snapshot, StateLayout as _,
-    Store as _, durable,
-};
+use concord_systems::catalog::machine::StateLayout as _;
+use concord_systems::catalog::store::{KeyRange, Pair};
+use concord_systems::catalog::{Engine, Error, Route, RouteTable, Store as _, durable};
 
 use super::cluster::Cluster;
 use super::environment::USER_KEYS;
@@ -323,7 +323,7 @@ impl Cluster {
                         ChangeKind::Delete,
                         ChangeKind::Unknown,
                     ]),
-                    route_id: random.pick(&[route.id, route.id, route.parent]),
+                    route_id: random.pick(&[route.id, route.id, route.parent.unwrap_or(0)]),
                     route: random.pick(&[Some(route), None]),
                 }),
                 _ => {}

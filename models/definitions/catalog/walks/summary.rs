@@ -41,7 +41,7 @@ impl Cluster {
                     Some(&right.start),
                     "the end of a summarized left half"
                 );
-                routes.retain(|route| route.id != left.parent);
+                routes.retain(|route| Some(route.id) != left.parent);
                 routes.extend_from_slice(&halves[..]);
             }
             sort(&mut routes);

@@ -4,9 +4,9 @@ use std::cmp::Ordering;
 use std::sync::Arc;
 
 use concord_systems::catalog::durable::Step;
-use concord_systems::catalog::{
-    Call, Error, Input, Node, Output, Returned, StateLayout as _, Store as _, Task,
-};
+use concord_systems::catalog::machine::{Input, Node, Output, StateLayout as _};
+use concord_systems::catalog::task::Returned;
+use concord_systems::catalog::{Call, Error, Store as _, Task};
 
 use super::action::{Edit, Fault};
 use super::cluster::{Cluster, Hazards};

@@ -12,9 +12,9 @@ use concord_systems::counter::process::Sum;
 use concord_systems::counter::{DataKey, Direction};
 use concord_systems::machine::Machine as _;
 use concord_systems::merkle::key::escape;
-use concord_systems::stats::{
-    Change, Disk, Failure, Input, Layout, Op, Output, Returns, Stat, State, TweetStats,
-};
+use concord_systems::stats::disk::{Change, Disk};
+use concord_systems::stats::space::Layout;
+use concord_systems::stats::{Failure, Input, Op, Output, Returns, Stat, State, TweetStats};
 use thiserror::Error;
 
 use super::requests::{RequestError, TracedCounter};

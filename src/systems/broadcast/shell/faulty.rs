@@ -1,8 +1,9 @@
 //! The code paths of defective shells: a publication that holds the mutex (B-H6), and lost wake-ups.
 
 use super::{Broadcaster, Inbox, Inner, PubSub};
+use crate::TOPIC;
+use crate::strategy::Waiting;
 use crate::sync::MutexGuard;
-use crate::{TOPIC, Waiting};
 
 /// Publishes a message while holding the mutex, which blocks all incoming messages (defect B-H6).
 pub(super) fn broadcast_locked<P: PubSub<M>, M>(

@@ -6,7 +6,8 @@ use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 
 use super::{Inbox, Inner, NextOutcome, OFFER, Signal, Wait, preferred};
-use crate::{Next, Stop, Taken};
+use crate::Stop;
+use crate::call::{Next, Taken};
 
 /// The future returned by [`Inbox::next`].
 #[derive(Debug)]

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::Inbox;
-use crate::Reason;
+use crate::call::Reason;
 use crate::sync::{Arc, AtomicU8, Ordering};
 
 const UNSET: u8 = 0;

@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use super::cursor::{Cursor, FieldError};
 use crate::error::Error;
-use crate::route::Route;
+use crate::route::{Route, unless_zero};
 use crate::strategy::{Level, OpenEnd, Settings, Surplus, Truncation, Validation};
 
 const UNBOUNDED: u8 = 0;
@@ -59,7 +59,7 @@ pub(super) fn append(out: &mut Vec<u8>, route: &Route, level: Level) {
     out.extend(route.id.to_be_bytes());
     out.extend(route.group.to_be_bytes());
     out.push(route.state);
-    out.extend(route.parent.to_be_bytes());
+    out.extend(route.parent.unwrap_or(0).to_be_bytes());
     append_bytes(out, &route.start);
     match &route.end {
         None => out.push(UNBOUNDED),
@@ -70,7 +70,7 @@ pub(super) fn append(out: &mut Vec<u8>, route: &Route, level: Level) {
     }
     match level {
         Level::One => {}
-        Level::Two => out.extend(route.split_at.to_be_bytes()),
+        Level::Two => out.extend(route.split_at.unwrap_or(0).to_be_bytes()),
     }
 }
 
@@ -102,8 +102,8 @@ fn parse(raw: &[u8], settings: &Settings) -> Result<Route, FieldError> {
         end: end.map(Bytes::copy_from_slice),
         group,
         state,
-        parent,
-        split_at,
+        parent: unless_zero(parent),
+        split_at: unless_zero(split_at),
     })
 }
 

@@ -55,11 +55,6 @@ impl Bootstrapping {
         }
     }
 
-    /// Returns whether this snapshot is of an unwritten catalog, to which a bootstrap saves its own routes.
-    pub const fn will_seed(snapshot: &Snapshot) -> bool {
-        snapshot.is_unseeded()
-    }
-
     /// Returns whether another node wrote the initial table first, and this node is about to load that table.
     pub const fn is_late(&self) -> bool {
         matches!(self.0, Stage::Late | Stage::LateReading(_))
@@ -79,7 +74,7 @@ impl Bootstrapping {
         let next = match self.0 {
             Stage::Begun => Reading::begin(store).map(Stage::Reading),
             Stage::Reading(reading) => reading.finish(store, settings).map(Stage::Found),
-            Stage::Found(found) if Self::will_seed(&found) => {
+            Stage::Found(found) if found.is_unseeded() => {
                 // An empty first table would replace the routes of every node that starts later (H5).
                 if engine.routes().is_empty() && engine.fixes().skips_empty_seed {
                     return Step::Done(Ok(found));

@@ -25,6 +25,9 @@ const AT: CommitAt = CommitAt::After(0);
 pub struct SplitPlan {
     expected: u64,
     read_ts: u64,
+    /// The route that is split. The serialized form has it as the parent of the children.
+    #[serde(skip)]
+    route_id: u64,
     // The left and right child routes, shared by the steps of the split.
     children: Arc<[Route; 2]>,
     /// The batch to commit. `None` at level 2, where it contains the commit timestamp and is built at commit time.
@@ -117,7 +120,9 @@ impl SplitPlan {
             let committed = store.apply_built(self.read_ts, AT, |store, commit_ts| {
                 self.batch(store, settings, commit_ts)
             });
-            return Step::Done(committed.map(|commit_ts| self.committed(commit_ts, commit_ts)));
+            return Step::Done(
+                committed.map(|commit_ts| self.committed(commit_ts, Some(commit_ts))),
+            );
         };
         match commit.advance(store, &settings.strategies) {
             CommitStep::Next(commit) => Step::Next(Self {
@@ -125,7 +130,7 @@ impl SplitPlan {
                 ..self
             }),
             CommitStep::Done(committed) => {
-                Step::Done(committed.map(|commit_ts| self.committed(commit_ts, 0)))
+                Step::Done(committed.map(|commit_ts| self.committed(commit_ts, None)))
             }
         }
     }
@@ -137,7 +142,7 @@ impl SplitPlan {
         settings: &Settings,
         commit_ts: u64,
     ) -> Result<Vec<Mutation>, Error> {
-        let children = self.children_at(commit_ts);
+        let children = self.children_at(Some(commit_ts));
         let mut mutations = self.route_mutations(&children, settings)?;
         if let Some(delta) = faulty::written(self.delta(children), settings) {
             mutations.extend(delta_mutations(store, self.read_ts, &delta, settings)?);
@@ -187,6 +192,7 @@ provable!(
                 let mut plan = Self {
                     expected,
                     read_ts,
+                    route_id,
                     children: Arc::new(children(&parent, id, key, state)),
                     commit: None,
                 };
@@ -203,7 +209,7 @@ provable!(
                 self.expected + 1
             }
 
-            fn children_at(&self, split_at: u64) -> [Route; 2] {
+            fn children_at(&self, split_at: Option<u64>) -> [Route; 2] {
                 let children = self.children.as_ref().clone();
                 children.map(|child| Route { split_at, ..child })
             }
@@ -214,7 +220,7 @@ provable!(
                 settings: &Settings,
             ) -> Result<Vec<Mutation>, Error> {
                 let mut mutations = vec![
-                    Mutation::delete(route_key(left.parent)),
+                    Mutation::delete(route_key(self.route_id)),
                     put_route(left, settings)?,
                     put_route(right, settings)?,
                 ];
@@ -224,14 +230,14 @@ provable!(
 
             fn delta(&self, [left, right]: [Route; 2]) -> Delta {
                 let changes = vec![
-                    Change::delete(left.parent),
+                    Change::delete(self.route_id),
                     Change::upsert(left),
                     Change::upsert(right),
                 ];
                 Delta::new(self.expected, changes)
             }
 
-            fn committed(self, commit_ts: u64, split_at: u64) -> Split {
+            fn committed(self, commit_ts: u64, split_at: Option<u64>) -> Split {
                 let [left, right] = self.children_at(split_at);
                 Split {
                     commit_ts,
@@ -279,9 +285,9 @@ provable!(
             let left = Route {
                 id,
                 end: Some(key.clone()),
-                parent: parent.id,
+                parent: Some(parent.id),
                 state,
-                split_at: 0,
+                split_at: None,
                 ..parent.clone()
             };
             let right = Route {

@@ -42,7 +42,8 @@ enum Stage {
 
 /// An engine that a sync can update: [`Engine`] or [`SharedEngine`](crate::shell::SharedEngine).
 ///
-/// A sync sees only the version of any other implementation, which therefore does not follow a restored store.
+/// An implementation follows a restored store only if it overrides the three provided methods. Otherwise a sync sees
+/// only its version.
 pub trait Follower {
     /// Returns the catalog version of the current table.
     fn version(&self) -> u64;
@@ -60,17 +61,14 @@ pub trait Follower {
     fn apply_delta(&mut self, delta: &Delta) -> Result<(), Error>;
 
     /// Returns a copy of the engine, which a sync compares with the catalog.
-    #[doc(hidden)]
     fn to_engine(&self) -> Option<Engine> {
         None
     }
 
     /// Calls [`Engine::confirm`], unless the table has changed since [`Self::to_engine`] returned `seen`.
-    #[doc(hidden)]
     fn confirm_table(&mut self, _seen: &Engine, _table: TableId) {}
 
     /// Calls [`Engine::reload`].
-    #[doc(hidden)]
     fn reload_table(&mut self, _seen: u64, snapshot: &Snapshot) -> Result<(), Error> {
         self.apply_snapshot(snapshot.version, &snapshot.routes)
     }

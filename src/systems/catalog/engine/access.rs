@@ -48,33 +48,26 @@ impl Engine {
         found.is_some_and(|at| self.split_if_due(at, self.routes[at].load, key))
     }
 
-    /// Like `access_finish`, for a caller that counts accesses itself. `at` is the current index of the key's route,
-    /// and `load` its current access count.
-    ///
-    /// Without the key, this only splits off the first key of a bounded route, which rarely divides its load. Prefer
-    /// [`Self::set_loads`] and [`Self::access_finish`].
+    /// Like [`Self::access_finish`], for a caller that counts accesses itself. The route of `key` has the index `at` and
+    /// this load.
     ///
     /// # Panics
     ///
     /// If `at` is out of bounds.
-    pub fn access_finish_at(&mut self, at: usize, load: u64) -> bool {
-        let is_due = self.is_hot(load) || self.skips_second_look();
-        is_due && self.split(at, second_key(&self.routes[at]))
-    }
-
-    /// Runs phase 2 of an access to `key`, whose route has the index `at` and this load. Returns whether it split.
-    #[doc(hidden)]
     pub fn split_if_due(&mut self, at: usize, load: u64, key: &[u8]) -> bool {
-        if !self.fixes.splits_at_access {
-            return self.access_finish_at(at, load);
+        if !self.is_due(at, load, key) && !self.skips_second_look() {
+            return false;
         }
-        let is_due = self.is_due(at, load, key) || self.skips_second_look();
-        let is_inside = self.routes[at].start != key;
-        is_due && self.split(at, is_inside.then(|| Bytes::copy_from_slice(key)))
+        let route = &self.routes[at];
+        let middle = if self.fixes.splits_at_access {
+            (route.start != key).then(|| Bytes::copy_from_slice(key))
+        } else {
+            second_key(route)
+        };
+        self.split(at, middle)
     }
 
     /// Returns whether an access to `key` splits the route at index `at`, or else resets its load.
-    #[doc(hidden)]
     #[inline]
     pub fn is_due(&self, at: usize, load: u64, key: &[u8]) -> bool {
         if !self.is_hot(load) {

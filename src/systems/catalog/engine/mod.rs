@@ -11,6 +11,7 @@ mod snapshot;
 mod splits;
 pub mod table;
 
+use std::num::NonZeroU64;
 use std::ops::Range;
 use std::sync::Arc;
 use std::{fmt, mem};
@@ -28,7 +29,61 @@ use super::derived::Derived;
 use super::store::summary::TableId;
 use super::strategy::{Fixes, Level, Ring, Settings};
 
-/// A node's routing table, for use by one thread. `shell` has the thread-safe version.
+/// How an [`Engine`] or a [`SharedEngine`](crate::shell::SharedEngine) starts. By default it is empty, and never splits a
+/// route by itself.
+///
+/// ```
+/// use concord_catalog::{Engine, EngineOptions, Level, Settings};
+///
+/// let options = EngineOptions {
+///     default_route: true,
+///     split_threshold: Some(2.try_into()?),
+///     ..EngineOptions::default()
+/// };
+/// let mut engine = Engine::new(Settings::strict(Level::One), options);
+/// engine.record_access(b"kiwi");
+/// engine.record_access(b"mango");
+/// assert_eq!(engine.lookup(b"pear").unwrap().start, "mango");
+/// # Ok::<(), std::num::TryFromIntError>(())
+/// ```
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct EngineOptions {
+    /// Whether the engine starts with one route that assigns all keys to group 1.
+    pub default_route: bool,
+    /// The number of accesses after which a route is split. Level 2 counts no accesses, and ignores it.
+    pub split_threshold: Option<NonZeroU64>,
+    /// The number of a shared engine's accessors that get an array of counters (a *stripe*) of their own, 1 by default.
+    /// All others contend for one further stripe. A stripe takes 16 bytes for each route.
+    pub stripes: usize,
+}
+
+impl Default for EngineOptions {
+    fn default() -> Self {
+        Self {
+            default_route: false,
+            split_threshold: None,
+            stripes: 1,
+        }
+    }
+}
+
+/// A node's routing table, for use by one thread. Threads share a [`SharedEngine`](crate::shell::SharedEngine).
+///
+/// ```
+/// use concord_catalog::store::Memory;
+/// use concord_catalog::{Call, Engine, EngineOptions, Level, Route, SavePlan, Settings, Task};
+///
+/// let settings = Settings::strict(Level::One);
+/// let mut store = Memory::default();
+/// let routes = vec![Route::new(1, "a".into(), None, 7)];
+/// SavePlan::prepare(&store, &settings, 0, routes)?.apply(&mut store, &settings)?;
+///
+/// // A starting node loads the saved table.
+/// let mut engine = Engine::new(settings, EngineOptions::default());
+/// Task::run(Call::Bootstrap, &mut store, &mut engine, &settings)?;
+/// assert_eq!(engine.lookup(b"kiwi").map(|route| route.group), Some(7));
+/// # Ok::<(), concord_catalog::Error>(())
+/// ```
 #[derive(Clone, PartialEq, Eq, Hash, Serialize)]
 pub struct Engine {
     settings: Settings,
@@ -66,17 +121,16 @@ impl fmt::Debug for Engine {
 }
 
 impl Engine {
-    /// Creates an engine that is empty, or has one default route for all keys. A route is split after `threshold`
-    /// accesses; 0 means never. Level 2 ignores `threshold` (spec 13).
-    pub fn new(settings: Settings, default_route: bool, threshold: u64) -> Self {
-        let routes = if default_route {
+    /// Creates an engine at version 0.
+    pub fn new(settings: Settings, options: EngineOptions) -> Self {
+        let routes = if options.default_route {
             vec![EngineRoute::default_route()]
         } else {
             Vec::new()
         };
         let routes = Arc::new(routes);
         let mut history = History::default();
-        if default_route && settings.level == Level::Two {
+        if options.default_route && settings.level == Level::Two {
             history.record(0, &routes);
         }
         Self {
@@ -85,7 +139,7 @@ impl Engine {
             version: 0,
             clock: 0,
             threshold: match settings.level {
-                Level::One => threshold,
+                Level::One => options.split_threshold.map_or(0, NonZeroU64::get),
                 Level::Two => 0,
             },
             history,
@@ -95,8 +149,7 @@ impl Engine {
         }
     }
 
-    /// Returns a new engine with only these corrections.
-    #[doc(hidden)]
+    /// Turns off the corrections that `fixes` lacks, as the replay of a trace of revision 1 needs.
     #[must_use]
     pub fn with_fixes(self, fixes: Fixes) -> Self {
         Self { fixes, ..self }
@@ -116,9 +169,9 @@ impl Engine {
         self.version
     }
 
-    /// Returns the number of accesses after which a route is split; 0 means never.
-    pub const fn threshold(&self) -> u64 {
-        self.threshold
+    /// Returns the number of accesses after which a route is split.
+    pub const fn split_threshold(&self) -> Option<NonZeroU64> {
+        NonZeroU64::new(self.threshold)
     }
 
     /// Returns all routes in list order, with their loads ("stats" in spec section 8).
@@ -139,8 +192,8 @@ impl Engine {
         self.register(EngineRoute::registered(start, end, group));
     }
 
-    /// Does the work of [`Self::update_route`], and returns the former indices of the routes that it replaced.
-    #[doc(hidden)]
+    /// Like [`Self::update_route`], for a caller that keeps data beside each route. Returns the former indices of the routes
+    /// that were replaced.
     pub fn register(&mut self, route: EngineRoute) -> Range<usize> {
         self.origin = Derived::NONE;
         self.confirmed = Derived::NONE;

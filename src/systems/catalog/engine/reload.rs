@@ -24,14 +24,12 @@ impl Engine {
     }
 
     /// Notes that the engine mirrors the durable table with this id.
-    #[doc(hidden)]
     pub fn confirm(&mut self, table: TableId) {
         self.confirmed = Derived::of(table);
     }
 
     /// Replaces the table with a snapshot of any version, and forgets the history, whose versions the store may have
     /// lost. `seen` is the engine's version before the snapshot was read. On failure, nothing changes.
-    #[doc(hidden)]
     pub fn reload(&mut self, seen: u64, snapshot: &Snapshot) -> Result<(), Error> {
         // Another sync may have installed a later table meanwhile, which only a still later one may replace.
         if self.version != seen && !self.is_news(snapshot.version)? {

@@ -162,11 +162,11 @@ fn are_splits(routes: &[EngineRoute], splits: &[Halves]) -> bool {
     splits.iter().enumerate().all(|(at, halves)| {
         let [left, right] = halves.as_ref();
         let earlier = || splits[..at].iter().flat_map(|halves| halves.iter());
-        let parent = match earlier().find(|half| half.id == left.parent) {
-            Some(half) => Some((half.id, &half.start, &half.end)),
+        let parent = match earlier().find(|half| Some(half.id) == left.parent) {
+            Some(half) => Some((Some(half.id), &half.start, &half.end)),
             None => table::owner(routes, &left.start).map(|at| {
                 let route = &routes[at];
-                (route.id, &route.start, &route.end)
+                (Some(route.id), &route.start, &route.end)
             }),
         };
         parent == Some((left.parent, &left.start, &right.end))

@@ -14,7 +14,6 @@ use std::ops::Range;
 
 use arena::Arena;
 use heads::{Head, Heads};
-#[doc(hidden)]
 pub use ranges::RangeIndex;
 use tree::Tree;
 

@@ -1,5 +1,6 @@
 //! A thread-safe route table with lock-free lookups.
 
+use std::num::NonZeroU64;
 use std::slice;
 
 use bytes::Bytes;
@@ -10,14 +11,26 @@ use super::loads::Loads;
 use super::reader::Reader;
 use super::routing::{Layout, Routing};
 use super::stripes::{Strategies, Stripe};
-use crate::durable::Follower;
-use crate::engine::table;
+use crate::delta::Delta;
+use crate::durable::{Follower, Snapshot};
+use crate::engine::{EngineRoute, Table, table};
 use crate::store::summary::TableId;
 use crate::strategy::{Level, Settings};
 use crate::sync::{Arc, Identity, Mutex, Published, SeqCstU64, lock};
-use crate::{Delta, Engine, EngineRoute, Error, Route, Snapshot, Table};
+use crate::{Engine, EngineOptions, Error, Route};
 
 /// A thread-safe routing table of one node. Clones share it.
+///
+/// ```
+/// use concord_catalog::shell::SharedEngine;
+/// use concord_catalog::{EngineOptions, Level, Route, Settings};
+///
+/// let engine = SharedEngine::new(Settings::strict(Level::One), EngineOptions::default());
+/// let mut reader = engine.reader();
+/// engine.apply_snapshot(1, &[Route::new(1, "a".into(), None, 7)])?;
+/// assert_eq!(reader.lookup(b"kiwi").map(|route| route.group()), Some(7));
+/// # Ok::<(), concord_catalog::Error>(())
+/// ```
 ///
 /// Every change builds a new table in O(n); readers keep the table that they hold.
 #[derive(Clone, Debug)]
@@ -38,28 +51,22 @@ pub(super) struct Shared {
 }
 
 impl SharedEngine {
-    /// Creates an engine that is empty or has the default route; see [`Engine::new`]. Up to `stripes` accessors get
-    /// their own array of counters (a stripe), without contention; any others share one extra stripe. A stripe takes 16
-    /// bytes per route. Level 2 counts nothing (spec 13).
-    pub fn new(settings: Settings, default_route: bool, threshold: u64, stripes: usize) -> Self {
-        let how = Strategies::CORRECT;
-        Self::with(settings, default_route, threshold, stripes, how)
+    /// Creates an engine at version 0.
+    pub fn new(settings: Settings, options: EngineOptions) -> Self {
+        Self::with_defects(settings, options, Strategies::CORRECT)
     }
 
-    /// Like [`Self::new`], with a choice of how accesses are counted.
-    #[doc(hidden)]
-    pub fn with(
+    /// The loom tests, which compile this file into their own crate, pass a defective way of counting.
+    pub(crate) fn with_defects(
         settings: Settings,
-        default_route: bool,
-        threshold: u64,
-        stripes: usize,
+        options: EngineOptions,
         how: Strategies,
     ) -> Self {
         let (own, all) = match settings.level {
-            Level::One => (stripes, stripes + 1),
+            Level::One => (options.stripes, options.stripes + 1),
             Level::Two => (0, 0),
         };
-        let engine = Engine::new(settings, default_route, threshold);
+        let engine = Engine::new(settings, options);
         let identity = Identity::default();
         let loads = Loads::new(all, engine.routes().len(), how, identity.clone());
         let shared = Shared {
@@ -110,9 +117,9 @@ impl SharedEngine {
         self.shared.routing.load().engine.version()
     }
 
-    /// Returns the number of accesses after which a route is split; 0 means never.
-    pub fn threshold(&self) -> u64 {
-        self.shared.routing.load().engine.threshold()
+    /// Returns the number of accesses after which a route is split.
+    pub fn split_threshold(&self) -> Option<NonZeroU64> {
+        self.shared.routing.load().engine.split_threshold()
     }
 
     /// Returns a unique timestamp, starting at 1. Takes no lock.

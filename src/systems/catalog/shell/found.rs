@@ -4,7 +4,7 @@ use std::ops::Deref;
 
 use super::routing::Routing;
 use super::stripes::{Stripe, Threshold};
-use crate::EngineRoute;
+use crate::engine::EngineRoute;
 use crate::sync::{Identity, Loaded};
 
 /// A reference to a route in the table that was current at the lookup. It keeps that table in memory.
@@ -76,7 +76,7 @@ impl<R: Deref<Target = Routing>> Found<R> {
     #[inline]
     pub(super) fn count(&self, stripe: Stripe, key: &[u8]) -> bool {
         let Routing { engine, loads, .. } = &*self.routing;
-        let threshold = Threshold(engine.threshold());
+        let threshold = Threshold(engine.split_threshold().map_or(0, u64::from));
         let load = loads.count(stripe, self.at, threshold);
         load.is_some_and(|load| engine.is_due(self.at, load, key))
     }

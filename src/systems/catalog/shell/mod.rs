@@ -27,8 +27,8 @@
 //!
 //! ```compile_fail,E0382
 //! # use concord_catalog::shell::SharedEngine;
-//! # use concord_catalog::strategy::{Level, Settings};
-//! let engine = SharedEngine::new(Settings::strict(Level::One), false, 0, 1);
+//! # use concord_catalog::{EngineOptions, Level, Settings};
+//! let engine = SharedEngine::new(Settings::strict(Level::One), EngineOptions::default());
 //! let mut start = b"a".to_vec();
 //! engine.update_route(start.into(), None, 1);
 //! start[0] = b'b'; // the table owns it now
@@ -36,9 +36,10 @@
 //!
 //! ```compile_fail,E0594
 //! # use concord_catalog::shell::SharedEngine;
-//! # use concord_catalog::strategy::{Level, Settings};
-//! let engine = SharedEngine::new(Settings::strict(Level::One), true, 0, 1);
-//! let found = engine.lookup(b"a").expect("the default route has all keys");
+//! # use concord_catalog::{EngineOptions, Level, Settings};
+//! let engine = SharedEngine::new(Settings::strict(Level::One), EngineOptions::default());
+//! engine.update_route("a".into(), None, 1);
+//! let found = engine.lookup(b"a").expect("the route has this key");
 //! found.start()[0] = b'b'; // the result of a lookup is read-only
 //! ```
 
@@ -49,11 +50,9 @@ mod found;
 mod loads;
 mod reader;
 mod routing;
-mod stripes;
+pub(crate) mod stripes;
 
 pub use access::Accessor;
 pub use engine::SharedEngine;
 pub use found::{Found, Seen};
 pub use reader::Reader;
-#[doc(hidden)]
-pub use stripes::{Collect, Counting, Strategies};

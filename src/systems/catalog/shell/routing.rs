@@ -5,9 +5,10 @@ use std::ptr;
 use bytes::Bytes;
 
 use super::loads::Loads;
+use crate::engine::EngineRoute;
 use crate::index::RangeIndex;
 use crate::store::summary::TableId;
-use crate::{Engine, EngineRoute, Error};
+use crate::{Engine, Error};
 
 /// A route table with its index and access counts. The loads in `engine` are 0; the real ones are in `loads`.
 #[derive(Debug)]

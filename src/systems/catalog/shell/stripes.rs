@@ -15,29 +15,24 @@ const LATE: u64 = 8;
 
 /// How accesses are counted. [`Strategies::CORRECT`] is the production setting.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Strategies {
-    pub counting: Counting,
+pub(crate) struct Strategies {
+    pub(crate) counting: Counting,
     /// How a route's load is summed from its per-thread counters.
-    pub collect: Collect,
+    pub(crate) collect: Collect,
 }
 
 impl Strategies {
     /// The correct strategies: no access is lost, and every load that is read was the true total at some instant.
-    pub const CORRECT: Self = Self {
+    pub(crate) const CORRECT: Self = Self {
         counting: Counting::Add,
         collect: Collect::Double,
     };
 }
 
-impl Default for Strategies {
-    fn default() -> Self {
-        Self::CORRECT
-    }
-}
-
 /// How a thread increments an access counter that it shares with other threads.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Counting {
+#[allow(dead_code, reason = "only the loom tests choose the bug")]
+pub(crate) enum Counting {
     /// The count is incremented atomically.
     Add,
     /// The count is read and written in separate steps, which can lose accesses (C1). A seeded bug.
@@ -46,7 +41,8 @@ pub enum Counting {
 
 /// How a route's per-thread counters are summed while other threads change them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Collect {
+#[allow(dead_code, reason = "only the loom tests choose the bug")]
+pub(crate) enum Collect {
     /// The sum is repeated until no concurrent reset of the load has overlapped it.
     Double,
     /// The counters are summed only once, which can return a load that never occurred. A seeded bug.

@@ -50,15 +50,14 @@ impl fmt::Debug for Memory {
 
 impl Default for Memory {
     fn default() -> Self {
-        Self::new(Strategies::CORRECT)
+        Self::with_defects(Strategies::CORRECT)
     }
 }
 
 impl Memory {
     /// Creates an empty store with both global timestamps at 0 (spec 5.1), and the store defects that `how` selects.
     /// [`Memory::default`] has no defects.
-    #[doc(hidden)]
-    pub fn new(how: Strategies) -> Self {
+    pub fn with_defects(how: Strategies) -> Self {
         Self {
             keys: SortedMap::new(),
             last_commit_ts: 0,

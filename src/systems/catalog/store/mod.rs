@@ -1,7 +1,6 @@
 //! The interface of a multi-version key-value store (spec 5), and an in-memory implementation.
 
 mod commit;
-#[doc(hidden)]
 pub mod faulty;
 mod memory;
 pub mod rules;

@@ -170,7 +170,7 @@ impl Summary {
         let ((left, left_value), (right, right_value)) = (put(left)?, put(right)?);
         let are_new = self.largest_id < left.id && left.id < right.id;
         let are_halves =
-            [left.parent, right.parent] == [id; 2] && left.end.as_ref() == Some(&right.start);
+            [left.parent, right.parent] == [Some(id); 2] && left.end.as_ref() == Some(&right.start);
         if !are_new || !are_halves {
             return None;
         }

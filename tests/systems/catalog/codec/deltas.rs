@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use common::cases;
+use concord_systems::catalog::Route;
 use concord_systems::catalog::codec::{decode_delta, encode_delta, encode_route};
-use concord_systems::catalog::delta::ChangeKind;
+use concord_systems::catalog::delta::{Change, ChangeKind, Delta};
 use concord_systems::catalog::strategy::Level;
-use concord_systems::catalog::{Change, Delta, Route};
 use proptest::prelude::*;
 
 use super::{
@@ -238,11 +238,11 @@ fn delta_upserts_a_route_that_differs_in_any_field() {
             ..same.clone()
         },
         Route {
-            parent: 0,
+            parent: None,
             ..same.clone()
         },
         Route {
-            split_at: 1,
+            split_at: Some(1),
             ..same.clone()
         },
     ];

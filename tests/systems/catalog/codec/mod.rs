@@ -10,10 +10,13 @@ mod sample;
 mod tables;
 
 use bytes::Bytes;
+use concord_systems::catalog::delta::{Change, Delta};
 use concord_systems::catalog::strategy::{Level, Settings, Strategies, Truncation};
-use concord_systems::catalog::{Admission, Change, Delta, Error, Route};
+use concord_systems::catalog::{Admission, Error, Route};
 use data_encoding::HEXLOWER;
 use proptest::prelude::*;
+
+use crate::unless_zero;
 
 const LEVELS: [Level; 2] = [Level::One, Level::Two];
 
@@ -44,7 +47,7 @@ fn sample() -> Route {
     Route {
         group: 3,
         state: 1,
-        parent: 2,
+        parent: Some(2),
         ..ranging(7, "a", Some("m"))
     }
 }
@@ -92,10 +95,10 @@ pub(crate) fn route(level: Level) -> impl Strategy<Value = Route> {
     (numbers, range(), 0..=3_u8).prop_map(
         move |((id, group, parent, split_at), (start, end), state)| Route {
             state,
-            parent,
+            parent: unless_zero(parent),
             split_at: match level {
-                Level::One => 0,
-                Level::Two => split_at,
+                Level::One => None,
+                Level::Two => unless_zero(split_at),
             },
             ..Route::new(id, start, end, group)
         },
@@ -109,7 +112,7 @@ fn unchecked() -> impl Strategy<Value = Route> {
     let state = prop_oneof![8 => 0..=3_u8, 1 => any::<u8>()];
     (numbers, key(), ends, state).prop_map(|((id, group, parent), start, end, state)| Route {
         state,
-        parent,
+        parent: unless_zero(parent),
         ..Route::new(id, start, end, group)
     })
 }

@@ -1,9 +1,11 @@
 //! A simple reference decoder that follows the offsets of spec 3.2, 13.1 and 13.2 and the rules of spec 4.
 
 use bytes::Bytes;
-use concord_systems::catalog::delta::ChangeKind;
+use concord_systems::catalog::Route;
+use concord_systems::catalog::delta::{Change, ChangeKind, Delta};
 use concord_systems::catalog::strategy::Level;
-use concord_systems::catalog::{Change, Delta, Route};
+
+use crate::unless_zero;
 
 type Code = &'static str;
 
@@ -163,8 +165,8 @@ fn structure(raw: &[u8], level: Level) -> Option<Route> {
     let ends = after == raw.len() as u128 || codec > 2;
     (is_known && ends).then_some(Route {
         state: raw[17],
-        parent: number_at(raw, 18)?,
-        split_at,
+        parent: unless_zero(number_at(raw, 18)?),
+        split_at: unless_zero(split_at),
         ..Route::new(
             number_at(raw, 1)?,
             Bytes::copy_from_slice(start),

@@ -9,6 +9,7 @@ use proptest::prelude::*;
 use super::{
     LEVELS, codes, cutting, key, peer, ranging, route, sample, settings, unchecked, unhex,
 };
+use crate::unless_zero;
 
 const ONE: &str =
     "01000000000000000700000000000000030100000000000000020000000000000001610100000000000000016d";
@@ -29,7 +30,7 @@ fn route_records_match_golden_bytes() {
                 id: u64::MAX,
                 group: 0x0123_4567_89ab_cdef,
                 state: 3,
-                parent: u64::MAX - 1,
+                parent: Some(u64::MAX - 1),
                 ..ranging(1, "", Some("\0"))
             },
             "01ffffffffffffffff0123456789abcdef03fffffffffffffffe000000000000000001000000000000000100",
@@ -51,7 +52,7 @@ fn level_2_route_record_ends_with_the_split_timestamp() {
     for split_at in [0, 5, u64::MAX] {
         for end in [None, Some("m")] {
             let route = Route {
-                split_at,
+                split_at: unless_zero(split_at),
                 ..ranging(7, "a", end)
             };
             let first = encode_route(&route, &settings(Level::One)).unwrap();
@@ -80,7 +81,7 @@ fn level_1_rejects_later_codec_versions() {
 fn level_2_reads_known_fields_of_later_codec_versions() {
     let two = settings(Level::Two);
     let expected = Route {
-        split_at: 9,
+        split_at: Some(9),
         ..sample()
     };
     let raw = encode_route(&expected, &two).unwrap();
@@ -216,7 +217,7 @@ fn by_hand(route: &Route, level: Level) -> Vec<u8> {
     raw.extend(route.id.to_be_bytes());
     raw.extend(route.group.to_be_bytes());
     raw.push(route.state);
-    raw.extend(route.parent.to_be_bytes());
+    raw.extend(route.parent.unwrap_or(0).to_be_bytes());
     raw.extend((route.start.len() as u64).to_be_bytes());
     raw.extend(&route.start);
     match &route.end {
@@ -228,7 +229,7 @@ fn by_hand(route: &Route, level: Level) -> Vec<u8> {
         }
     }
     if level == Level::Two {
-        raw.extend(route.split_at.to_be_bytes());
+        raw.extend(route.split_at.unwrap_or(0).to_be_bytes());
     }
     raw
 }

@@ -11,6 +11,7 @@ use data_encoding::HEXLOWER;
 use serde_json::{Value, json};
 
 use super::{settings, unhex};
+use crate::unless_zero;
 
 const SAMPLE: &str = include_str!("../../../catalog/traces/catalog-sample.jsonl");
 
@@ -30,7 +31,7 @@ fn described(value: &Value) -> Route {
     let (id, start) = (number("route_id"), bytes(&value["start"]).into());
     Route {
         state: number("state").try_into().unwrap(),
-        parent: number("parent_route_id"),
+        parent: unless_zero(number("parent_route_id")),
         ..Route::new(id, start, end, number("group_id"))
     }
 }

@@ -1,10 +1,11 @@
 //! Bootstrap (spec 9).
 
-use concord_systems::catalog::durable::Step;
+use concord_systems::catalog::durable::{Bootstrapping, Snapshot, Step};
 use concord_systems::catalog::strategy::LateBootstrap;
-use concord_systems::catalog::{Bootstrapping, Engine, Error, Snapshot, keys};
+use concord_systems::catalog::{Engine, EngineOptions, Error, keys};
 
 use super::world::{A, B, World, level_1, references, routes, text};
+use crate::splitting_at;
 
 #[test]
 fn the_first_node_seeds_the_catalog() {
@@ -27,7 +28,7 @@ fn the_first_node_seeds_the_catalog() {
 #[test]
 fn seeded_ids_follow_the_engine_route_order() {
     let mut world = World::new(level_1(|_| ()));
-    let mut engine = Engine::new(world.settings, false, 1);
+    let mut engine = Engine::new(world.settings, splitting_at(1));
     engine.update_route("m".into(), None, 3);
     engine.update_route("".into(), Some("g".into()), 2);
     world.engines[A] = engine;
@@ -38,7 +39,7 @@ fn seeded_ids_follow_the_engine_route_order() {
 #[test]
 fn seeding_preserves_route_states_and_gaps() {
     let mut world = World::new(level_1(|_| ()));
-    let mut engine = Engine::new(world.settings, false, 1);
+    let mut engine = Engine::new(world.settings, splitting_at(1));
     // The engine is at version 1 and the store is empty.
     engine
         .apply_snapshot(1, &routes("7:[a,c)->4*2^3 9:[x,~)->1"))
@@ -57,10 +58,10 @@ fn seeding_preserves_route_states_and_gaps() {
 fn the_engine_is_read_when_the_catalog_is_seeded() {
     let mut world = World::new(level_1(|_| ()));
     let found = world.snapshot().unwrap();
-    assert!(Bootstrapping::will_seed(&found));
+    assert!(found.is_unseeded());
     let bootstrap = Bootstrapping::from_snapshot(found);
     assert!(bootstrap.found().is_some());
-    world.engines[A] = Engine::new(world.settings, false, 0);
+    world.engines[A] = Engine::new(world.settings, EngineOptions::default());
     world.engines[A].update_route("k".into(), None, 6);
     let (settings, engine) = (world.settings, &mut world.engines[A]);
     bootstrap
@@ -72,7 +73,7 @@ fn the_engine_is_read_when_the_catalog_is_seeded() {
 /// Races two bootstraps of an empty catalog: B takes `steps_of_b` steps before A finishes.
 fn race(choice: LateBootstrap, steps_of_b: usize) -> (World, Result<Snapshot, Error>) {
     let mut world = World::new(level_1(|how| how.late_bootstrap = choice));
-    world.engines[A] = Engine::new(world.settings, false, 0);
+    world.engines[A] = Engine::new(world.settings, EngineOptions::default());
     world.engines[A].update_route("".into(), None, 2);
     let settings = world.settings;
     let mut late = Bootstrapping::begin();

@@ -1,12 +1,11 @@
 //! Tests that a crash between any two steps leaves a readable catalog (spec 12).
 
 use concord_systems::catalog::durable::snapshot;
-use concord_systems::catalog::store::faulty;
+use concord_systems::catalog::machine::{Input, Output, State, StoreCall};
+use concord_systems::catalog::store::{Memory, faulty};
 use concord_systems::catalog::strategy::Watermark;
 use concord_systems::catalog::task::{Call, Returned};
-use concord_systems::catalog::{
-    Error, Input, Memory, Output, Route, Settings, State, Store, StoreCall, Task,
-};
+use concord_systems::catalog::{Error, Route, Settings, Store, Task};
 use concord_systems::machine::Machine as _;
 
 use super::world::{World, level_1, references, routes, stats, text};
@@ -121,8 +120,8 @@ fn a_crash_between_any_two_steps_leaves_a_readable_catalog() {
 /// Formats a table without the fields that engines do not store.
 fn bare(routes: &[Route]) -> String {
     let routes = routes.iter().cloned().map(|route| Route {
-        parent: 0,
-        split_at: 0,
+        parent: None,
+        split_at: None,
         ..route
     });
     text(&routes.collect::<Vec<_>>())
@@ -265,7 +264,10 @@ fn rollback_restores_only_the_store() {
     assert_ne!(state.store(), state.checkpoint().unwrap());
     state.step(Input::Store(StoreCall::Rollback), &mut outputs);
     assert_eq!(outputs, [Output::Stored(Ok(())), Output::Stored(Ok(()))]);
-    assert_eq!(state.store(), &Memory::new(state.settings().strategies));
+    assert_eq!(
+        state.store(),
+        &Memory::with_defects(state.settings().strategies)
+    );
     assert_eq!(state.node(0).unwrap().engine.version(), 1);
     // The checkpoint is still there.
     let write = |commit_ts| {

@@ -1,18 +1,18 @@
 //! Contrasts upstream's defects (spec 14.1) and concurrency defects (spec 14.3) with the correct behavior.
 
-use concord_systems::catalog::durable::{Reading, Step, snapshot};
+use concord_systems::catalog::durable::{Bootstrapping, Reading, Step, snapshot};
+use concord_systems::catalog::machine::{Input, Output, State};
+use concord_systems::catalog::store::{CommitAt, KeyRange, Mutation, Op};
 use concord_systems::catalog::strategy::{
     Admission, Batch, CleanUp, ConflictCheck, EqualStarts, Fixes, Halves, LateBootstrap,
-    Neighbours, Retired, ScanEnd, StaleAfterSplit, Timestamp, Truncation,
+    Neighbours, Retired, ScanEnd, StaleAfterSplit, Strategies, Timestamp, Truncation,
 };
 use concord_systems::catalog::task::{Call, Returned};
-use concord_systems::catalog::{
-    Bootstrapping, CommitAt, Engine, Error, Input, KeyRange, Level, Mutation, Op, Output, Settings,
-    State, Store, Strategies, keys,
-};
+use concord_systems::catalog::{Engine, EngineOptions, Error, Level, Settings, Store, keys};
 use concord_systems::machine::Machine as _;
 
 use super::world::{A, B, World, code, level_1, level_2, routes, stats, text};
+use crate::splitting_at;
 
 /// Covers defect D1 of the specification.
 #[test]
@@ -139,7 +139,8 @@ fn overlapping_engine_routes_are_not_saved_to_the_catalog() {
         (Neighbours::Unchecked, "engine_snapshot_route_overlap", 1),
     ] {
         let mut world = World::new(level_1(|how| how.neighbours = neighbours));
-        world.engines[A] = Engine::new(world.settings, false, 0).with_fixes(Fixes::NONE);
+        world.engines[A] =
+            Engine::new(world.settings, EngineOptions::default()).with_fixes(Fixes::NONE);
         world.engines[A].update_route("a".into(), Some("z".into()), 1);
         world.engines[A].update_route("m".into(), None, 2);
         assert_eq!(code(world.bootstrap(A)), expected);
@@ -212,7 +213,7 @@ fn a_hotspot_split_keeps_the_state() {
         (Halves::Active, "0:[a,b)->1 0:[b,c)->1"),
     ] {
         let mut world = World::saved(level_1(|how| how.halves = halves), "1:[a,c)->1*1");
-        world.engines[A] = Engine::new(world.settings, false, 2);
+        world.engines[A] = Engine::new(world.settings, splitting_at(2));
         world.sync(A).unwrap();
         world.engines[A].record_access(b"b");
         world.engines[A].record_access(b"b");
@@ -247,8 +248,11 @@ fn a_split_is_not_reported_as_failed_because_the_node_is_ahead() {
 #[test]
 fn last_registered_route_wins_on_equal_starts() {
     for (choice, owner) in [(EqualStarts::Stable, 20), (EqualStarts::Reversed, 1)] {
-        let mut engine =
-            Engine::new(level_1(|how| how.equal_starts = choice), false, 0).with_fixes(Fixes::NONE);
+        let mut engine = Engine::new(
+            level_1(|how| how.equal_starts = choice),
+            EngineOptions::default(),
+        )
+        .with_fixes(Fixes::NONE);
         for group in 1..=20 {
             engine.update_route("a".into(), None, group);
         }

@@ -2,11 +2,12 @@
 
 use common::cases;
 use concord_systems::catalog::codec::{decode_delta, encode_delta, encode_number};
+use concord_systems::catalog::delta::{Change, Delta};
 use concord_systems::catalog::durable::{
     Changes, changes_since, delta_floor, delta_mutations, next_route_id,
 };
 use concord_systems::catalog::limits::{DELTA_WINDOW, MOST_DELETED};
-use concord_systems::catalog::{Change, Delta, Engine, Error, Level, Route, Store, keys};
+use concord_systems::catalog::{Engine, EngineOptions, Error, Level, Route, Store, keys};
 use proptest::prelude::*;
 use proptest::sample::Index;
 
@@ -306,7 +307,7 @@ proptest! {
                 }
             }
             let from = from.index(tables.len());
-            let mut engine = Engine::new(settings, false, 0);
+            let mut engine = Engine::new(settings, EngineOptions::default());
             if engine.apply_snapshot(from as u64, &tables[from]).is_err() {
                 continue;
             }
@@ -318,7 +319,7 @@ proptest! {
                 for delta in deltas {
                     let expected = &tables[delta.version as usize];
                     // Permissive admission allows tables that an engine rejects.
-                    let mut other = Engine::new(settings, false, 0);
+                    let mut other = Engine::new(settings, EngineOptions::default());
                     match other.apply_snapshot(delta.version, expected) {
                         Ok(()) => engine.apply_delta(&delta).unwrap(),
                         Err(error) => {

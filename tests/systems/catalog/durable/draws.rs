@@ -7,6 +7,8 @@ use concord_systems::catalog::Route;
 use proptest::prelude::*;
 use proptest::sample::Index;
 
+use crate::unless_zero;
+
 /// A random operation on a catalog.
 #[derive(Clone, Debug)]
 pub(super) enum Draw {
@@ -93,7 +95,7 @@ impl Cell {
         let start = Bytes::copy_from_slice(start.as_bytes());
         Route {
             state: self.state,
-            parent: self.parent,
+            parent: unless_zero(self.parent),
             ..Route::new(id, start, end.map(Bytes::from), self.group)
         }
     }

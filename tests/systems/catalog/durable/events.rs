@@ -2,8 +2,9 @@
 
 use bytes::Bytes;
 use concord_systems::catalog::durable::{next_route_id, snapshot};
+use concord_systems::catalog::machine::{Input, State, StoreCall};
 use concord_systems::catalog::task::Call;
-use concord_systems::catalog::{Input, Route, State, Store, StoreCall};
+use concord_systems::catalog::{Route, Store};
 use proptest::prelude::*;
 use proptest::sample::Index;
 

@@ -6,11 +6,10 @@ use bytes::Bytes;
 use common::cases;
 use concord_systems::catalog::codec::encode_route;
 use concord_systems::catalog::durable::snapshot;
+use concord_systems::catalog::machine::{Input, State, StoreCall};
+use concord_systems::catalog::store::{KeyRange, Memory, Mutation};
 use concord_systems::catalog::task::Call;
-use concord_systems::catalog::{
-    Engine, Input, KeyRange, Level, Memory, Mutation, Route, Settings, State, Store, StoreCall,
-    Task, keys,
-};
+use concord_systems::catalog::{Engine, Level, Route, Settings, Store, Task, keys};
 use concord_systems::machine::Machine as _;
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -20,6 +19,8 @@ use proptest::test_runner::TestRunner;
 use super::events::{Begun, Event, wild_events};
 use super::split_reads::{assert_split_reads_are_bounded, key, table};
 use super::world::references;
+use crate::unless_zero;
+use crate::with_default_route;
 
 #[test]
 fn split_reads_are_independent_of_table_size() {
@@ -38,7 +39,7 @@ impl Splitter {
 
     fn new(count: u64) -> Self {
         let mut store = Memory::default();
-        let mut engines = [0, 1].map(|_| Engine::new(Self::SETTINGS, true, 0));
+        let mut engines = [0, 1].map(|_| Engine::new(Self::SETTINGS, with_default_route()));
         let mut routes = table(count);
         routes.iter_mut().for_each(|route| route.group = route.id);
         let save = Call::Save {
@@ -208,7 +209,7 @@ impl Foreign {
             Self::Split(parent, id, key) => {
                 let key = Bytes::from(format!("{key}b"));
                 let half = |id, start: Bytes, end| Route {
-                    parent: *parent,
+                    parent: unless_zero(*parent),
                     ..Route::new(id, start, end, 2)
                 };
                 let halves = [

@@ -3,14 +3,15 @@
 use concord_systems::catalog::codec::encode_route;
 use concord_systems::catalog::durable::next_route_id;
 use concord_systems::catalog::strategy::Fixes;
-use concord_systems::catalog::{Engine, Error, Store, keys};
+use concord_systems::catalog::{Engine, EngineOptions, Error, Store, keys};
 
 use super::world::{A, B, World, code, level_1, level_2, routes, stats};
+use crate::{splitting_at, with_default_route};
 
 /// Covers hazard H1 of the specification.
 #[test]
 fn a_registration_hides_a_wider_route_from_lookups_only() {
-    let mut engine = Engine::new(level_1(|_| ()), false, 0).with_fixes(Fixes::NONE);
+    let mut engine = Engine::new(level_1(|_| ()), EngineOptions::default()).with_fixes(Fixes::NONE);
     engine.update_route("a".into(), Some("z".into()), 1);
     engine.update_route("b".into(), Some("c".into()), 2);
     assert_eq!(engine.lookup(b"d"), None);
@@ -28,7 +29,7 @@ fn a_registration_hides_a_wider_route_from_lookups_only() {
 #[test]
 fn hotspot_splits_vanish_with_the_next_snapshot() {
     let mut world = World::saved(level_1(|_| ()), "1:[a,c)->1");
-    world.engines[A] = Engine::new(world.settings, false, 1);
+    world.engines[A] = Engine::new(world.settings, splitting_at(1));
     world.sync(A).unwrap();
     world.engines[A].record_access(b"b");
     assert_eq!(world.engine(A).1, "0:[a,b)->1 0:[b,c)->1");
@@ -42,7 +43,7 @@ fn hotspot_splits_vanish_with_the_next_snapshot() {
 /// Covers hazard H3 of the specification.
 #[test]
 fn hot_key_is_split_repeatedly() {
-    let mut engine = Engine::new(level_1(|_| ()), false, 1).with_fixes(Fixes::NONE);
+    let mut engine = Engine::new(level_1(|_| ()), splitting_at(1)).with_fixes(Fixes::NONE);
     engine.apply_snapshot(1, &routes("1:[a,z)->1")).unwrap();
     for routes in 2..6 {
         engine.record_access(b"b");
@@ -62,7 +63,7 @@ fn hot_key_is_split_repeatedly() {
 /// Covers hazard H4 of the specification.
 #[test]
 fn accesses_during_a_split_are_not_counted() {
-    let mut engine = Engine::new(level_1(|_| ()), false, 2);
+    let mut engine = Engine::new(level_1(|_| ()), splitting_at(2));
     engine.apply_snapshot(1, &routes("1:[a,c)->1")).unwrap();
     let begun: Vec<_> = (0..3).map(|_| engine.access_begin(b"b").unwrap()).collect();
     assert_eq!(
@@ -78,7 +79,8 @@ fn accesses_during_a_split_are_not_counted() {
 #[test]
 fn bootstrap_from_an_empty_engine_clears_the_table() {
     let mut world = World::new(level_1(|_| ()));
-    world.engines[A] = Engine::new(world.settings, false, 0).with_fixes(Fixes::NONE);
+    world.engines[A] =
+        Engine::new(world.settings, EngineOptions::default()).with_fixes(Fixes::NONE);
     assert_eq!(world.bootstrap(A).unwrap().version, 1);
     world.bootstrap(B).unwrap();
     assert_eq!(world.engines[B].lookup(b"x"), None);
@@ -134,7 +136,7 @@ fn timestamps_restart_with_each_engine() {
     assert_eq!(world.engines[A].next_timestamp(), 1);
     assert_eq!(world.engines[A].next_timestamp(), 2);
     assert_eq!(world.engines[B].next_timestamp(), 1);
-    world.engines[A] = Engine::new(world.settings, true, 0);
+    world.engines[A] = Engine::new(world.settings, with_default_route());
     assert_eq!(world.engines[A].next_timestamp(), 1);
 }
 

@@ -5,14 +5,13 @@ use std::collections::BTreeSet;
 use common::cases;
 use concord_systems::catalog::codec::decode_next_route_id;
 use concord_systems::catalog::durable::snapshot;
+use concord_systems::catalog::engine::EngineRoute;
+use concord_systems::catalog::machine::{Input, Output, State};
 use concord_systems::catalog::strategy::{
-    ConflictCheck, Counter, Retired, Stale, Timestamp, Watermark,
+    ConflictCheck, Counter, Retired, Stale, Strategies, Timestamp, Watermark,
 };
 use concord_systems::catalog::task::{Call, Returned};
-use concord_systems::catalog::{
-    Admission, EngineRoute, Error, Input, Level, Output, Route, Settings, State, Store, Strategies,
-    keys,
-};
+use concord_systems::catalog::{Admission, Error, Level, Route, Settings, Store, keys};
 use concord_systems::machine::Machine as _;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree as _;
@@ -113,7 +112,7 @@ impl Observed {
                 prop_assert!(self.claimed.insert(split.version), "no_lost_save");
                 let at = split.version as usize;
                 prop_assert_eq!(split.commit_ts, self.commits[at].ts);
-                let is_parent = |route: &&Route| route.id == split.left.parent;
+                let is_parent = |route: &&Route| Some(route.id) == split.left.parent;
                 let mut table: Vec<Route> = self.commits[at - 1].table.clone();
                 let parent = table.iter().find(is_parent).cloned().expect("a parent");
                 prop_assert_eq!(&parent.start, &split.left.start);

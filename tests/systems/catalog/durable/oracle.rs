@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use concord_systems::catalog::{Admission, Level, Mutation, Op, Route, Settings};
+use concord_systems::catalog::store::{Mutation, Op};
+use concord_systems::catalog::{Admission, Level, Route, Settings};
 
 /// All tables ever committed; the first is the empty one of version 0.
 pub(super) struct Oracle {
@@ -119,8 +120,8 @@ impl Oracle {
         let two = self.settings.level == Level::Two;
         let mut left = parent.clone();
         left.id = self.next_id();
-        left.parent = id;
-        left.split_at = if two { commit_ts } else { 0 };
+        left.parent = Some(id);
+        left.split_at = two.then_some(commit_ts);
         let mut right = left.clone();
         right.id += 1;
         left.end = Some(key.clone());
@@ -148,7 +149,7 @@ impl Oracle {
         record.extend(route.id.to_be_bytes());
         record.extend(route.group.to_be_bytes());
         record.push(route.state);
-        record.extend(route.parent.to_be_bytes());
+        record.extend(route.parent.unwrap_or(0).to_be_bytes());
         record.extend((route.start.len() as u64).to_be_bytes());
         record.extend(&route.start);
         match &route.end {
@@ -160,7 +161,7 @@ impl Oracle {
             }
         }
         if two {
-            record.extend(route.split_at.to_be_bytes());
+            record.extend(route.split_at.unwrap_or(0).to_be_bytes());
         }
         record
     }

@@ -4,10 +4,12 @@ use std::cell::Cell;
 
 use concord_systems::catalog::durable::{Follower, Step, Syncing};
 use concord_systems::catalog::shell::SharedEngine;
-use concord_systems::catalog::{Engine, Level, Memory, Settings, Store, keys};
+use concord_systems::catalog::store::Memory;
+use concord_systems::catalog::{Engine, EngineOptions, Level, Settings, Store, keys};
 
 use super::watched::{Watch, Watched};
 use super::world::{A, B, World, code, level_1, level_2};
+use crate::splitting_at;
 
 const LEVELS: [Settings; 2] = [Settings::strict(Level::One), Settings::strict(Level::Two)];
 
@@ -132,7 +134,7 @@ fn sync_discards_an_update_of_the_engine() {
 #[test]
 fn sync_keeps_hotspot_splits_and_their_loads() {
     let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
-    world.engines[A] = Engine::new(world.settings, false, 2);
+    world.engines[A] = Engine::new(world.settings, splitting_at(2));
     world.sync(A).unwrap();
     for key in [b"m", b"m", b"c", b"c", b"x"] {
         world.engines[A].record_access(key);
@@ -168,7 +170,7 @@ fn sync_passes_a_hole_in_the_log() {
 #[test]
 fn node_without_routes_leaves_the_first_table_to_another() {
     let mut world = World::new(level_1(|_| ()));
-    world.engines[A] = Engine::new(world.settings, false, 0);
+    world.engines[A] = Engine::new(world.settings, EngineOptions::default());
     assert!(world.bootstrap(A).unwrap().is_unseeded());
     world.bootstrap(B).unwrap();
     world.sync(A).unwrap();
@@ -201,11 +203,14 @@ fn idle_sync_reads_only_the_version() {
     for settings in LEVELS {
         let world = restored(settings, true);
         assert_eq!(
-            idle_reads(world.clone(), Engine::new(settings, false, 0)),
+            idle_reads(
+                world.clone(),
+                Engine::new(settings, EngineOptions::default())
+            ),
             1
         );
         assert_eq!(
-            idle_reads(world, SharedEngine::new(settings, false, 0, 1)),
+            idle_reads(world, SharedEngine::new(settings, EngineOptions::default())),
             1
         );
     }

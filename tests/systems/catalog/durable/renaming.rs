@@ -2,11 +2,11 @@
 
 use bytes::Bytes;
 use common::cases;
-use concord_systems::catalog::durable::snapshot;
+use concord_systems::catalog::durable::{Saved, Snapshot, Split, snapshot};
+use concord_systems::catalog::engine::EngineRoute;
+use concord_systems::catalog::machine::{Input, Output, State, StoreCall};
 use concord_systems::catalog::task::{Call, Returned};
-use concord_systems::catalog::{
-    EngineRoute, Error, Input, Output, Route, Saved, Snapshot, Split, State, StoreCall,
-};
+use concord_systems::catalog::{Error, Route};
 use concord_systems::machine::Machine as _;
 use proptest::prelude::*;
 

@@ -4,7 +4,7 @@ use std::cell::Cell;
 
 use bytes::Bytes;
 use concord_systems::catalog::task::Call;
-use concord_systems::catalog::{Engine, Level, Route, Settings, Store, Task};
+use concord_systems::catalog::{Engine, EngineOptions, Level, Route, Settings, Store, Task};
 
 use super::watched::{Watch, Watched};
 
@@ -34,7 +34,11 @@ fn read_by_splits<S: Store>(store: S, count: u64, level: Level) -> Vec<usize> {
     let settings = Settings::strict(level);
     let watch = Read::default();
     let mut store = Watched { store, watch };
-    let mut engines = [0, 1].map(|_| Engine::new(settings, true, 0));
+    let options = EngineOptions {
+        default_route: true,
+        ..EngineOptions::default()
+    };
+    let mut engines = [0, 1].map(|_| Engine::new(settings, options));
     let save = Call::Save {
         expected: 0,
         routes: table(count),

@@ -2,9 +2,10 @@
 
 use common::cases;
 use concord_systems::catalog::codec::{decode_delta, encode_number};
+use concord_systems::catalog::delta::Change;
 use concord_systems::catalog::durable::Step;
 use concord_systems::catalog::strategy::{SplitDelta, StaleAfterSplit};
-use concord_systems::catalog::{Change, Error, Route, Settings, Store, keys};
+use concord_systems::catalog::{Error, Route, Settings, Store, keys};
 use proptest::prelude::*;
 use proptest::sample::Index;
 

@@ -1,11 +1,13 @@
 //! Syncs of a watcher (spec 10, 13.5).
 
 use concord_systems::catalog::codec::encode_delta;
+use concord_systems::catalog::delta::{Change, Delta};
 use concord_systems::catalog::durable::{Step, Syncing};
 use concord_systems::catalog::limits::DEFAULT_BATCH;
-use concord_systems::catalog::{Change, Delta, Engine, Error, keys};
+use concord_systems::catalog::{Engine, Error, keys};
 
 use super::world::{A, B, World, level_1, level_2, references, routes};
+use crate::with_default_route;
 
 #[test]
 fn sync_loads_newer_versions() {
@@ -153,7 +155,7 @@ fn a_cursor_before_the_log_is_reset() {
     let mut world = World::saved(level_1(|_| ()), "1:[,~)->1");
     world.save(1, "1:[,~)->2").unwrap();
     world.settings = level_2(|_| ());
-    world.engines[A] = Engine::new(world.settings, true, 0);
+    world.engines[A] = Engine::new(world.settings, with_default_route());
     world.sync_by(A, 1).unwrap();
     assert_eq!(world.engine(A), (2, "1:[,~)->2".into()));
 }

@@ -2,7 +2,8 @@
 
 use bytes::Bytes;
 use concord_systems::catalog::store::summary::{TableId, TableInfo};
-use concord_systems::catalog::{CommitAt, Error, KeyRange, Level, Mutation, Pair, Store};
+use concord_systems::catalog::store::{CommitAt, KeyRange, Mutation, Pair};
+use concord_systems::catalog::{Error, Level, Store};
 
 /// An observer that is notified before each store call.
 pub(super) trait Watch {

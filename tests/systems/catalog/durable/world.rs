@@ -5,11 +5,13 @@ use concord_systems::catalog::codec::{encode_number, encode_route};
 use concord_systems::catalog::durable::{
     Bootstrapping, SavePlan, Saved, Snapshot, Split, SplitPlan, Syncing, snapshot,
 };
-use concord_systems::catalog::strategy::Fixes;
-use concord_systems::catalog::{
-    Admission, Engine, EngineRoute, Error, Level, Memory, Mutation, Op, Route, Settings, Store,
-    Strategies, keys,
-};
+use concord_systems::catalog::engine::EngineRoute;
+use concord_systems::catalog::store::{Memory, Mutation, Op};
+use concord_systems::catalog::strategy::{Fixes, Strategies};
+use concord_systems::catalog::{Admission, Engine, Error, Level, Route, Settings, Store, keys};
+
+use crate::unless_zero;
+use crate::with_default_route;
 
 pub(super) const MAX: u64 = u64::MAX;
 
@@ -54,10 +56,10 @@ pub(super) const B: usize = 1;
 impl World {
     /// An empty store, and engines with the default route.
     pub(super) fn new(settings: Settings) -> Self {
-        let engine = Engine::new(settings, true, 0);
+        let engine = Engine::new(settings, with_default_route());
         Self {
             settings,
-            store: Memory::new(settings.strategies),
+            store: Memory::with_defects(settings.strategies),
             engines: [engine.clone(), engine.clone(), engine],
         }
     }
@@ -177,8 +179,8 @@ fn route(text: &str) -> Route {
     let key = |text: &str| Bytes::copy_from_slice(text.as_bytes());
     Route {
         state: state.try_into().expect("a state"),
-        parent,
-        split_at,
+        parent: unless_zero(parent),
+        split_at: unless_zero(split_at),
         ..Route::new(id, key(start), (end != "~").then(|| key(end)), group)
     }
 }
@@ -204,8 +206,8 @@ pub(super) fn text(routes: &[Route]) -> String {
             route.group
         );
         text += &marked('*', route.state.into());
-        text += &marked('^', route.parent);
-        text + &marked('@', route.split_at)
+        text += &marked('^', route.parent.unwrap_or(0));
+        text + &marked('@', route.split_at.unwrap_or(0))
     });
     routes.collect::<Vec<_>>().join(" ")
 }

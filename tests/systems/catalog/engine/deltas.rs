@@ -1,10 +1,12 @@
 //! Tests applying deltas to the engine (spec 13.5).
 
 use bytes::Bytes;
-use concord_systems::catalog::strategy::{DeltaBase, Fixes};
-use concord_systems::catalog::{Change, Delta, Engine, Level, Settings, Strategies};
+use concord_systems::catalog::delta::{Change, Delta};
+use concord_systems::catalog::strategy::{DeltaBase, Fixes, Strategies};
+use concord_systems::catalog::{Engine, Level, Settings};
 
 use super::{code, delta, empty, key, owner, register, stats, table};
+use crate::with_default_route;
 
 /// Returns a level 2 engine at version 1 with this table.
 fn at_one(text: &str) -> Engine {
@@ -31,7 +33,7 @@ fn a_delta_without_changes_raises_the_version() {
 
 #[test]
 fn the_first_delta_drops_routes_without_id() {
-    let mut engine = Engine::new(Settings::strict(Level::Two), true, 0);
+    let mut engine = Engine::new(Settings::strict(Level::Two), with_default_route());
     register(&mut engine, "0:[m,∞)→2");
     engine.apply_delta(&delta(0, "1:[,∞)→7", &[])).unwrap();
     assert_eq!(stats(&engine), "1:[,∞)→7");
@@ -136,7 +138,7 @@ fn unchecked_delta_base_skips_a_version() {
         },
         ..Settings::strict(Level::Two)
     };
-    let mut engine = Engine::new(settings, true, 0);
+    let mut engine = Engine::new(settings, with_default_route());
     engine
         .apply_delta(&delta(1, "2:[m,∞)→7", &[]))
         .expect_err("the default route is in the way");

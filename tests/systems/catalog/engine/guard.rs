@@ -1,9 +1,10 @@
 //! The commit guard (spec 13.7).
 
-use concord_systems::catalog::strategy::{Fixes, Guard};
-use concord_systems::catalog::{Engine, Level, Settings, Strategies};
+use concord_systems::catalog::strategy::{Fixes, Guard, Strategies};
+use concord_systems::catalog::{Engine, Level, Settings};
 
 use super::{code, delta, empty, key, register, table};
+use crate::with_default_route;
 
 const VIOLATION: Result<(), &str> = Err("composed1_violation");
 const FORGOTTEN: Result<(), &str> = Err("composed1_version_gcd");
@@ -17,7 +18,7 @@ fn moved(guard: Guard) -> Engine {
         },
         ..Settings::strict(Level::Two)
     };
-    let mut engine = Engine::new(settings, true, 0);
+    let mut engine = Engine::new(settings, with_default_route());
     let change = delta(0, "1:[,m)→1 2:[m,∞)→2", &[]);
     engine.apply_delta(&change).unwrap();
     engine

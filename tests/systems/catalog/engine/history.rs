@@ -1,9 +1,10 @@
 //! The history ring (spec 13.6).
 
-use concord_systems::catalog::strategy::Ring;
-use concord_systems::catalog::{Engine, Level, Settings, Strategies};
+use concord_systems::catalog::strategy::{Ring, Strategies};
+use concord_systems::catalog::{Engine, Level, Settings};
 
 use super::{delta, empty, listed, register, stats, table};
+use crate::with_default_route;
 
 fn at(engine: &Engine, version: u64) -> Option<String> {
     let entry = engine.history_at(version)?;
@@ -17,7 +18,7 @@ fn current(engine: &Engine) -> Option<u64> {
 
 #[test]
 fn history_has_version_zero_only_with_the_default_route() {
-    let engine = Engine::new(Settings::strict(Level::Two), true, 0);
+    let engine = Engine::new(Settings::strict(Level::Two), with_default_route());
     assert_eq!(at(&engine, 0).as_deref(), Some("0:[,∞)→1"));
     assert_eq!(current(&engine), Some(0));
     let mut engine = empty(Level::Two);
@@ -28,7 +29,7 @@ fn history_has_version_zero_only_with_the_default_route() {
 
 #[test]
 fn history_records_every_applied_table() {
-    let mut engine = Engine::new(Settings::strict(Level::Two), true, 0);
+    let mut engine = Engine::new(Settings::strict(Level::Two), with_default_route());
     engine.apply_delta(&delta(0, "1:[,∞)→2", &[])).unwrap();
     engine
         .apply_snapshot(4, &table("1:[,m)→3 2:[m,∞)→3"))
@@ -63,7 +64,7 @@ fn history_omits_failed_and_no_op_updates() {
 
 #[test]
 fn history_evicts_the_oldest_of_33_versions() {
-    let mut engine = Engine::new(Settings::strict(Level::Two), true, 0);
+    let mut engine = Engine::new(Settings::strict(Level::Two), with_default_route());
     // Skipping every other version, this makes 32 entries including version 0.
     for version in (2..=62).step_by(2) {
         engine.apply_snapshot(version, &[]).unwrap();
@@ -82,7 +83,7 @@ fn history_evicts_the_oldest_of_33_versions() {
 /// Covers hazard H22 (spec 14.2).
 #[test]
 fn history_omits_registrations() {
-    let mut engine = Engine::new(Settings::strict(Level::Two), true, 0);
+    let mut engine = Engine::new(Settings::strict(Level::Two), with_default_route());
     register(&mut engine, "0:[m,∞)→2");
     assert_eq!(stats(&engine), "0:[,m)→1 0:[m,∞)→2");
     assert_eq!(at(&engine, 0).as_deref(), Some("0:[,∞)→1"));
@@ -105,7 +106,7 @@ fn owner_at_distinguishes_unknown_unowned_and_owned() {
 
 #[test]
 fn level_one_keeps_no_history() {
-    let mut engine = Engine::new(Settings::strict(Level::One), true, 0);
+    let mut engine = Engine::new(Settings::strict(Level::One), with_default_route());
     engine.apply_snapshot(1, &table("1:[,∞)→1")).unwrap();
     assert_eq!([0, 1].map(|version| at(&engine, version)), [None, None]);
     assert_eq!(current(&engine), None);
@@ -120,7 +121,7 @@ fn ring_variant_that_records_replaced_tables_is_stale() {
         },
         ..Settings::strict(Level::Two)
     };
-    let mut engine = Engine::new(settings, true, 0);
+    let mut engine = Engine::new(settings, with_default_route());
     engine.apply_snapshot(1, &table("1:[,∞)→2")).unwrap();
     assert_eq!(at(&engine, 1).as_deref(), Some("0:[,∞)→1"));
 }

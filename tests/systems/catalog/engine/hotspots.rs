@@ -1,7 +1,10 @@
 //! Access counts and hotspot splits.
 
-use concord_systems::catalog::strategy::{HalfLoads, Halves, SecondLook};
-use concord_systems::catalog::{Access, Engine, Level, Settings, Strategies};
+use std::num::NonZeroU64;
+
+use concord_systems::catalog::engine::Access;
+use concord_systems::catalog::strategy::{HalfLoads, Halves, SecondLook, Strategies};
+use concord_systems::catalog::{Engine, EngineOptions, Level, Settings};
 
 use super::{counting, faulty, register, stats, table};
 
@@ -72,7 +75,7 @@ fn unsplittable_hot_route_resets_its_load() {
 fn inverted_routes_are_not_split() {
     let mut engine = counting(1);
     register(&mut engine, "0:[b,a)→1");
-    assert!(!engine.access_finish_at(0, 1));
+    assert!(!engine.split_if_due(0, 1, b"b"));
     assert_eq!(stats(&engine), "0:[b,a)→1");
 }
 
@@ -197,8 +200,13 @@ fn registered_routes_are_split_as_well() {
 
 #[test]
 fn level_two_neither_counts_nor_splits() {
-    let mut engine = Engine::new(Settings::strict(Level::Two), true, 1);
-    assert_eq!(engine.threshold(), 0);
+    let options = EngineOptions {
+        default_route: true,
+        split_threshold: NonZeroU64::new(1),
+        ..EngineOptions::default()
+    };
+    let mut engine = Engine::new(Settings::strict(Level::Two), options);
+    assert_eq!(engine.split_threshold(), None);
     assert_eq!(engine.access_begin(b"b"), None);
     engine.record_access(b"b");
     assert_eq!(stats(&engine), "0:[,∞)→1");
@@ -209,8 +217,8 @@ fn externally_set_loads_trigger_splits() {
     let mut engine = hot(2, "1:[a,c)→1 2:[c,e)→2 3:[e,∞)→3");
     engine.set_loads([1, 2]);
     assert_eq!(stats(&engine), "1:[a,c)→1*1 2:[c,e)→2*2 3:[e,∞)→3");
-    assert!(!engine.access_finish_at(0, 1));
-    assert!(engine.access_finish_at(1, 2));
+    assert!(!engine.split_if_due(0, 1, b"b"));
+    assert!(engine.split_if_due(1, 2, b"d"));
     let split = "1:[a,c)→1*1 0:[c,c0)→2 0:[c0,e)→2 3:[e,∞)→3";
     assert_eq!(stats(&engine), split);
 }

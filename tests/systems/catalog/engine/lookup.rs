@@ -1,11 +1,15 @@
 //! Tests which routes the engine's lookups return.
 
+use std::num::NonZeroU64;
+
 use bytes::Bytes;
 use common::cases;
-use concord_systems::catalog::{Engine, EngineRoute, Level, Settings};
+use concord_systems::catalog::engine::EngineRoute;
+use concord_systems::catalog::{Engine, EngineOptions, Level, Settings};
 use proptest::prelude::*;
 
 use super::{empty, key, listed, owner, register, stats, table};
+use crate::with_default_route;
 
 fn intersecting(engine: &Engine, start: &str, end: Option<&str>) -> String {
     let (start, end) = (key(start), end.map(key));
@@ -16,8 +20,8 @@ fn intersecting(engine: &Engine, start: &str, end: Option<&str>) -> String {
 fn new_engine_is_empty_or_has_the_default_route() {
     for level in [Level::One, Level::Two] {
         let settings = Settings::strict(level);
-        assert_eq!(stats(&Engine::new(settings, false, 0)), "");
-        let engine = Engine::new(settings, true, 0);
+        assert_eq!(stats(&Engine::new(settings, EngineOptions::default())), "");
+        let engine = Engine::new(settings, with_default_route());
         assert_eq!(stats(&engine), "0:[,∞)→1");
         assert_eq!(owner(&engine, ""), owner(&engine, "zz"));
         assert_eq!(engine.version(), 0);
@@ -90,7 +94,12 @@ fn timestamps_restart_with_a_new_engine() {
 
 #[test]
 fn engine_clone_is_independent_of_the_original() {
-    let mut engine = Engine::new(Settings::strict(Level::One), true, 2);
+    let options = EngineOptions {
+        default_route: true,
+        split_threshold: NonZeroU64::new(2),
+        ..EngineOptions::default()
+    };
+    let mut engine = Engine::new(Settings::strict(Level::One), options);
     let copy = engine.clone();
     let held = engine.shared_routes().clone();
     register(&mut engine, "0:[m,∞)→2");

@@ -15,19 +15,21 @@ mod snapshots;
 mod updates;
 
 use bytes::Bytes;
-use concord_systems::catalog::strategy::Fixes;
-use concord_systems::catalog::{
-    Change, Delta, Engine, EngineRoute, Error, Level, Route, Settings, Strategies,
-};
+use concord_systems::catalog::delta::{Change, Delta};
+use concord_systems::catalog::engine::EngineRoute;
+use concord_systems::catalog::strategy::{Fixes, Strategies};
+use concord_systems::catalog::{Engine, EngineOptions, Error, Level, Route, Settings};
+
+use crate::splitting_at;
 
 /// Returns an engine without routes and with hotspot splits disabled.
 fn empty(level: Level) -> Engine {
-    Engine::new(Settings::strict(level), false, 0)
+    Engine::new(Settings::strict(level), EngineOptions::default())
 }
 
 /// Returns an empty level 1 engine of revision 1 with this hotspot threshold.
 fn counting(threshold: u64) -> Engine {
-    Engine::new(Settings::strict(Level::One), false, threshold).with_fixes(Fixes::NONE)
+    Engine::new(Settings::strict(Level::One), splitting_at(threshold)).with_fixes(Fixes::NONE)
 }
 
 /// Returns an empty level 1 engine of revision 1 with this hotspot threshold and these strategies.
@@ -36,7 +38,7 @@ fn faulty(threshold: u64, strategies: Strategies) -> Engine {
         strategies,
         ..Settings::strict(Level::One)
     };
-    Engine::new(settings, false, threshold).with_fixes(Fixes::NONE)
+    Engine::new(settings, splitting_at(threshold)).with_fixes(Fixes::NONE)
 }
 
 /// Parses routes, keeping their order.

@@ -1,7 +1,8 @@
 //! The oracle for the engine: computes each expected answer from the full history by linear scans.
 
-use concord_systems::catalog::delta::ChangeKind;
-use concord_systems::catalog::{Delta, EngineRoute, Route};
+use concord_systems::catalog::Route;
+use concord_systems::catalog::delta::{ChangeKind, Delta};
+use concord_systems::catalog::engine::EngineRoute;
 
 type Outcome = Result<(), &'static str>;
 

@@ -1,17 +1,20 @@
 //! Compares the engine with the oracle on random sequences of operations and queries.
 
+use std::num::NonZeroU64;
+
 use common::cases;
-use concord_systems::catalog::delta::ChangeKind;
+use concord_systems::catalog::delta::{Change, ChangeKind, Delta};
+use concord_systems::catalog::engine::EngineRoute;
 use concord_systems::catalog::strategy::{
     DeltaBase, EqualStarts, Fixes, Guard, HalfLoads, Halves, Overlapping, Ring, SecondLook, Stale,
+    Strategies,
 };
-use concord_systems::catalog::{
-    Change, Delta, Engine, EngineRoute, Level, Route, Settings, Strategies,
-};
+use concord_systems::catalog::{Engine, EngineOptions, Level, Route, Settings};
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestCaseResult, TestRunner};
 
 use super::oracle::Oracle;
+use crate::{splitting_at, with_default_route};
 
 type Key = Vec<u8>;
 
@@ -230,8 +233,15 @@ fn live(life: Life, strategies: Strategies) -> TestCaseResult {
         strategies,
         ..Settings::strict(life.level)
     };
-    let mut engine =
-        Engine::new(settings, life.default_route, life.threshold).with_fixes(Fixes::NONE);
+    let mut engine = Engine::new(
+        settings,
+        EngineOptions {
+            default_route: life.default_route,
+            split_threshold: NonZeroU64::new(life.threshold),
+            ..EngineOptions::default()
+        },
+    )
+    .with_fixes(Fixes::NONE);
     let is_second = life.level == Level::Two;
     let mut oracle = Oracle::new(is_second, life.default_route, life.threshold);
     for op in life.ops {
@@ -284,7 +294,7 @@ proptest! {
     /// Applies more catalog updates than the ring holds, without registrations.
     #[test]
     fn history_ring_matches_the_oracle_beyond_its_capacity(tables in prop::collection::vec((sound_table(), 0u64..3), 0..80)) {
-        let mut engine = Engine::new(Settings::strict(Level::Two), true, 0);
+        let mut engine = Engine::new(Settings::strict(Level::Two), with_default_route());
         let mut oracle = Oracle::new(true, true, 0);
         for (table, skipped) in tables {
             let op = match skipped {
@@ -305,7 +315,7 @@ proptest! {
         threshold in 1u64..4,
         accesses in prop::collection::vec(key(), 0..40),
     ) {
-        let mut engine = Engine::new(Settings::strict(Level::One), false, threshold);
+        let mut engine = Engine::new(Settings::strict(Level::One), splitting_at(threshold));
         engine.apply_snapshot(1, &table).expect("it has no flaw");
         for accessed in &accesses {
             let before = engine.clone();
@@ -329,7 +339,7 @@ proptest! {
         threshold in 0u64..5,
         accesses in prop::collection::vec((key(), any::<bool>()), 0..60),
     ) {
-        let mut engine = Engine::new(Settings::strict(Level::One), false, threshold);
+        let mut engine = Engine::new(Settings::strict(Level::One), splitting_at(threshold));
         engine.apply_snapshot(1, &table).expect("it has no flaw");
         let (mut found, mut discarded) = (0, 0);
         let mut pending = Vec::new();

@@ -1,7 +1,6 @@
 //! Tests that in revision 1, the operation "update route" neither validates nor replaces routes.
 
-use concord_systems::catalog::Strategies;
-use concord_systems::catalog::strategy::EqualStarts;
+use concord_systems::catalog::strategy::{EqualStarts, Strategies};
 
 use super::{counting, faulty, key, listed, owner, register, stats, table};
 

@@ -1,7 +1,7 @@
 //! Tests the checks of applying a snapshot, and their order.
 
-use concord_systems::catalog::strategy::{Overlapping, Recheck, Stale};
-use concord_systems::catalog::{Level, Strategies};
+use concord_systems::catalog::Level;
+use concord_systems::catalog::strategy::{Overlapping, Recheck, Stale, Strategies};
 
 use super::{code, counting, empty, faulty, register, stats, table};
 

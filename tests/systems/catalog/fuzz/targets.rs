@@ -8,8 +8,9 @@ use concord_systems::catalog::codec::{
     decode_delta, decode_delta_floor, decode_next_route_id, decode_route, decode_version,
     encode_delta, encode_number, encode_route,
 };
+use concord_systems::catalog::replay::{replay, replay_with_defects};
 use concord_systems::catalog::strategy::{Level, Strategies, Truncation};
-use concord_systems::catalog::{Error, Route, keys, trace};
+use concord_systems::catalog::{Error, Route, keys};
 use concord_systems::replay::Outcome as Verdict;
 
 use super::super::codec::{cutting, peer, settings};
@@ -179,12 +180,12 @@ fn replayed(raw: &[u8]) -> Outcome {
     let split = || raw.split(|byte| matches!(byte, b'\n' | b'\r'));
     let lines = split().count() as u64;
     let blank = split().filter(|line| line.trim_ascii().is_empty()).count() as u64;
-    let replayed = trace::replay(Cursor::new(raw)).expect("bytes can be read");
+    let replayed = replay(Cursor::new(raw)).expect("bytes can be read");
     let cutting = Strategies {
         truncation: Truncation::EndOfInput,
         ..Strategies::CORRECT
     };
-    let other = trace::faulty::replay(Cursor::new(raw), cutting).expect("bytes can be read");
+    let other = replay_with_defects(Cursor::new(raw), cutting).expect("bytes can be read");
     // The steps before a torn last line are replayed, so the verdict depends on the implementation.
     if replayed.is_incomplete() || other.is_incomplete() {
         return Err("unusable");

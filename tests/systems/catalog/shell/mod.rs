@@ -4,13 +4,22 @@ mod division;
 mod refinement;
 mod threads;
 
+use std::num::NonZeroU64;
+
 use bytes::Bytes;
 use concord_systems::catalog::shell::{Found, SharedEngine};
-use concord_systems::catalog::{Error, Level, Route, Settings};
+use concord_systems::catalog::{EngineOptions, Error, Level, Route, Settings};
 
 /// Returns an empty level 1 engine.
 fn engine(threshold: u64, stripes: usize) -> SharedEngine {
-    SharedEngine::new(Settings::strict(Level::One), false, threshold, stripes)
+    SharedEngine::new(
+        Settings::strict(Level::One),
+        EngineOptions {
+            split_threshold: NonZeroU64::new(threshold),
+            stripes,
+            ..EngineOptions::default()
+        },
+    )
 }
 
 fn route(id: u64, start: &str, end: Option<&str>, group: u64) -> Route {
@@ -155,7 +164,12 @@ fn record_found_counts_only_if_the_route_is_still_present() {
 
 #[test]
 fn level_2_does_not_count_accesses() {
-    let engine = SharedEngine::new(Settings::strict(Level::Two), true, 1, 4);
+    let options = EngineOptions {
+        default_route: true,
+        split_threshold: NonZeroU64::new(1),
+        stripes: 4,
+    };
+    let engine = SharedEngine::new(Settings::strict(Level::Two), options);
     engine.accessor().record(b"a");
     assert_eq!(engine.stats().len(), 1);
     assert_eq!(loads(&engine), [0]);

@@ -1,9 +1,12 @@
 //! Tests that the thread-safe engine and the core give the same answers on a single thread.
 
+use std::num::NonZeroU64;
+
 use bytes::Bytes;
 use common::cases;
+use concord_systems::catalog::delta::{Change, Delta};
 use concord_systems::catalog::shell::{Accessor, SharedEngine};
-use concord_systems::catalog::{Change, Delta, Engine, Level, Route, Settings};
+use concord_systems::catalog::{Engine, EngineOptions, Level, Route, Settings};
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseResult;
 
@@ -84,9 +87,14 @@ struct Both {
 
 impl Both {
     fn new(settings: Settings, default_route: bool, threshold: u64, stripes: usize) -> Self {
-        let shell = SharedEngine::new(settings, default_route, threshold, stripes);
+        let options = EngineOptions {
+            default_route,
+            split_threshold: NonZeroU64::new(threshold),
+            stripes,
+        };
+        let shell = SharedEngine::new(settings, options);
         Self {
-            core: Engine::new(settings, default_route, threshold),
+            core: Engine::new(settings, options),
             accessors: (0..ACCESSORS).map(|_| shell.accessor()).collect(),
             shell,
         }
@@ -145,8 +153,8 @@ impl Both {
         let mut reader = shell.reader();
         prop_assert_eq!(&shell.stats()[..], core.routes());
         prop_assert_eq!(
-            (shell.version(), shell.threshold()),
-            (core.version(), core.threshold())
+            (shell.version(), shell.split_threshold()),
+            (core.version(), core.split_threshold())
         );
         prop_assert_eq!(shell.history_current(), core.history_current().cloned());
         for key in keys {
@@ -219,7 +227,8 @@ proptest! {
     /// With several stripes, a split is late by less than an eighth of the threshold.
     #[test]
     fn large_threshold_is_overshot_by_less_than_an_eighth(threshold in 16 * ACCESSORS as u64..500, by in prop::collection::vec((0..ACCESSORS, 1..100_u64), 200)) {
-        let shell = SharedEngine::new(Settings::strict(Level::One), false, threshold, ACCESSORS - 1);
+let options = EngineOptions { split_threshold: NonZeroU64::new(threshold), stripes: ACCESSORS - 1, ..EngineOptions::default() };
+        let shell = SharedEngine::new(Settings::strict(Level::One), options);
         let mut accessors: Vec<_> = (0..ACCESSORS).map(|_| shell.accessor()).collect();
         shell.update_route("a".into(), Some("b".into()), 1);
         let mut counted = 0;

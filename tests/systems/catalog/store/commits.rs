@@ -1,8 +1,8 @@
 //! Tests batch commits, which take one step in the correct store and several in its variants.
 
-use concord_systems::catalog::store::{Commit, CommitStep};
-use concord_systems::catalog::strategy::{ConflictCheck, Timestamp, Watermark};
-use concord_systems::catalog::{CommitAt, Error, Memory, Store, Strategies};
+use concord_systems::catalog::store::{Commit, CommitAt, CommitStep, Memory};
+use concord_systems::catalog::strategy::{ConflictCheck, Strategies, Timestamp, Watermark};
+use concord_systems::catalog::{Error, Store};
 
 use super::subject::{all, key, put};
 

@@ -1,6 +1,7 @@
 //! The rules of spec 5, which every store must follow.
 
-use concord_systems::catalog::{CommitAt, Error, KeyRange, Mutation, Op, Store};
+use concord_systems::catalog::store::{CommitAt, KeyRange, Mutation, Op};
+use concord_systems::catalog::{Error, Store};
 
 use super::subject::{all, delete, exactly, key, picture, put, scan, unknown};
 

@@ -8,7 +8,7 @@ mod sequences;
 mod subject;
 mod variants;
 
-use concord_systems::catalog::{KeyRange, Memory};
+use concord_systems::catalog::store::{KeyRange, Memory};
 
 use subject::Subject;
 

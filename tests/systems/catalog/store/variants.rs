@@ -1,17 +1,17 @@
 //! Tests the effect of each defective strategy of the in-memory store.
 
-use concord_systems::catalog::store::faulty;
+use concord_systems::catalog::store::{Memory, faulty};
 use concord_systems::catalog::strategy::{
-    Batch, Compaction, Conflicts, Expiry, LastCommit, ReadGuard, Rollback, ScanEnd,
+    Batch, Compaction, Conflicts, Expiry, LastCommit, ReadGuard, Rollback, ScanEnd, Strategies,
 };
-use concord_systems::catalog::{Error, Memory, Store, Strategies};
+use concord_systems::catalog::{Error, Store};
 
 use super::subject::{all, delete, exactly, key, put, scan, unknown};
 
 fn memory(change: impl FnOnce(&mut Strategies)) -> Memory {
     let mut strategies = Strategies::CORRECT;
     change(&mut strategies);
-    Memory::new(strategies)
+    Memory::with_defects(strategies)
 }
 
 /// Reproduces upstream defect D6.

@@ -3,13 +3,13 @@
 use std::io::Cursor;
 
 use common::alterations::Line;
+use concord_systems::catalog::replay::replay_with_defects;
 use concord_systems::catalog::strategy::{
     Batch, Children, Compaction, Conflicts, Counter, DeltaBase, EqualStarts, Expiry, Guard,
     HalfLoads, Halves, LastCommit, LateBootstrap, LogRead, Neighbours, OpenEnd, Overlapping,
     ReadGuard, Retired, Ring, Rollback, ScanEnd, SecondLook, SplitDelta, Stale, StaleAfterSplit,
     Strategies, Surplus, Truncation, Validation,
 };
-use concord_systems::catalog::trace::faulty;
 use concord_systems::replay::Outcome;
 
 use super::random::{CONFIGS, file, record};
@@ -64,7 +64,7 @@ fn a_random_trace_diverges_on_each_variant() {
             let (header, lines) = record(seed, config, 1_000);
             let trace = file(&header, lines.iter().map(Line::json));
             left.retain(|strategies| {
-                let replayed = faulty::replay(Cursor::new(&trace), *strategies);
+                let replayed = replay_with_defects(Cursor::new(&trace), *strategies);
                 let replayed = replayed.expect("reading from memory does not fail");
                 !matches!(replayed.outcome, Outcome::Diverges(_))
             });

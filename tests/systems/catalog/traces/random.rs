@@ -6,7 +6,7 @@ use std::io::{BufReader, BufWriter, Seek, Write};
 
 use common::alterations::{Line, assert_a_spoilt_line_is_named};
 use common::{seed, sized, soak};
-use concord_systems::catalog::trace::replay;
+use concord_systems::catalog::replay::replay;
 use concord_systems::replay::Outcome;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;

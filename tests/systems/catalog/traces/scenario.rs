@@ -11,8 +11,8 @@
 
 use std::io::Cursor;
 
+use concord_systems::catalog::replay::replay_with_defects;
 use concord_systems::catalog::strategy::Strategies;
-use concord_systems::catalog::trace::faulty;
 use serde_json::{Value, json};
 
 use super::oracle::{
@@ -83,7 +83,7 @@ impl Config {
         self.original_diverges(steps);
         let lines = steps.lines().map(|line| chosen(line.trim(), true));
         let trace = self.trace(&lines.collect::<Vec<_>>().join("\n"));
-        let replayed = faulty::replay(Cursor::new(&trace), variant);
+        let replayed = replay_with_defects(Cursor::new(&trace), variant);
         let replayed = replayed.expect("reading from memory does not fail");
         let told = replayed.to_json("catalog", "x").to_string();
         assert_eq!(replayed.verdict(), "conforms", "{told}");

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use concord_systems::catalog::durable::Changes;
-use concord_systems::catalog::{Change, Delta, Route, Snapshot, Split};
+use concord_systems::catalog::Route;
+use concord_systems::catalog::delta::{Change, Delta};
+use concord_systems::catalog::durable::{Changes, Snapshot, Split};
 
 use super::store::{
     Content, DELTAS, FLOOR, NEXT_ID, PlainStore, ROUTES, Record, VERSION, numbered,
@@ -175,13 +176,13 @@ impl PlainCatalog {
     pub(crate) fn build_split(&self, plan: &PlannedSplit) -> Outcome<(Split, Vec<Record>)> {
         let commit_ts = self.store.next_ts()?;
         let version = plan.version;
-        let split_at = if self.level == 2 { commit_ts } else { 0 };
+        let split_at = (self.level == 2).then_some(commit_ts);
         let [left, right] = plan
             .children
             .clone()
             .map(|child| Route { split_at, ..child });
         let changes = vec![
-            Change::delete(left.parent),
+            Change::delete(left.parent.expect("a child has a parent")),
             Change::upsert(left.clone()),
             Change::upsert(right.clone()),
         ];
@@ -280,7 +281,8 @@ pub(crate) fn difference(old: &[Route], new: &[Route]) -> Vec<Change> {
 pub(crate) fn children(parent: &Route, ids: [u64; 2], key: Bytes) -> [Route; 2] {
     let [mut left, mut right] = ids.map(|id| Route {
         id,
-        parent: parent.id,
+        // A draft can have a route with the invalid id 0.
+        parent: (parent.id != 0).then_some(parent.id),
         ..parent.clone()
     });
     left.end = Some(key.clone());

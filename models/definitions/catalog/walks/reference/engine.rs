@@ -3,9 +3,11 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use concord_systems::catalog::delta::ChangeKind;
+use concord_systems::catalog::Route;
+use concord_systems::catalog::delta::{ChangeKind, Delta};
+use concord_systems::catalog::durable::Snapshot;
+use concord_systems::catalog::engine::EngineRoute;
 use concord_systems::catalog::strategy::Fixes;
-use concord_systems::catalog::{Delta, EngineRoute, Route, Snapshot};
 
 use super::{Code, Outcome, ensure, validate};
 use crate::catalog::engine::oracle::{contains, owner};

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use concord_systems::catalog::{Delta, Mutation, Op, Route};
+use concord_systems::catalog::Route;
+use concord_systems::catalog::delta::Delta;
+use concord_systems::catalog::store::{Mutation, Op};
 
 use super::{Code, Outcome, ensure};
 use crate::catalog::records::oracle::{delta_record, number_record, route_record};
@@ -54,7 +56,7 @@ impl Record {
     }
 
     pub(crate) fn route(route: &Route, codec: u8) -> Self {
-        let split_at = if codec == 1 { 0 } else { route.split_at };
+        let split_at = route.split_at.filter(|_| codec != 1);
         let stored = Route {
             split_at,
             ..route.clone()

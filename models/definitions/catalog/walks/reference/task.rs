@@ -1,8 +1,10 @@
 //! The atomic steps of each operation (spec 9 to 11 and 14.4).
 
 use bytes::Bytes;
-use concord_systems::catalog::durable::Changes;
-use concord_systems::catalog::{Call, Delta, Returned, Route, Saved, Snapshot, Split};
+use concord_systems::catalog::delta::Delta;
+use concord_systems::catalog::durable::{Changes, Saved, Snapshot, Split};
+use concord_systems::catalog::task::Returned;
+use concord_systems::catalog::{Call, Route};
 
 use super::Outcome;
 use super::catalog::{CONFLICT, MISMATCH, PlainCatalog, PlannedSave, PlannedSplit};
@@ -277,7 +279,7 @@ fn seed(engine: &PlainEngine) -> Vec<Route> {
         end: route.end,
         group: route.group,
         state: route.state,
-        parent: 0,
-        split_at: 0,
+        parent: None,
+        split_at: None,
     }))
 }

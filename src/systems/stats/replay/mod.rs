@@ -10,11 +10,11 @@ use concord_merkle::{self as merkle, Memory, Store};
 use concord_trace::{Answer, Args, Flaw, Interpreter, Reference, References, Replayed, Vocabulary};
 use serde_json::{Value, json};
 
-use super::disk::{self, Disk};
-use super::message::{CallId, Failure, Input, Op, Output, Query, Returns, Stat};
-use super::space::{Layout, Text};
-use super::state::State;
-use super::strategy::{
+use crate::disk::{self, Disk};
+use crate::message::{CallId, Failure, Input, Op, Output, Query, Returns, Stat};
+use crate::space::{Layout, Text};
+use crate::state::State;
+use crate::strategy::{
     Calls, History, Isolation, LikeResult, OwnRetweet, PutFailure, QueryFailure, Repeats,
     ReplyParent, Strategies,
 };
@@ -94,7 +94,7 @@ pub fn replay_on<B: Backend<Disk<Ids>, Write>>(
 
 /// The parser state of a trace: its layout, its node names, and the `defer` tokens seen so far.
 #[derive(Debug)]
-pub struct Words {
+struct Words {
     layout: Layout,
     nodes: Vec<String>,
     tokens: BTreeMap<String, CallId>,
@@ -102,7 +102,7 @@ pub struct Words {
 
 /// One step of a trace.
 #[derive(Debug)]
-pub struct Step {
+struct Step {
     node: usize,
     action: Action,
 }

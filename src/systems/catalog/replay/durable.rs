@@ -8,8 +8,9 @@ use super::json::{self, bytes, read_routes};
 use super::node::{Node, Plan, Read, call, plan};
 use super::store::Shared;
 use super::{Fields, StepResult};
+use crate::durable::Bootstrapping;
 use crate::strategy::{Level, Settings};
-use crate::{Bootstrapping, Error, Route, SavePlan, SplitPlan, durable};
+use crate::{Error, Route, SavePlan, SplitPlan, durable};
 
 /// The arguments of a save.
 struct Save {
@@ -127,7 +128,7 @@ pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
             call(move |node, shared, settings| {
                 let found = durable::snapshot(&shared.store, settings)?;
                 let mut result = json::snapshot(&found, level);
-                result["will_seed"] = Bootstrapping::will_seed(&found).into();
+                result["will_seed"] = found.is_unseeded().into();
                 node.keep(name, Plan::Bootstrap(Bootstrapping::from_snapshot(found)));
                 Ok(result)
             })

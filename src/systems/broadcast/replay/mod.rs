@@ -8,11 +8,11 @@ use concord_trace::{Answer, Args, Flaw, Interpreter, Reference, References, Repl
 use data_encoding::HEXLOWER;
 use serde_json::{Value, json};
 
-use super::call::ReceiveStep;
-use super::channel::Choices;
-use super::message::{CallId, Choice, Input, Output, Reason, Receipt, Stop, TOPIC};
-use super::state::{Call, State};
-use super::strategy::{Drained, Overflow, Strategies};
+use crate::call::ReceiveStep;
+use crate::channel::Choices;
+use crate::machine::{Call, CallId, Input, Output, State};
+use crate::message::{Choice, Reason, Receipt, Stop, TOPIC};
+use crate::strategy::{Drained, Overflow, Strategies};
 
 type Message = Vec<u8>;
 
@@ -53,13 +53,13 @@ pub fn replay_against(source: impl BufRead + Seek, reference: Reference) -> io::
 
 /// The parser state of a trace: the queue's capacity. Call ids can be reused, so the replay checks them instead.
 #[derive(Debug)]
-pub struct Words {
+struct Words {
     capacity: NonZeroU64,
 }
 
 /// One step of a trace.
 #[derive(Debug)]
-pub struct Step(Op);
+struct Step(Op);
 
 #[derive(Debug)]
 enum Op {

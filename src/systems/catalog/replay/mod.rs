@@ -5,8 +5,6 @@ mod codec;
 mod deltas;
 mod durable;
 mod engine;
-#[doc(hidden)]
-pub mod faulty;
 mod json;
 mod node;
 mod store;
@@ -30,7 +28,20 @@ use crate::strategy::{Admission, Fixes, Level, Settings, Strategies};
 /// # Errors
 /// If reading `source` fails.
 pub fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
-    faulty::replay(source, Strategies::CORRECT)
+    replay_with_defects(source, Strategies::CORRECT)
+}
+
+/// Replays a trace with the defects in `strategies`, to see whether the trace distinguishes them from the correct code.
+///
+/// # Errors
+/// If reading `source` fails.
+pub fn replay_with_defects(
+    source: impl BufRead + Seek,
+    strategies: Strategies,
+) -> io::Result<Replayed> {
+    concord_trace::replay(source, |words: &TraceConfig| {
+        Ok(Replay::new(words, strategies))
+    })
 }
 
 /// The configuration in a trace's header, which determines how its steps are parsed (spec 15.1).

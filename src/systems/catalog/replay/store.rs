@@ -11,8 +11,9 @@ use smol_str::SmolStr;
 use super::code::{Code, INJECTED_FAULT, UNKNOWN_CHECKPOINT};
 use super::json::{bytes, count, hex, int, nullable_bytes};
 use super::{Fields, StepResult};
+use crate::Store;
+use crate::store::{CommitAt, KeyRange, Memory, Mutation, Op, Pair};
 use crate::strategy::Strategies;
-use crate::{CommitAt, KeyRange, Memory, Mutation, Op, Pair, Store};
 
 /// The store and its checkpoints, which all nodes share.
 #[derive(Debug)]
@@ -184,7 +185,7 @@ impl Scan {
 impl Shared {
     pub(super) fn new(how: Strategies) -> Self {
         Self {
-            store: Memory::new(how),
+            store: Memory::with_defects(how),
             checkpoints: BTreeMap::new(),
             faults: 0,
         }

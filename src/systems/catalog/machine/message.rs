@@ -3,9 +3,9 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::error::Error;
-use super::store::Mutation;
-use super::task::{Call, Returned};
+use crate::error::Error;
+use crate::store::Mutation;
+use crate::task::{Call, Returned};
 
 /// An input to the catalog's state machine. The caller chooses the numbers that identify nodes and tasks.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -82,7 +82,6 @@ pub enum StoreCall {
     /// Restores the store to the last checkpoint. Ignored if there is none.
     Rollback,
     /// Lowers the store's last commit timestamp, as if a crash had lost it (C4). Used only by defective variants.
-    #[doc(hidden)]
     LoseWatermark {
         /// The new last commit timestamp. Ignored unless it is below the current one.
         to: u64,

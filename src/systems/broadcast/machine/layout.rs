@@ -1,10 +1,9 @@
 //! The broadcaster's state behind accessors, so that a model can store each field separately.
 
-use super::call::Next;
-use super::channel::{Channel, Choices};
-use super::message::{Abort, CallId, Input, Output};
-use super::state::{Broadcast, Call};
-use super::step;
+use super::{Broadcast, Call, CallId, Input, Output, step};
+use crate::call::Next;
+use crate::channel::{Channel, Choices};
+use crate::message::Abort;
 
 /// Holds the fields of a [`State`](super::State). The provided methods are the broadcaster's behavior.
 pub trait StateLayout<M>: Sized {

@@ -7,8 +7,11 @@ use serde_json::{Value, json};
 
 use super::Fields;
 use crate::delta::{Change, ChangeKind, Delta};
+use crate::durable::Snapshot;
+use crate::engine::{EngineRoute, Table};
+use crate::route::{Route, unless_zero};
+use crate::store::{Mutation, Op};
 use crate::strategy::Level;
-use crate::{EngineRoute, Mutation, Op, Route, Snapshot, Table};
 
 /// Reads a required field that is a byte string or null.
 pub(super) fn nullable_bytes(args: &Args<'_>, field: &str) -> Result<Option<Bytes>, Flaw> {
@@ -45,10 +48,10 @@ fn route_of(of: &mut Fields<'_, '_>, level: Level) -> Result<Route, Flaw> {
         end: of.read("end", nullable_bytes)?,
         group: of.read("group_id", Args::u64)?,
         state: of.read("state", |args, field| args.integer(field, 0..=u8::MAX))?,
-        parent: of.read("parent_route_id", Args::u64)?,
+        parent: unless_zero(of.read("parent_route_id", Args::u64)?),
         split_at: match level {
-            Level::One => 0,
-            Level::Two => of.read("split_at_hlc", Args::u64)?,
+            Level::One => None,
+            Level::Two => unless_zero(of.read("split_at_hlc", Args::u64)?),
         },
     })
 }
@@ -90,13 +93,13 @@ pub(super) fn route(route: &Route, level: Level) -> Value {
     let mut told = json!({
         "end": end(route.end.as_ref()),
         "group_id": route.group,
-        "parent_route_id": route.parent,
+        "parent_route_id": route.parent.unwrap_or(0),
         "route_id": route.id,
         "start": hex(&route.start),
         "state": route.state,
     });
     if level == Level::Two {
-        told["split_at_hlc"] = route.split_at.into();
+        told["split_at_hlc"] = route.split_at.unwrap_or(0).into();
     }
     told
 }

@@ -1,15 +1,20 @@
-//! A broadcaster with its calls in progress.
+//! A broadcaster with its calls in progress, as one state machine, in which a model or a trace chooses every interleaving.
+
+mod layout;
+mod message;
+mod step;
 
 use std::num::NonZeroU64;
 
 use concord_base::map::SortedMap;
+pub use layout::StateLayout;
+pub use message::{CallId, Input, Output};
 use serde::Serialize;
 
-use super::call::{Next, Receive};
-use super::channel::{Channel, Choices};
-use super::layout::StateLayout;
-use super::message::{Abort, CallId, Reason};
-use super::strategy::Strategies;
+use crate::call::{Next, Receive};
+use crate::channel::{Channel, Choices};
+use crate::message::{Abort, Reason};
+use crate::strategy::Strategies;
 
 /// A broadcaster and the calls in progress on it, of which any may take the next step.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
@@ -81,7 +86,7 @@ impl<M> State<M> {
         StateLayout::choices(self, call)
     }
 
-    /// Returns whether [`super::Input::Advance`] is enabled: the call is not blocked, parked or waiting for its
+    /// Returns whether [`Input::Advance`] is enabled: the call is not blocked, parked or waiting for its
     /// publication.
     pub fn can_advance(&self, call: CallId) -> bool {
         StateLayout::can_advance(self, call)

@@ -1,17 +1,18 @@
 //! The catalog's transition function: how the store and the nodes handle each input.
 
+use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use concord_base::map::SortedMap;
 
-use super::durable::Step;
-use super::engine::Engine;
-use super::error::Error;
+use super::Node;
 use super::message::{Input, Output, StoreCall};
-use super::state::Node;
-use super::store::{CommitAt, Memory, Store, faulty};
-use super::strategy::{Fixes, Settings};
-use super::task::Task;
+use crate::durable::Step;
+use crate::engine::{Engine, EngineOptions};
+use crate::error::Error;
+use crate::store::{CommitAt, Memory, Store, faulty};
+use crate::strategy::{Fixes, Settings};
+use crate::task::Task;
 
 /// Access to the fields of a [`State`](super::State), so that a model can store each one separately.
 pub trait StateLayout: Sized {
@@ -19,7 +20,6 @@ pub trait StateLayout: Sized {
     fn settings(&self) -> &Settings;
 
     /// Returns the corrections with which engines start.
-    #[doc(hidden)]
     fn fixes(&self) -> Fixes {
         Fixes::ALL
     }
@@ -41,8 +41,12 @@ pub trait StateLayout: Sized {
                 default_route,
                 threshold,
             } => {
-                let engine = Engine::new(*self.settings(), default_route, threshold);
-                let engine = engine.with_fixes(self.fixes());
+                let options = EngineOptions {
+                    default_route,
+                    split_threshold: NonZeroU64::new(threshold),
+                    ..EngineOptions::default()
+                };
+                let engine = Engine::new(*self.settings(), options).with_fixes(self.fixes());
                 if let Some(node @ None) = self.node_mut(node) {
                     *node = Some(Arc::new(Node {
                         engine: Arc::new(engine),

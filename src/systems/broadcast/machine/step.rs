@@ -5,13 +5,12 @@ use std::hash::Hash;
 
 use concord_base::machine::Machine;
 
-use super::call::{Next, Progress, Receive, ReceiveStep};
-use super::channel::{Channel, Choices};
-use super::faulty;
-use super::layout::StateLayout;
-use super::message::{CallId, Choice, Input, Output, Reason};
-use super::state::{Broadcast, Call, State};
-use super::strategy::Publication;
+use super::{Broadcast, Call, CallId, Input, Output, State, StateLayout};
+use crate::call::{Next, Progress, Receive, ReceiveStep};
+use crate::channel::{Channel, Choices};
+use crate::faulty;
+use crate::message::{Choice, Reason};
+use crate::strategy::Publication;
 
 impl<M: Clone + Eq + Hash + Debug> Machine for State<M> {
     type Input = Input<M>;

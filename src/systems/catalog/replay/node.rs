@@ -2,6 +2,7 @@
 //! traces call *plans* (spec 15.4).
 
 use std::collections::BTreeMap;
+use std::num::NonZeroU64;
 
 use bytes::Bytes;
 use concord_trace::{Args, Flaw};
@@ -11,9 +12,9 @@ use smol_str::SmolStr;
 use super::code::{Code, NODE_DOWN, NODE_RUNNING, UNKNOWN_PLAN};
 use super::store::Shared;
 use super::{Fields, StepResult, deltas, durable, engine, watcher};
-use crate::durable::Syncing;
+use crate::durable::{Bootstrapping, Syncing};
 use crate::strategy::{Fixes, Level, Settings};
-use crate::{Bootstrapping, Engine, SavePlan, SplitPlan};
+use crate::{Engine, EngineOptions, SavePlan, SplitPlan};
 
 /// The nodes that the trace's header declares.
 #[derive(Debug)]
@@ -44,7 +45,7 @@ pub(super) enum Plan {
 
 /// A trace operation that runs on one node.
 pub(super) enum Call {
-    Start { default_route: bool, threshold: u64 },
+    Start(EngineOptions),
     Crash,
     WhileUp(Operation),
 }
@@ -60,14 +61,15 @@ pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
     Some(match op {
         "start" => |of, level| {
             let default_route = of.read("default_route", Args::bool)?;
-            let threshold = match level {
-                Level::One => of.read("threshold", Args::u64)?,
-                Level::Two => 0,
+            let split_threshold = match level {
+                Level::One => NonZeroU64::new(of.read("threshold", Args::u64)?),
+                Level::Two => None,
             };
-            Ok(Call::Start {
+            Ok(Call::Start(EngineOptions {
                 default_route,
-                threshold,
-            })
+                split_threshold,
+                ..EngineOptions::default()
+            }))
         },
         "crash" => |_, _| Ok(Call::Crash),
         _ => {
@@ -106,16 +108,9 @@ impl Nodes {
     ) -> StepResult {
         let place = &mut self.slots[node];
         match (call, place.as_mut()) {
-            (Call::Start { .. }, Some(_)) => Err(NODE_RUNNING),
-            (
-                Call::Start {
-                    default_route,
-                    threshold,
-                },
-                None,
-            ) => {
-                let engine =
-                    Engine::new(*settings, default_route, threshold).with_fixes(self.fixes);
+            (Call::Start(_), Some(_)) => Err(NODE_RUNNING),
+            (Call::Start(options), None) => {
+                let engine = Engine::new(*settings, options).with_fixes(self.fixes);
                 let plans = BTreeMap::new();
                 *place = Some(Node { engine, plans });
                 Ok(Value::Null)

@@ -1,17 +1,20 @@
-//! The state of the catalog's state machine: a store and the nodes that share it.
+//! A store and the nodes that share it, as one state machine, in which a model or a test chooses every interleaving.
+
+mod message;
+mod step;
 
 use std::sync::Arc;
 
 use concord_base::machine::Machine;
 use concord_base::map::SortedMap;
+pub use message::{Input, Output, StoreCall};
 use serde::Serialize;
+pub use step::StateLayout;
 
-use super::engine::Engine;
-use super::message::{Input, Output};
-use super::step::StateLayout;
-use super::store::Memory;
-use super::strategy::{Fixes, Settings};
-use super::task::Task;
+use crate::engine::Engine;
+use crate::store::Memory;
+use crate::strategy::{Fixes, Settings};
+use crate::task::Task;
 
 /// An in-memory store, its nodes and their operations in progress. A step shares unchanged parts with the previous
 /// state.
@@ -40,7 +43,7 @@ impl State {
     pub fn new(settings: Settings, nodes: u8) -> Self {
         Self {
             settings,
-            store: Arc::new(Memory::new(settings.strategies)),
+            store: Arc::new(Memory::with_defects(settings.strategies)),
             checkpoint: None,
             nodes: vec![None; usize::from(nodes)],
             fixes: Fixes::ALL,
@@ -48,7 +51,6 @@ impl State {
     }
 
     /// Returns a state whose nodes start with only these corrections.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_fixes(self, fixes: Fixes) -> Self {
         Self { fixes, ..self }
