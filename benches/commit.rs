@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use concord::adapters::{Database, Durability, Ids, MerkleTables, Offline, SharedCounter};
+use concord::adapters::{Durability, Offline, SharedCounter};
 use concord::goals::{Bound, Run};
 use rand::SeedableRng as _;
 use rand::seq::index::sample;
@@ -16,8 +16,6 @@ use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
 
 use support::Goals;
-
-type Counter = SharedCounter<Database<MerkleTables<Ids>>, Offline>;
 
 /// The flag that makes this program measure one file. The path and the number of keys follow it.
 const FILE: &str = "--file";
@@ -113,12 +111,12 @@ fn cost(file: &Path, keys: usize) -> Cost {
     }
 }
 
-fn open(file: &Path) -> Counter {
+fn open(file: &Path) -> SharedCounter {
     SharedCounter::open(file, "a", Offline, Durability::OnDemand).expect("the file is ours")
 }
 
 /// Increments `keys`, and returns the time of their commit.
-fn commit(counter: &Counter, keys: impl Iterator<Item = usize>) -> Duration {
+fn commit(counter: &SharedCounter, keys: impl Iterator<Item = usize>) -> Duration {
     let mut writer = counter.writer();
     keys.for_each(|key| writer.increment(&name(key)).expect("it does not wait"));
     let start = Instant::now();

@@ -17,6 +17,11 @@ pub const SYSTEM: System = System {
     replay: replay::counter,
     not_expressible: &[
         NotExpressible {
+            id: "C-7",
+            reason: "The defect is the design itself: upstream keeps a block for every change. Nodes keep only \
+                entries, which a test of the size of their store shows.",
+        },
+        NotExpressible {
             id: "C-10",
             reason: "The defect is in the caller, which records who likes a tweet. CTR-S6 allows \
                 the counter's part in it: a failed update that has no effect.",

@@ -1,17 +1,11 @@
 //! A node's real `Process`, with the default cache, on a store in memory.
 
-use std::convert::Infallible;
 use std::hint::black_box;
 use std::time::Duration;
 
-use concord_counter::process::{
-    Action, Applied, Budget, Fold, Incoming, Options, Process, Store, SyncPolicy, Write,
-};
+use concord_counter::process::{Flush, Incoming, MemoryStore, Options, Process, SyncPolicy};
 use concord_counter::shell::Live;
-use concord_counter::transfer::{
-    BlockHash, Config, Entries, Memtable, Message, Record, Reply, Table, Ticket, Version, Visitor,
-};
-use concord_counter::wal::Checkpoint;
+use concord_counter::transfer::{Config, Entries, Message, Origin, Reply, Version};
 use concord_counter::{DataKey, Direction, Generation};
 use support::rounds::timed;
 
@@ -27,17 +21,10 @@ pub(crate) struct Node(Process<MemoryStore>);
 impl Node {
     pub(crate) fn new(name: &str) -> Self {
         let options = Options {
-            config: Config::new(name, Generation([1; 16])),
-            budget: Budget::of_bytes(256 << 20),
             syncs: SyncPolicy::OnDemand,
-            needs_blocks: false,
+            ..Options::new(Config::new(name, Generation([1; 16])))
         };
-        let Ok(process) = Process::open(
-            MemoryStore::default(),
-            Default::default(),
-            options,
-            Live::new(),
-        );
+        let Ok(process) = Process::open(MemoryStore::default(), options, Live::new());
         Self(process)
     }
 
@@ -66,7 +53,14 @@ impl Node {
                 .expect(RUNNING)
             {}
             process
-                .receive(("peer", PEER, PEER), &mut incoming)
+                .receive(
+                    Origin {
+                        node: "peer",
+                        connection: PEER,
+                        incarnation: PEER,
+                    },
+                    &mut incoming,
+                )
                 .expect(RUNNING);
         }
         incoming.reply
@@ -107,7 +101,7 @@ impl Counters for Node {
     }
 
     fn commit(&mut self) {
-        self.0.commit(&[], false).expect(RUNNING);
+        self.0.commit(&[], Flush::Written).expect(RUNNING);
     }
 
     fn merge(&mut self, keys: &[String], total: u64) -> Duration {
@@ -116,91 +110,5 @@ impl Counters for Node {
             depth: None,
         };
         timed(|| drop(self.receive(message)))
-    }
-}
-
-/// A store that only measures its log. It folds into sorted runs at once, where a node has a thread for that.
-#[derive(Default)]
-struct MemoryStore {
-    folded: Memtable,
-    unfolded_bytes: u64,
-}
-
-impl Table for MemoryStore {
-    type Error = Infallible;
-
-    fn scan(&self, first: &str, visit: &mut Visitor<'_>) -> Result<(), Infallible> {
-        self.folded.scan(first, visit)
-    }
-}
-
-const UNUSED: &str = "the node keeps no blocks, and is never closed";
-
-impl Store for MemoryStore {
-    type Address = u64;
-
-    const HASH: BlockHash<u64> = |_| unreachable!("{UNUSED}");
-
-    fn has_log(&self) -> bool {
-        true
-    }
-
-    fn append(&mut self, record: Record, _: bool, _: bool) -> Result<(), Infallible> {
-        self.unfolded_bytes += black_box(record.bytes()).len() as u64;
-        Ok(())
-    }
-
-    fn is_synced(&self) -> bool {
-        true
-    }
-
-    fn sync_log(&mut self) -> Result<(), Infallible> {
-        Ok(())
-    }
-
-    fn unfolded_bytes(&self) -> u64 {
-        self.unfolded_bytes
-    }
-
-    fn begin_checkpoint(&mut self) -> Result<Option<Checkpoint>, Infallible> {
-        self.unfolded_bytes = 0;
-        Ok(Some(Checkpoint { id: 0, folded: 0 }))
-    }
-
-    fn begin_fold(&mut self, fold: Fold) -> Result<(), Infallible> {
-        self.folded.insert(fold.entries.iter_from("").collect());
-        Ok(())
-    }
-
-    fn end_fold(&mut self, _: bool) -> Result<bool, Infallible> {
-        Ok(true)
-    }
-
-    fn prune(&mut self) -> Result<bool, Infallible> {
-        Ok(true)
-    }
-
-    fn remove_log(&mut self) -> Result<(), Infallible> {
-        unreachable!("{UNUSED}")
-    }
-
-    fn write(&mut self, _: Vec<Write<u64>>, _: Vec<Action>) -> Result<(), (Applied, Infallible)> {
-        unreachable!("{UNUSED}")
-    }
-
-    fn forget_lost(&mut self) -> Result<(), Infallible> {
-        unreachable!("{UNUSED}")
-    }
-
-    fn issue_ticket(&mut self, _: Generation) -> Result<Option<Ticket>, Infallible> {
-        unreachable!("{UNUSED}")
-    }
-
-    fn revoke_ticket(&mut self, _: Ticket) -> bool {
-        unreachable!("{UNUSED}")
-    }
-
-    fn nonce(&mut self) -> u64 {
-        unreachable!("{UNUSED}")
     }
 }

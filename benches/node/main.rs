@@ -21,8 +21,6 @@ use concord::goals::Bound::{self, AtLeast, AtMost};
 use concord::goals::{self, Comparison, Run, median};
 use concord::systems::counter::transfer::{Entries, Version};
 use concord::systems::counter::{DataKey, Direction, Generation, Space as _, Text};
-use concord::systems::merkle::driver::Backend as _;
-use concord::systems::merkle::{Entry, Memory, Write, value};
 use crdts::{CmRDT as _, CvRDT as _, GCounter};
 use mimalloc::MiMalloc;
 use serde_json::json;
@@ -157,19 +155,10 @@ fn crdts(total: u64) -> GCounter<u64> {
 
 /// Times increments and reads through a `SharedCounter`. The first read of a key, which loads it, is not timed.
 fn increments_and_reads(results: &mut Results<'_>) {
-    let mut disk = Memory::default();
-    for (key, version) in entries(1).iter() {
-        let (priority, value) = (version.priority, value::encode(version.total));
-        let Ok(()) = disk.write(&Write::Entry(key.into(), Entry { priority, value }));
-    }
-    let counter = SharedCounter::on(
-        disk,
-        "a",
-        Generation([0; 16]),
-        Offline,
-        Durability::OnDemand,
-    );
-    let counter = counter.expect("memory does not fail");
+    let folder = tempfile::tempdir().expect("a folder");
+    let counter = SharedCounter::open(folder.path().join("a"), "a", Offline, Durability::OnDemand);
+    let counter = counter.expect("a new file");
+    counter.merge(entries(1)).expect("the disk has room");
     let (mut writer, mut theirs) = (counter.writer(), crdts(1));
     let mut increment = || writer.increment(black_box(KEY));
     increment().expect("it does not wait");

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::net::TcpListener;
 
 use concord::adapters::counter::{Config, Limits, Node, Requests};
-use concord::adapters::{Database, Durability, Ids, MerkleTables, SharedWriter};
+use concord::adapters::{Durability, SharedWriter};
 use concord::systems::counter::Direction;
 
 use super::baselines::{BareMap, CounterMap, Locked, TrackedMap};
@@ -29,7 +29,7 @@ impl Counters for Requests {
     }
 }
 
-struct Writer<'a>(SharedWriter<Database<MerkleTables<Ids>>>, &'a Node);
+struct Writer<'a>(SharedWriter, &'a Node);
 
 impl Counters for Writer<'_> {
     fn increment(&mut self, key: &str) {

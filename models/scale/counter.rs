@@ -6,10 +6,10 @@
 use std::sync::Arc;
 
 use concord_systems::counter::transfer::{
-    self, BlockHash, Config, Incarnation, Message, Reply, Update, Version,
+    Config, Incarnation, Message, Origin, Replica, Reply, Update, Version,
 };
 use concord_systems::counter::{DataKey, Direction, Generation};
-use concord_systems::merkle::{Disk, SortedMap};
+use concord_systems::map::SortedMap;
 use rand::RngExt as _;
 use rand_chacha::ChaCha8Rng;
 
@@ -17,10 +17,8 @@ use super::engine::Driver;
 use super::network::Network;
 use super::topology::neighbours;
 
-type Replica = transfer::Replica<u32>;
 type Table = SortedMap<Arc<str>, Version>;
 
-const NO_BLOCKS: BlockHash<u32> = |_| unreachable!("no peer replicates by blocks");
 const REDIAL_MS: u64 = 5_000;
 
 /// A message or a reply, with the number of its connection.
@@ -53,9 +51,7 @@ impl Host {
     /// Opens a replica under a new generation, as a node does after a crash.
     fn open(at: usize, table: Table, neighbours: &[usize], rng: &mut ChaCha8Rng) -> Self {
         let config = Config::new(&at.to_string(), Generation(rng.random()));
-        let Ok(mut replica) = Replica::open(config, Disk::default(), &table);
-        // A node prunes an unused log before its first write. Without block peers, the log is always unused.
-        replica.pruned();
+        let mut replica = Replica::new(config);
         for peer in neighbours {
             replica.require(&peer.to_string());
         }
@@ -66,7 +62,7 @@ impl Host {
         }
     }
 
-    fn store(&mut self, update: &Update<u32>) {
+    fn store(&mut self, update: &Update) {
         for (key, version) in update.changes.entries.iter() {
             self.table.insert(key.into(), version);
         }
@@ -148,7 +144,7 @@ impl Driver for Counter {
     fn operate(&mut self, at: usize, net: &mut Network<Self>) -> bool {
         let host = &mut self.hosts[at];
         let increases = vec![((Direction::Incr, self.key.clone()), 1)];
-        let Ok(update) = host.replica.commit(increases, &host.table, NO_BLOCKS);
+        let Ok(update) = host.replica.commit(increases, &host.table);
         host.store(&update);
         self.increments += 1;
         self.flush(at, net);
@@ -159,9 +155,13 @@ impl Driver for Counter {
         match packet {
             Packet::Message(connection, message) if self.is_open(from, at, connection) => {
                 let name = self.name(from);
-                let origin = (&*name, connection, from as Incarnation);
+                let origin = Origin {
+                    node: &name,
+                    connection,
+                    incarnation: from as Incarnation,
+                };
                 let Host { replica, table, .. } = &mut self.hosts[at];
-                let Ok((update, reply)) = replica.receive(origin, message, table, NO_BLOCKS);
+                let Ok((update, reply)) = replica.receive(origin, message, table);
                 self.hosts[at].store(&update);
                 net.send(at, from, Packet::Reply(connection, reply));
             }

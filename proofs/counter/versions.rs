@@ -19,7 +19,7 @@ concord_systems::counter_version!(counter_writer;
     #[variant(total_wraps, "A commit keeps only the low 32 bits of the total.",
         { self.total.saturating_add(amount) } => { self.total.saturating_add(amount) % (1 << 32) })]
     #[variant(priority_wraps, "The priority after the greatest one is 0.",
-        { self.priority.max(height).saturating_add(1) } => { self.priority.max(height).wrapping_add(1) })]
+        { self.priority.saturating_add(1) } => { self.priority.wrapping_add(1) })]
     #[variant(no_tie_break, "A merge compares only priorities, which are equal once they saturate.",
         { self.max(other) } => { if other.priority > self.priority { other } else { self } })]
     pub mod converging {
@@ -39,11 +39,9 @@ concord_systems::counter_version!(counter_writer;
             pub generation: u64,
         }
 
-        /// A commit, while the block log has any height.
         #[derive(Clone, PartialEq)]
         pub struct Commit {
             pub amount: u64,
-            pub height: u64,
         }
 
         /// Returns the letters of a writer's store key.
@@ -69,7 +67,7 @@ concord_systems::counter_version!(counter_writer;
 
             fn update(&mut self, me: Writer, commit: &Commit) {
                 self.0.update(key(me), |version| {
-                    *version = version.after_commit(commit.amount, commit.height)
+                    *version = version.after_commit(commit.amount)
                 });
             }
 
@@ -103,7 +101,7 @@ concord_systems::counter_version!(counter_writer;
                     "counted_exactly_once",
                     after.value() == before.value() + i128::from(commit.amount),
                 );
-                let exceeded = self.0.get(key(me)).priority.max(commit.height);
+                let exceeded = self.0.get(key(me)).priority;
                 ensure(
                     "priority_rises",
                     exceeded == u64::MAX || after.0.get(key(me)).priority > exceeded,

@@ -23,8 +23,8 @@ mod trace_file;
 
 pub use cluster::{ClusterError, ClusterName};
 pub use counter::{
-    Address, Applied, CallError, CommitError, Counter, Durability, Ids, Network, Offline,
-    OpenError, SharedCounter, SharedWriter, Unreachable,
+    Applied, CallError, CommitError, CounterTables, Durability, Offline, OpenError, SharedCounter,
+    SharedWriter,
 };
 pub use database::Database;
 pub use database::schema::{Flaw, Schema};

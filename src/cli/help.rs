@@ -28,7 +28,7 @@ const HEADINGS: [(&str, &str); 7] = [
         "verbose quiet format junit html out states show hide coverage components save-queries trace metrics",
     ),
     ("Authentication", "ca cert key"),
-    ("Storage", "durability resume keep-blocks accept-loss"),
+    ("Storage", "durability resume accept-loss"),
 ];
 
 /// The flags that `-h` only names, if a subcommand has more than [`MAX_FLAGS`].
@@ -36,7 +36,7 @@ const RARE: &str = "\
     faults no-faults partition deadlock safety-only no-comparisons may-stop allow strict only-marked-final monotonic-reads initial hidden \
     max-hidden method symmetry exact exhaustive fingerprint-seed wide-fingerprints seed keep-going fail-fast checkpoint hosts process workers \
     query-timeout max-states disk threads max-pipe max-clients cache deadline live-deadline states show hide \
-    save-queries trace resume keep-blocks accept-loss cluster batch depth node-timeout operations loss churn partitions \
+    save-queries trace resume accept-loss cluster batch depth node-timeout operations loss churn partitions \
     reference plot ca cert key";
 
 /// The number of flags that fit on one screen.

@@ -4,7 +4,7 @@ use std::hint::black_box;
 
 use concord::systems::counter::shell::Live;
 use concord::systems::counter::transfer::{
-    Cache, Capacity, Config, Entries, Memtable, Message, Replica, Version,
+    Cache, Capacity, Config, Entries, Memtable, Message, Origin, Replica, Version,
 };
 use concord::systems::counter::{DataKey, Direction, Generation, Totals};
 
@@ -70,8 +70,7 @@ fn merge_into_cached_counters_allocates_nothing_for_an_entry() {
     let config = Config::new("a", Generation([1; 16]));
     let mut cache = Cache::new(&config, Capacity::of_bytes(1 << 20));
     let table = Memtable::default();
-    let Ok(mut replica) = Replica::<u64>::open(config, Default::default(), &table);
-    replica.pruned();
+    let mut replica = Replica::new(config);
     let allocations = [1, 2].map(|total| {
         let version = Version {
             priority: total,
@@ -85,8 +84,17 @@ fn merge_into_cached_counters_allocates_nothing_for_an_entry() {
                 entries,
                 depth: None,
             };
-            let Ok((merge, _)) =
-                replica.receive_cached(("b", 0, 0), message, None, &mut cache, &table, |_| 0);
+            let Ok((merge, _)) = replica.receive_cached(
+                Origin {
+                    node: "b",
+                    connection: 0,
+                    incarnation: 0,
+                },
+                message,
+                None,
+                &mut cache,
+                &table,
+            );
             black_box(merge.record());
             cache.raise(&merge);
         });

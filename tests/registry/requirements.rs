@@ -58,11 +58,18 @@ const PROOFS: &[(&str, &str)] = &[
     ("pullsync/merge", "intervals_normal intervals_grow"),
 ];
 
+const ONLY_BLOCKS: &str = "It concerns the blocks of upstream's design, which nodes do not have.";
+
 /// The requirements that no model of a current core checks, with the reason.
-const EXEMPT: &[(&str, &str)] = &[(
-    "CTR-L4",
-    "It concerns calls that wait. A call of the current core is one step, so waiting is up to the shell and the adapter.",
-)];
+const EXEMPT: &[(&str, &str)] = &[
+    ("CTR-S12", ONLY_BLOCKS),
+    ("CTR-S13", ONLY_BLOCKS),
+    ("CTR-S16", ONLY_BLOCKS),
+    (
+        "CTR-L4",
+        "It concerns calls that wait. A call of the current core is one step, so waiting is up to the shell and the adapter.",
+    ),
+];
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))

@@ -18,7 +18,6 @@ const SMALLER_BOUNDS: &[(&str, &str, u64)] = &[
     ("counter/backups", "closes", 0),
     ("counter/log", "crashes", 1),
     ("counter/log", "appends", 1),
-    ("counter/mixed", "crashes", 0),
     ("counter/network", "data_losses", 0),
     ("counter/periodic", "appends", 1),
     ("counter/publication", "calls", 2),

@@ -6,36 +6,32 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
+use concord_systems::counter::process::Flush;
 use concord_systems::counter::shell::{Counted, GroupCommit};
-use concord_systems::merkle::driver::Backend;
-use concord_systems::merkle::{Disk, Write};
 use thiserror::Error;
 
-use super::archive::Store;
 use super::engine::Engine;
 use super::failure::CallError;
-use super::network::{Ids, Network};
 use super::signals::Signals;
-use crate::error::Error;
 use crate::threads::locked;
 
 /// A failure to commit counts, or the refusal of a count: see [`CommitError::is_counted`].
-#[derive(Debug, Error)]
+#[derive(Clone, Debug, Error)]
 #[error("{}{reason}", if *is_counted { "counted, not known to be durable: " } else { "" })]
-pub struct CommitError<E: std::error::Error + 'static = Error> {
-    reason: Arc<CallError<E>>,
+pub struct CommitError {
+    reason: Arc<CallError>,
     is_counted: bool,
 }
 
-impl<E: std::error::Error> CommitError<E> {
-    pub(super) fn failed(reason: CallError<E>) -> Self {
+impl CommitError {
+    pub(super) fn failed(reason: CallError) -> Self {
         Self {
             reason: Arc::new(reason),
             is_counted: true,
         }
     }
 
-    pub(super) fn refused(reason: CallError<E>) -> Self {
+    pub(super) fn refused(reason: CallError) -> Self {
         Self {
             reason: Arc::new(reason),
             is_counted: false,
@@ -49,32 +45,22 @@ impl<E: std::error::Error> CommitError<E> {
     }
 
     /// Returns the reason for the failure or the refusal.
-    pub fn reason(&self) -> &CallError<E> {
+    pub fn reason(&self) -> &CallError {
         &self.reason
     }
 }
 
-// Not derived, since that would require `E: Clone`.
-impl<E: std::error::Error> Clone for CommitError<E> {
-    fn clone(&self) -> Self {
-        Self {
-            reason: Arc::clone(&self.reason),
-            is_counted: self.is_counted,
-        }
-    }
-}
-
-/// Writes these totals and all staged changes. If `syncs` is set, returns once they and all earlier ones are durable.
+/// Writes these totals and all staged changes. With [`Flush::Synced`], returns once they and all earlier ones are durable.
 /// `failure` has the error of the first failed commit, which later ones repeat.
-pub(super) fn commit<B: Backend<Disk<Ids>, Write<Ids>>, N: Network>(
-    shared: &Mutex<Engine<B, N>>,
+pub(super) fn commit(
+    shared: &Mutex<Engine>,
     signals: &Signals,
-    failure: &OnceLock<CommitError<B::Error>>,
+    failure: &OnceLock<CommitError>,
     totals: &[Counted],
-    syncs: bool,
-) -> Result<(), CommitError<B::Error>> {
+    flush: Flush,
+) -> Result<(), CommitError> {
     // The caller holds the lock, so that another caller who is refused finds the cause.
-    let fail = |engine: &Engine<B, N>, error| {
+    let fail = |engine: &Engine, error| {
         let cause = engine
             .storage
             .store
@@ -90,63 +76,55 @@ pub(super) fn commit<B: Backend<Disk<Ids>, Write<Ids>>, N: Network>(
     if let Some(failure) = failure.get() {
         return Err(failure.clone());
     }
-    let committed = catch_unwind(AssertUnwindSafe(|| engine.commit(totals, syncs)));
+    let committed = catch_unwind(AssertUnwindSafe(|| engine.commit(totals, flush)));
     let committed = committed.unwrap_or_else(|panic| {
         engine.staging.alerts.stop();
         fail(&engine, CallError::Stopped);
         resume_unwind(panic)
     });
     committed.map_err(|error| fail(&engine, error.into()))?;
-    if !syncs {
+    if flush == Flush::Written {
         return Ok(());
     }
     sync_log(shared, engine).map_err(|error| fail(&locked(shared), error))
 }
 
 /// Unlocks the engine, and then syncs its log if that has unsynced records.
-pub(super) fn sync_log<B: Backend<Disk<Ids>, Write<Ids>>, N>(
-    shared: &Mutex<Engine<B, N>>,
-    engine: MutexGuard<'_, Engine<B, N>>,
-) -> Result<(), CallError<B::Error>> {
-    let unsynced = engine
-        .storage
-        .store
-        .database()
-        .and_then(Store::unsynced_log);
+pub(super) fn sync_log(
+    shared: &Mutex<Engine>,
+    engine: MutexGuard<'_, Engine>,
+) -> Result<(), CallError> {
+    let unsynced = engine.storage.store.disk.unsynced_log();
     drop(engine);
     let Some(Err(error)) = unsynced.map(|file| file.sync_log()) else {
         return Ok(());
     };
     let mut engine = locked(shared);
-    let failed = engine
-        .storage
-        .store
-        .on_store(|store| Err(store.fail_log(error)));
-    Ok(engine.check_write(failed)?)
+    let failed = engine.storage.store.disk.fail_log(error);
+    Ok(engine.check_write(Err(failed))?)
 }
 
 /// Makes the given totals and all staged changes durable.
-pub(super) type WriteTotals<E> =
-    Box<dyn Fn(&[Counted]) -> Result<(), CommitError<E>> + Send + Sync>;
+pub(super) type WriteTotals = Box<dyn Fn(&[Counted]) -> Result<(), CommitError> + Send + Sync>;
 
 /// A group commit of the in-memory counts, which also writes the staged amounts and actions.
-pub(super) type Commit<E> = GroupCommit<CommitError<E>, WriteTotals<E>>;
+pub(super) type Commit = GroupCommit<CommitError, WriteTotals>;
 
-type FailureHandler<E> = Box<dyn Fn(&CallError<E>) + Send + Sync>;
+type FailureHandler = Box<dyn Fn(&CallError) + Send + Sync>;
 
 /// A thread that commits periodically, until a commit fails or the timer is dropped.
-pub(super) struct Timer<E: std::error::Error + 'static> {
+pub(super) struct Timer {
     stop: Option<Sender<()>>,
     thread: Option<JoinHandle<()>>,
     /// Called on the timer's thread if a commit fails. It must not own the counter, whose drop joins that thread.
-    pub(super) on_failure: Arc<OnceLock<FailureHandler<E>>>,
+    pub(super) on_failure: Arc<OnceLock<FailureHandler>>,
 }
 
-impl<E: std::error::Error + Send + Sync + 'static> Timer<E> {
-    pub(super) fn start(commit: &Arc<Commit<E>>, period: Duration) -> Self {
+impl Timer {
+    pub(super) fn start(commit: &Arc<Commit>, period: Duration) -> Self {
         let (stop, stopped) = channel::<()>();
         let commit = Arc::clone(commit);
-        let on_failure = Arc::new(OnceLock::<FailureHandler<E>>::new());
+        let on_failure = Arc::new(OnceLock::<FailureHandler>::new());
         let handler = Arc::clone(&on_failure);
         let thread = thread::spawn(move || {
             while stopped.recv_timeout(period) == Err(RecvTimeoutError::Timeout) {
@@ -164,7 +142,7 @@ impl<E: std::error::Error + Send + Sync + 'static> Timer<E> {
     }
 }
 
-impl<E: std::error::Error + 'static> Drop for Timer<E> {
+impl Drop for Timer {
     fn drop(&mut self) {
         self.stop = None;
         if let Some(thread) = self.thread.take() {

@@ -1,8 +1,8 @@
 //! The errors of a counter, which say whether the failed call was applied.
 
+use concord_systems::counter::process;
 #[doc(inline)]
 pub use concord_systems::counter::process::Applied;
-use concord_systems::counter::{Failure, process};
 use thiserror::Error;
 
 use crate::cluster::ClusterError;
@@ -11,7 +11,7 @@ use crate::error::Error;
 /// An error opening a counter. Nothing was changed.
 #[derive(Debug, Error)]
 #[non_exhaustive]
-pub enum OpenError<E: std::error::Error = Error> {
+pub enum OpenError {
     /// The node id cannot be part of a key.
     #[error("node id {0:?}: expected a non-empty string without a slash, other than `.` and `..`")]
     Node(String),
@@ -20,7 +20,7 @@ pub enum OpenError<E: std::error::Error = Error> {
     Random(getrandom::Error),
     /// The database could not be opened or read.
     #[error(transparent)]
-    Database(E),
+    Database(Error),
     /// The store belongs to another cluster.
     #[error(transparent)]
     Cluster(ClusterError),
@@ -29,17 +29,14 @@ pub enum OpenError<E: std::error::Error = Error> {
 /// An error from a call on a counter. It says whether the call changed anything.
 #[derive(Debug, Error)]
 #[non_exhaustive]
-pub enum CallError<E: std::error::Error = Error> {
-    /// The counter's state machine rejected or failed the call; the `Failure` says whether the call was applied.
-    #[error(transparent)]
-    Failed(Failure),
+pub enum CallError {
     /// The database failed; the counter must be reopened.
     #[error("{applied}: {source}; open the counter again")]
     Database {
         /// Whether the call took effect before the database failed.
         applied: Applied,
         /// The database error.
-        source: E,
+        source: Error,
     },
     /// The database failed in an earlier call, or the counter is closed.
     #[error(
@@ -66,9 +63,8 @@ pub enum CallError<E: std::error::Error = Error> {
     Repairing,
 }
 
-#[doc(hidden)]
-impl<E: std::error::Error> From<process::Error<E>> for CallError<E> {
-    fn from(error: process::Error<E>) -> Self {
+impl From<process::Error<Error>> for CallError {
+    fn from(error: process::Error<Error>) -> Self {
         match error {
             process::Error::Store(applied, source) => Self::Database { applied, source },
             process::Error::Stopped => Self::Stopped,

@@ -3,10 +3,9 @@
 use concord_systems::counter::transfer::{Replay, Version};
 use redb::WriteTransaction;
 
-use super::network::Ids;
+use super::{PostIds, tables};
 use crate::database::runs::Filters;
 use crate::database::schema::Flaw;
-use crate::merkle::MerkleTables;
 use crate::stats::{decode_changes, write_local};
 
 /// The minimum number of entries that a recovery collects before it writes them.
@@ -22,15 +21,15 @@ pub(super) fn apply<'a>(
     actions: &[Vec<u8>],
     filters: Option<&Filters>,
 ) -> Result<(), redb::Error> {
-    MerkleTables::<Ids>::write_versions(to, entries, filters)?;
+    tables::write_versions(to, entries, filters)?;
     actions.iter().try_for_each(|action| {
         let malformed = || redb::Error::Corrupted("a logged action is malformed".into());
-        write_local::<Ids>(to, &decode_changes(action).ok_or_else(malformed)?)
+        write_local::<PostIds>(to, &decode_changes(action).ok_or_else(malformed)?)
     })
 }
 
 /// Applies the records that a crash left.
-pub(crate) fn replay(
+pub(super) fn replay(
     to: &WriteTransaction,
     records: &mut dyn Iterator<Item = &[u8]>,
 ) -> Result<(), Flaw> {

@@ -5,9 +5,9 @@ use std::path::Path;
 use concord_systems::counter::Generation;
 use concord_systems::merkle::driver::Backend as _;
 
-use super::archive::Store;
 use super::failure::OpenError;
-use super::ticket;
+use super::tables::Store;
+use super::{migration, ticket};
 use crate::cluster::ClusterName;
 use crate::database::schema::{read_cluster, write_cluster};
 use crate::error::Error;
@@ -39,8 +39,9 @@ pub(super) fn open(
     let mut fresh = [0; 16];
     getrandom::fill(&mut fresh).map_err(OpenError::Random)?;
     let mut store = open_store(path).map_err(OpenError::Database)?;
-    // This precedes the redemption, so that a refusal leaves the ticket valid.
+    // This precedes the migration and the redemption, so that a refusal leaves the store and its ticket as they are.
     let cluster = join_cluster(&mut store, cluster)?;
+    migration::migrate(&mut store).map_err(OpenError::Database)?;
     let wants_ticket = resume && ticket::is_trusted(path);
     let (recorded, is_redeemed) = match resume {
         true => ticket::redeem(&store).map_err(OpenError::Database)?,

@@ -1,36 +1,35 @@
 //! The replicated counter, made durable in an embedded database.
 //!
-//! [`SharedCounter`] runs the current core for all threads of a process, and a [`Node`] also replicates it with peers.
-//! [`Counter`] runs the reference core on one thread, and keeps a block for every increment.
+//! [`SharedCounter`] runs a [`Process`](concord_systems::counter::process::Process) for all threads of a program, and a
+//! [`Node`] also replicates it with peers.
 
-mod archive;
 mod commit;
-mod compat;
 mod engine;
 mod failure;
 mod fold;
 mod generation;
 mod memory;
-mod network;
+mod migration;
 mod node;
 mod publication;
 mod repair;
 mod shared;
 mod signals;
 mod storage;
+mod tables;
 mod ticket;
 mod writer;
 
 pub use commit::CommitError;
-pub use compat::Counter;
-#[doc(hidden)]
 pub use concord_systems::counter::process::{Cursor, Page};
 pub use failure::{Applied, CallError, OpenError};
-pub(crate) use fold::replay;
-pub use network::{Address, Ids, Network, Offline, Unreachable};
 pub use node::{
-    Announcer, Config, Event, Limits, Node, NodeCounter, NodeError, Options, PostError, Posts,
-    RequestError, Requests, Status, Traffic,
+    Config, Event, Limits, Node, NodeError, Options, PostError, Posts, RequestError, Requests,
+    Status, Traffic,
 };
-pub use shared::{Durability, SharedCounter};
+pub use shared::{Durability, Offline, SharedCounter};
+pub use tables::CounterTables;
 pub use writer::SharedWriter;
+
+/// The identifier types of the statistics of posts. Their replicated store is not used, so its addresses do not matter.
+type PostIds = concord_systems::counter::Text<u32>;

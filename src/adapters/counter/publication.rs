@@ -3,12 +3,9 @@
 use std::time::{Duration, Instant};
 
 use concord_systems::counter::transfer::Sweep;
-use concord_systems::merkle::driver::Backend;
-use concord_systems::merkle::{Disk, Write};
 
 use super::engine::Engine;
 use super::failure::CallError;
-use super::network::Ids;
 use super::signals::SLICE_PAUSE;
 
 /// The bounds of the time between two sweeps that publish this process's commits to its peers.
@@ -36,9 +33,9 @@ impl Publication {
     }
 }
 
-impl<B: Backend<Disk<Ids>, Write<Ids>>, N> Engine<B, N> {
+impl Engine {
     /// Publishes a slice for the peers if one is due. Returns the time at which to call it again, if any.
-    pub(super) fn publish_if_due(&mut self) -> Result<Option<Instant>, CallError<B::Error>> {
+    pub(super) fn publish_if_due(&mut self) -> Result<Option<Instant>, CallError> {
         if self.staging.cache().unpublished_bytes() == 0 {
             return Ok(None);
         }

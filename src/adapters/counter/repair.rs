@@ -8,16 +8,14 @@ use redb::{
     ReadableTable as _, TableDefinition, TableError, TableHandle as _, Value as _, WriteTransaction,
 };
 
-use super::archive::Store;
 use super::fold;
 use super::memory::Memory;
-use super::network::Ids;
+use super::tables::{self, Store};
 use super::ticket::TICKET;
 use crate::database::salvage::{Gap, Salvage};
 use crate::database::schema::{Flaw, META};
 use crate::error::Error;
 use crate::integrity::{Event, OnDamage};
-use crate::merkle::MerkleTables;
 use crate::stats::salvage_local;
 
 /// The bounds of a [`KeyRange`].
@@ -29,13 +27,19 @@ const LOST: TableDefinition<'_, Bounds, ()> = TableDefinition::new("lost");
 /// Opens or creates the file of a counter without peers, which refuses both damage and an unfinished repair.
 pub(super) fn open_intact(path: &Path) -> Result<Store, Error> {
     let store = Store::open_working(path, Memory::DEFAULT.pages())?;
-    if read_lost(&store)?.is_some_and(|lost| !lost.is_empty()) {
+    ensure_repaired(&store)?;
+    Ok(store)
+}
+
+/// Fails if the store lacks entries that only peers can supply.
+pub(super) fn ensure_repaired(store: &Store) -> Result<(), Error> {
+    if read_lost(store)?.is_some_and(|lost| !lost.is_empty()) {
         return Err(store.damaged(
             "entries are lost, and only a node can finish their repair: start one with its peers, or with \
              --accept-loss",
         ));
     }
-    Ok(store)
+    Ok(())
 }
 
 /// Opens or creates the file of a node. Rebuilds a damaged file if `on_damage` allows it.
@@ -77,7 +81,7 @@ fn fill(old: &Salvage, new: &WriteTransaction, on_damage: OnDamage) -> Result<()
         ));
     }
     fold::apply(new, std::iter::empty(), &log.replay.local, None)?;
-    let gaps = MerkleTables::<Ids>::salvage(old, log.replay.entries, new)?.into_iter();
+    let gaps = tables::salvage(old, log.replay.entries, new)?.into_iter();
     let gaps = gaps.chain(log.has_lost_entries.then(Gap::default));
     let gaps = gaps.map(|Gap { after, before }| KeyRange { after, before });
     let rebuild = Rebuild::plan(salvage_lost(old), gaps.collect(), None);

@@ -9,31 +9,25 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
-use concord_systems::counter::process::{Options, Process, Staging, SyncPolicy};
+use concord_systems::counter::process::{Flush, Options, Process, Staging, SyncPolicy};
 use concord_systems::counter::shell::{GroupCommit, Handle, Live, LocalHandle, Reader};
-use concord_systems::counter::transfer::{Config, Retention};
+use concord_systems::counter::transfer::{Config, Entries};
 use concord_systems::counter::{DataKey, Direction, Generation};
-use concord_systems::merkle::driver::Backend;
-use concord_systems::merkle::{self, Disk, Exchanged, Write};
 
-use super::archive::Archive;
 use super::commit::{self, Commit, CommitError, Timer, WriteTotals};
-use super::compat::{Progress, Source, blocks_below, fetched};
 use super::engine::Engine;
 use super::failure::{CallError, OpenError};
 use super::generation::{self, fit};
 use super::memory::Memory;
-use super::network::{Address, Ids, Network};
-use super::node::Recorder;
+use super::migration::migrate;
 use super::publication::Publication;
-use super::repair::open_intact;
+use super::repair::{ensure_repaired, open_intact};
 use super::signals::Signals;
 use super::storage::Storage;
+use super::tables::CounterTables;
 use super::writer::SharedWriter;
 use crate::cluster::ClusterName;
 use crate::database::Database;
-use crate::merkle::MerkleTables;
-use crate::threads::locked;
 
 /// When increments become durable, and so how many a crash can lose.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -50,11 +44,26 @@ pub enum Durability {
     OnDemand,
 }
 
+/// Says that a [`SharedCounter`] opens without peers. A [`Node`](super::Node) has one that replicates.
+#[derive(Clone, Copy, Debug)]
+pub struct Offline;
+
 /// A durable counter shared by the threads of a process. Each open starts a new incarnation of the node.
 ///
-/// It stores one entry per sub-counter, and blocks only if its [`Network`] needs them, if it has merged blocks of
-/// other nodes, or once one of `heads`, `announcements`, `receive` and `repair` was called. Otherwise its first commit
-/// removes the blocks that the file has.
+/// ```
+/// # mod concord { pub use concord_adapters as adapters; }
+/// use concord::adapters::{Durability, Offline, SharedCounter};
+///
+/// let folder = tempfile::tempdir()?;
+/// let open = |name| SharedCounter::open(folder.path().join(name), name, Offline, Durability::EachIncrement);
+/// let (a, b) = (open("a")?, open("b")?);
+/// a.writer().increment("likes")?;
+/// b.writer().increment("likes")?;
+///
+/// b.merge(a.snapshot()?)?;
+/// assert_eq!(b.read("likes"), 2);
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 ///
 /// The keys of its handles, writers and readers stay in memory, and each commit scans their counts. For an unbounded
 /// number of keys, use the [`Requests`](super::Requests) of a node.
@@ -62,29 +71,24 @@ pub enum Durability {
 /// The first failed commit *stops* the counter, under every [`Durability`]: from then on, writers refuse to count.
 ///
 /// If dropped without [`SharedCounter::close`], it commits once more and ignores any error.
-pub struct SharedCounter<B, N>
-where
-    B: Backend<Disk<Ids>, Write<Ids>>,
-{
+pub struct SharedCounter {
     pub(super) staging: Arc<Staging>,
-    engine: Arc<Mutex<Engine<B, N>>>,
+    engine: Arc<Mutex<Engine>>,
     pub(super) signals: Arc<Signals>,
-    /// Held during an announcement or a repair, so that only one runs at a time.
-    pub(super) exchange: Mutex<()>,
-    commit: Arc<Commit<B::Error>>,
+    commit: Arc<Commit>,
     pub(super) durability: Durability,
-    pub(super) timer: Option<Timer<B::Error>>,
+    pub(super) timer: Option<Timer>,
     /// The error of the first failed commit, which later commits repeat.
-    failure: Arc<OnceLock<CommitError<B::Error>>>,
+    failure: Arc<OnceLock<CommitError>>,
     /// The error of the first failed write, which may have been that of a merge or a fold.
-    failed_write: Arc<OnceLock<CommitError<B::Error>>>,
+    failed_write: Arc<OnceLock<CommitError>>,
     /// The cluster name that the store records.
     pub(super) cluster: Option<ClusterName>,
     /// The generation found in the store, if the counter was opened with `resume`.
     pub(super) recorded: Option<Generation>,
 }
 
-impl<N: Network + Send + 'static> SharedCounter<Database<MerkleTables<Ids>>, N> {
+impl SharedCounter {
     /// Opens or creates the counter in this file, with a fresh generation (CTR-5, CTR-12).
     ///
     /// # Errors
@@ -92,52 +96,49 @@ impl<N: Network + Send + 'static> SharedCounter<Database<MerkleTables<Ids>>, N> 
     pub fn open(
         path: impl AsRef<Path>,
         node: &str,
-        network: N,
+        _: Offline,
         durability: Durability,
     ) -> Result<Self, OpenError> {
         let opened = generation::open(path.as_ref(), node, false, None, &open_intact)?;
-        Self::on_file(opened, node, network, durability, Memory::DEFAULT, 0)
+        Self::on_file(opened, node, durability, Memory::DEFAULT, 0)
     }
 
-    /// Like [`SharedCounter::open`], but continues the store's generation if that is safe: see
-    /// [`Counter::resume`](super::Counter::resume).
+    /// Like [`SharedCounter::open`], but continues the store's generation if that is safe (CTR-21): the store was
+    /// resumed and closed since the machine started, and no copy of it was resumed since. The store then does not grow
+    /// with the number of restarts.
     ///
     /// # Errors
     /// See [`OpenError`]. A store that is damaged, or whose repair is unfinished, cannot be opened.
     pub fn resume(
         path: impl AsRef<Path>,
         node: &str,
-        network: N,
+        _: Offline,
         durability: Durability,
     ) -> Result<Self, OpenError> {
         let opened = generation::open(path.as_ref(), node, true, None, &open_intact)?;
-        Self::on_file(opened, node, network, durability, Memory::DEFAULT, 0)
+        Self::on_file(opened, node, durability, Memory::DEFAULT, 0)
     }
 
-    /// Like [`SharedCounter::on`], but writes through the store's log as a node does, and has `cache` bytes of memory.
-    /// For tests on a simulated disk.
-    #[doc(hidden)]
-    pub fn on_store(
-        store: Database<MerkleTables<Ids>>,
+    /// Opens a counter on a database that is already open, such as one [on custom storage](Database::with_backend),
+    /// with `cache_bytes` of memory for its keys. The generation in `config` must never have been used before.
+    ///
+    /// # Errors
+    /// If the node id is invalid, the database cannot be read, or its repair is unfinished.
+    pub fn on(
+        mut store: Database<CounterTables>,
         config: Config,
-        network: N,
-        cache: usize,
+        durability: Durability,
+        cache_bytes: usize,
     ) -> Result<Self, OpenError> {
-        let archive = Some(Archive::OF_STORE);
-        Self::new(
-            store,
-            archive,
-            config,
-            network,
-            Durability::OnDemand,
-            Memory(cache),
-        )
+        fit(&config.node).map_err(OpenError::Node)?;
+        ensure_repaired(&store).map_err(OpenError::Database)?;
+        migrate(&mut store).map_err(OpenError::Database)?;
+        Self::new(store, Options::new(config), durability, Memory(cache_bytes))
     }
 
     pub(super) fn on_file(
         opened: generation::Opened,
         node: &str,
-        network: N,
         durability: Durability,
         memory: Memory,
         peers: usize,
@@ -145,69 +146,36 @@ impl<N: Network + Send + 'static> SharedCounter<Database<MerkleTables<Ids>>, N> 
         let mut config = Config::new(node, opened.generation);
         config.max_pending_bytes = config.max_pending_bytes.max(memory.queue(peers));
         config.is_resumed = opened.is_resumed;
-        let archive = Some(Archive::OF_STORE);
-        let mut counter = Self::new(opened.store, archive, config, network, durability, memory)?;
+        let options = Options {
+            issues_ticket: opened.wants_ticket,
+            ..Options::new(config)
+        };
+        let mut counter = Self::new(opened.store, options, durability, memory)?;
         counter.recorded = opened.recorded;
         counter.cluster = opened.cluster;
-        if opened.wants_ticket {
-            counter.locked().want_ticket();
-        }
         Ok(counter)
-    }
-}
-
-impl<B, N> SharedCounter<B, N>
-where
-    B: Backend<Disk<Ids>, Write<Ids>> + Send + 'static,
-    N: Network + Send + 'static,
-{
-    /// Opens a shared counter on a custom storage backend. The generation must never have been used before.
-    ///
-    /// # Errors
-    /// If the node id is invalid or the disk cannot be read.
-    pub fn on(
-        disk: B,
-        node: &str,
-        generation: Generation,
-        network: N,
-        durability: Durability,
-    ) -> Result<Self, OpenError<B::Error>> {
-        fit(node).map_err(OpenError::Node)?;
-        Self::new(
-            disk,
-            None,
-            Config::new(node, generation),
-            network,
-            durability,
-            Memory::DEFAULT,
-        )
     }
 
     fn new(
-        mut disk: B,
-        archive: Option<Archive<B, B::Error>>,
-        config: Config,
-        network: N,
+        disk: Database<CounterTables>,
+        options: Options,
         durability: Durability,
         memory: Memory,
-    ) -> Result<Self, OpenError<B::Error>> {
-        let image = disk.load().map_err(OpenError::Database)?;
-        let needs_blocks = network.needs_blocks();
-        let store = Storage::new(disk, archive, &image, &config, memory, network);
+    ) -> Result<Self, OpenError> {
+        let store = Storage::new(disk, &options.config, memory);
         let signals = Arc::clone(&store.signals);
         let failed_write = Arc::clone(&store.failed_write);
         let options = Options {
-            config,
             budget: memory.budget(),
             syncs: match durability {
                 Durability::EachIncrement => SyncPolicy::EachCount,
                 Durability::Every(_) => SyncPolicy::Periodic,
                 Durability::OnDemand => SyncPolicy::OnDemand,
             },
-            needs_blocks,
+            ..options
         };
         let live = Live::new();
-        let process = Process::open(store, image, options, live.clone());
+        let process = Process::open(store, options, live.clone());
         let process = process.map_err(OpenError::Database)?;
         let staging = Arc::clone(&process.staging);
         let engine = Arc::new(Mutex::new(Engine {
@@ -216,10 +184,16 @@ where
         }));
         let writing = Arc::clone(&engine);
         let writing_signals = Arc::clone(&signals);
-        let failure = Arc::new(OnceLock::<CommitError<B::Error>>::new());
+        let failure = Arc::new(OnceLock::<CommitError>::new());
         let first_failure = Arc::clone(&failure);
-        let write: WriteTotals<B::Error> = Box::new(move |totals| {
-            commit::commit(&writing, &writing_signals, &first_failure, totals, true)
+        let write: WriteTotals = Box::new(move |totals| {
+            commit::commit(
+                &writing,
+                &writing_signals,
+                &first_failure,
+                totals,
+                Flush::Synced,
+            )
         });
         let commit = Arc::new(GroupCommit::new(live, write).always_writing());
         let timer = match durability {
@@ -230,7 +204,6 @@ where
             staging,
             engine,
             signals,
-            exchange: Mutex::new(()),
             commit,
             durability,
             timer,
@@ -242,7 +215,7 @@ where
     }
 
     /// Returns a reader for a key, after loading its sums if this is its first read.
-    pub(super) fn know(&self, name: &str) -> Result<Reader, CallError<B::Error>> {
+    pub(super) fn know(&self, name: &str) -> Result<Reader, CallError> {
         if let Some(reader) = self.staging.live().loaded(name) {
             return Ok(reader);
         }
@@ -252,7 +225,7 @@ where
     }
 
     /// Fails if the value of a key could depend on entries that the node has lost and not yet fetched again.
-    pub(super) fn ensure_readable(&self, key: &str) -> Result<(), CallError<B::Error>> {
+    pub(super) fn ensure_readable(&self, key: &str) -> Result<(), CallError> {
         let is_refused = self.signals.is_repairing.load(Relaxed)
             && self.locked().replica.refuses_read(&DataKey::new(key));
         if is_refused {
@@ -269,20 +242,20 @@ where
 
     /// Returns the error of the first failed commit, including a background commit under [`Durability::Every`]. If
     /// another write has stopped the counter, such as that of a merge, returns its error.
-    pub fn failure(&self) -> Option<&CallError<B::Error>> {
+    pub fn failure(&self) -> Option<&CallError> {
         let failure = self.failure.get().or(self.failed_write.get());
         failure.map(CommitError::reason)
     }
 
     /// Returns a writer with which one thread counts by key.
-    pub fn writer(&self) -> SharedWriter<B> {
+    pub fn writer(&self) -> SharedWriter {
         let waits = self.durability == Durability::EachIncrement;
         SharedWriter {
             writer: self.staging.live().writer(),
             commit: waits.then(|| Arc::clone(&self.commit)),
             alerts: Arc::clone(&self.staging.alerts),
             live: self.staging.live().clone(),
-            engine: Arc::<Mutex<Engine<B, N>>>::downgrade(&self.engine),
+            engine: Arc::downgrade(&self.engine),
         }
     }
 
@@ -336,7 +309,7 @@ where
     ///
     /// # Errors
     /// If the database cannot be read, or with [`CallError::Repairing`].
-    pub fn try_read(&self, key: &str) -> Result<u64, CallError<B::Error>> {
+    pub fn try_read(&self, key: &str) -> Result<u64, CallError> {
         self.ensure_readable(key)?;
         self.know(key).map(|reader| reader.value())
     }
@@ -346,17 +319,23 @@ where
     ///
     /// # Errors
     /// See [`CommitError`].
-    pub fn commit(&self) -> Result<(), CommitError<B::Error>> {
+    pub fn commit(&self) -> Result<(), CommitError> {
         self.commit.wait()
     }
 
     /// Writes the staged counts to the log without a sync, so that they survive a crash of the process.
-    pub(super) fn write_staged(&self) -> Result<(), CommitError<B::Error>> {
-        commit::commit(&self.engine, &self.signals, &self.failure, &[], false)
+    pub(super) fn write_staged(&self) -> Result<(), CommitError> {
+        commit::commit(
+            &self.engine,
+            &self.signals,
+            &self.failure,
+            &[],
+            Flush::Written,
+        )
     }
 
     /// Makes the log durable, without holding the engine's lock meanwhile.
-    pub(super) fn sync_log(&self) -> Result<(), CallError<B::Error>> {
+    pub(super) fn sync_log(&self) -> Result<(), CallError> {
         commit::sync_log(&self.engine, self.locked())
     }
 
@@ -365,117 +344,33 @@ where
         self.locked().replica.config().generation
     }
 
-    /// Returns the heads that the re-announcement timer should announce now (spec section 6).
-    pub fn announcements(&self) -> Vec<Address> {
-        self.with_blocks().announcements()
+    /// Commits, and returns all entries. They convert to a `CounterDelta`, or another counter can [merge](Self::merge) them.
+    ///
+    /// # Errors
+    /// If the commit fails, or the counter has stopped.
+    pub fn snapshot(&self) -> Result<Entries, CommitError> {
+        self.commit()?;
+        let entries = self.locked().snapshot();
+        entries.map_err(|error| CommitError::refused(error.into()))
     }
 
-    /// Returns the encoding of a stored block, to serve a peer's request.
-    pub fn block(&self, address: &Address) -> Option<Vec<u8>> {
-        self.locked().block(address)
-    }
-
-    /// Merges announced blocks (CTR-18), fetching missing ones from peers. Commits continue meanwhile, except during a
-    /// fetch.
+    /// Joins the entries of another replica, and returns once they are durable. Entries may be repeated, late or out of
+    /// order. The trace of a node does not record this merge.
     ///
     /// # Errors
     /// If the database fails or has failed before.
-    pub fn receive(&self, announced: &[Address]) -> Result<Exchanged<Ids>, CallError<B::Error>> {
-        self.receive_by(announced, |block| {
-            self.locked().storage.store.network.fetch(block)
-        })
-    }
-
-    /// Like [`SharedCounter::receive`], but fetches blocks with `fetch`, which does not block commits.
-    ///
-    /// # Errors
-    /// As [`SharedCounter::receive`].
-    pub fn receive_by(
-        &self,
-        announced: &[Address],
-        mut fetch: impl FnMut(&Address) -> Option<Vec<u8>>,
-    ) -> Result<Exchanged<Ids>, CallError<B::Error>> {
-        let input = merkle::Input::Announced(announced.to_vec());
-        self.exchange(input, &mut fetch, Retention::Permanent, None)
-    }
-
-    /// Returns whether [`SharedCounter::repair`] should run. Check it at start-up and hourly (CTR-20).
-    pub fn needs_repair(&self) -> bool {
-        self.locked().replica.blocks().needs_repair()
-    }
-
-    /// Fetches the missing ancestors of the heads (CTR-20).
-    ///
-    /// # Errors
-    /// As [`SharedCounter::receive`].
-    pub fn repair(&self) -> Result<Exchanged<Ids>, CallError<B::Error>> {
-        self.repair_by(|block| self.locked().storage.store.network.fetch(block))
-    }
-
-    /// Like [`SharedCounter::repair`], but fetches blocks with `fetch`, which does not block commits.
-    ///
-    /// # Errors
-    /// As [`SharedCounter::receive`].
-    pub fn repair_by(
-        &self,
-        mut fetch: impl FnMut(&Address) -> Option<Vec<u8>>,
-    ) -> Result<Exchanged<Ids>, CallError<B::Error>> {
-        self.exchange(
-            merkle::Input::Repair,
-            &mut fetch,
-            Retention::Permanent,
-            None,
-        )
-    }
-
-    /// Returns the heads of the block log, in ascending order.
-    pub fn heads(&self) -> Vec<Address> {
-        self.with_blocks().heads()
-    }
-
-    /// Returns up to `most` encoded blocks: the one at `address`, then its ancestors, nearest first. The result is
-    /// empty if that block is not stored.
-    pub fn blocks_below(&self, address: &Address, most: usize) -> Vec<Vec<u8>> {
-        let engine = self.locked();
-        blocks_below(address, most, |address| engine.block(address))
-    }
-
-    /// Runs an announcement or a repair to its end. The lock is free while a block is fetched.
-    pub(super) fn exchange(
-        &self,
-        mut input: merkle::Input<Ids>,
-        from: &mut impl Source,
-        retention: Retention,
-        trace: Option<&Recorder>,
-    ) -> Result<Exchanged<Ids>, CallError<B::Error>> {
-        let _exchange = locked(&self.exchange);
-        self.locked().keep_blocks(retention)?;
-        loop {
-            let between_transactions = self.signals.exclude_transactions();
-            let progress = Recorder::merge(trace, || self.locked().advance(input, from))?;
-            drop(between_transactions);
-            match progress {
-                Progress::Fetch(address) => input = fetched(address, from.fetch(&address)),
-                Progress::Ended(exchanged) => return Ok(exchanged),
-            }
-        }
-    }
-
-    /// Locks the engine, and turns the block log on permanently.
-    fn with_blocks(&self) -> MutexGuard<'_, Engine<B, N>> {
-        let mut engine = self.locked();
-        // A failure stops the counter, and its next commit says so.
-        let _ = engine.keep_blocks(Retention::Permanent);
-        engine
+    pub fn merge(&self, entries: Entries) -> Result<(), CallError> {
+        let between_transactions = self.signals.exclude_transactions();
+        self.locked().merge(entries)?;
+        drop(between_transactions);
+        self.sync_log()
     }
 
     /// Locks the engine, ignoring poisoning: a thread that panics leaves the core at the end of a step.
-    pub(super) fn locked(&self) -> MutexGuard<'_, Engine<B, N>> {
+    pub(super) fn locked(&self) -> MutexGuard<'_, Engine> {
         self.signals.lock(&self.engine)
     }
-}
 
-impl<N> SharedCounter<Database<MerkleTables<Ids>>, N> {
     /// Commits pending counts and releases the file (CTR-15). A [`SharedWriter`] that waits for commits keeps the file
     /// open, and still commits. Other writers fail once this has returned, and later counts of handles are never committed.
     ///
@@ -487,7 +382,7 @@ impl<N> SharedCounter<Database<MerkleTables<Ids>>, N> {
     }
 }
 
-impl<B: Backend<Disk<Ids>, Write<Ids>>, N> Drop for SharedCounter<B, N> {
+impl Drop for SharedCounter {
     fn drop(&mut self) {
         self.timer = None;
         // Callers that need the error use `close`.
@@ -495,7 +390,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N> Drop for SharedCounter<B, N> {
     }
 }
 
-impl<B: Backend<Disk<Ids>, Write<Ids>>, N> fmt::Debug for SharedCounter<B, N> {
+impl fmt::Debug for SharedCounter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut fields = f.debug_struct("SharedCounter");
         fields

@@ -1,10 +1,11 @@
 //! The state of a shared counter that threads read without its lock.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Condvar, Mutex, MutexGuard};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 use std::thread;
 use std::time::Duration;
 
+use super::node::Traffic;
 use crate::threads::locked;
 
 /// The pause between two slices of background work, in which other threads get the engine's lock. A fair lock would not
@@ -20,6 +21,7 @@ pub(super) struct Signals {
     pub(super) is_repairing: AtomicBool,
     /// Held during a transaction, and by whatever must not happen during one. It is taken before all other locks.
     pub(super) transaction: Mutex<()>,
+    pub(super) traffic: Arc<Traffic>,
     /// The number of threads that are blocked in [`Signals::lock`].
     waiters: AtomicUsize,
 }

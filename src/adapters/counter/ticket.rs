@@ -13,15 +13,12 @@ use concord_systems::merkle::driver::Backend as _;
 use data_encoding::HEXLOWER;
 use redb::WriteTransaction;
 
-use super::archive::Store;
+use super::tables::Store;
 use crate::database::schema::{Flaw, META};
 use crate::error::Error;
 
 /// The key of the record in the table `meta` that holds the resume ticket: the generation, then the secret.
 pub(super) const TICKET: &str = "ticket";
-
-/// The key of the record in the table `meta` where storage format 2 kept its generation, without a ticket.
-const UNPROVED: &str = "generation";
 
 /// The directory for ticket secrets: usually a memory file system on Linux. See [`is_trusted`].
 const SHARED_MEMORY: &str = "/dev/shm";
@@ -53,13 +50,11 @@ fn is_separate_memory(_: &Path, _: &Path) -> bool {
 /// Consumes a store's resume ticket. Returns the generation that the store records, and whether this process may resume
 /// it.
 pub(super) fn redeem(store: &Store) -> Result<(Option<Generation>, bool), Error> {
-    let ticket = record::<2>(store, TICKET)?.map(|[generation, secret]| Ticket {
-        generation: Generation(generation),
-        secret,
-    });
-    let unproved = record::<1>(store, UNPROVED)?.map(|[generation]| Generation(generation));
-    let generation = ticket.map(|ticket| ticket.generation).or(unproved);
-    Ok((generation, ticket.is_some_and(revoke)))
+    let ticket = read(store)?;
+    Ok((
+        ticket.map(|ticket| ticket.generation),
+        ticket.is_some_and(revoke),
+    ))
 }
 
 /// Invalidates a ticket by deleting its file in shared memory, and returns whether that file still existed.
@@ -79,7 +74,6 @@ pub(super) fn issue(store: &mut Store, generation: Generation) -> Result<Option<
     store.write_by(|to: &WriteTransaction| {
         let mut meta = to.open_table(META)?;
         meta.insert(TICKET, [generation.0, secret].as_flattened())?;
-        meta.remove(UNPROVED)?;
         Ok(())
     })?;
     store.sync()?;
@@ -91,21 +85,20 @@ fn path(secret: &[u8; 16]) -> PathBuf {
     Path::new(SHARED_MEMORY).join(format!("concord-ticket-{}", HEXLOWER.encode(secret)))
 }
 
-/// Reads a record of `N` times 16 bytes from the table `meta`.
-fn record<const N: usize>(store: &Store, name: &str) -> Result<Option<[[u8; 16]; N]>, Error> {
+fn read(store: &Store) -> Result<Option<Ticket>, Error> {
     store.read(|from| {
-        let Some(record) = from.open_table(META)?.get(name)? else {
+        let Some(record) = from.open_table(META)?.get(TICKET)? else {
             return Ok(None);
         };
-        let (parts, rest) = record.value().as_chunks();
-        let parts = parts.try_into().ok().filter(|_| rest.is_empty());
-        let wrong_length = || {
-            Flaw::Record(format!(
-                "record {name} of table meta does not have {} bytes",
-                16 * N
-            ))
+        let (&[generation, secret], []) = record.value().as_chunks() else {
+            return Err(Flaw::Record(format!(
+                "record {TICKET} of table meta does not have 32 bytes"
+            )));
         };
-        parts.map(Some).ok_or_else(wrong_length)
+        Ok(Some(Ticket {
+            generation: Generation(generation),
+            secret,
+        }))
     })
 }
 

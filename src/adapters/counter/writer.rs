@@ -3,63 +3,40 @@
 use std::fmt;
 use std::sync::{Arc, Mutex, Weak};
 
-use concord_systems::counter::process::{Alerts, Sum};
+use concord_systems::counter::process::Alerts;
 use concord_systems::counter::shell::{Live, Writer};
 use concord_systems::counter::{DataKey, Direction};
-use concord_systems::merkle::driver::Backend;
-use concord_systems::merkle::{Disk, Write};
 
 use super::commit::{Commit, CommitError};
 use super::engine::Engine;
 use super::failure::CallError;
-use super::network::{Ids, Network};
 use crate::threads::locked;
 
 /// A handle with which one thread increments and decrements counters by key.
-pub struct SharedWriter<B: Backend<Disk<Ids>, Write<Ids>>> {
+pub struct SharedWriter {
     pub(super) writer: Writer,
     /// The commit to wait for; set only with [`Durability::EachIncrement`](super::Durability::EachIncrement).
-    pub(super) commit: Option<Arc<Commit<B::Error>>>,
+    pub(super) commit: Option<Arc<Commit>>,
     pub(super) alerts: Arc<Alerts>,
     pub(super) live: Live,
     /// Weak, so that only a writer that waits for commits keeps the file open.
-    pub(super) engine: Weak<dyn CheckedCount<B::Error>>,
+    pub(super) engine: Weak<Mutex<Engine>>,
 }
 
-/// An engine as a writer sees it, without the type of its network.
-pub(super) trait CheckedCount<E: std::error::Error>:
-    Send + Sync + std::panic::RefUnwindSafe
-{
-    /// Adds one to a sum under the lock, unless the process refuses it.
-    fn add_one(&self, sum: Sum) -> Result<(), CallError<E>>;
-}
-
-impl<B, N> CheckedCount<B::Error> for Mutex<Engine<B, N>>
-where
-    B: Backend<Disk<Ids>, Write<Ids>> + Send,
-    N: Network + Send,
-{
-    fn add_one(&self, sum: Sum) -> Result<(), CallError<B::Error>> {
-        let mut engine = locked(self);
-        engine.admit(&sum, 1)?;
-        Ok(engine.stage(Some((sum, 1)), None)?)
-    }
-}
-
-impl<B: Backend<Disk<Ids>, Write<Ids>>> fmt::Debug for SharedWriter<B> {
+impl fmt::Debug for SharedWriter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("SharedWriter").field(&self.writer).finish()
     }
 }
 
-impl<B: Backend<Disk<Ids>, Write<Ids>>> SharedWriter<B> {
+impl SharedWriter {
     /// Increments a counter by one (CTR-8).
     ///
     /// # Errors
     /// If the counter has stopped or the count would overflow; nothing is counted then. Also if the commit fails, under
     /// [`Durability::EachIncrement`](super::Durability::EachIncrement). That increment is still counted, and must not
     /// be repeated while the counter is open. [`CommitError::is_counted`] distinguishes the two.
-    pub fn increment(&mut self, key: &str) -> Result<(), CommitError<B::Error>> {
+    pub fn increment(&mut self, key: &str) -> Result<(), CommitError> {
         self.count(Direction::Incr, key)
             .map_err(CommitError::refused)?;
         self.wait()
@@ -69,7 +46,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> SharedWriter<B> {
     ///
     /// # Errors
     /// As [`SharedWriter::increment`].
-    pub fn decrement(&mut self, key: &str) -> Result<(), CommitError<B::Error>> {
+    pub fn decrement(&mut self, key: &str) -> Result<(), CommitError> {
         self.count(Direction::Decr, key)
             .map_err(CommitError::refused)?;
         self.wait()
@@ -77,7 +54,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> SharedWriter<B> {
 
     /// Counts one, without waiting for a commit.
     #[inline(always)]
-    fn count(&mut self, direction: Direction, key: &str) -> Result<(), CallError<B::Error>> {
+    fn count(&mut self, direction: Direction, key: &str) -> Result<(), CallError> {
         if self.alerts.has_any() && !self.has_room(direction, key) {
             return self.count_checked(direction, key);
         }
@@ -98,12 +75,15 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> SharedWriter<B> {
     }
 
     #[cold]
-    fn count_checked(&self, direction: Direction, key: &str) -> Result<(), CallError<B::Error>> {
+    fn count_checked(&self, direction: Direction, key: &str) -> Result<(), CallError> {
         let engine = self.engine.upgrade().ok_or(CallError::Stopped)?;
-        engine.add_one((direction, DataKey::new(key)))
+        let mut engine = locked(&engine);
+        let sum = (direction, DataKey::new(key));
+        engine.admit(&sum, 1)?;
+        Ok(engine.stage(Some((sum, 1)), None)?)
     }
 
-    fn wait(&self) -> Result<(), CommitError<B::Error>> {
+    fn wait(&self) -> Result<(), CommitError> {
         self.commit.as_ref().map_or(Ok(()), |commit| commit.wait())
     }
 }

@@ -227,15 +227,12 @@ impl<S: Schema> Database<S> {
         file::commit(transaction, &self.image.failure)
     }
 
-    fn prune_and_compact(&mut self) -> Result<bool, redb::Error> {
-        let transaction = begin(&self.redb, Durability::Immediate)?;
-        let had_history = S::prune(&transaction)?;
-        self.commit(transaction)?;
-        if had_history == Some(true) {
-            self.redb.compact()?;
-        }
-        self.image.failure.check()?;
-        Ok(had_history.is_some())
+    /// Returns the free pages of the file to the file system. All writes must be synced.
+    pub(crate) fn compact(&mut self) -> Result<(), Error> {
+        self.refuse_if_stopped()?;
+        let compacted = self.redb.compact().map_err(redb::Error::from);
+        let compacted = compacted.and_then(|_| Ok(self.image.failure.check()?));
+        compacted.map_err(|error| self.stop(&error))
     }
 
     /// Stops the database after a failure, and returns the error that unsynced writes may or may not be on disk.
@@ -287,12 +284,6 @@ impl<S: Schema> Backend<S::Disk, S::Write> for Database<S> {
             self.unsynced = false;
         }
         Ok(())
-    }
-
-    fn prune(&mut self) -> Result<bool, Error> {
-        self.sync()?;
-        self.opened = None;
-        self.prune_and_compact().map_err(|error| self.stop(&error))
     }
 
     fn wipe(&mut self) -> Result<(), Error> {

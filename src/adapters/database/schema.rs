@@ -59,15 +59,6 @@ pub trait Schema: 'static {
         Self::load(from)
     }
 
-    /// Removes the block history as [`Backend::prune`](concord_systems::merkle::driver::Backend::prune) describes.
-    /// Returns whether there was any, or `None` if this schema does not support pruning.
-    ///
-    /// # Errors
-    /// If the database fails.
-    fn prune(_to: &WriteTransaction) -> Result<Option<bool>, redb::Error> {
-        Ok(None)
-    }
-
     /// Applies one atomic write to the tables, within the transaction `to`.
     ///
     /// # Errors
@@ -115,6 +106,11 @@ pub(super) fn note_runs(to: &WriteTransaction) -> Result<(), redb::Error> {
 /// Records in the file's format name that its blocks were pruned, so that older releases reject it.
 pub(crate) fn note_pruned(to: &WriteTransaction) -> Result<(), redb::Error> {
     note(to, PRUNED)
+}
+
+/// Returns whether [`note_pruned`] has marked the file.
+pub(crate) fn is_pruned(from: &ReadTransaction) -> Result<bool, redb::Error> {
+    Ok(read_format(from)?.is_some_and(|format| format.contains(PRUNED)))
 }
 
 pub(super) fn note_log(to: &WriteTransaction) -> Result<(), redb::Error> {

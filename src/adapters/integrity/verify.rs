@@ -7,13 +7,12 @@ use thiserror::Error;
 
 use super::Damage;
 use crate::causal::StoreError;
-use crate::counter::Ids;
+use crate::counter::CounterTables;
 use crate::database::CACHE_BYTES;
 use crate::database::file::{self, Kind};
 use crate::database::salvage::Salvage;
 use crate::database::schema::{Flaw, Schema, is_format};
 use crate::error::Error;
-use crate::merkle::MerkleTables;
 use crate::{catalog, pullsync, stats};
 
 /// The result of [`verify`].
@@ -88,7 +87,7 @@ fn verify_database(path: &Path) -> Result<Verification, Error> {
 fn kind_name(format: Option<&str>) -> &str {
     match format {
         None => "unknown",
-        Some(format) if is_format(format, &MerkleTables::<Ids>::format()) => "counter",
+        Some(format) if is_format(format, &CounterTables::format()) => "counter",
         Some(format) if format.starts_with(pullsync::FORMAT_PREFIX) => "pullsync",
         Some(format) if format.starts_with(stats::FORMAT_PREFIX) => "stats",
         Some(catalog::FORMAT) => "catalog",
@@ -117,7 +116,7 @@ impl Kind for AnyKind {
 
     fn read(&self, from: &ReadTransaction) -> Result<Vec<Damage>, Flaw> {
         match kind_name(Some(&self.0)) {
-            "counter" => MerkleTables::<Ids>::load_working(from).map(|_| Vec::new()),
+            "counter" => CounterTables::load_working(from).map(|_| Vec::new()),
             "pullsync" => pullsync::invalid_records(from, &self.0),
             _ => Ok(Vec::new()),
         }

@@ -6,14 +6,12 @@ use std::cmp::Ordering;
 use std::marker::PhantomData;
 use std::sync::Arc;
 
-use concord_systems::counter::transfer::{Entries, Version, Visitor};
-use concord_systems::merkle::{Block, Disk, Entry, Lookups, Records, Write, value};
+use concord_systems::merkle::{Block, Disk, Write};
 use data_encoding::HEXLOWER;
 use redb::{ReadTransaction, ReadableTable, TableDefinition, TableHandle, WriteTransaction};
 
-use crate::database::runs::{Filters, Reader, Record, Scan, Tiered};
-use crate::database::salvage::{Gap, Salvage};
-use crate::database::schema::{FORMAT, Flaw, META, Schema, Table, note_pruned, renew};
+use crate::database::runs::{Record, Tiered};
+use crate::database::schema::{FORMAT, Flaw, META, Schema, Table, renew};
 use codec::{Bytes, Codec, decode_block, decode_entry, encode_block, encode_entry};
 
 const BLOCKS: Tiered<&[u8]> = Tiered::new("blocks", "blocks.runs");
@@ -63,40 +61,15 @@ impl<I: Codec> Schema for MerkleTables<I> {
             disk.blocks.insert(address, Arc::new(block));
         })?;
         Self::check_heads(&disk)?;
-        Self::entries_from(from, b"", |key, entry| {
+        let entries = ENTRIES.open(from)?;
+        let mut entries = entries.scan(b"")?;
+        while let Some((key, entry)) = entries.record() {
+            let decoded = Bytes::from_bytes(key).zip(decode_entry(entry));
+            let (key, entry) = decoded.ok_or_else(|| flaw(ENTRIES.handle(), key, "no entry"))?;
             disk.entries.insert(key, entry);
-            Next::Go
-        })?;
-        Ok(disk)
-    }
-
-    /// Loads the disk image without the records that
-    /// [`Store::release_records`](concord_systems::merkle::Store::release_records) drops. If blocks are missing, loads
-    /// the whole image, since a repair needs all of it.
-    fn load_working(from: &ReadTransaction) -> Result<Disk<I>, Flaw> {
-        let mut disk = Self::start(from)?;
-        if disk.dirty {
-            return Self::load(from);
+            entries.advance()?;
         }
-        Self::check_blocks(from, |address, block, is_processed| {
-            if !is_processed || disk.heads.contains(&address) {
-                disk.blocks.insert(address, Arc::new(block));
-            }
-        })?;
-        Self::check_heads(&disk)?;
-        Self::entries_from(from, b"", |_, _| Next::Go)?;
-        disk.supply_working(|lookups| Self::records(from, lookups))?;
         Ok(disk)
-    }
-
-    fn prune(to: &WriteTransaction) -> Result<Option<bool>, redb::Error> {
-        let had_blocks = !BLOCKS.is_empty(to)?;
-        BLOCKS.renew(to)?;
-        PROCESSED.renew(to)?;
-        renew(to, HEADS)?;
-        to.open_table(META)?.remove(DIRTY)?;
-        note_pruned(to)?;
-        Ok(Some(had_blocks))
     }
 
     fn apply(to: &WriteTransaction, write: &Write<I>) -> Result<(), redb::Error> {
@@ -110,10 +83,6 @@ impl<I: Codec> Schema for MerkleTables<I> {
         blocks.write(to, batch.blocks)?;
         ENTRIES.write(to, batch.entries)?;
         PROCESSED.write(to, batch.processed)
-    }
-
-    fn replay(to: &WriteTransaction, records: &mut dyn Iterator<Item = &[u8]>) -> Result<(), Flaw> {
-        crate::counter::replay(to, records)
     }
 }
 
@@ -158,95 +127,6 @@ fn record(key: &impl Bytes, value: Vec<u8>) -> Record {
 }
 
 impl<I: Codec> MerkleTables<I> {
-    /// Joins the intact entries of a damaged file with those of its log, and leaves the new file pruned. Returns the
-    /// gaps of the entries.
-    pub(crate) fn salvage(
-        from: &Salvage,
-        mut logged: Entries,
-        to: &WriteTransaction,
-    ) -> Result<Vec<Gap>, redb::Error> {
-        note_pruned(to)?;
-        let gaps = ENTRIES.salvage(from, to, &mut |key, entry| {
-            let logged = str::from_utf8(key)
-                .ok()
-                .and_then(|key| logged.version_mut(key));
-            if let Some((logged, stored)) = logged.zip(decode_version(entry)) {
-                *logged = stored.max(*logged);
-            }
-        })?;
-        Self::write_versions(to, logged.iter(), None)?;
-        Ok(gaps)
-    }
-
-    /// Writes entries as counter totals. Their keys must ascend.
-    pub(crate) fn write_versions<'a>(
-        to: &WriteTransaction,
-        entries: impl Iterator<Item = (&'a str, Version)>,
-        filters: Option<&Filters>,
-    ) -> Result<(), redb::Error> {
-        let encode = |version: Version| {
-            (u128::from(version.priority) << u64::BITS | u128::from(version.total)).to_be_bytes()
-        };
-        ENTRIES.write_sorted(
-            to,
-            entries.map(|(key, version)| (key, encode(version))),
-            filters,
-        )
-    }
-
-    /// Returns the encoding of a stored block.
-    pub(crate) fn block(
-        from: &ReadTransaction,
-        address: &I::Address,
-    ) -> Result<Option<Vec<u8>>, redb::Error> {
-        BLOCKS.open(from)?.get(address.to_bytes().as_ref())
-    }
-
-    /// Loads the requested records that exist on the disk.
-    pub(crate) fn records(
-        from: &ReadTransaction,
-        lookups: &Lookups<I>,
-    ) -> Result<Records<I>, Flaw> {
-        let mut records = Records::default();
-        if !lookups.keys.is_empty() {
-            let entries = ENTRIES.open(from)?;
-            for key in &lookups.keys {
-                let at = key.to_bytes();
-                if let Some(entry) = entries.get(at.as_ref())? {
-                    let entry = decode_entry(&entry);
-                    let entry =
-                        entry.ok_or_else(|| flaw(ENTRIES.handle(), at.as_ref(), "no entry"))?;
-                    records.entries.push((key.clone(), entry));
-                }
-            }
-        }
-        if !lookups.blocks.is_empty() {
-            let processed = PROCESSED.open(from)?;
-            for block in &lookups.blocks {
-                if processed.get(block.to_bytes().as_ref())?.is_some() {
-                    records.processed.push(*block);
-                }
-            }
-        }
-        Ok(records)
-    }
-
-    /// Decodes the entries from the key `first` on, in order, and passes each to `take` until it returns `Stop`.
-    pub(crate) fn entries_from(
-        from: &ReadTransaction,
-        first: &[u8],
-        mut take: impl FnMut(I::Key, Entry<I>) -> Next,
-    ) -> Result<(), Flaw> {
-        each_entry(ENTRIES.open(from)?.scan(first)?, |key, entry| {
-            Some(take(Bytes::from_bytes(key)?, decode_entry(entry)?))
-        })
-    }
-
-    /// Opens the entries for scans.
-    pub(crate) fn snapshot(from: &ReadTransaction) -> Result<Snapshot, redb::Error> {
-        ENTRIES.open(from).map(Snapshot)
-    }
-
     /// Loads only the heads and the dirty flag into a new disk image.
     fn start(from: &ReadTransaction) -> Result<Disk<I>, Flaw> {
         let dirty = match from.open_table(META)?.get(DIRTY)? {
@@ -315,63 +195,7 @@ impl<I: Codec> MerkleTables<I> {
     }
 }
 
-/// Visits the stored key and value of each entry. `visit` returns `None` if they cannot be decoded.
-fn each_entry(
-    mut entries: Scan<'_>,
-    mut visit: impl FnMut(&[u8], &[u8]) -> Option<Next>,
-) -> Result<(), Flaw> {
-    while let Some((key, entry)) = entries.record() {
-        let next = visit(key, entry).ok_or_else(|| flaw(ENTRIES.handle(), key, "no entry"))?;
-        if next == Next::Stop {
-            break;
-        }
-        entries.advance()?;
-    }
-    Ok(())
-}
-
-/// The stored entries at one instant.
-pub(crate) struct Snapshot(Reader<&'static [u8]>);
-
-impl Snapshot {
-    /// Visits the entries from the key `first` on as counter totals, without allocating per entry. For `filters`, see
-    /// [`Reader::scan_filtered`].
-    pub(crate) fn scan(
-        &self,
-        first: &str,
-        filters: Option<&Filters>,
-        visit: &mut Visitor<'_>,
-    ) -> Result<(), Flaw> {
-        each_entry(
-            self.0.scan_filtered(first.as_bytes(), filters)?,
-            |key, entry| {
-                let is_done = visit(str::from_utf8(key).ok()?, decode_version(entry)?).is_break();
-                Some(if is_done { Next::Stop } else { Next::Go })
-            },
-        )
-    }
-
-    pub(crate) fn fill(&self, filters: &Filters) -> Result<(), Flaw> {
-        Ok(self.0.fill(filters)?)
-    }
-}
-
-fn decode_version(entry: &[u8]) -> Option<Version> {
-    let (priority, total) = entry.split_first_chunk()?;
-    Some(Version {
-        priority: u64::from_be_bytes(*priority),
-        total: value::decode(total),
-    })
-}
-
 const NO_HEAD: &str = "not a stored block of this height";
-
-/// Whether a scan continues.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Next {
-    Go,
-    Stop,
-}
 
 /// Returns the error for an invalid record.
 pub(crate) fn flaw(table: impl TableHandle, record: &[u8], found: &str) -> Flaw {

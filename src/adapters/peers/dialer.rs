@@ -4,8 +4,7 @@ use std::convert::Infallible;
 use std::io;
 use std::sync::Arc;
 
-use super::calls::FOUND;
-use super::link::{Hello, Link};
+use super::link::{FOUND, Link};
 use super::{Event, Peers, Shared};
 use crate::net::sockets::Permit;
 use crate::net::tls::ConnectionError;
@@ -22,35 +21,32 @@ pub(crate) struct Attempt<'a> {
 /// A connection, and the permit that counts it among the open sockets.
 pub(crate) type Connection = (Link, Permit);
 
-impl<'a> Attempt<'a> {
-    /// Connects and subscribes to a topic.
-    pub(crate) fn listen(&self, topic: &str) -> Result<Connection, ConnectionError> {
-        let (link, permit) = self.shared.dial(self.peer, &Hello::Listen(topic))?;
-        link.limit(3 * self.shared.limits.heartbeat)?;
-        Ok((link, permit))
-    }
-
-    /// Connects and sends one request to switch protocols. If the peer answers, returns the answer and the connection.
-    pub(crate) fn upgrade(
+impl Attempt<'_> {
+    /// Connects and sends the request that begins a protocol. Returns the answer and the connection.
+    pub(crate) fn connect(
         &self,
         question: &[u8],
-    ) -> Result<Option<(Vec<u8>, Connection)>, ConnectionError> {
-        let (mut link, permit) = self.shared.dial(self.peer, &Hello::Ask)?;
+    ) -> Result<(Vec<u8>, Connection), ConnectionError> {
+        let (mut link, permit) = self.shared.dial(self.peer)?;
         link.limit(3 * self.shared.limits.heartbeat)?;
         link.write(question)?;
-        let answer = link.read()?.unwrap_or_default();
-        let answer = answer.strip_prefix(&[FOUND]);
-        Ok(answer.map(|answer| (answer.to_vec(), (link, permit))))
+        let response = link.read()?.unwrap_or_default();
+        let Some(answer) = response.strip_prefix(&[FOUND]) else {
+            self.shared.refuse_outdated(self.peer);
+            return Err(ConnectionError::Malformed {
+                found: "the response of storage format 2".to_owned(),
+                expected: "that of a release with state transfer",
+            });
+        };
+        Ok((answer.to_vec(), (link, permit)))
     }
 
-    /// Marks the attempt as successful. If the attempt emits events, emits `Event::Reached` and returns a guard that
-    /// lists this node as subscribed to the peer until it is dropped.
-    pub(crate) fn succeeded(&mut self) -> Option<impl Drop + use<'a>> {
+    /// Marks the attempt as successful, and emits `Event::Reached` if the attempt emits events.
+    pub(crate) fn succeeded(&mut self) {
         self.has_succeeded = true;
-        self.is_reported.then(|| {
+        if self.is_reported {
             (self.shared.tell)(Event::Reached { peer: self.peer });
-            self.shared.calls.heard(self.peer)
-        })
+        }
     }
 }
 

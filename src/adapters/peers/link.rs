@@ -25,24 +25,17 @@ const READ_BYTES: usize = 32 << 10;
 /// The protocol name and version, which both sides send first.
 const PROTOCOL: &str = "concord-peers/1";
 
-/// The purpose of a connection.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Hello<'a> {
-    /// The dialing node subscribes to this topic.
-    Listen(&'a str),
-    /// The dialing node sends requests and reads their answers.
-    Ask,
-}
+/// The purpose of a connection: the dialing node sends a request.
+pub(super) const ASK: &str = "ask";
 
-impl Hello<'_> {
-    fn text(self, cluster: Option<&ClusterName>) -> String {
-        let cluster =
-            cluster.map_or_else(String::new, |name| format!("cluster {} ", name.as_str()));
-        match self {
-            Hello::Listen(topic) => format!("{PROTOCOL} {cluster}listen {topic}"),
-            Hello::Ask => format!("{PROTOCOL} {cluster}ask"),
-        }
-    }
+/// The first byte of the response to a request that the node knows.
+pub(super) const FOUND: u8 = 1;
+/// The response to any other request.
+pub(super) const UNKNOWN: u8 = 0;
+
+fn hello(cluster: Option<&ClusterName>) -> String {
+    let cluster = cluster.map_or_else(String::new, |name| format!("cluster {} ", name.as_str()));
+    format!("{PROTOCOL} {cluster}{ASK}")
 }
 
 /// Separates a node's name from its cluster name. A node name has no control character.
@@ -127,6 +120,11 @@ impl Link {
         written.map_err(failed("writing to a peer"))
     }
 
+    /// Writes a response frame that carries the answer to a peer's request.
+    pub(crate) fn answer(&mut self, answer: &[u8]) -> Result<(), ConnectionError> {
+        self.write(&[&[FOUND], answer].concat())
+    }
+
     fn expect(&mut self, expected: &'static str) -> Result<String, ConnectionError> {
         let said = self.read()?.unwrap_or_default();
         let text = String::from_utf8_lossy(&said).into_owned();
@@ -145,11 +143,7 @@ impl Link {
 
 impl Shared {
     /// Connects to a peer, and checks that it reports its configured name and this node's cluster.
-    pub(super) fn dial(
-        &self,
-        name: &str,
-        hello: &Hello<'_>,
-    ) -> Result<(Link, Permit), ConnectionError> {
+    pub(super) fn dial(&self, name: &str) -> Result<(Link, Permit), ConnectionError> {
         let peer = &self.peers[name];
         let timeouts = self.limits.timeouts;
         let (mut link, permit) = match &self.identity {
@@ -171,7 +165,7 @@ impl Shared {
                 (Link::Plain(stream), permit)
             }
         };
-        link.write(hello.text(self.cluster.wait().as_ref()).as_bytes())?;
+        link.write(hello(self.cluster.wait().as_ref()).as_bytes())?;
         let found = link.expect("the name of a node of this protocol")?;
         let (found, cluster) = found.split_once(IN_CLUSTER).unwrap_or((&found, ""));
         self.check_cluster(name, cluster)?;

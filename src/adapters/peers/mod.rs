@@ -1,16 +1,11 @@
-//! Connections between the nodes of a cluster: publish-subscribe messages, and requests to one peer.
+//! Connections between the counter nodes of a cluster.
 //!
-//! A node dials each peer twice, once to subscribe and once for requests, and redials whenever a connection ends.
-//! Nothing is relayed.
-//!
-//! A dead, slow or hostile peer delays no other. Each subscriber (*listener*) has its own queue, which drops the oldest
-//! messages when full. Publishers send a heartbeat every [`Limits::heartbeat`], and count as lost after three missed
-//! ones. Without an [`Identity`], peers are not authenticated and only loopback addresses are allowed.
+//! A node dials each peer, and dials again whenever a connection ends. Each connection has a thread of its own, so a
+//! dead or slow peer delays no other. Without an [`Identity`], peers are not authenticated and only loopback addresses
+//! are allowed.
 
-mod calls;
 mod dialer;
 mod link;
-mod listeners;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -20,7 +15,6 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use concord_systems::broadcast::PubSub;
 use socket2::SockRef;
 use thiserror::Error;
 
@@ -32,23 +26,22 @@ use crate::net::listener::{Listener, Service};
 use crate::net::sockets::{Permit, Sockets, enable_keepalive};
 use crate::net::tls::failed;
 use crate::threads::{Stop, join_all, locked};
-use calls::Calls;
 pub(crate) use dialer::Attempt;
+use link::{ASK, UNKNOWN};
 pub(crate) use link::{Link, MAX_FRAME};
-use listeners::Listeners;
 
 /// The configuration of a node's peer connections.
 #[derive(Debug)]
-pub struct Config {
+pub(crate) struct Config {
     /// The node's name, which is sent to peers.
-    pub name: String,
+    pub(crate) name: String,
     /// The socket on which peers connect.
-    pub listener: TcpListener,
+    pub(crate) listener: TcpListener,
     /// The other nodes, by name.
-    pub peers: BTreeMap<String, Peer>,
+    pub(crate) peers: BTreeMap<String, Peer>,
     /// The node's TLS identity. Without one, only loopback addresses are allowed.
-    pub identity: Option<Identity>,
-    pub limits: Limits,
+    pub(crate) identity: Option<Identity>,
+    pub(crate) limits: Limits,
 }
 
 /// The resource limits and timeouts of peer connections.
@@ -56,7 +49,7 @@ pub struct Config {
 pub struct Limits {
     /// The timeouts of each connection.
     pub timeouts: Timeouts,
-    /// The interval between heartbeats on a subscription.
+    /// The interval between heartbeats on an idle connection.
     pub heartbeat: Duration,
     /// The maximum number of incoming connections. A further one replaces one in its handshake, or is closed.
     pub connections: usize,
@@ -64,8 +57,6 @@ pub struct Limits {
     pub pause: Duration,
     /// The maximum pause between attempts to reach a peer.
     pub longest_pause: Duration,
-    /// The maximum number of queued messages per subscriber. The oldest are dropped first.
-    pub queue: usize,
 }
 
 impl Default for Limits {
@@ -76,12 +67,11 @@ impl Default for Limits {
             connections: 256,
             pause: Duration::from_millis(100),
             longest_pause: Duration::from_secs(5),
-            queue: 1024,
         }
     }
 }
 
-/// A diagnostic event on a peer connection. Only `Refused` requires action.
+/// A diagnostic event on a peer connection. Only `Refused` and `Outdated` require action.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Event<'a> {
@@ -93,18 +83,24 @@ pub enum Event<'a> {
     },
     /// Connections cannot be accepted for now.
     Accept(&'a io::Error),
-    /// The subscription to a peer failed. Reported once until the peer is reached again.
+    /// The connection to a peer failed. Reported once until the peer is reached again.
     Lost {
         peer: &'a str,
         error: &'a ConnectionError,
     },
-    /// The subscription to a peer was established.
+    /// The connection to a peer was established.
     Reached { peer: &'a str },
     /// A peer of another cluster was refused. Not repeated when either side dials again.
     Refused {
         /// The peer's configured name, or its IP address if it dialed this node.
         peer: &'a str,
         error: &'a ClusterError,
+    },
+    /// A peer of storage format 2 was refused, because it replicates only by blocks. Upgrade it: its store is migrated,
+    /// and its counts then arrive. Not repeated when either side dials again.
+    Outdated {
+        /// The peer's configured name, or its IP address if it dialed this node.
+        peer: &'a str,
     },
 }
 
@@ -131,26 +127,16 @@ pub enum PeersError {
     Name(String),
 }
 
-/// The handler for peers' requests to this node.
-pub trait Served: Send + Sync + 'static {
-    /// Returns the answer to a peer's request, if there is one.
-    fn answer(&self, question: &[u8]) -> Option<Vec<u8>>;
-
-    /// Returns the first message to send to a new subscriber, if there is one.
-    fn greeting(&self) -> Option<Vec<u8>>;
-}
-
-/// A handler that takes over a connection when a request asks to switch to another protocol.
-pub(crate) trait Upgrade: Send + Sync + 'static {
+/// The handler for incoming connections.
+pub(crate) trait Served: Send + Sync + 'static {
     /// If `question` asks for this handler's protocol, serves the connection to its end and returns `true`.
     fn take_over(&self, question: &[u8], link: &mut Link) -> bool;
 }
 
 type EventHandler = dyn Fn(Event<'_>) + Send + Sync;
-type Handler = dyn Fn(Vec<u8>) + Send + Sync;
 
 /// A node's connections to and from its peers, which are kept open until [`Peers::stop`].
-pub struct Peers {
+pub(crate) struct Peers {
     shared: Arc<Shared>,
     listener: Listener,
     threads: Mutex<Vec<JoinHandle<()>>>,
@@ -169,39 +155,21 @@ struct Shared {
     identity: Option<Identity>,
     limits: Limits,
     served: Box<dyn Served>,
-    upgrade: Option<Box<dyn Upgrade>>,
     tell: Box<EventHandler>,
-    listeners: Listeners,
-    calls: Calls,
     outgoing: Arc<Sockets>,
     stop: Stop,
 }
 
 impl Peers {
-    /// Starts accepting peers. Subscriptions to them begin with [`PubSub::subscribe`]. `tell` receives events on any
-    /// thread, and must return quickly.
-    ///
-    /// # Errors
-    /// See [`PeersError`].
-    pub fn start(
-        config: Config,
-        served: impl Served,
-        tell: impl Fn(Event<'_>) + Send + Sync + 'static,
-    ) -> Result<Self, PeersError> {
-        let peers = Self::start_with(config, Box::new(served), None, Box::new(tell))?;
-        peers.open(None);
-        Ok(peers)
-    }
-
     /// Lets handshakes proceed under this cluster name, which a node knows only once its store is open.
     pub(crate) fn open(&self, cluster: Option<ClusterName>) {
         self.shared.cluster.get_or_init(|| cluster);
     }
 
-    pub(crate) fn start_with(
+    /// Starts accepting peers. `tell` receives events on any thread, and must return quickly.
+    pub(crate) fn start(
         config: Config,
         served: Box<dyn Served>,
-        upgrade: Option<Box<dyn Upgrade>>,
         tell: Box<EventHandler>,
     ) -> Result<Self, PeersError> {
         let address = config.listener.local_addr().map_err(PeersError::Listen)?;
@@ -225,10 +193,7 @@ impl Peers {
             peers: config.peers,
             identity: config.identity,
             served,
-            upgrade,
             tell,
-            listeners: Listeners::new(config.limits.queue),
-            calls: Calls::default(),
             outgoing: Sockets::new(usize::MAX),
             limits: config.limits,
             stop: Stop::default(),
@@ -242,53 +207,19 @@ impl Peers {
     }
 
     /// Returns the address that the node listens on.
-    pub fn address(&self) -> SocketAddr {
+    pub(crate) fn address(&self) -> SocketAddr {
         self.listener.address
     }
 
     /// Returns the names of the configured peers.
-    pub fn names(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
         self.shared.peers.keys().map(String::as_str)
     }
 
-    /// Sends a request to a peer, and waits for the answer. Returns `None` if it has none or is not reached in time.
-    pub fn ask(&self, peer: &str, question: &[u8]) -> Option<Vec<u8>> {
-        self.shared.ask(peer, question)
-    }
-
-    /// Queues a message for all current subscribers to `topic`, without blocking.
-    pub fn say(&self, topic: &str, message: Vec<u8>) {
-        self.shared.listeners.publish(topic, &Arc::new(message));
-    }
-
-    /// Returns the number of current subscribers, and the number of messages dropped because one read too slowly.
-    pub fn listeners(&self) -> (usize, u64) {
-        self.shared.listeners.counts()
-    }
-
-    /// Returns whether `topic` has any subscribers.
-    pub(crate) fn has_listeners(&self, topic: &str) -> bool {
-        self.shared.listeners.has_any(topic)
-    }
-
-    /// Counts one more subscriber to `topic`, until the returned guard is dropped.
-    pub(crate) fn count_listener(&self, topic: &str) -> impl Drop + use<'_> {
-        self.shared.listeners.admit(topic)
-    }
-
-    /// Returns the peers that this node is currently subscribed to.
-    pub fn heard(&self) -> Vec<&str> {
-        let names = self.shared.peers.keys().map(String::as_str);
-        names
-            .filter(|name| self.shared.calls.is_heard(name))
-            .collect()
-    }
-
     /// Closes all connections, and waits for their threads to end. Idempotent.
-    pub fn stop(&self) {
+    pub(crate) fn stop(&self) {
         let shared = &self.shared;
         shared.stop.set();
-        shared.listeners.close();
         self.listener.disconnect();
         shared.outgoing.close();
         // Releases the handshakes that wait, after their sockets are closed.
@@ -298,51 +229,66 @@ impl Peers {
     }
 }
 
-impl PubSub<Vec<u8>> for Peers {
-    type Error = io::Error;
-
-    /// Subscribes at every peer, and resubscribes after a reconnect. `handler` must return quickly.
-    fn subscribe(&self, topic: &str, handler: Box<Handler>) -> io::Result<()> {
-        let handler: Arc<Handler> = handler.into();
-        for peer in self.shared.peers.keys() {
-            let (handler, topic) = (Arc::clone(&handler), topic.to_owned());
-            self.keep_dialing(peer, true, move |attempt| {
-                let (mut link, _permit) = attempt.listen(&topic)?;
-                let _heard = attempt.succeeded();
-                loop {
-                    if let Some(message) = link.read()? {
-                        handler(message);
-                    }
-                }
-            })?;
-        }
-        Ok(())
-    }
-
-    /// Queues a message for all current subscribers to `topic`, as [`Peers::say`] does. Never fails.
-    fn publish(&self, topic: &str, message: Vec<u8>) -> io::Result<()> {
-        self.say(topic, message);
-        Ok(())
-    }
-}
-
 impl Shared {
     /// Checks the cluster name that a peer sent, which is empty if it has none. Reports each distinct refusal once.
     fn check_cluster(&self, peer: &str, theirs: &str) -> Result<(), ConnectionError> {
         let Err(error) = ClusterName::admit(self.cluster.wait().as_ref(), theirs.as_bytes()) else {
             return Ok(());
         };
-        let mut refusals = locked(&self.refusals);
-        if refusals.len() == MAX_REFUSALS {
-            refusals.clear();
-        }
-        if refusals.insert((peer.to_owned(), error.to_string())) && !self.stop.is_set() {
+        if self.is_new_refusal(peer, &error.to_string()) {
             (self.tell)(Event::Refused {
                 peer,
                 error: &error,
             });
         }
         Err(ConnectionError::Cluster(error))
+    }
+
+    /// Reports a peer that needs blocks, once.
+    fn refuse_outdated(&self, peer: &str) {
+        if self.is_new_refusal(peer, "outdated") {
+            (self.tell)(Event::Outdated { peer });
+        }
+    }
+
+    fn is_new_refusal(&self, peer: &str, reason: &str) -> bool {
+        let mut refusals = locked(&self.refusals);
+        if refusals.len() == MAX_REFUSALS {
+            refusals.clear();
+        }
+        refusals.insert((peer.to_owned(), reason.to_owned())) && !self.stop.is_set()
+    }
+
+    /// Serves an incoming connection until it ends.
+    fn dispatch(
+        &self,
+        socket: TcpStream,
+        from: SocketAddr,
+        permit: &Permit,
+    ) -> Result<(), ConnectionError> {
+        let (mut link, purpose) = self.welcome(socket, from)?;
+        permit.establish();
+        // Only a node of storage format 2 subscribes, to the announcements of blocks.
+        if purpose.starts_with("listen ") {
+            self.refuse_outdated(&from.ip().to_string());
+            return Ok(());
+        }
+        if purpose != ASK {
+            return Err(ConnectionError::Malformed {
+                found: format!("{purpose:?}"),
+                expected: "`ask`",
+            });
+        }
+        link.limit(self.limits.timeouts.idle)?;
+        // Errors are ignored: the peer dials again.
+        while let Ok(question) = link.read() {
+            if question.is_some_and(|question| self.served.take_over(&question, &mut link)) {
+                break;
+            }
+            // A peer of an earlier release that keeps blocks may ask for one. It goes on without.
+            link.write(&[UNKNOWN])?;
+        }
+        Ok(())
     }
 }
 

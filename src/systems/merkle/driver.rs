@@ -46,15 +46,6 @@ pub trait Backend<D, W> {
     /// If the old state may still be there.
     fn wipe(&mut self) -> Result<(), Self::Error>;
 
-    /// Atomically and durably removes all blocks, processed marks and heads, and keeps the entries (CTR-26). Returns
-    /// `false` if the backend does not support pruning, which is the default.
-    ///
-    /// # Errors
-    /// If pruning fails. The blocks may or may not have been removed.
-    fn prune(&mut self) -> Result<bool, Self::Error> {
-        Ok(false)
-    }
-
     /// Offers the backend the in-memory image of a stopped replica, which includes all its writes. Returns whether the
     /// next [`Backend::load`] will return this image without reading the disk.
     fn stopped(&mut self, image: D) -> bool {

@@ -1,40 +1,17 @@
 //! Tests the database on a simulated disk that keeps, drops or tears unflushed writes when it crashes.
 
 use common::{seed, sized};
-use concord_adapters::{Counter, Database, Error, Ids, MerkleTables, Offline};
+use concord_adapters::{CounterTables, Database, Durability, SharedCounter};
+use concord_systems::counter::transfer::Config;
 use concord_systems::counter::{Direction, Generation};
-use concord_systems::merkle::driver::Backend;
-use concord_systems::merkle::{Disk, Write};
+use concord_systems::merkle::driver::Backend as _;
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use super::durability::{KEYS, Ledger, NODE, sub_counter};
 use crate::simulated::{self, Crashes, Flush};
 
-type Tables = MerkleTables<Ids>;
-
-/// A seeded bug: a backend that acknowledges writes without making them durable.
-struct Forgetful(Database<Tables>);
-
-impl Backend<Disk<Ids>, Write<Ids>> for Forgetful {
-    type Error = Error;
-
-    fn load(&mut self) -> Result<Disk<Ids>, Error> {
-        self.0.load()
-    }
-
-    fn write(&mut self, write: &Write<Ids>) -> Result<(), Error> {
-        self.0.write(write)
-    }
-
-    fn sync(&mut self) -> Result<(), Error> {
-        Ok(())
-    }
-
-    fn wipe(&mut self) -> Result<(), Error> {
-        self.0.wipe()
-    }
-}
+type Store = Database<CounterTables>;
 
 #[derive(Default, Debug)]
 struct Figures {
@@ -47,17 +24,13 @@ struct Figures {
 }
 
 /// Runs several incarnations on one disk, each ended by a machine crash. Returns a description of any data loss.
-fn lives<B>(
+fn lives(
     rng: &mut ChaCha8Rng,
     flush: Flush,
-    adapter: impl Fn(Database<Tables>) -> B,
     ledger: &mut Ledger,
     figures: &mut Figures,
-) -> Result<(), String>
-where
-    B: Backend<Disk<Ids>, Write<Ids>, Error = Error>,
-{
-    let open = |disk| Database::<Tables>::with_backend("simulated", disk);
+) -> Result<(), String> {
+    let open = |disk| Store::with_backend("simulated", disk);
     let Figures {
         crashes,
         inside_a_call,
@@ -66,28 +39,26 @@ where
     let found = simulated::lives(rng, flush, 1..120, crashes, open, |database, rng| {
         let mut generation = [0; 16];
         rng.fill_bytes(&mut generation);
-        let disk = adapter(database);
-        life(disk, Generation(generation), rng, ledger, inside_a_call)
+        life(database, Generation(generation), rng, ledger, inside_a_call)
     });
     let disk = found?.load().expect("it has just been read");
     ledger.check(&disk)
 }
 
 /// Bumps counters until the machine crashes or a limit is reached.
-fn life<B>(
-    mut disk: B,
+fn life(
+    mut disk: Store,
     generation: Generation,
     rng: &mut ChaCha8Rng,
     ledger: &mut Ledger,
     inside_a_call: &mut u64,
-) -> Result<(), String>
-where
-    B: Backend<Disk<Ids>, Write<Ids>, Error = Error>,
-{
+) -> Result<(), String> {
     let found = disk.load().map_err(|error| error.to_string())?;
     ledger.check(&found)?;
-    let counter = Counter::on(disk, NODE, generation);
-    let mut counter = counter.map_err(|error| error.to_string())?;
+    let config = Config::new(NODE, generation);
+    let counter = SharedCounter::on(disk, config, Durability::EachIncrement, 1 << 20);
+    let counter = counter.map_err(|error| error.to_string())?;
+    let mut writer = counter.writer();
     for _ in 0..60 {
         let key = KEYS[rng.random_range(0..KEYS.len())];
         let up = rng.random_bool(0.7);
@@ -95,9 +66,9 @@ where
         let own = sub_counter(direction, key, generation);
         ledger.begin(&own);
         let bumped = if up {
-            counter.increment(key, &mut Offline)
+            writer.increment(key)
         } else {
-            counter.decrement(key, &mut Offline)
+            writer.decrement(key)
         };
         if bumped.is_err() {
             *inside_a_call += 1;
@@ -108,20 +79,13 @@ where
     Ok(())
 }
 
-fn run<B>(
-    seeds: u64,
-    flush: Flush,
-    adapter: impl Fn(Database<Tables>) -> B + Copy,
-) -> (Figures, Vec<String>)
-where
-    B: Backend<Disk<Ids>, Write<Ids>, Error = Error>,
-{
+fn run(seeds: u64, flush: Flush) -> (Figures, Vec<String>) {
     let mut all = Figures::default();
     let mut losses = Vec::new();
     for seed in seed()..seed() + seeds {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let mut ledger = Ledger::default();
-        if let Err(loss) = lives(&mut rng, flush, adapter, &mut ledger, &mut all) {
+        if let Err(loss) = lives(&mut rng, flush, &mut ledger, &mut all) {
             losses.push(format!("seed {seed}: {loss}"));
         }
         all.acknowledged += ledger.acknowledged();
@@ -138,7 +102,7 @@ where
 #[test]
 fn acknowledged_increments_survive_power_loss() {
     let seeds = sized(20, 100, 2_000);
-    let (figures, losses) = run(seeds, Flush::Kept, |database| database);
+    let (figures, losses) = run(seeds, Flush::Kept);
     assert!(losses.is_empty(), "{losses:#?}");
     // The run covered the hard cases.
     assert!(figures.crashes.while_opening > 0, "{figures:?}");
@@ -148,16 +112,7 @@ fn acknowledged_increments_survive_power_loss() {
 }
 
 #[test]
-fn an_adapter_that_does_not_sync_is_caught() {
-    let (_, losses) = run(sized(8, 20, 100), Flush::Kept, Forgetful);
-    assert!(
-        losses.iter().any(|loss| loss.contains("acknowledged")),
-        "{losses:#?}"
-    );
-}
-
-#[test]
 fn a_disk_that_ignores_flushes_is_caught() {
-    let (_, losses) = run(sized(8, 20, 100), Flush::Ignored, |database| database);
+    let (_, losses) = run(sized(8, 20, 100), Flush::Ignored);
     assert!(!losses.is_empty());
 }

@@ -1,6 +1,6 @@
 //! Tests a counter's store on a disk whose failed syncs leave their writes only in the page cache.
 
-use concord_adapters::{Database, Ids, MerkleTables, Offline, SharedCounter};
+use concord_adapters::{Database, Durability, SharedCounter};
 use concord_systems::counter::transfer::Config;
 use concord_systems::counter::{Direction, Generation};
 use rand::RngExt as _;
@@ -9,7 +9,7 @@ use rand_chacha::ChaCha8Rng;
 use crate::simulated::{Records, Simulated, check_failed_syncs};
 
 /// A counter that commits to its log. Each record is a key.
-struct Logged(SharedCounter<Database<MerkleTables<Ids>>, Offline>);
+struct Logged(SharedCounter);
 
 impl Records for Logged {
     fn open(disk: Simulated, rng: &mut ChaCha8Rng) -> Result<Self, String> {
@@ -17,7 +17,7 @@ impl Records for Logged {
         let config = Config::new("a", Generation(rng.random()));
         // The smaller cache folds after every commit.
         let cache = [1, 1 << 20][rng.random_range(0..2)];
-        let counter = SharedCounter::on_store(store, config, Offline, cache);
+        let counter = SharedCounter::on(store, config, Durability::OnDemand, cache);
         counter.map(Self).map_err(|error| error.to_string())
     }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use common::process::{again, next_line, say};
 use common::{seed, soak};
-use concord_adapters::{Counter, Database, Durability, Ids, MerkleTables, Offline, SharedCounter};
+use concord_adapters::{CounterTables, Database, Durability, Offline, SharedCounter};
 use concord_systems::counter::{Direction, Generation};
 use concord_systems::merkle::driver::Backend;
 use rand::{RngExt, SeedableRng};
@@ -16,7 +16,7 @@ use rand_chacha::ChaCha8Rng;
 
 use super::durability::{KEYS, Ledger, NODE, sub_counter};
 
-/// The environment variable that gives the child its number of threads (0 for an unshared counter) and its database.
+/// The environment variable that gives the child its number of threads and its database.
 const ROLE: &str = "CONCORD_KILLED_COUNTER";
 
 /// Bumps counters until killed. Prints `life GENERATION`, then for each call `begin THREAD DIRECTION KEY` and `ack
@@ -24,14 +24,6 @@ const ROLE: &str = "CONCORD_KILLED_COUNTER";
 fn bump_until_killed(role: &str) {
     let (threads, database) = role.split_once(' ').expect("the parent says both");
     let threads: usize = threads.parse().expect("the parent counts");
-    if threads == 0 {
-        let mut counter = Counter::open(database, NODE).expect("the database opens");
-        say(format!("\nlife {}\n", counter.generation()));
-        return bump_forever(0, |direction, key| match direction {
-            Direction::Incr => counter.increment(key, &mut Offline).is_ok(),
-            Direction::Decr => counter.decrement(key, &mut Offline).is_ok(),
-        });
-    }
     let durability = Durability::EachIncrement;
     let counter = SharedCounter::open(database, NODE, Offline, durability);
     let counter = counter.expect("the database opens");
@@ -101,7 +93,7 @@ impl Life {
 fn a_killed_process_loses_nothing_acknowledged() {
     kill_again_and_again(
         "counter::kill::a_killed_process_loses_nothing_acknowledged",
-        0,
+        1,
     );
 }
 
@@ -122,7 +114,6 @@ fn kill_again_and_again(test: &str, threads: usize) {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("killed.redb");
     let mut ledger = Ledger::default();
-    ledger.is_pruned = threads > 0;
     let (mut inside, mut opening) = (0, 0);
     for kill in 0..kills {
         let role = format!("{threads} {}", file.display());
@@ -147,7 +138,7 @@ fn kill_again_and_again(test: &str, threads: usize) {
         inside += u64::from(!life.open.is_empty());
         opening += u64::from(life.generation.is_none());
 
-        let database = Database::<MerkleTables<Ids>>::open(&file);
+        let database = Database::<CounterTables>::open(&file);
         let mut database = database.expect("it opens after every kill");
         let disk = database.load().expect("it has just been read");
         if let Err(loss) = ledger.check(&disk) {

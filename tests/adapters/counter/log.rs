@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use common::{seed, sized, soak};
 use concord_adapters::integrity::verify;
 use concord_adapters::{
-    Database, Durability, Error, Ids, MerkleTables, Offline, OpenError, SharedCounter,
+    CounterTables, Database, Durability, Error, Offline, OpenError, SharedCounter,
 };
 use concord_systems::counter::transfer::Config;
 use concord_systems::counter::wal;
@@ -20,11 +20,10 @@ use tempfile::TempDir;
 
 use crate::simulated::{self, Crashes, Flush};
 
-type Store = Database<MerkleTables<Ids>>;
-type Counter = SharedCounter<Store, Offline>;
+type Store = Database<CounterTables>;
 
 /// Increments these keys, and returns whether the commit succeeded.
-fn commit(counter: &Counter, keys: impl IntoIterator<Item = usize>) -> bool {
+fn commit(counter: &SharedCounter, keys: impl IntoIterator<Item = usize>) -> bool {
     let mut writer = counter.writer();
     let mut keys = keys.into_iter();
     keys.all(|key| writer.increment(&key.to_string()).is_ok()) && counter.commit().is_ok()
@@ -50,7 +49,7 @@ fn commits_survive_power_loss_during_appends_folds_and_recovery() {
             let config = Config::new("a", Generation(rng.random()));
             // The smaller cache folds after every commit.
             let cache = [1, 1 << 20][rng.random_range(0..2)];
-            let counter = Counter::on_store(store, config, Offline, cache).ok()?;
+            let counter = SharedCounter::on(store, config, Durability::OnDemand, cache).ok()?;
             let values = (0..KEYS).map(|key| counter.try_read(&key.to_string()).ok());
             let values: Vec<u64> = values.collect::<Option<_>>()?;
             assert_eq!(values, [values[0]; KEYS], "seed {seed}");
@@ -98,7 +97,7 @@ fn commits_survive_power_loss_during_checkpoints() {
         let mut live = |store, rng: &mut ChaCha8Rng, rounds: usize| {
             let config = Config::new("a", Generation(rng.random()));
             // A sweep takes several commits, and several folds.
-            let counter = Counter::on_store(store, config, Offline, 2 << 20).ok()?;
+            let counter = SharedCounter::on(store, config, Durability::OnDemand, 2 << 20).ok()?;
             for (number, count) in acknowledged.iter_mut().enumerate() {
                 let value = counter.try_read(&key(number)).ok()?;
                 assert!(
@@ -145,8 +144,8 @@ fn recovery_in_several_batches_keeps_the_latest_versions() {
     );
 }
 
-fn open(file: &Path) -> Result<Counter, OpenError> {
-    Counter::open(file, "a", Offline, Durability::OnDemand)
+fn open(file: &Path) -> Result<SharedCounter, OpenError> {
+    SharedCounter::open(file, "a", Offline, Durability::OnDemand)
 }
 
 /// Returns the file that a kill would leave after ten commits of the key `k`.

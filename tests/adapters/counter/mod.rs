@@ -1,21 +1,18 @@
 //! The counter on its database, and its nodes.
 
-mod block_peers;
 mod cache;
 mod clusters;
 mod disk;
 mod durability;
 mod failed_syncs;
 mod kill;
-mod laws;
 mod log;
+mod migration;
 mod node;
 mod overflow;
 mod own_entries;
 mod pieces;
-mod pruning;
 mod repair;
-mod replica;
 #[cfg(target_os = "linux")]
 mod resuming;
 mod runs;
@@ -25,4 +22,5 @@ mod storage;
 mod storage_errors;
 mod traffic;
 mod transfer;
+mod watched;
 mod weak_links;

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use common::peer::framed;
 use common::served::until;
 use concord_adapters::Durability;
 use concord_adapters::counter::{Config, Limits, Node};
@@ -33,9 +34,7 @@ fn limits() -> Limits {
             longest_pause: Duration::from_millis(100),
             ..peers::Limits::default()
         },
-        reannounce: Duration::from_secs(1),
-        repair: Duration::from_millis(200),
-        ..Limits::default()
+        tick: Duration::from_millis(200),
     }
 }
 
@@ -222,10 +221,13 @@ fn counts_propagate_through_an_intermediate_node() {
 fn stalled_peer_does_not_block_others() {
     let cluster = Cluster::new();
     let mut deaf = TcpStream::connect(cluster.addresses[0]).unwrap();
-    let hello = b"concord-peers/1 listen /warpnet/stats/1.0.0";
-    deaf.write_all(&u32::try_from(hello.len()).unwrap().to_be_bytes())
-        .unwrap();
-    deaf.write_all(hello).unwrap();
+    // It asks the node to send, as incarnation 1 of the peer `deaf`.
+    for frame in [
+        &b"concord-peers/1 ask"[..],
+        b"concord-state/1\0\0\0\0\0\0\0\0\x01deaf",
+    ] {
+        deaf.write_all(&framed(frame)).unwrap();
+    }
     deaf.read_exact(&mut [0; 4]).unwrap();
     cluster.count(0, 2_000);
     cluster.agrees_on(2_000);

@@ -7,14 +7,12 @@ use std::io::Cursor;
 use std::path::Path;
 
 use concord_adapters::counter::{Node, Options, PostError, RequestError};
-use concord_adapters::{
-    CallError, Counter, Database, Durability, Ids, MerkleTables, Offline, SharedCounter,
-};
+use concord_adapters::{CallError, CounterTables, Database, Durability, Offline, SharedCounter};
 use concord_systems::counter::Direction::{self, Decr, Incr};
 use concord_systems::counter::trace::replay;
-use concord_systems::counter::{DataKey, Generation, MAX_AMOUNT, Space};
+use concord_systems::counter::transfer::{Entries, Version};
+use concord_systems::counter::{Generation, MAX_AMOUNT};
 use concord_systems::merkle::driver::Backend;
-use concord_systems::merkle::{Entry, Write};
 use concord_systems::replay::Outcome;
 use concord_systems::stats::Op;
 use tempfile::TempDir;
@@ -32,11 +30,11 @@ fn seed(
     priority: u64,
     total: u64,
 ) {
-    let key = Ids::full(direction, &DataKey::new(KEY), &node.into(), &generation);
-    let value = Ids::encode(total);
-    let mut store = Database::<MerkleTables<Ids>>::open(folder.join(node)).unwrap();
+    let sum = ["incr", "decr"][direction as usize];
+    let key = format!("/STATS/{sum}{KEY}/{node}/{generation}");
+    let mut store = Database::<CounterTables>::open(folder.join(node)).unwrap();
     store
-        .write(&Write::Entry(key, Entry { priority, value }))
+        .write(&Entries::from_iter([(key, Version { priority, total })]))
         .unwrap();
     store.close().unwrap();
 }
@@ -160,22 +158,20 @@ fn cached_sum_follows_a_total_that_fell() {
 }
 
 #[test]
-fn reference_counter_refuses_overflow_and_reads_the_exact_difference() {
+fn writer_refuses_overflow_and_reads_the_exact_difference() {
     let folder = TempDir::new().unwrap();
     seed_totals(
         folder.path(),
         "a",
         &[(Incr, MAX), (Incr, 5), (Decr, MAX - 1)],
     );
-    let mut counter = Counter::open(folder.path().join("a"), "a").unwrap();
-    assert!(matches!(
-        counter.increment(KEY, &mut Offline),
-        Err(CallError::Overflow)
-    ));
-    counter.decrement(KEY, &mut Offline).unwrap();
-    assert!(matches!(
-        counter.decrement(KEY, &mut Offline),
-        Err(CallError::Overflow)
-    ));
-    assert_eq!(counter.read(KEY).unwrap(), 5);
+    let counter =
+        SharedCounter::open(folder.path().join("a"), "a", Offline, Durability::OnDemand).unwrap();
+    let mut writer = counter.writer();
+    let increment = writer.increment(KEY);
+    writer.decrement(KEY).unwrap();
+    for refused in [increment, writer.decrement(KEY)] {
+        assert!(matches!(refused.unwrap_err().reason(), CallError::Overflow));
+    }
+    assert_eq!(counter.read(KEY), 5);
 }

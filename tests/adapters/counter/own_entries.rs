@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use common::peer::Peer;
 use common::served::until;
 use concord_adapters::counter::{Node, Options};
-use concord_adapters::{Counter, Database, Ids, MerkleTables};
+use concord_adapters::{CounterTables, Database};
 use concord_systems::counter::Direction;
 use concord_systems::counter::transfer::{Entries, Version};
 use concord_systems::merkle::driver::Backend as _;
@@ -33,11 +33,10 @@ fn copy_store(folder: &Path) -> PathBuf {
 
 /// Returns the entries that a node would send if it started on a copy of the store of `a`.
 fn snapshot(folder: &Path) -> Entries {
-    let mut store = Database::<MerkleTables<Ids>>::open(copy_store(folder)).unwrap();
-    let stored = store.load().unwrap().entries;
+    let mut store = Database::<CounterTables>::open(copy_store(folder)).unwrap();
+    let stored = store.load().unwrap();
     assert!(!stored.is_empty());
-    let versions = stored.iter().map(|(key, entry)| (key, Version::of(entry)));
-    versions.collect()
+    stored
 }
 
 /// Returns the entry of a node's increments of `key`, after this many commits.
@@ -152,15 +151,11 @@ fn evicted_and_folded_counts_count_once() {
 }
 
 #[test]
-fn unpublished_counts_that_return_as_blocks_count_once() {
+fn unpublished_counts_that_return_in_a_snapshot_count_once() {
     let folder = TempDir::new().unwrap();
     let node = start(folder.path(), "a", &[]);
     add(&node, 7);
-    let copy = Counter::open(copy_store(folder.path()), "a").unwrap();
-    let exchanged = node
-        .counter()
-        .receive_by(&copy.heads(), |block| copy.block(block));
-    assert!(!exchanged.unwrap().merged.is_empty());
+    node.counter().merge(snapshot(folder.path())).unwrap();
     assert_eq!(read(&node), 7);
     node.shutdown().unwrap();
 }

@@ -13,8 +13,8 @@ use concord_adapters::counter::{
     CallError, Config, Event, Node, NodeError, Options, PostError, RequestError,
 };
 use concord_adapters::integrity::{self, OnDamage};
-use concord_adapters::{Counter, Durability, Offline, SharedCounter};
-use concord_systems::counter::{Direction, trace};
+use concord_adapters::{Database, Durability, Offline, SharedCounter};
+use concord_systems::counter::{Direction, Generation, trace, transfer};
 use concord_systems::replay::Outcome;
 use concord_systems::stats::{Op, Returns};
 use tempfile::TempDir;
@@ -28,14 +28,14 @@ fn key(number: usize) -> String {
     format!("/key{number:03}{}", "-".repeat(200))
 }
 
-pub(crate) fn options(on_damage: OnDamage) -> Options {
+fn options(on_damage: OnDamage) -> Options {
     let mut options = Options::default();
     options.on_damage = on_damage;
     options
 }
 
 /// Starts a node, and returns it with the names of its integrity events.
-pub(crate) fn start_with(
+fn start_with(
     folder: &Path,
     name: &str,
     peers: &[(&str, SocketAddr)],
@@ -54,7 +54,7 @@ pub(crate) fn start_with(
 }
 
 /// Flips a bit in every copy of `text` in a file.
-pub(crate) fn damage(file: &Path, text: &str) {
+fn damage(file: &Path, text: &str) {
     let mut bytes = fs::read(file).unwrap();
     let windows = bytes.windows(text.len()).enumerate();
     let found = windows.filter(|(_, window)| *window == text.as_bytes());
@@ -64,7 +64,7 @@ pub(crate) fn damage(file: &Path, text: &str) {
     fs::write(file, bytes).unwrap();
 }
 
-pub(crate) fn await_repair(node: &Node) {
+fn await_repair(node: &Node) {
     until(|| match node.counter().status() {
         status if status.is_repairing => Err(format!("{status:?}")),
         _ => Ok(()),
@@ -160,7 +160,9 @@ fn lost_ranges_accumulate_and_are_refused_until_a_peer_supplies_them() {
     }
 
     let store = pair.folder.path().join("a");
-    assert!(Counter::open(&store, "a").is_err());
+    let database = Database::open(&store).unwrap();
+    let replica = transfer::Config::new("a", Generation([1; 16]));
+    assert!(SharedCounter::on(database, replica, Durability::OnDemand, 1 << 20).is_err());
     assert!(SharedCounter::open(&store, "a", Offline, Durability::OnDemand).is_err());
     let alone = start(pair.folder.path(), "a", &[]);
     alone.counter().handle(&key(130), Direction::Incr);
@@ -177,7 +179,7 @@ fn lost_ranges_accumulate_and_are_refused_until_a_peer_supplies_them() {
     assert_eq!(refused(&a), [0; 0]);
     a.shutdown().unwrap();
     b.shutdown().unwrap();
-    Counter::open(&store, "a").unwrap();
+    SharedCounter::open(&store, "a", Offline, Durability::OnDemand).unwrap();
     let replayed = trace::replay(BufReader::new(File::open(trace).unwrap())).unwrap();
     assert!(matches!(replayed.outcome, Outcome::Conforms));
 }

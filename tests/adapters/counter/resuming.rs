@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::mpsc::channel;
 
 use concord_adapters::counter::{Event, Node, Options};
-use concord_adapters::{CallError, Counter, Offline};
+use concord_adapters::{CallError, Durability, Offline, SharedCounter};
 use concord_systems::stats::{Op, Returns};
 use tempfile::TempDir;
 
@@ -112,15 +112,16 @@ fn restored_copy_recovers_counts_held_by_a_peer() {
 fn only_one_of_two_copies_resumes() {
     let folder = TempDir::new().unwrap();
     let [original, copy] = ["a", "copy"].map(|name| folder.path().join(name));
-    let mut counter = Counter::resume(&original, "a").unwrap();
-    counter.increment(KEY, &mut Offline).unwrap();
+    let counter = SharedCounter::resume(&original, "a", Offline, Durability::OnDemand).unwrap();
+    counter.writer().increment(KEY).unwrap();
     let generation = counter.generation();
     counter.close().unwrap();
     fs::copy(&original, &copy).unwrap();
-    let [first, mut second] = [copy, original].map(|file| Counter::resume(file, "a").unwrap());
+    let [first, second] = [copy, original]
+        .map(|file| SharedCounter::resume(file, "a", Offline, Durability::OnDemand).unwrap());
     assert_eq!(first.generation(), generation);
     assert_ne!(second.generation(), generation);
-    assert_eq!(second.read(KEY).unwrap(), 1);
+    assert_eq!(second.read(KEY), 1);
 }
 
 /// A program may hold the counter of a node that has shut down.
@@ -133,15 +134,16 @@ fn increment_after_shutdown_invalidates_the_resumable_generation() {
         node.shutdown().unwrap();
         let copy = folder.path().join("copy");
         fs::copy(folder.path().join("a"), &copy).unwrap();
-        let is_resumed =
-            || Counter::resume(&copy, "a").unwrap().generation() == counter.generation();
+        let is_resumed = || {
+            SharedCounter::resume(&copy, "a", Offline, Durability::OnDemand)
+                .unwrap()
+                .generation()
+                == counter.generation()
+        };
         if copy_is_first {
             assert!(is_resumed());
             let error = counter.writer().increment(KEY).unwrap_err().to_string();
-            assert!(
-                error.contains(&<CallError>::Outdated.to_string()),
-                "{error}"
-            );
+            assert!(error.contains(&CallError::Outdated.to_string()), "{error}");
         } else {
             counter.writer().increment(KEY).unwrap();
             assert!(!is_resumed());

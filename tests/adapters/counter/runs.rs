@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use common::{full, seed, sized, soak};
-use concord_adapters::{Database, Durability, Ids, MerkleTables, Offline, SharedCounter};
+use concord_adapters::{CounterTables, Database, Durability, Offline, SharedCounter};
+use concord_systems::counter::transfer::Config;
 use concord_systems::counter::{Direction, Generation};
-use concord_systems::merkle::driver::Backend;
 use rand::seq::index::sample;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -18,31 +18,31 @@ use redb::{ReadableDatabase, StorageBackend, TableDefinition};
 use super::durability::NODE;
 use crate::simulated::{self, Crashes, Flush};
 
-type Store = Database<MerkleTables<Ids>>;
-type Counter = SharedCounter<Store, Offline>;
+type Store = Database<CounterTables>;
 
 fn name(key: usize) -> String {
     format!("/LIKES/t{key}")
 }
 
-fn open(file: &Path) -> Counter {
-    Counter::open(file, NODE, Offline, Durability::OnDemand).expect("it is intact")
+fn open(file: &Path) -> SharedCounter {
+    SharedCounter::open(file, NODE, Offline, Durability::OnDemand).expect("it is intact")
 }
 
-fn on(store: Store, rng: &mut ChaCha8Rng) -> Counter {
-    let generation = Generation(rng.random());
-    Counter::on(store, NODE, generation, Offline, Durability::OnDemand).expect("it has been read")
+fn on(store: Store, rng: &mut ChaCha8Rng) -> SharedCounter {
+    let config = Config::new(NODE, Generation(rng.random()));
+    // In the smallest cache, every commit is folded.
+    SharedCounter::on(store, config, Durability::OnDemand, 1).expect("it has been read")
 }
 
 /// Increments each key once, and returns whether the commit succeeded.
-fn commit(counter: &Counter, keys: impl IntoIterator<Item = usize>) -> bool {
+fn commit(counter: &SharedCounter, keys: impl IntoIterator<Item = usize>) -> bool {
     for key in keys {
         counter.handle(&name(key), Direction::Incr).add_one();
     }
     counter.commit().is_ok()
 }
 
-fn values(counter: &Counter, keys: usize) -> Vec<u64> {
+fn values(counter: &SharedCounter, keys: usize) -> Vec<u64> {
     (0..keys).map(|key| counter.read(&name(key))).collect()
 }
 
@@ -55,10 +55,8 @@ fn commits_of_any_size_are_read_after_restart_and_by_peers() {
     let file = folder.path().join("a");
     let mut expected = vec![0; KEYS];
     for life in 0..4 {
-        let counter = Counter::resume(&file, NODE, Offline, Durability::OnDemand);
+        let counter = SharedCounter::resume(&file, NODE, Offline, Durability::OnDemand);
         let counter = counter.expect("it is intact");
-        // Asking for the heads keeps the blocks.
-        assert_eq!(counter.heads().len(), life.min(1));
         assert_eq!(
             values(&counter, KEYS),
             expected,
@@ -70,13 +68,9 @@ fn commits_of_any_size_are_read_after_restart_and_by_peers() {
             assert!(commit(&counter, keys.inspect(|key| expected[*key] += 1)));
         }
     }
-    let whole = Store::open(&file).and_then(|mut store| store.load());
-    let blocks = whole.expect("it is intact").blocks.len();
-    assert_eq!(blocks as u64, expected.iter().sum::<u64>());
-
     let (counter, peer) = (open(&file), open(&folder.path().join("b")));
-    let merged = peer.receive_by(&counter.heads(), |address| counter.block(address));
-    assert_eq!(merged.expect("the disk has room").merged.len(), blocks);
+    let entries = counter.snapshot().expect("it is intact");
+    peer.merge(entries).expect("the disk has room");
     assert_eq!(values(&peer, KEYS), expected, "seed {}", seed());
 }
 
@@ -87,7 +81,7 @@ fn commits_are_atomic_under_power_loss() {
     for seed in seed()..seed() + sized(3, 15, 500) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let mut acknowledged = 0;
-        let found = |counter: &Counter, acknowledged| {
+        let found = |counter: &SharedCounter, acknowledged| {
             let found = counter.read(&name(0));
             assert!(
                 found == acknowledged || found == acknowledged + 1,

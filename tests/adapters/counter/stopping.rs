@@ -7,44 +7,17 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use common::served::until;
-use concord_adapters::{CallError, Counter, Durability, Ids, Offline, SharedCounter};
-use concord_systems::counter::{Direction, Generation};
-use concord_systems::merkle::driver::Backend;
-use concord_systems::merkle::{Disk, Write};
+use concord_adapters::{CallError, Durability, Offline, SharedCounter};
+use concord_systems::counter::Direction;
 
-const GENERATION: Generation = Generation([1; 16]);
+use super::watched::Watched;
 
-/// A disk whose first sync fails or panics. Later ones succeed, as `fsync` does after it has dropped the data.
-struct FailingOnce(Option<fn() -> io::Error>);
-
-impl FailingOnce {
-    fn full() -> Self {
-        Self(Some(|| io::ErrorKind::StorageFull.into()))
-    }
-
-    fn open(self, durability: Durability) -> SharedCounter<Self, Offline> {
-        SharedCounter::on(self, "a", GENERATION, Offline, durability).unwrap()
-    }
-}
-
-impl Backend<Disk<Ids>, Write<Ids>> for FailingOnce {
-    type Error = io::Error;
-
-    fn load(&mut self) -> io::Result<Disk<Ids>> {
-        Ok(Disk::default())
-    }
-
-    fn write(&mut self, _: &Write<Ids>) -> io::Result<()> {
-        Ok(())
-    }
-
-    fn sync(&mut self) -> io::Result<()> {
-        self.0.take().map_or(Ok(()), |fail| Err(fail()))
-    }
-
-    fn wipe(&mut self) -> io::Result<()> {
-        Ok(())
-    }
+/// Opens a counter whose next sync fails or panics.
+fn failing_once(durability: Durability, failure: fn() -> io::Error) -> SharedCounter {
+    let disk = Watched::new();
+    let counter = disk.open(1, durability);
+    disk.fail_next_sync(failure);
+    counter
 }
 
 #[test]
@@ -71,7 +44,7 @@ fn writer_that_outlives_its_counter_commits_or_fails() {
 fn writers_refuse_counts_after_a_failed_commit() {
     let every = Durability::Every(Duration::from_millis(1));
     for durability in [Durability::EachIncrement, every, Durability::OnDemand] {
-        let counter = FailingOnce::full().open(durability);
+        let counter = failing_once(durability, || io::ErrorKind::StorageFull.into());
         let handle = counter.handle("k", Direction::Incr);
         let mut writer = counter.writer();
         let first = writer.increment("k");
@@ -96,17 +69,9 @@ fn writers_refuse_counts_after_a_failed_commit() {
 
 #[test]
 fn panic_in_a_commit_stops_the_counter() {
-    let counter = FailingOnce(Some(|| panic!("the disk panics"))).open(Durability::OnDemand);
+    let counter = failing_once(Durability::OnDemand, || panic!("the disk panics"));
     counter.writer().increment("k").unwrap();
     assert!(catch_unwind(AssertUnwindSafe(|| counter.commit())).is_err());
     assert!(counter.commit().is_err());
     assert!(counter.writer().increment("k").is_err());
-}
-
-#[test]
-fn reference_counter_refuses_counts_after_a_failed_commit() {
-    let mut counter = Counter::on(FailingOnce::full(), "a", GENERATION).unwrap();
-    let [first, second] = [(); 2].map(|()| counter.increment("k", &mut Offline));
-    assert!(matches!(first, Err(CallError::Database { .. })));
-    assert!(matches!(second, Err(CallError::Stopped)));
 }

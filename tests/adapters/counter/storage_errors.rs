@@ -5,27 +5,24 @@ use std::path::{Path, PathBuf};
 
 use common::{seed, sized};
 use concord_adapters::{
-    Counter, Database, Durability, Error, Ids, MerkleTables, Offline, SharedCounter,
+    CounterTables, Database, Durability, Error, MerkleTables, Offline, SharedCounter,
 };
-use concord_systems::counter::{Generation, trace};
-use concord_systems::merkle::Disk;
+use concord_systems::counter::trace;
+use concord_systems::counter::transfer::Entries;
 use concord_systems::merkle::driver::Backend;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use tempfile::TempDir;
 
-type Tables = MerkleTables<Ids>;
-
 /// Returns a database with a few bumps, and its contents. `closed` selects a clean shutdown.
-fn sample(closed: bool) -> (TempDir, PathBuf, Vec<u8>, Disk<Ids>) {
+fn sample(closed: bool) -> (TempDir, PathBuf, Vec<u8>, Entries) {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("counter.redb");
-    let database = Database::<Tables>::open(&file).expect("a new file");
-    let counter = Counter::on(database, "a", Generation([1; 16]));
-    let mut counter = counter.expect("a node id");
+    let counter =
+        SharedCounter::open(&file, "a", Offline, Durability::EachIncrement).expect("a new file");
     for n in 0..40 {
         let key = format!("/LIKES/INCR/t{}", n % 7);
-        counter.increment(&key, &mut Offline).expect("applied");
+        counter.writer().increment(&key).expect("applied");
     }
     let running = fs::read(&file).expect("the file is there");
     counter.close().expect("in good order");
@@ -33,12 +30,12 @@ fn sample(closed: bool) -> (TempDir, PathBuf, Vec<u8>, Disk<Ids>) {
         fs::write(&file, running).expect("it can be written");
     }
     let content = fs::read(&file).expect("the file is there");
-    let disk = Database::<Tables>::open(&file).expect("intact");
+    let disk = Database::<CounterTables>::open(&file).expect("intact");
     let disk = { disk }.load().expect("it has just been read");
     (folder, file, content, disk)
 }
 
-fn open(file: &Path) -> Result<Database<Tables>, Error> {
+fn open(file: &Path) -> Result<Database<CounterTables>, Error> {
     Database::open(file)
 }
 

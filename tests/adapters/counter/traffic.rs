@@ -52,7 +52,6 @@ fn announced_heard_and_behind_follow_state_transfer() {
     assert_eq!(traffic.announced(), 1, "the merge is relayed");
     assert_eq!(traffic.heard(), 2, "digests, then entries");
     assert_eq!(traffic.behind(), BTreeMap::from([("a".to_owned(), 0)]));
-    assert_eq!(b.counter().status().heads, 0);
     for node in [a, b] {
         node.shutdown().unwrap();
     }

@@ -55,7 +55,6 @@ fn one_sided_peers_replicate_both_ways() {
     }
     assert_eq!(hub.counter().status().peers, ["a", "c"]);
     for node in [a, hub, c] {
-        assert_eq!(node.counter().status().heads, 0);
         node.shutdown().unwrap();
     }
 }

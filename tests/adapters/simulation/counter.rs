@@ -8,10 +8,10 @@ use std::sync::Arc;
 use concord_checker::history::Model as DataType;
 use concord_node::{Context, Node, Nodes, Scenario};
 use concord_systems::counter::transfer::{
-    Config, Defect, Incarnation, Message, RangeDigest, Replica, Reply, Update, Version,
+    Config, Defect, Incarnation, Message, Origin, RangeDigest, Replica, Reply, Update, Version,
 };
 use concord_systems::counter::{DataKey, Direction, Generation};
-use concord_systems::merkle::{Disk, SortedMap, Write};
+use concord_systems::map::SortedMap;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -91,7 +91,7 @@ struct Connection {
 }
 
 struct Counter {
-    replica: Replica<u64>,
+    replica: Replica,
     /// The disk. Each step writes to it atomically.
     table: Table,
     incarnation: Incarnation,
@@ -110,9 +110,7 @@ impl Counter {
         config.range_len = 2;
         config.max_depth = 0;
         config.defect = *context.config();
-        let Ok(mut replica) = Replica::open(config, Disk::default(), &table);
-        // No peer replicates by blocks.
-        replica.pruned();
+        let replica = Replica::new(config);
         let mut counter = Counter {
             replica,
             table,
@@ -125,17 +123,13 @@ impl Counter {
     }
 
     fn value(&self, key: &str) -> u64 {
-        let Ok(sum) = Replica::<u64>::sum(&self.table, Direction::Incr, &DataKey::new(key));
+        let Ok(sum) = Replica::sum(&self.table, Direction::Incr, &DataKey::new(key));
         sum
     }
 
-    fn write(&mut self, update: Update<u64>, context: &mut Context<Self>) {
-        for write in update.writes {
-            let Write::Entry(key, entry) = write else {
-                panic!("the block log is off");
-            };
-            let version = Version::of(&entry);
-            let old = self.table.insert(key, version).unwrap_or_default();
+    fn write(&mut self, update: Update, context: &mut Context<Self>) {
+        for (key, version) in update.changes.entries.iter() {
+            let old = self.table.insert(key.into(), version).unwrap_or_default();
             context.assert(version.total >= old.total, "an increment is undone");
         }
     }
@@ -193,7 +187,7 @@ impl Node for Counter {
             return context.reply(id, json!({ "type": "read_ok", "value": self.value(key) }));
         };
         let increases = vec![((Direction::Incr, DataKey::new(key)), delta)];
-        let Ok(update) = self.replica.commit(increases, &self.table, |_| 0);
+        let Ok(update) = self.replica.commit(increases, &self.table);
         self.write(update, context);
         self.send_requests(context);
         context.reply(id, json!({ "type": "add_ok" }));
@@ -203,10 +197,12 @@ impl Node for Counter {
         match packet {
             Packet::Greeting(receiver) => self.connect(from, receiver, context),
             Packet::Request(id, receiver, body) if receiver == self.incarnation => {
-                let origin = (NAMES[from], 0, id.0);
-                let Ok((update, reply)) =
-                    self.replica
-                        .receive(origin, body.into(), &self.table, |_| 0);
+                let origin = Origin {
+                    node: NAMES[from],
+                    connection: 0,
+                    incarnation: id.0,
+                };
+                let Ok((update, reply)) = self.replica.receive(origin, body.into(), &self.table);
                 self.write(update, context);
                 context.send(from, Packet::Reply(id, reply));
             }

@@ -4,14 +4,14 @@ use std::fs;
 use std::io::Cursor;
 use std::path::Path;
 
-use concord_adapters::{Database, Error, MerkleTables, StatsTables};
+use concord_adapters::{CounterTables, Database, Error, StatsTables};
+use concord_systems::merkle;
 use concord_systems::merkle::driver::Backend;
 use concord_systems::merkle::{Memory, value};
 use concord_systems::replay::Reference;
 use concord_systems::stats::Stat;
 use concord_systems::stats::disk::{Change, Disk, Write};
 use concord_systems::stats::replay::{Ids, replay_against, replay_on};
-use concord_systems::{counter, merkle};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use rand_chacha::ChaCha8Rng;
@@ -95,7 +95,7 @@ proptest! {
 fn the_database_of_a_counter_is_refused() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("counter.redb");
-    let made = Database::<MerkleTables<counter::trace::Ids>>::open(&file).expect("a new file");
+    let made = Database::<CounterTables>::open(&file).expect("a new file");
     drop(made);
     let error = Database::<Tables>::open(&file).expect_err("the other system");
     assert!(matches!(error, Error::OtherFormat { .. }), "{error}");

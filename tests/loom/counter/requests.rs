@@ -4,15 +4,11 @@ use std::convert::Infallible;
 use std::sync::Mutex as StdMutex;
 
 use concord_counter::Generation;
-use concord_counter::transfer::{
-    BlockHash, Config, Entries, Record, Replay, Table, Ticket, Visitor,
-};
+use concord_counter::transfer::{Config, Entries, Record, Replay, Table, Ticket, Visitor};
 use concord_counter::wal::Checkpoint;
 use loom::thread::{self, JoinHandle};
 
-use super::process::{
-    Action, Applied, Budget, Fold, Options, Process, Staging, Store, SyncPolicy, Write,
-};
+use super::process::{Append, Budget, Flush, Fold, Options, Process, Staging, Store};
 use super::shell::{Counted, GroupCommit, Live};
 use super::{DataKey, Direction, key};
 use crate::explore::both_ways;
@@ -48,15 +44,7 @@ impl Table for Log {
 const UNUSED: &str = "these cases only append";
 
 impl Store for Log {
-    type Address = u64;
-
-    const HASH: BlockHash<u64> = |_| unreachable!("{UNUSED}");
-
-    fn has_log(&self) -> bool {
-        true
-    }
-
-    fn append(&mut self, record: Record, _: bool, _: bool) -> Result<(), Infallible> {
+    fn append(&mut self, record: Record, _: Append) -> Result<(), Infallible> {
         let decoded = Replay::decode([record.bytes()]).expect("the record is valid");
         let mut records = self.0.lock().expect("a panic ends the case");
         records.push(decoded.entries);
@@ -71,10 +59,6 @@ impl Store for Log {
         0
     }
 
-    fn prune(&mut self) -> Result<bool, Infallible> {
-        Ok(true)
-    }
-
     fn sync_log(&mut self) -> Result<(), Infallible> {
         unreachable!("{UNUSED}")
     }
@@ -87,15 +71,15 @@ impl Store for Log {
         unreachable!("{UNUSED}")
     }
 
-    fn end_fold(&mut self, _: bool) -> Result<bool, Infallible> {
+    fn await_fold(&mut self) -> Result<(), Infallible> {
+        unreachable!("{UNUSED}")
+    }
+
+    fn poll_fold(&mut self) -> Result<bool, Infallible> {
         unreachable!("{UNUSED}")
     }
 
     fn remove_log(&mut self) -> Result<(), Infallible> {
-        unreachable!("{UNUSED}")
-    }
-
-    fn write(&mut self, _: Vec<Write<u64>>, _: Vec<Action>) -> Result<(), (Applied, Infallible)> {
         unreachable!("{UNUSED}")
     }
 
@@ -108,10 +92,6 @@ impl Store for Log {
     }
 
     fn revoke_ticket(&mut self, _: Ticket) -> bool {
-        unreachable!("{UNUSED}")
-    }
-
-    fn nonce(&mut self) -> u64 {
         unreachable!("{UNUSED}")
     }
 }
@@ -128,14 +108,12 @@ struct Node {
 impl Node {
     fn new() -> Self {
         let options = Options {
-            config: Config::new("a", Generation([1; 16])),
             budget: Budget::of_bytes(1 << 14),
-            syncs: SyncPolicy::EachCount,
-            needs_blocks: false,
+            ..Options::new(Config::new("a", Generation([1; 16])))
         };
         let log = Log::default();
         let live = Live::new();
-        let Ok(mut process) = Process::open(log.clone(), Default::default(), options, live.clone());
+        let Ok(mut process) = Process::open(log.clone(), options, live.clone());
         for key in [key(), DataKey::new("other")] {
             let nothing = ((Direction::Incr, key), 0);
             process.stage(Some(nothing), None).expect("it is running");
@@ -155,7 +133,7 @@ impl Node {
 
     /// Returns whether the commit succeeded.
     fn commit(&self, totals: &[Counted]) -> bool {
-        lock(&self.process).commit(totals, true).is_ok()
+        lock(&self.process).commit(totals, Flush::Synced).is_ok()
     }
 }
 

@@ -1,6 +1,7 @@
 //! Three nodes as processes that are killed, terminated, restored from backups, lose their stores and are cut off.
 //!
-//! If `CONCORD_PREVIOUS` names a binary that uses storage format 2, node `a` runs that binary.
+//! If `CONCORD_PREVIOUS` names the binary of the previous release, all nodes begin with it. They are upgraded one at a
+//! time, between the faults and under load.
 
 #![allow(clippy::unwrap_used, reason = "a test may fail there")]
 
@@ -46,6 +47,8 @@ enum Fault {
 struct Cluster {
     rng: ChaCha8Rng,
     previous: Option<OsString>,
+    /// The number of nodes, from the first on, whose next start runs this build even if there is a previous release.
+    upgraded: usize,
     folder: TempDir,
     /// The links, keyed by the indices of sender and receiver.
     links: BTreeMap<(usize, usize), Link>,
@@ -64,6 +67,7 @@ impl Cluster {
         let mut cluster = Self {
             rng: ChaCha8Rng::seed_from_u64(seed),
             previous: env::var_os("CONCORD_PREVIOUS"),
+            upgraded: 0,
             folder: TempDir::new().unwrap(),
             links: pairs.map(|pair| (pair, Link::default())).collect(),
             nodes: Vec::new(),
@@ -85,7 +89,7 @@ impl Cluster {
     fn start(&mut self, node: usize) -> (Node, SocketAddr) {
         let name = NAMES[node];
         self.starts[node] += 1;
-        let previous = self.previous.clone().filter(|_| node == 0);
+        let previous = self.previous.clone().filter(|_| node >= self.upgraded);
         let mut command = Command::new(previous.unwrap_or(env!("CARGO_BIN_EXE_concord").into()));
         command.current_dir(self.folder.path());
         command.args(["counter", "node", "--name", name, "--listen", "127.0.0.1:0"]);
@@ -95,8 +99,7 @@ impl Cluster {
         }
         for ((from, to), link) in &self.links {
             // Only the links to `b` are certain, so the others are often one-sided or missing.
-            let is_certain = *to == 1 || (self.previous.is_some() && (*from == 0 || *to == 0));
-            if *from == node && (is_certain || self.rng.random_ratio(1, 3)) {
+            if *from == node && (*to == 1 || self.rng.random_ratio(1, 3)) {
                 command.args(["--peer", &format!("{}={}", NAMES[*to], link.address())]);
             }
         }
@@ -285,12 +288,13 @@ fn acknowledged_increments_are_counted_exactly_once() {
     let mut faults: Vec<Fault> = faults.collect();
     faults.shuffle(&mut cluster.rng);
     let increments = soak(2_000, 100_000) / faults.len() as u64;
-    for fault in faults {
-        // That binary cannot resume a restored copy, and a signal can spoil its trace.
-        let is_spared =
-            matches!(fault, Fault::Restore | Fault::Terminate) && cluster.previous.is_some();
-        let first = usize::from(is_spared);
-        let node = cluster.rng.random_range(first..3);
+    let between_upgrades = faults.len() / 4;
+    for (index, fault) in (1..).zip(faults) {
+        if cluster.previous.is_some() && index % between_upgrades == 0 && cluster.upgraded < 3 {
+            cluster.upgraded += 1;
+            cluster.strike(cluster.upgraded - 1, Fault::Terminate, increments);
+        }
+        let node = cluster.rng.random_range(0..3);
         cluster.strike(node, fault, increments);
     }
     let begun = Instant::now();
@@ -302,18 +306,11 @@ fn acknowledged_increments_are_counted_exactly_once() {
                 .iter_mut()
                 .map(|node| node.ask("status", &json!({}))),
         );
-        // In a mixed cluster, blocks that were lost with a store stay missing, although their counts are restored.
-        match cluster.previous.is_some() || status.iter().all(|status| status["complete"] == true) {
+        match status.iter().all(|status| status["complete"] == true) {
             true => Ok(status),
             false => Err(format!("{status:?}")),
         }
     });
-    if cluster.previous.is_none() {
-        assert!(
-            status.iter().all(|status| status["heads"] == 0),
-            "{status:?}"
-        );
-    }
     println!(
         "cluster: {} increments answered, {} without an answer, faults {counts:?}, {} ms to converge after the last \
          fault, {status:?}",

@@ -7,11 +7,10 @@ use std::path::Path;
 use std::process::Command;
 
 use common::served::{Node, scrape, until};
-use concord::adapters::{Database, Ids, MerkleTables};
+use concord::adapters::{Durability, Offline, SharedCounter};
 use concord::systems::counter::trace::replay;
-use concord::systems::counter::{DataKey, Direction, Generation, MAX_AMOUNT, Space};
-use concord::systems::merkle::driver::Backend;
-use concord::systems::merkle::{Entry, Write};
+use concord::systems::counter::transfer::Version;
+use concord::systems::counter::{Generation, MAX_AMOUNT};
 use concord::systems::replay::Outcome;
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -137,18 +136,14 @@ fn normalized_keys_are_reported_up_to_a_limit() {
 #[test]
 fn overflow_is_refused_and_the_node_keeps_running() {
     let folder = TempDir::new().unwrap();
-    let key = Ids::full(
-        Direction::Incr,
-        &DataKey::new("/LIKES/INCR/t"),
-        &"b".into(),
-        &Generation([1; 16]),
-    );
-    let entry = Entry {
+    let key = format!("/STATS/incr/LIKES/INCR/t/b/{}", Generation([1; 16]));
+    let version = Version {
         priority: 1,
-        value: Ids::encode(u64::MAX),
+        total: u64::MAX,
     };
-    let mut store = Database::<MerkleTables<Ids>>::open(folder.path().join("a")).unwrap();
-    store.write(&Write::Entry(key, entry)).unwrap();
+    let store =
+        SharedCounter::open(folder.path().join("a"), "a", Offline, Durability::OnDemand).unwrap();
+    store.merge([(key, version)].into_iter().collect()).unwrap();
     store.close().unwrap();
     let (mut node, _) = start(folder.path(), &[]);
     let key = json!({"key": "/LIKES/INCR/t"});
@@ -216,10 +211,7 @@ fn waiting_requests_share_a_commit_and_are_answered_in_order() {
 #[test]
 fn metrics_report_node_activity() {
     let folder = TempDir::new().unwrap();
-    let (mut node, ready) = start(
-        folder.path(),
-        &["--metrics", "127.0.0.1:0", "--keep-blocks"],
-    );
+    let (mut node, ready) = start(folder.path(), &["--metrics", "127.0.0.1:0"]);
     for _ in 0..3 {
         node.ask("increment", &json!({"key": "k"}));
     }
@@ -229,7 +221,6 @@ fn metrics_report_node_activity() {
         "concord_counter_durable_seconds_count 3",
         "concord_counter_announcements_total{outcome=\"sent\"} 3",
         "concord_counter_entries_total{outcome=\"sent\"} 0",
-        "concord_counter_heads 1",
         "concord_counter_peer_version_bytes 0",
     ] {
         assert!(

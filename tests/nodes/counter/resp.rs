@@ -13,11 +13,10 @@ use std::time::Duration;
 
 use common::resp::{Client, encode};
 use common::served::{Node, scrape, until};
-use concord::adapters::{Database, Ids, MerkleTables};
+use concord::adapters::{Durability, Offline, SharedCounter};
+use concord::systems::counter::Generation;
 use concord::systems::counter::trace::replay;
-use concord::systems::counter::{DataKey, Direction, Generation, Space as _};
-use concord::systems::merkle::driver::Backend as _;
-use concord::systems::merkle::{Entry, Write};
+use concord::systems::counter::transfer::Version;
 use concord::systems::replay::Outcome;
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -119,7 +118,6 @@ fn answered_counts_survive_a_kill_under_every_durability() {
     for flags in [
         &["--durability", "every=60000"][..],
         &["--durability", "on-demand"],
-        &["--durability", "every=60000", "--keep-blocks"],
     ] {
         let folder = TempDir::new().unwrap();
         for count in 1..=2 {
@@ -427,18 +425,14 @@ fn assert_aborted(reply: &Value, reason: &str) {
 
 /// Creates a store in which the key `full` has room for one increment.
 fn create_nearly_full_store(folder: &TempDir) {
-    let key = Ids::full(
-        Direction::Incr,
-        &DataKey::new("full"),
-        &"b".into(),
-        &Generation([1; 16]),
-    );
-    let entry = Entry {
+    let key = format!("/STATS/incr/full/b/{}", Generation([1; 16]));
+    let version = Version {
         priority: 1,
-        value: Ids::encode(u64::MAX - 1),
+        total: u64::MAX - 1,
     };
-    let mut store = Database::<MerkleTables<Ids>>::open(folder.path().join("a")).unwrap();
-    store.write(&Write::Entry(key, entry)).unwrap();
+    let store =
+        SharedCounter::open(folder.path().join("a"), "a", Offline, Durability::OnDemand).unwrap();
+    store.merge([(key, version)].into_iter().collect()).unwrap();
     store.close().unwrap();
 }
 
@@ -481,11 +475,7 @@ fn refusal_that_redis_lacks_rolls_the_transaction_back() {
         assert_eq!(client.words("CLIENT GETNAME"), json!(null));
         assert_eq!(client.words("HELLO")[5], 2);
     };
-    for flags in [
-        &["--trace", "trace"][..],
-        &["--cache", "1"],
-        &["--keep-blocks"],
-    ] {
+    for flags in [&["--trace", "trace"][..], &["--cache", "1"]] {
         let folder = TempDir::new().unwrap();
         create_nearly_full_store(&folder);
         let served = Served::start(&folder, flags);

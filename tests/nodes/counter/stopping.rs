@@ -11,7 +11,7 @@ use std::time::Duration;
 use std::{iter, thread};
 
 use common::process::next_line;
-use concord::adapters::Counter;
+use concord::adapters::{Durability, Offline, SharedCounter};
 use concord::systems::counter::trace::replay;
 use concord::systems::replay::Outcome;
 
@@ -52,7 +52,9 @@ fn assert_nothing_is_lost(
     stop(&node);
     assert_eq!(node.wait().unwrap().code(), Some(exit_code));
     let acknowledged = reader.join().unwrap();
-    let kept = Counter::open(&store, "a").unwrap().read("k").unwrap();
+    let kept = SharedCounter::open(&store, "a", Offline, Durability::OnDemand)
+        .unwrap()
+        .read("k");
     assert!(
         kept >= acknowledged,
         "{durability}: {kept} of {acknowledged} kept"

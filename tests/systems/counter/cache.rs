@@ -9,15 +9,14 @@ use concord_systems::counter::transfer::{
     Version,
 };
 use concord_systems::counter::{DataKey, Direction, Generation};
-use concord_systems::merkle::Disk;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 
-use crate::protocol::Metered;
+use crate::protocol::{Metered, origin};
 
 struct Fixture {
     cache: Cache,
-    replica: Replica<u64>,
+    replica: Replica,
     table: Metered,
 }
 
@@ -31,9 +30,7 @@ impl Fixture {
         };
         let table = Metered::default();
         let cache = Cache::new(&config, capacity);
-        let Ok(mut replica) = Replica::open(config, Disk::default(), &table);
-        replica.pruned();
-        table.scans.take();
+        let replica = Replica::new(config);
         Self {
             cache,
             replica,
@@ -61,7 +58,7 @@ impl Fixture {
     fn count(&mut self, keys: impl IntoIterator<Item = impl ToString>) {
         for key in keys {
             self.add(&key.to_string(), 1);
-            self.cache.commit(0, &mut Record::default());
+            self.cache.commit(&mut Record::default());
         }
     }
 
@@ -88,7 +85,7 @@ impl Fixture {
         let cache = &mut self.cache;
         let Ok((merge, _)) =
             self.replica
-                .receive_cached(("b", 0, 0), message, None, cache, &self.table, |_| 0);
+                .receive_cached(origin("b"), message, None, cache, &self.table);
         for (key, version) in merge.changed().iter() {
             self.table.entries.insert(key.into(), version);
         }
@@ -101,13 +98,12 @@ impl Fixture {
     }
 
     fn insert(&mut self, published: Published) -> Memtable {
-        let update = self.replica.publish(published, false, |_| 0);
-        assert!(update.writes.is_empty());
-        for (key, version) in update.changes.entries.iter() {
+        let entries = self.replica.publish(published);
+        for (key, version) in entries.iter() {
             self.table.entries.insert(key.into(), version);
         }
         let mut published = Memtable::default();
-        published.insert(update.changes.entries);
+        published.insert(entries);
         published
     }
 
@@ -385,7 +381,7 @@ fn sweep_ends_although_counts_keep_coming() {
             assert!(slices <= KEYS / 6, "seed {}", seed());
         }
         for (key, committed) in committed.into_iter().enumerate() {
-            let Ok(stored) = Replica::<u64>::exact_sum(
+            let Ok(stored) = Replica::exact_sum(
                 &fixture.table,
                 Direction::Incr,
                 &DataKey::new(&key.to_string()),
@@ -402,9 +398,17 @@ fn sweep_ends_although_counts_keep_coming() {
 #[test]
 fn saturated_version_is_not_published_again() {
     let mut fixture = Fixture::new(10, 1000);
+    let key = format!("/STATS/incr/k/a/{}", Generation([1; 16]));
+    fixture.cache.preload(
+        &key,
+        Version {
+            priority: u64::MAX,
+            total: 1,
+        },
+    );
     for is_changed in [true, false] {
         fixture.add("k", u64::MAX);
-        fixture.cache.commit(u64::MAX, &mut Record::default());
+        fixture.cache.commit(&mut Record::default());
         assert_eq!(fixture.cache.unpublished_bytes() > 0, is_changed);
         fixture.publish();
     }
@@ -416,15 +420,15 @@ fn commits_of_a_key_are_published_as_one_entry() {
     fixture.add("unchanged", 0);
     assert_eq!(fixture.cache.staged_bytes(), 0);
     let mut record = Record::default();
-    fixture.cache.commit(0, &mut record);
+    fixture.cache.commit(&mut record);
     assert!(record.bytes().is_empty());
     let mut staged = 0;
-    for height in [0, 7, 0] {
+    for _ in 0..3 {
         for key in ["a", "long/key", "a"] {
             fixture.add(key, 1);
         }
         staged = fixture.cache.staged_bytes();
-        fixture.cache.commit(height, &mut record);
+        fixture.cache.commit(&mut record);
         assert_eq!(
             (
                 fixture.cache.staged_bytes(),
@@ -441,7 +445,7 @@ fn commits_of_a_key_are_published_as_one_entry() {
     let versions = published
         .iter_from("")
         .map(|(_, version)| (version.priority, version.total));
-    assert!(versions.eq([(9, 6), (9, 3)]));
+    assert!(versions.eq([(3, 6), (3, 3)]));
 }
 
 /// A publication for each echo of a published version would defeat the batching of commits.
@@ -449,10 +453,10 @@ fn commits_of_a_key_are_published_as_one_entry() {
 fn only_an_unpublished_own_version_forces_a_publication() {
     let mut fixture = Fixture::new(10, 1000);
     fixture.add("k", 1);
-    fixture.cache.commit(0, &mut Record::default());
+    fixture.cache.commit(&mut Record::default());
     fixture.publish();
     fixture.add("k", 1);
-    fixture.cache.commit(0, &mut Record::default());
+    fixture.cache.commit(&mut Record::default());
     let [own, earlier] = [1, 0].map(|byte| Generation([byte; 16]));
     for (writer, total, expected) in [
         (format!("a/{own}"), 2, true),

@@ -1,6 +1,5 @@
 //! Black-box tests of the counter.
 
-mod block_log;
 mod cache;
 mod laws;
 mod live;

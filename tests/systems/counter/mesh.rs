@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use common::cases;
-use concord_systems::counter::transfer::Message;
+use concord_systems::counter::transfer::{Message, Origin};
 use proptest::prelude::*;
 
-use crate::protocol::{Node, address};
+use crate::protocol::Node;
 
 const NAMES: [&str; 7] = ["a", "b", "c", "d", "e", "f", "g"];
 
@@ -64,8 +64,12 @@ impl Cluster {
 
     fn receive(&mut self, [from, to]: [usize; 2], connection: u64, message: Message) -> Vec<bool> {
         let node = &mut self.nodes[to];
-        let origin = (NAMES[from], connection, from as u64);
-        let Ok((update, reply)) = node.replica.receive(origin, message, &node.table, address);
+        let origin = Origin {
+            node: NAMES[from],
+            connection,
+            incarnation: from as u64,
+        };
+        let Ok((update, reply)) = node.replica.receive(origin, message, &node.table);
         node.store(&update);
         reply
     }

@@ -153,7 +153,7 @@ proptest! {
             for (spelling, key) in KEYS {
                 prop_assert_eq!(counters.difference(spelling), twin.difference(key));
                 prop_assert_eq!(counters.value(spelling), twin.value(key));
-                let on_a_node = Replica::<u64>::exact_sum(&table, Direction::Incr, &DataKey::new(spelling));
+                let on_a_node = Replica::exact_sum(&table, Direction::Incr, &DataKey::new(spelling));
                 prop_assert_eq!(on_a_node, Ok(twin.sum(key, false)));
             }
             let keys = BTreeSet::from_iter(twin.known.iter().map(|it| it.key));

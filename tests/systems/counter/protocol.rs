@@ -9,12 +9,11 @@ use std::time::Duration;
 
 use common::cases;
 use concord_systems::counter::transfer::{
-    Config, Entries, KeyRange, Listing, Message, Rebuild, Replica, Summary, Table, Update, Version,
-    Visitor,
+    Config, Entries, KeyRange, Listing, Message, Origin, Rebuild, Replica, Summary, Table, Update,
+    Version, Visitor,
 };
-use concord_systems::counter::{DataKey, Direction, Generation, Text};
-use concord_systems::merkle::driver::mixed;
-use concord_systems::merkle::{Block, Disk, SortedMap};
+use concord_systems::counter::{DataKey, Direction, Generation};
+use concord_systems::map::SortedMap;
 use proptest::prelude::*;
 
 /// The size of an entry of [`Node::count`] in a message.
@@ -40,14 +39,17 @@ impl Table for Metered {
     }
 }
 
-pub(crate) fn address(block: &Block<Text<u64>>) -> u64 {
-    let bytes = block.key.bytes().chain(block.value.iter().copied());
-    let numbers = bytes.map(u64::from).chain([block.height]);
-    mixed(numbers.chain(block.parents.iter().copied()))
+/// Returns the only connection of the only process of a peer.
+pub(crate) fn origin(node: &str) -> Origin<'_> {
+    Origin {
+        node,
+        connection: 0,
+        incarnation: 0,
+    }
 }
 
 pub(crate) struct Node {
-    pub(crate) replica: Replica<u64>,
+    pub(crate) replica: Replica,
     pub(crate) table: Metered,
 }
 
@@ -56,8 +58,7 @@ impl Node {
         let mut config = Config::new(name, Generation([0; 16]));
         adjust(&mut config);
         let table = Metered::default();
-        let Ok(mut replica) = Replica::open(config, Disk::default(), &table);
-        replica.pruned();
+        let replica = Replica::new(config);
         Self { replica, table }
     }
 
@@ -66,7 +67,7 @@ impl Node {
         self
     }
 
-    pub(crate) fn store(&mut self, update: &Update<u64>) {
+    pub(crate) fn store(&mut self, update: &Update) {
         for (key, version) in update.changes.entries.iter() {
             self.table.entries.insert(key.into(), version);
         }
@@ -75,14 +76,12 @@ impl Node {
     pub(crate) fn count(&mut self, keys: impl IntoIterator<Item = usize>) {
         let increase = |key| ((Direction::Incr, DataKey::new(&format!("{key:03}"))), 1);
         let increases = keys.into_iter().map(increase).collect();
-        let Ok(update) = self.replica.commit(increases, &self.table, address);
+        let Ok(update) = self.replica.commit(increases, &self.table);
         self.store(&update);
     }
 
-    pub(crate) fn receive(&mut self, message: Message) -> (Update<u64>, Vec<bool>) {
-        let Ok(received) = self
-            .replica
-            .receive(("a", 0, 0), message, &self.table, address);
+    pub(crate) fn receive(&mut self, message: Message) -> (Update, Vec<bool>) {
+        let Ok(received) = self.replica.receive(origin("a"), message, &self.table);
         self.store(&received.0);
         received
     }
@@ -90,7 +89,7 @@ impl Node {
     pub(crate) fn merge(
         &mut self,
         entries: impl IntoIterator<Item = (String, [u64; 2])>,
-    ) -> Update<u64> {
+    ) -> Update {
         let entries = entries.into_iter();
         let entries = entries.map(|(key, [priority, total])| (key, Version { priority, total }));
         let message = Message::Merge {

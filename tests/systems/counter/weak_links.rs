@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use concord_systems::counter::transfer::{Entries, Lag, Message, Version};
+use concord_systems::counter::transfer::{Entries, Lag, Message, Origin, Version};
 
-use crate::protocol::{ENTRY_BYTES, Node, address};
+use crate::protocol::{ENTRY_BYTES, Node};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -161,9 +161,15 @@ fn sparse_merge_reads_in_slices_and_sees_the_changes_between_them() {
     };
     while b.replica.prefetch(0, entries, &b.table) == Ok(true) {
         assert_eq!(b.table.scans.get(), 64);
-        let Ok((update, _)) = b
-            .replica
-            .receive(("c", 1, 2), message(4000, 3), &b.table, address);
+        let Ok((update, _)) = b.replica.receive(
+            Origin {
+                node: "c",
+                connection: 1,
+                incarnation: 2,
+            },
+            message(4000, 3),
+            &b.table,
+        );
         b.store(&update);
         b.table.scans.take();
     }

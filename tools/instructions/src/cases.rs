@@ -13,10 +13,9 @@ use concord_systems::causal::replica::{Replica, Store, Update};
 use concord_systems::causal::{self, Clock, FramedRequest, Group, Name, Node, Profile};
 use concord_systems::counter::shell::Live;
 use concord_systems::counter::transfer::{
-    self, Cache, Capacity, Entries, Memtable, Message, Record, Summary, Version,
+    self, Cache, Capacity, Entries, Memtable, Message, Origin, Record, Summary, Version,
 };
 use concord_systems::counter::{DataKey, Direction, Generation};
-use concord_systems::merkle::Disk;
 use concord_systems::pullsync::IntervalSet;
 use concord_systems::pullsync::chunk::{self, Kind};
 
@@ -123,8 +122,7 @@ fn counter_node() -> (transfer::Config, Cache) {
 fn merge(calls: u64) {
     let (config, mut cache) = counter_node();
     let table = Memtable::default();
-    let Ok(mut replica) = transfer::Replica::<u32>::open(config, Disk::default(), &table);
-    replica.pruned();
+    let mut replica = transfer::Replica::new(config);
     replica.set_summary(Summary::default());
     let keys = (0..SUB_COUNTERS).map(|key| format!("/STATS/incr/k{key}/a/{}", Generation([1; 16])));
     let keys = Entries::from_iter(keys.map(|key| (key, Version::default())));
@@ -138,8 +136,12 @@ fn merge(calls: u64) {
             entries,
             depth: None,
         };
-        let Ok((merge, _)) =
-            replica.receive_cached(("a", 0, 0), message, None, &mut cache, &table, |_| 0);
+        let origin = Origin {
+            node: "a",
+            connection: 0,
+            incarnation: 0,
+        };
+        let Ok((merge, _)) = replica.receive_cached(origin, message, None, &mut cache, &table);
         black_box(merge.record());
         cache.raise(&merge);
     }
@@ -168,7 +170,7 @@ fn commit(calls: u64) {
     for total in 1..=calls {
         let mut cached = cache.get(black_box(key.as_str())).expect("it is cached");
         assert_eq!(cached.add(Direction::Incr, 1), total);
-        cache.commit(0, black_box(&mut Record::default()));
+        cache.commit(black_box(&mut Record::default()));
     }
 }
 

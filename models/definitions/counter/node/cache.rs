@@ -5,15 +5,15 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use concord_systems::counter::transfer::{
-    self, Cache, Capacity, Config, Defect, Entries, Memtable, Message, Published, Record, Replay,
-    Replica, Sweep, Version,
+    self, Cache, Capacity, Config, Defect, Entries, Memtable, Message, Origin, Published, Record,
+    Replay, Replica, Sweep, Version,
 };
 use concord_systems::counter::{DataKey, Direction, Space as _};
-use concord_systems::merkle::{Disk, SortedMap};
+use concord_systems::map::SortedMap;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::Value;
 
-use super::host::{Ids, address, generation, summary};
+use super::host::{Ids, generation, summary};
 use crate::checker::Checkable;
 use crate::comparisons::comparison;
 use crate::lockstep::{Comparison, Pair, SeededBug, compare};
@@ -61,7 +61,7 @@ pub(super) enum Action {
 /// The parts of a node that its requests pass through.
 #[derive(Clone, Debug)]
 struct Node {
-    replica: Replica<u64>,
+    replica: Replica,
     cache: Cache,
     table: Memtable,
     log: Vec<Vec<u8>>,
@@ -73,7 +73,7 @@ struct Node {
 
 #[derive(Clone, Debug)]
 struct Reference {
-    replica: Replica<u64>,
+    replica: Replica,
     table: SortedMap<Arc<str>, Version>,
     staged: BTreeMap<(Direction, DataKey), u64>,
 }
@@ -123,7 +123,7 @@ fn store_key(index: usize, node: &str) -> Arc<str> {
 impl Node {
     fn commit(&mut self) {
         let mut record = Record::default();
-        self.cache.commit(self.replica.log_height(), &mut record);
+        self.cache.commit(&mut record);
         self.log.push(record.bytes().to_vec());
     }
 
@@ -133,8 +133,7 @@ impl Node {
     }
 
     fn insert(&mut self, published: Published) {
-        let update = self.replica.publish(published, false, address);
-        self.table.insert(update.changes.entries);
+        self.table.insert(self.replica.publish(published));
     }
 
     fn make_room(&mut self, index: usize) {
@@ -196,11 +195,15 @@ impl Node {
             entries,
             depth: None,
         };
-        let sender = (PEER, PEER_CONNECTION, 0);
+        let sender = Origin {
+            node: PEER,
+            connection: PEER_CONNECTION,
+            incarnation: 0,
+        };
         let cache = &mut self.cache;
         let Ok((merge, _)) =
             self.replica
-                .receive_cached(sender, message, Some(keys), cache, &self.table, address);
+                .receive_cached(sender, message, Some(keys), cache, &self.table);
         self.log.push(merge.record().bytes().to_vec());
         self.table.insert(merge.changed().clone());
         self.cache.raise(&merge);
@@ -225,14 +228,14 @@ impl Reference {
 
     fn commit(&mut self) {
         let increases = Vec::from_iter(std::mem::take(&mut self.staged));
-        let Ok(update) = self.replica.commit(increases, &self.table, address);
+        let Ok(update) = self.replica.commit(increases, &self.table);
         self.store(&update.changes.entries);
     }
 
     fn sums(&self, index: usize) -> [u128; 2] {
         let (_, key) = counter(index);
         [Direction::Incr, Direction::Decr].map(|direction| {
-            let Ok(stored) = Replica::<u64>::exact_sum(&self.table, direction, &key);
+            let Ok(stored) = Replica::exact_sum(&self.table, direction, &key);
             let staged = self.staged.get(&(direction, key.clone()));
             stored + u128::from(staged.copied().unwrap_or(0))
         })
@@ -361,8 +364,7 @@ impl Pair for Cached {
             .for_each(|(key, version)| cache.preload(key, version));
         let mut table = Memtable::default();
         table.insert(entries.clone());
-        let Ok(mut replica) = Replica::open(config, Disk::default(), &table);
-        replica.pruned();
+        let mut replica = Replica::new(config);
         let mut reference = Reference {
             replica: replica.clone(),
             table: SortedMap::new(),

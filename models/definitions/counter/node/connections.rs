@@ -3,11 +3,13 @@
 //! Each node dials its peers, and sends one request at a time on each connection. As with TCP, a missing message
 //! breaks its connection. The dialer finds out through a heartbeat, and dials again.
 
-use concord_systems::counter::transfer::{Incarnation, Message, RangeDigest, Reply, Version};
+use concord_systems::counter::transfer::{
+    Incarnation, Message, Origin, RangeDigest, Reply, Version,
+};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::host::{Disk, Host, NAMES, address};
+use super::host::{Disk, Host, NAMES};
 use super::{Transfer, display};
 use crate::cluster::{Cause, Effect, Event, Protocol, Seen};
 use crate::violation::violates;
@@ -146,11 +148,13 @@ impl Connections {
                 return Some(Body::Accept(host.incarnation(&self.0)));
             }
             Body::Request(request) => {
-                let origin = (name, 0, incoming?.1);
+                let origin = Origin {
+                    node: name,
+                    connection: 0,
+                    incarnation: incoming?.1,
+                };
                 let message = request.decode()?;
-                let Ok((update, reply)) =
-                    host.replica
-                        .receive(origin, message, &host.disk.table, address);
+                let Ok((update, reply)) = host.replica.receive(origin, message, &host.disk.table);
                 host.apply(&update);
                 return Some(Body::Reply(reply));
             }

@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
-use concord_systems::counter::transfer::{Config, Defect, Message, Replica, Update, Version};
+use concord_systems::counter::transfer::{
+    Config, Defect, Message, Origin, Replica, Update, Version,
+};
 use concord_systems::counter::{DataKey, Direction};
-use concord_systems::merkle::{Disk, SortedMap, Write};
+use concord_systems::map::SortedMap;
 
-use super::host::{address, generation};
+use super::host::generation;
 use crate::checker::Checkable;
 use crate::cluster::letter;
 use crate::crdt::{Convergence, ConvergenceModel, Delivery, Replicated, spec};
@@ -24,7 +26,7 @@ enum Bug {
 
 struct Node {
     index: u8,
-    core: Replica<u64>,
+    core: Replica,
     table: SortedMap<Arc<str>, Version>,
     bug: Option<Bug>,
 }
@@ -36,7 +38,7 @@ impl Node {
             config.defect = Some(defect);
         }
         let table = SortedMap::new();
-        let Ok(core) = Replica::open(config, Disk::default(), &table);
+        let core = Replica::new(config);
         Node {
             index,
             core,
@@ -49,15 +51,13 @@ impl Node {
     fn restart(self) -> Self {
         let mut config = self.core.config().clone();
         config.is_resumed = true;
-        let Ok(core) = Replica::open(config, Disk::default(), &self.table);
+        let core = Replica::new(config);
         Node { core, ..self }
     }
 
-    fn store(&mut self, update: &Update<u64>) {
-        for write in &update.writes {
-            if let Write::Entry(key, entry) = write {
-                self.table.insert(Arc::clone(key), Version::of(entry));
-            }
+    fn store(&mut self, update: &Update) {
+        for (key, version) in update.changes.entries.iter() {
+            self.table.insert(key.into(), version);
         }
     }
 
@@ -68,8 +68,12 @@ impl Node {
         let mut rounds = Rounds::of("the transfer");
         while let Ok(Some(message)) = self.core.next_message(peer.index.into(), &self.table) {
             rounds.count();
-            let origin = (&*name, connection, self.index.into());
-            let Ok((update, reply)) = peer.core.receive(origin, message, &peer.table, address);
+            let origin = Origin {
+                node: &name,
+                connection,
+                incarnation: self.index.into(),
+            };
+            let Ok((update, reply)) = peer.core.receive(origin, message, &peer.table);
             peer.store(&update);
             self.core.replied(peer.index.into(), &reply);
         }
@@ -93,7 +97,7 @@ impl Replicated for Node {
             false => Direction::Decr,
         };
         let increase = ((direction, DataKey::new(KEY)), amount.unsigned_abs());
-        let Ok(update) = self.core.commit(vec![increase], &self.table, address);
+        let Ok(update) = self.core.commit(vec![increase], &self.table);
         self.store(&update);
         Some(Message::Merge {
             entries: update.changes.entries,
@@ -102,15 +106,19 @@ impl Replicated for Node {
     }
 
     fn receive(&mut self, message: &Message) {
-        let (origin, message) = (("peer", 0, 0), message.clone());
-        let Ok((update, _)) = self.core.receive(origin, message, &self.table, address);
-        let is_fatal = self.bug == Some(Bug::StaleIsFatal) && update.writes.is_empty();
+        let origin = Origin {
+            node: "peer",
+            connection: 0,
+            incarnation: 0,
+        };
+        let Ok((update, _)) = self.core.receive(origin, message.clone(), &self.table);
+        let is_fatal = self.bug == Some(Bug::StaleIsFatal) && update.changes.entries.is_empty();
         assert!(!is_fatal, "the message has no newer entry");
         self.store(&update);
     }
 
     fn value(&self) -> i64 {
-        let sum = |direction| Replica::<u64>::sum(&self.table, direction, &DataKey::new(KEY));
+        let sum = |direction| Replica::sum(&self.table, direction, &DataKey::new(KEY));
         let (Ok(increments), Ok(decrements)) = (sum(Direction::Incr), sum(Direction::Decr));
         increments.wrapping_sub(decrements).cast_signed()
     }

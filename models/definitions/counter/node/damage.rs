@@ -34,7 +34,6 @@ impl Disk {
         let pending = std::mem::take(&mut self.lost);
         let rebuild = Rebuild::plan(Some(pending), vec![gap], model.defect);
         self.table.remove(&keys[index]);
-        self.log = Default::default();
         self.ticket = self.ticket.filter(|_| rebuild.keeps_ticket);
         self.lost = rebuild.lost;
     }

@@ -1,48 +1,34 @@
 //! Displays the states and actions of the state-transfer models.
 
 use concord_systems::counter::transfer::{Message, Version};
-use concord_systems::merkle::Store;
 use serde_json::{Map, Value, json};
 
-use super::block_peer::{self, End, Exchange};
-use super::host::{DECREMENTS, Ids, NAMES};
+use super::host::{DECREMENTS, NAMES};
 use super::transition::{Action, Cluster, LinkStep, NodeStep};
 use super::{DriverBug, Transfer};
 use crate::checker::{Checkable as _, Mark, MarkKind};
 use crate::violation::joined;
 
-pub(super) fn name(model: &Transfer, node: u8) -> &'static str {
-    if node < model.nodes {
-        NAMES[usize::from(node)]
-    } else {
-        block_peer::NAME
-    }
-}
-
-/// Returns the names of the node at this end of the block connection and of the node at the other end.
-fn names(end: End) -> [&'static str; 2] {
-    match end {
-        End::New => [NAMES[0], block_peer::NAME],
-        End::Old => [block_peer::NAME, NAMES[0]],
-    }
+pub(super) fn name(node: u8) -> &'static str {
+    NAMES[usize::from(node)]
 }
 
 pub(super) fn describe(model: &Transfer, action: &Action) -> String {
-    let (kind, old) = (model.kind_of(action).replace('_', " "), block_peer::NAME);
+    let kind = model.kind_of(action).replace('_', " ");
     match *action {
         Action::Increment { call } => {
             let (node, key) = model.calls[usize::from(call)];
-            let node = name(model, node);
+            let node = name(node);
             match key {
                 DECREMENTS => format!("decrement k0 by {} at {node}", 1 << call),
                 _ => format!("increment k{key} by {} at {node}", 1 << call),
             }
         }
         Action::Link { from, to, .. } => {
-            format!("{kind} {}->{}", name(model, from), name(model, to))
+            format!("{kind} {}->{}", name(from), name(to))
         }
         Action::Node { node, step } => {
-            let node = name(model, node);
+            let node = name(node);
             match step {
                 NodeStep::Backup => format!("back up {node}"),
                 NodeStep::CloseAndBackup => format!("close {node}, back it up, restart"),
@@ -59,27 +45,16 @@ pub(super) fn describe(model: &Transfer, action: &Action) -> String {
                 }
             }
         }
-        Action::Blocks { end, step } => match (step, names(end)) {
-            (Exchange::Announce, [to, from]) => format!("announce heads {from}->{to}"),
-            (_, [at, _]) => format!("{kind} at {at}"),
-        },
-        Action::ConnectBlocks | Action::DisconnectBlocks => format!("{kind} a and {old}"),
-        Action::CrashInExport => "crash a during its export, restart".to_owned(),
-        Action::LoseBlockPeer => format!("lose the disk of {old}, restart"),
-        Action::Release => "release withheld entries at a".to_owned(),
-        Action::Prune => "prune at a".to_owned(),
         Action::Heartbeat => kind,
     }
 }
 
 pub(super) fn mark(model: &Transfer, action: &Action) -> Option<Mark> {
-    let at = |kind, node| Mark::new(kind, name(model, node));
+    let at = |kind, node| Mark::new(kind, name(node));
     Some(match *action {
         Action::Increment { call } => at(MarkKind::Write, model.calls[usize::from(call)].0),
         Action::Link { from, to, step } => match step {
-            LinkStep::Deliver | LinkStep::DeliverLate => {
-                at(MarkKind::Message, to).from(name(model, from))
-            }
+            LinkStep::Deliver | LinkStep::DeliverLate => at(MarkKind::Message, to).from(name(from)),
             LinkStep::Connect | LinkStep::Send | LinkStep::SpeedUp => at(MarkKind::Local, from),
             LinkStep::NoticeLag | LinkStep::EndBypass => at(MarkKind::Local, to),
             LinkStep::Disconnect | LinkStep::Cut | LinkStep::SlowDown => at(MarkKind::Fault, from),
@@ -89,15 +64,7 @@ pub(super) fn mark(model: &Transfer, action: &Action) -> Option<Mark> {
             step: NodeStep::Backup,
         } => at(MarkKind::Local, node),
         Action::Node { node, .. } => at(MarkKind::Fault, node),
-        Action::Blocks { end, step } => match (step, names(end)) {
-            (Exchange::Announce, [to, from]) => Mark::new(MarkKind::Message, to).from(from),
-            (_, [at, _]) => Mark::new(MarkKind::Local, at),
-        },
-        Action::CrashInExport | Action::DisconnectBlocks => at(MarkKind::Fault, 0),
-        Action::LoseBlockPeer => at(MarkKind::Fault, model.nodes),
-        Action::ConnectBlocks | Action::Release | Action::Prune | Action::Heartbeat => {
-            at(MarkKind::Local, 0)
-        }
+        Action::Heartbeat => at(MarkKind::Local, 0),
     })
 }
 
@@ -114,7 +81,6 @@ pub(super) fn readable(cluster: &Cluster) -> Value {
             "entries": entries(table),
             "generation": host.replica.config().generation.0[15],
             "complete": host.replica.is_complete(),
-            "log": log(host.replica.blocks()),
         });
         if host.replica.is_repairing() {
             node["repairing"] = true.into();
@@ -123,16 +89,6 @@ pub(super) fn readable(cluster: &Cluster) -> Value {
             node["backup"] = backup.sum().into();
         }
         parts.insert(host.name().to_owned(), node);
-    }
-    if let Some(peer) = &cluster.block_peer {
-        let store = peer.core.store();
-        let table = store
-            .disk()
-            .entries
-            .iter()
-            .map(|(key, entry)| (&**key, Version::of(entry)));
-        let node = json!({"sum": peer.sum(), "entries": entries(table), "log": log(store), "connected": peer.is_connected});
-        parts.insert(block_peer::NAME.to_owned(), node);
     }
     for link in &cluster.links {
         let state = match (link.is_open, link.is_cut) {
@@ -195,14 +151,4 @@ pub(super) fn message(message: &Message) -> String {
             format!("merge {}{depth}", entries(merged.iter()))
         }
     }
-}
-
-fn log(store: &Store<Ids>) -> Value {
-    let disk = store.disk();
-    json!({
-        "blocks": disk.blocks.len(),
-        "head_heights": disk.heads.values().collect::<Vec<_>>(),
-        "dirty": disk.dirty,
-        "fetching": store.fetching().is_some(),
-    })
 }

@@ -3,40 +3,25 @@
 use std::sync::Arc;
 
 use concord_systems::counter::transfer::{
-    Cache, Capacity, Config, Defect, Incarnation, KeyRange, Record, Replica, Retention, Summary,
+    Cache, Capacity, Config, Defect, Entries, Incarnation, KeyRange, Record, Replica, Summary,
     Ticket, Update, Version,
 };
 use concord_systems::counter::{DataKey, Direction, Generation, Text};
 use concord_systems::map::FlatSet;
-use concord_systems::merkle::driver::mixed;
-use concord_systems::merkle::{self, Block, SortedMap, Write};
+use concord_systems::map::SortedMap;
 use serde::Serialize;
 
 use super::damage::FLIPPED_BIT;
-use super::{DriverBug, Transfer, block_peer};
+use super::{DriverBug, Transfer};
 use crate::predicates::MAX_REPLICAS;
 
-pub(crate) type Ids = Text<u64>;
+pub(super) type Ids = Text<u64>;
 
 pub(super) const NAMES: [&str; MAX_REPLICAS] = ["a", "b", "c", "d", "e"];
 
 /// The numbers of the sums: the increments of `k0` and of `k1`, and the decrements of `k0`.
 pub(super) const KEYS: [u8; 3] = [0, 1, DECREMENTS];
 pub(super) const DECREMENTS: u8 = 2;
-
-/// Returns the content address of a block.
-pub(crate) fn address(block: &Block<Ids>) -> u64 {
-    let bytes = block
-        .key
-        .bytes()
-        .chain(block.value.iter().copied())
-        .map(u64::from);
-    mixed(
-        bytes
-            .chain([block.height])
-            .chain(block.parents.iter().copied()),
-    )
-}
 
 pub(super) fn generation(number: u8) -> Generation {
     Generation(u128::from(number).to_be_bytes())
@@ -58,7 +43,6 @@ pub(crate) fn summary<'a>(entries: impl Iterator<Item = (&'a str, Version)>) -> 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct Disk {
     pub(super) table: SortedMap<Arc<str>, Version>,
-    pub(super) log: merkle::Disk<Ids>,
     pub(super) ticket: Option<Ticket>,
     /// The ranges of an unfinished repair.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -69,6 +53,12 @@ pub(super) struct Disk {
 }
 
 impl Disk {
+    fn store(&mut self, entries: &Entries) {
+        for (key, version) in entries.iter() {
+            self.table.insert(key.into(), version);
+        }
+    }
+
     /// Returns the sum of all sub-counters. Each increment adds its own power of two, so the sum is a set of increments.
     /// A bit that this disk flipped is left out: it is a fault, and a violation only once it is read or replicated.
     pub(super) fn sum(&self) -> u64 {
@@ -89,8 +79,7 @@ pub(super) struct Host {
     /// The copies of the resume tickets' secrets that are kept outside the store, so that no backup contains them.
     secrets: FlatSet<[u8; 16]>,
     starts: u8,
-    exports: u8,
-    pub(super) replica: Replica<u64>,
+    pub(super) replica: Replica,
     /// The sum as readers see it: loaded at the start, then raised by each update.
     pub(super) cached_sum: u64,
 }
@@ -99,22 +88,16 @@ impl Host {
     /// Starts a node for the first time, with the given amounts already stored.
     pub(super) fn new(model: &Transfer, node: u8, stored: impl Iterator<Item = (u8, u64)>) -> Self {
         let disk = Disk::default();
-        let Ok(replica) = Replica::open(
-            Config::new(NAMES[usize::from(node)], generation(0)),
-            disk.log.clone(),
-            &disk.table,
-        );
+        let replica = Replica::new(Config::new(NAMES[usize::from(node)], generation(0)));
         let mut host = Self {
             node,
             disk,
             backup: None,
             secrets: FlatSet::new(),
             starts: 0,
-            exports: 0,
             replica,
             cached_sum: 0,
         };
-        host.prune();
         stored.for_each(|(key, amount)| host.count(key, amount));
         host.start(model);
         host
@@ -176,8 +159,7 @@ impl Host {
                 secret: [0; 16],
             });
         }
-        let Ok(replica) = Replica::open(config, self.disk.log.clone(), &self.disk.table);
-        self.replica = replica;
+        self.replica = Replica::new(config);
         if model.has_summaries {
             let entries = self.disk.table.iter();
             let summary = summary(entries.map(|(key, version)| (&**key, *version)));
@@ -186,27 +168,13 @@ impl Host {
         self.begin_repair(model);
         for peer in model.neighbors(self.node) {
             self.replica.require(NAMES[usize::from(peer)]);
-            self.replica
-                .set_block_peer(NAMES[usize::from(peer)], false, address);
-        }
-        if model.has_block_peer && self.node == 0 {
-            self.replica.require(block_peer::NAME);
         }
         let sums = KEYS.map(|key| {
             let (direction, key) = counter(key);
-            let Ok(sum) = Replica::<u64>::sum(&self.disk.table, direction, &key);
+            let Ok(sum) = Replica::sum(&self.disk.table, direction, &key);
             sum
         });
         self.cached_sum = sums.iter().sum();
-        if model.driver_bug == Some(DriverBug::NeverPrunes) {
-            self.replica.keep_log(Retention::Permanent);
-        } else {
-            self.replica.keep_stored_log_for_peers();
-        }
-        // A real node defers the pruning of an unused log until its first write.
-        if self.replica.is_log_unused() || self.replica.has_stale_log() {
-            self.prune();
-        }
     }
 
     /// Ends the process gracefully.
@@ -218,9 +186,9 @@ impl Host {
     }
 
     pub(super) fn count(&mut self, key: u8, amount: u64) {
-        let Ok(update) =
-            self.replica
-                .commit(vec![(counter(key), amount)], &self.disk.table, address);
+        let Ok(update) = self
+            .replica
+            .commit(vec![(counter(key), amount)], &self.disk.table);
         self.apply(&update);
     }
 
@@ -233,43 +201,17 @@ impl Host {
         let (direction, key) = counter(key);
         let Ok(mut cached) = cache.fetch(&key, &self.disk.table);
         cached.add(direction, amount);
-        cache.commit(self.replica.log_height(), &mut Record::default());
-        let update = self
-            .replica
-            .publish(cache.publish(usize::MAX), true, address);
-        self.apply(&update);
+        cache.commit(&mut Record::default());
+        let published = self.replica.publish(cache.publish(usize::MAX));
+        self.disk.store(&published);
         self.cached_sum += amount;
     }
 
-    pub(super) fn apply(&mut self, update: &Update<u64>) {
-        for write in &update.writes {
-            match write {
-                Write::Entry(key, entry) => {
-                    self.disk.table.insert(Arc::clone(key), Version::of(entry));
-                }
-                write => self.disk.log.apply(write),
-            }
-        }
+    pub(super) fn apply(&mut self, update: &Update) {
+        self.disk.store(&update.changes.entries);
         for (_, increase) in &update.changes.increases {
             self.cached_sum = self.cached_sum.wrapping_add(*increase);
         }
-    }
-
-    pub(super) fn prune(&mut self) {
-        self.disk.log = merkle::Disk::default();
-        self.replica.pruned();
-    }
-
-    /// Exports at most `max_pages` pages of entries as blocks, and returns whether the export is complete.
-    pub(super) fn export(&mut self, max_pages: usize) -> bool {
-        self.exports += 1;
-        (0..max_pages).any(|_| {
-            let Ok(update) = self
-                .replica
-                .export(&[self.exports], &self.disk.table, address);
-            self.apply(&update);
-            update.head.is_some()
-        })
     }
 }
 

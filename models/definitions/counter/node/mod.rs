@@ -1,11 +1,10 @@
-//! Models of the core that nodes run, `transfer::Replica`: state transfer, pruning, resuming and repair (spec
+//! Models of the core that nodes run, `transfer::Replica`: state transfer, resuming and repair (spec
 //! section 12).
 //!
 //! Increment number `i` adds `2^i`. The sum on a disk is therefore a set of increments, and one that is lost or counted
 //! twice changes that set. A node restarts within the step that stops it: until it connects again, its peers cannot
 //! tell the difference. A decrement is an increment of its counter's second sum.
 
-pub(super) mod block_peer;
 pub mod cache;
 mod connections;
 pub mod crdt;
@@ -28,7 +27,6 @@ use crate::predicates::{possible_kinds, replicas, requested};
 use crate::registry::{Budget, Precompiled, VariantOf};
 use crate::view::{Counter, Observable};
 
-use block_peer::Exchange;
 use host::{DECREMENTS, NAMES, generation};
 use properties::{fairness, properties};
 use transition::{Action, Cluster, LinkStep, NodeStep};
@@ -36,11 +34,9 @@ use transition::{Action, Cluster, LinkStep, NodeStep};
 /// The state-transfer model: a chain or a mesh of counter nodes with its workload and fault budgets.
 #[derive(Clone, Debug)]
 struct Transfer {
-    /// The number of nodes with state transfer.
+    /// The number of nodes.
     nodes: u8,
-    /// Whether there is one more node, which replicates by blocks.
-    has_block_peer: bool,
-    /// The node and the key of each increment. The block peer has the number `nodes`.
+    /// The node and the key of each increment.
     calls: Vec<(u8, u8)>,
     /// The number of each node's increments that are on its disk in the initial state.
     stored: u8,
@@ -72,7 +68,6 @@ struct Faults {
     data_losses: u8,
     restores: u8,
     disconnects: u8,
-    block_peer_losses: u8,
     #[serde(skip_serializing_if = "is_zero")]
     damages: u8,
     /// The connections of the first node that end forever.
@@ -92,7 +87,6 @@ fn is_zero<N: Copy + Into<u64>>(number: &N) -> bool {
 enum DriverBug {
     PeersByName,
     SecretKept,
-    NeverPrunes,
     DamageTrusted,
     RepairInMemory,
     LagIgnored,
@@ -100,12 +94,11 @@ enum DriverBug {
 }
 
 /// Returns the models of state transfer without summaries.
-pub fn transfers() -> [Precompiled<impl Checkable>; 6] {
+pub fn transfers() -> [Precompiled<impl Checkable>; 5] {
     [
         model("counter/transfer", transfer, variants::transfer()),
         model("counter/relay", relay, variants::relay()),
         model("counter/backups", backups, variants::backups()),
-        model("counter/mixed", mixed, variants::mixed()),
         model("counter/damage", damage, variants::damage()),
         model("counter/repair", repair, variants::repair()),
     ]
@@ -143,15 +136,9 @@ fn model(
     variants: Vec<VariantOf<Transfer>>,
 ) -> Precompiled<Transfer> {
     let check = move |budget| {
-        let model = build(budget);
-        let is_resizable = !model.has_block_peer;
-        let check = Check::precompiled(model)
+        Check::precompiled(build(budget))
             .documented(properties)
-            .parameter_fn("writers", Transfer::writers, Transfer::set_writers);
-        if !is_resizable {
-            return check;
-        }
-        check
+            .parameter_fn("writers", Transfer::writers, Transfer::set_writers)
             .parameter_fn("replicas", |model| model.nodes.into(), Transfer::set_nodes)
             .parameter_fn(
                 "faulty_nodes",
@@ -268,18 +255,6 @@ fn backups(budget: Budget) -> Transfer {
     model
 }
 
-/// Returns the model of one node that prunes its blocks and one that replicates by blocks.
-fn mixed(budget: Budget) -> Transfer {
-    let mut model = Transfer::new(1, &[(0, 0), (0, 1), (1, 0), (1, 0)]);
-    model.has_block_peer = true;
-    model.stored = 1;
-    model.faults.crashes = 1;
-    if budget == Budget::Full {
-        model.faults.block_peer_losses = 1;
-    }
-    model
-}
-
 /// Returns the model in which a node that counts and resumes its generation finds a damaged entry.
 fn damage(budget: Budget) -> Transfer {
     let mut model = Transfer::new(2, &[(0, 0), (0, 0)]);
@@ -318,7 +293,6 @@ impl Transfer {
     fn new(nodes: u8, calls: &[(u8, u8)]) -> Self {
         Self {
             nodes,
-            has_block_peer: false,
             calls: calls.to_vec(),
             stored: 0,
             page_len: 1,
@@ -369,20 +343,20 @@ impl Transfer {
 
     /// Returns the sum of the increments that are on a disk in the initial state.
     fn stored_sum(&self) -> u64 {
-        let stored = (0..=self.nodes).flat_map(|node| self.amounts(node).take(self.stored.into()));
+        let stored = (0..self.nodes).flat_map(|node| self.amounts(node).take(self.stored.into()));
         stored.map(|(_, amount)| amount).sum()
     }
 
     /// Returns the sum of all increments of a key.
     fn sum_of_key(&self, key: u8) -> u64 {
-        let amounts = (0..=self.nodes).flat_map(|node| self.amounts(node));
+        let amounts = (0..self.nodes).flat_map(|node| self.amounts(node));
         amounts
             .filter_map(|(counted, amount)| (counted == key).then_some(amount))
             .sum()
     }
 
     fn writers(&self) -> u64 {
-        (0..=self.nodes)
+        (0..self.nodes)
             .filter(|node| self.amounts(*node).next().is_some())
             .count() as u64
     }
@@ -411,7 +385,7 @@ impl Transfer {
         }
         if writers != self.writers() {
             let writers = writers as u8;
-            self.nodes = self.nodes.max(writers - u8::from(self.has_block_peer));
+            self.nodes = self.nodes.max(writers);
             self.calls = (0..writers).map(|node| (node, 0)).collect();
         }
         Ok(())
@@ -422,7 +396,7 @@ impl Checkable for Transfer {
     fn bounds(&self) -> Bounds {
         let faults = self.faults;
         let mut bounds = checker::bounds([
-            ("replicas", self.nodes + u8::from(self.has_block_peer)),
+            ("replicas", self.nodes),
             ("calls", self.calls.len() as u8),
             ("stored_calls", self.stored),
             ("page_entries", self.page_len),
@@ -432,7 +406,6 @@ impl Checkable for Transfer {
             ("data_losses", faults.data_losses),
             ("restores", faults.restores),
             ("disconnects", faults.disconnects),
-            ("block_peer_losses", faults.block_peer_losses),
         ]);
         if self.has_damage {
             bounds.extend(checker::bounds([("damages", faults.damages)]));
@@ -456,10 +429,6 @@ impl Checkable for Transfer {
             ("data_losses", Bound::number(&mut faults.data_losses)),
             ("restores", Bound::number(&mut faults.restores)),
             ("disconnects", Bound::number(&mut faults.disconnects)),
-            (
-                "block_peer_losses",
-                Bound::number(&mut faults.block_peer_losses),
-            ),
         ];
         if self.has_damage {
             bounds.push(("damages", Bound::number(&mut faults.damages)));
@@ -480,15 +449,12 @@ impl Checkable for Transfer {
             data_losses,
             restores,
             disconnects,
-            block_peer_losses,
             damages,
             cuts,
             slowdowns,
         } = self.faults;
-        let (has_links, has_blocks) = (self.nodes > 1, self.has_block_peer);
+        let has_links = self.nodes > 1;
         let stops = crashes > 0 || closes > 0 || data_losses > 0 || restores > 0 || damages > 0;
-        let loses_peer = has_blocks && block_peer_losses > 0;
-        let interrupts_blocks = has_blocks && (stops || disconnects > 0 || loses_peer);
         let increments = self.calls.len() > self.stored_sum().count_ones() as usize;
         possible_kinds(&[
             ("increment", increments),
@@ -511,16 +477,10 @@ impl Checkable for Transfer {
             ("disconnect", disconnects > 0),
             ("crash", crashes > 0),
             ("close", closes > 0),
-            ("lose_data", data_losses > 0 || loses_peer),
+            ("lose_data", data_losses > 0),
             ("backup", restores > 0),
             ("restore", restores > 0),
             ("damage", damages > 0),
-            ("announce", has_blocks),
-            ("fetch", has_blocks),
-            ("repair", interrupts_blocks),
-            ("prune", interrupts_blocks),
-            ("release", loses_peer),
-            ("crash_in_export", has_blocks && crashes > 0),
         ])
     }
 
@@ -531,14 +491,8 @@ impl Checkable for Transfer {
 
     fn requested_faults(&self) -> Vec<(&'static str, Vec<&'static str>)> {
         let faults = self.faults;
-        // The loss of any node's disk has the same kind.
-        let peer_loss: &[_] = if self.has_block_peer {
-            &["lose_data"]
-        } else {
-            &[]
-        };
         requested(&[
-            ("crashes", faults.crashes, &["crash", "crash_in_export"]),
+            ("crashes", faults.crashes, &["crash"]),
             ("closes", faults.closes, &["close"]),
             ("data_losses", faults.data_losses, &["lose_data"]),
             ("restores", faults.restores, &["restore"]),
@@ -546,7 +500,6 @@ impl Checkable for Transfer {
             ("disconnects", faults.disconnects, &["disconnect"]),
             ("cuts", faults.cuts, &["cut"]),
             ("slowdowns", faults.slowdowns, &["slow_down"]),
-            ("block_peer_losses", faults.block_peer_losses, peer_loss),
         ])
     }
 
@@ -615,17 +568,6 @@ impl Checkable for Transfer {
                 NodeStep::Restore => "restore",
                 NodeStep::Damage(_) | NodeStep::CloseAndDamage(_) => "damage",
             },
-            Action::Blocks { step, .. } => match step {
-                Exchange::Announce => "announce",
-                Exchange::Fetch => "fetch",
-                Exchange::Repair => "repair",
-            },
-            Action::ConnectBlocks => "connect",
-            Action::CrashInExport => "crash_in_export",
-            Action::DisconnectBlocks => "disconnect",
-            Action::LoseBlockPeer => "lose_data",
-            Action::Release => "release",
-            Action::Prune => "prune",
             Action::Heartbeat => "heartbeat",
         }
     }
@@ -633,7 +575,6 @@ impl Checkable for Transfer {
     fn instance_of(&self, action: &Action) -> u64 {
         match *action {
             Action::Link { from, to, .. } => 1 << 16 | u64::from(from) << 8 | u64::from(to),
-            Action::Blocks { end, .. } => end as u64,
             _ => 0,
         }
     }
@@ -651,11 +592,9 @@ impl Checkable for Transfer {
     }
 
     fn views(&self, cluster: &Cluster) -> Vec<(String, String)> {
-        let cached = cluster.hosts.iter().map(|host| host.cached_sum);
-        let sums = cached.chain(cluster.block_peer.as_ref().map(|peer| peer.sum()));
-        (0..)
-            .zip(sums)
-            .map(|(node, sum)| (display::name(self, node).to_owned(), sum.to_string()))
+        let hosts = cluster.hosts.iter();
+        hosts
+            .map(|host| (host.name().to_owned(), host.cached_sum.to_string()))
             .collect()
     }
 

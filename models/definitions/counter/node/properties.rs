@@ -13,9 +13,9 @@ pub(super) fn fairness(model: &Transfer) -> Fairness {
         weak: if model.has_bypasses() {
             &["connect", "send", "deliver", "notice_lag"]
         } else {
-            &["connect", "send", "deliver", "fetch"]
+            &["connect", "send", "deliver"]
         },
-        strong: &["announce", "repair", "release"],
+        strong: &[],
     }
 }
 
@@ -25,7 +25,7 @@ pub(super) fn properties(model: &Transfer) -> Vec<Stated<Transfer>> {
         && model.stored > 0
         && model.faults.data_losses + model.faults.restores + model.faults.damages == 0;
     vec![
-        Claim::always("counted_exactly_once", |model, cluster: &Cluster| !cluster.has_lost && wrong_sum(model, cluster).is_none())
+        Claim::always("counted_exactly_once", |_, cluster: &Cluster| !cluster.has_lost && wrong_sum(cluster).is_none())
             .stated(if model.has_damage {
                 "Every read or replicated sum consists of distinct acknowledged increments. An \
                  increment is stored when it is acknowledged, and stays on a disk unless its entry \
@@ -37,22 +37,12 @@ pub(super) fn properties(model: &Transfer) -> Vec<Stated<Transfer>> {
             }).explains_path(miscount)
             .id("CTR-S17")
             .witness("converged_after_every_fault"),
-        invariant!("bounded_storage", excess_blocks, "Without a peer that replicates by blocks, no disk holds more blocks than entries.")
-            .id("CTR-S18")
-            .witness("converged_after_every_fault")
-            .when(!model.has_block_peer),
         invariant!("complete_has_all", premature_completion, "A node that reports itself complete \
             has every increment that any node had stored before the first connection. Assumes that \
             no disk is lost or restored.")
             .id("CTR-S19")
             .witness("converged_after_every_fault")
             .when(is_relay),
-        Claim::always("block_peer_runs", |_, cluster: &Cluster| cluster.block_peer.as_ref().is_none_or(|peer| !peer.has_stopped))
-            .stated("The peer that replicates by blocks never fetches a block of its own \
-                generation, which would stop a node that resumes its generation.").explains(own_block_fetched)
-            .id("CTR-S20")
-            .witness("converged_after_every_fault")
-            .when(model.has_block_peer),
         invariant!("reads_survive_damage", low_read, "A read that a node answers includes every \
             increment that the node lost to damage, as long as another disk has had it ever since. \
             Assumes that no disk is lost or restored and, among more than two nodes, that the \
@@ -72,10 +62,10 @@ pub(super) fn properties(model: &Transfer) -> Vec<Stated<Transfer>> {
             .witness("converged_after_every_fault")
             .when(model.has_damage),
         Claim::leads_to("convergence", |_, _| true, |_, cluster| is_converged(cluster), fairness)
-            .stated(match model.has_block_peer {
-                false if model.is_mesh => "Eventually all nodes have the same increments, except for a writer that has lost all its connections. Assumes that every stopped node restarts.",
-                true => "Eventually all nodes have the same increments. Assumes that every stopped node restarts.",
-                false => "Eventually all nodes have the same increments and are complete. Assumes that every stopped node restarts.",
+            .stated(if model.is_mesh {
+                "Eventually all nodes have the same increments, except for a writer that has lost all its connections. Assumes that every stopped node restarts."
+            } else {
+                "Eventually all nodes have the same increments and are complete. Assumes that every stopped node restarts."
             }).explains(divergence)
             .id("CTR-L1")
             .witness("converged_after_every_fault"),
@@ -107,14 +97,14 @@ pub(super) fn sum_text(sum: u64) -> String {
     }
 }
 
-fn wrong_sum(model: &Transfer, cluster: &Cluster) -> Option<String> {
+fn wrong_sum(cluster: &Cluster) -> Option<String> {
     if let Some((node, sum)) = (0..)
         .zip(cluster.sums())
         .find(|(_, sum)| sum & !cluster.acknowledged != 0)
     {
         return Some(format!(
             "{} stores the sum {sum}, which is no sum of distinct increments among the acknowledged {}",
-            name(model, node),
+            name(node),
             sum_text(cluster.acknowledged)
         ));
     }
@@ -138,24 +128,12 @@ fn miscount(model: &Transfer, states: &[Cluster], actions: &[Action]) -> String 
     let lost = lost.map(|(node, sum, required)| {
         format!(
             "{} stores the sum {}, but must have the increments {}",
-            name(model, node),
+            name(node),
             sum_text(sum),
             sum_text(required)
         )
     });
-    lost.or_else(|| wrong_sum(model, after)).unwrap_or_default()
-}
-
-fn excess_blocks(_: &Transfer, cluster: &Cluster) -> Option<String> {
-    cluster.hosts.iter().find_map(|host| {
-        let (blocks, entries) = (host.disk.log.blocks.len(), host.disk.table.len());
-        (blocks > entries).then(|| {
-            format!(
-                "{} holds {blocks} blocks, expected at most {entries}, one per entry",
-                host.name()
-            )
-        })
-    })
+    lost.or_else(|| wrong_sum(after)).unwrap_or_default()
 }
 
 fn excess_transfers(model: &Transfer, cluster: &Cluster) -> Option<String> {
@@ -183,26 +161,16 @@ fn premature_completion(model: &Transfer, cluster: &Cluster) -> Option<String> {
     ))
 }
 
-fn own_block_fetched(model: &Transfer, cluster: &Cluster) -> String {
-    let cause = cluster.block_peer.as_ref().map(|peer| format!(
-        "{} fetched a block that node a wrote under the peer's own generation {}, so the peer stops",
-        name(model, model.nodes), peer.core.generation().0[15]
-    ));
-    cause.unwrap_or_default()
-}
-
 fn divergence(model: &Transfer, cluster: &Cluster) -> String {
     let nodes = (0..).zip(cluster.sums()).map(|(node, sum)| {
         let host = cluster.hosts.get(usize::from(node));
-        let is_incomplete = !model.has_block_peer
-            && !model.is_mesh
-            && host.is_some_and(|host| !host.replica.is_complete());
+        let is_incomplete = !model.is_mesh && host.is_some_and(|host| !host.replica.is_complete());
         let note = if is_incomplete {
             " and is incomplete"
         } else {
             ""
         };
-        format!("{} reads {}{note}", name(model, node), sum_text(sum))
+        format!("{} reads {}{note}", name(node), sum_text(sum))
     });
     format!("the nodes never converge: {}", joined(nodes, ", "))
 }
@@ -210,9 +178,8 @@ fn divergence(model: &Transfer, cluster: &Cluster) -> String {
 fn is_converged(cluster: &Cluster) -> bool {
     let dead = usize::from(cluster.has_dead_node());
     let first = cluster.hosts[dead].disk.sum();
-    // A block that no node has any more keeps a node incomplete until it prunes, and so does a peer that is cut off.
-    let is_complete = cluster.block_peer.is_some()
-        || cluster.links.iter().any(Link::is_blocked)
+    // A peer that is cut off keeps a node incomplete.
+    let is_complete = cluster.links.iter().any(Link::is_blocked)
         || cluster.hosts.iter().all(|host| host.replica.is_complete());
     is_complete && cluster.sums().skip(dead).all(|sum| sum == first)
 }

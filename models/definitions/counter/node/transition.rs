@@ -3,12 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use concord_systems::counter::transfer::{Entries, Incarnation, Lag, Message, Retention};
+use concord_systems::counter::transfer::{Entries, Incarnation, Lag, Message, Origin};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
-use super::block_peer::{BlockPeer, End, Exchange};
-use super::host::{Disk, Host, NAMES, address};
+use super::host::{Disk, Host, NAMES};
 use super::{DriverBug, Faults, Transfer, is_zero};
 use crate::rounds::Rounds;
 
@@ -16,7 +15,6 @@ use crate::rounds::Rounds;
 pub(super) struct Cluster {
     pub(super) hosts: Vec<Arc<Host>>,
     pub(super) links: Vec<Link>,
-    pub(super) block_peer: Option<Arc<BlockPeer>>,
     /// The increments that were acknowledged, as the sum of their amounts.
     pub(super) acknowledged: u64,
     pub(super) remaining: Faults,
@@ -75,19 +73,6 @@ pub(super) enum Action {
         node: u8,
         step: NodeStep,
     },
-    Blocks {
-        end: End,
-        step: Exchange,
-    },
-    ConnectBlocks,
-    /// The block peer connects, and node `a` crashes after the first page of its export.
-    CrashInExport,
-    DisconnectBlocks,
-    /// The block peer loses its disk and restarts.
-    LoseBlockPeer,
-    /// The timeout expires for the entries that node `a` withholds from its block log.
-    Release,
-    Prune,
     Heartbeat,
 }
 
@@ -156,17 +141,10 @@ impl Model for Transfer {
                 late: None,
             })
         });
-        let block_peer = self.has_block_peer.then(|| {
-            let mut peer = BlockPeer::new(1);
-            let stored = self.amounts(self.nodes).take(self.stored.into());
-            stored.for_each(|(key, amount)| peer.count(key, amount));
-            Arc::new(peer)
-        });
         let mut cluster = Cluster {
             acknowledged: self.stored_sum(),
             hosts,
             links: links.collect(),
-            block_peer,
             remaining: self.faults,
             has_lost: false,
             recoverable: Vec::new(),
@@ -182,7 +160,7 @@ impl Model for Transfer {
     fn actions(&self, cluster: &Cluster, actions: &mut Vec<Action>) {
         let remaining = cluster.remaining;
         let mut offer = |is_enabled: bool, action| actions.extend(is_enabled.then_some(action));
-        for node in 0..=self.nodes {
+        for node in 0..self.nodes {
             let next = self
                 .amounts(node)
                 .find(|(_, amount)| cluster.acknowledged & amount == 0);
@@ -249,38 +227,7 @@ impl Model for Transfer {
                 }
             }
         }
-        let mut is_connected = cluster.links.iter().any(|link| link.is_open);
-        if let Some(peer) = &cluster.block_peer {
-            let host = &cluster.hosts[0];
-            let is_logging = host.replica.is_logging();
-            offer(!peer.is_connected, Action::ConnectBlocks);
-            offer(
-                !peer.is_connected && !is_logging && remaining.crashes > 0,
-                Action::CrashInExport,
-            );
-            offer(
-                peer.is_connected && remaining.disconnects > 0,
-                Action::DisconnectBlocks,
-            );
-            offer(remaining.block_peer_losses > 0, Action::LoseBlockPeer);
-            offer(
-                peer.is_connected && peer.is_merged_by(host),
-                Action::Release,
-            );
-            offer(
-                !peer.is_connected && host.replica.may_prune(),
-                Action::Prune,
-            );
-            for end in [End::New, End::Old] {
-                for step in [Exchange::Announce, Exchange::Fetch, Exchange::Repair] {
-                    offer(
-                        peer.is_enabled(host, end, step),
-                        Action::Blocks { end, step },
-                    );
-                }
-            }
-            is_connected |= peer.is_connected;
-        }
+        let is_connected = cluster.links.iter().any(|link| link.is_open);
         offer(is_connected, Action::Heartbeat);
     }
 
@@ -292,10 +239,8 @@ impl Model for Transfer {
                 cluster.acknowledged |= amount;
                 if self.has_summaries {
                     cluster.host(node).count_cached(key, amount);
-                } else if node < self.nodes {
-                    cluster.host(node).count(key, amount);
                 } else {
-                    Arc::make_mut(cluster.block_peer.as_mut()?).count(key, amount);
+                    cluster.host(node).count(key, amount);
                 }
             }
             Action::Link { from, to, step } => {
@@ -313,40 +258,6 @@ impl Model for Transfer {
                 cluster.host(node).disk.flip(entry)?;
             }
             Action::Node { node, step } => cluster.step_node(self, node, step),
-            Action::Blocks { end, step } => {
-                let peer = Arc::make_mut(cluster.block_peer.as_mut()?);
-                peer.exchange(Arc::make_mut(&mut cluster.hosts[0]), end, step);
-            }
-            Action::ConnectBlocks => {
-                cluster.connect_blocks(true);
-                let host = cluster.host(0);
-                host.replica.block_peer_connected();
-                if host.replica.keep_log(Retention::ForPeers) {
-                    host.export(usize::MAX);
-                }
-            }
-            Action::CrashInExport => {
-                if cluster.host(0).export(1) {
-                    return None;
-                }
-                cluster.step_node(self, 0, NodeStep::Crash);
-            }
-            Action::DisconnectBlocks => {
-                cluster.remaining.disconnects -= 1;
-                cluster.connect_blocks(false);
-            }
-            Action::LoseBlockPeer => {
-                cluster.remaining.block_peer_losses -= 1;
-                let life = 1 + self.faults.block_peer_losses - cluster.remaining.block_peer_losses;
-                cluster.block_peer = Some(Arc::new(BlockPeer::new(life)));
-            }
-            Action::Release => {
-                let host = cluster.host(0);
-                let update = host.replica.age_withheld(0, address);
-                update.head?;
-                host.apply(&update);
-            }
-            Action::Prune => cluster.host(0).prune(),
             Action::Heartbeat => {}
         }
         if cluster.remaining != self.faults {
@@ -383,7 +294,6 @@ impl Transfer {
                         let mut versions = before.hosts[usize::from(node)].disk.table.values();
                         earlier & !versions.nth(entry.into())?.total
                     }
-                    Action::LoseBlockPeer if at == self.nodes => 0,
                     _ => earlier,
                 };
                 (sum & required != required).then_some((at, sum, required))
@@ -392,10 +302,9 @@ impl Transfer {
 }
 
 impl Cluster {
-    /// Returns the counter's sum on each node's disk. The block peer comes last.
+    /// Returns the counter's sum on each node's disk.
     pub(super) fn sums(&self) -> impl Iterator<Item = u64> {
-        let hosts = self.hosts.iter().map(|host| host.disk.sum());
-        hosts.chain(self.block_peer.as_ref().map(|peer| peer.sum()))
+        self.hosts.iter().map(|host| host.disk.sum())
     }
 
     fn host(&mut self, node: u8) -> &mut Host {
@@ -424,12 +333,6 @@ impl Cluster {
         }
     }
 
-    fn connect_blocks(&mut self, is_connected: bool) {
-        if let Some(peer) = &mut self.block_peer {
-            Arc::make_mut(peer).is_connected = is_connected;
-        }
-    }
-
     fn step_link(&mut self, model: &Transfer, link: usize, step: LinkStep) -> Option<()> {
         let Link { from, to, .. } = self.links[link];
         let name = NAMES[usize::from(from)];
@@ -451,13 +354,29 @@ impl Cluster {
             }
             LinkStep::Deliver => {
                 let message = self.links[link].in_flight.take()?;
-                let reply = self.deliver(to, (name, CURRENT, sender), message);
+                let reply = self.deliver(
+                    to,
+                    Origin {
+                        node: name,
+                        connection: CURRENT,
+                        incarnation: sender,
+                    },
+                    message,
+                );
                 self.host(from).replica.replied(receiver, &reply);
             }
             LinkStep::DeliverLate => {
                 let (message, sender) = self.links[link].late.take()?;
                 let before = self.host(to).disk.sum();
-                self.deliver(to, (name, EARLIER, sender), message);
+                self.deliver(
+                    to,
+                    Origin {
+                        node: name,
+                        connection: EARLIER,
+                        incarnation: sender,
+                    },
+                    message,
+                );
                 if model.has_damage && model.nodes > 2 {
                     self.delayed |= self.host(to).disk.sum() & !before;
                 }
@@ -495,17 +414,10 @@ impl Cluster {
         Some(())
     }
 
-    fn deliver(
-        &mut self,
-        to: u8,
-        origin: (&str, u64, Incarnation),
-        message: Arc<Message>,
-    ) -> Vec<bool> {
+    fn deliver(&mut self, to: u8, origin: Origin<'_>, message: Arc<Message>) -> Vec<bool> {
         let host = self.host(to);
         let message = Arc::unwrap_or_clone(message);
-        let Ok((update, reply)) = host
-            .replica
-            .receive(origin, message, &host.disk.table, address);
+        let Ok((update, reply)) = host.replica.receive(origin, message, &host.disk.table);
         host.apply(&update);
         host.end_repair();
         reply
@@ -553,9 +465,6 @@ impl Cluster {
             if to == node {
                 self.links[link].late = None;
             }
-        }
-        if node == 0 {
-            self.connect_blocks(false);
         }
         let remaining = &mut self.remaining;
         let host = Arc::make_mut(&mut self.hosts[usize::from(node)]);

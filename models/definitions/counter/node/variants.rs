@@ -1,9 +1,9 @@
-//! The variants of the state-transfer models: plausible but wrong rules for transfer, pruning, resuming and repair.
+//! The variants of the state-transfer models: plausible but wrong rules for transfer, resuming and repair.
 
 use concord_systems::counter::transfer::Defect;
 
 use super::{DriverBug, Faults, Transfer, three_entries};
-use crate::registry::{Status, VariantOf};
+use crate::registry::VariantOf;
 
 type Variant = VariantOf<Transfer>;
 
@@ -65,21 +65,6 @@ fn unfair_repair() -> Variant {
     })
 }
 
-fn blocks_kept() -> Variant {
-    let statement = "Every commit adds a block, and none is ever removed.";
-    Variant::upstream(
-        "blocks_kept",
-        &["C-7"],
-        &["bounded_storage"],
-        Status::Present,
-        statement,
-        |model| {
-            pair(model);
-            model.driver_bug = Some(DriverBug::NeverPrunes);
-        },
-    )
-}
-
 fn reads_during_repair() -> Variant {
     bug(
         "reads_during_repair",
@@ -106,7 +91,6 @@ fn state_overwrites_after(disconnects: u8) -> Variant {
 
 pub(super) fn transfer() -> Vec<Variant> {
     vec![
-        blocks_kept(),
         state_overwrites(),
         bug(
             "digest_of_keys",
@@ -151,7 +135,6 @@ pub(super) fn transfer() -> Vec<Variant> {
 
 pub(super) fn reconnect() -> Vec<Variant> {
     vec![
-        blocks_kept(),
         state_overwrites(),
         bug(
             "summary_omits_commits",
@@ -184,7 +167,6 @@ pub(super) fn reconnect() -> Vec<Variant> {
 
 pub(super) fn mesh() -> Vec<Variant> {
     vec![
-        blocks_kept(),
         state_overwrites_after(1),
         bug(
             "relays_everything",
@@ -236,7 +218,6 @@ pub(super) fn restores() -> Vec<Variant> {
 
 pub(super) fn relay() -> Vec<Variant> {
     vec![
-        blocks_kept(),
         state_overwrites(),
         bug(
             "no_relay",
@@ -266,7 +247,6 @@ pub(super) fn relay() -> Vec<Variant> {
 
 pub(super) fn backups() -> Vec<Variant> {
     vec![
-        blocks_kept(),
         bug(
             "resume_unproved",
             COUNTED,
@@ -301,90 +281,8 @@ pub(super) fn backups() -> Vec<Variant> {
     ]
 }
 
-pub(super) fn mixed() -> Vec<Variant> {
-    /// Sets the workload, with `stored` increments of each node on its disk, and allows only disconnects.
-    fn bound(model: &mut Transfer, calls: &[(u8, u8)], stored: u8, disconnects: u8) {
-        (model.calls, model.stored) = (calls.to_vec(), stored);
-        model.faults = Faults {
-            disconnects,
-            ..Faults::default()
-        };
-    }
-    vec![
-        bug(
-            "late_block_overwrites",
-            COUNTED,
-            "An old block that arrives again after its processed mark was pruned overwrites a \
-             newer entry.",
-            Defect::LateBlockOverwrites,
-            |model| bound(model, &[(0, 0), (0, 0), (1, 0)], 0, 1),
-        ),
-        bug(
-            "head_below_parents",
-            COUNTED,
-            "The block of a relayed entry becomes the head although its height is below that of \
-             its parents.",
-            Defect::HeadBelowParents,
-            |model| {
-                model.nodes = 2;
-                bound(model, &[(1, 0), (2, 0), (2, 0), (2, 0), (2, 0)], 3, 0);
-            },
-        ),
-        bug(
-            "heads_before_export_ends",
-            CONVERGENCE,
-            "Each page of an export writes a head, so after a crash a partial export looks \
-             complete.",
-            Defect::HeadsBeforeExportEnds,
-            |model| (model.calls, model.stored) = (vec![(0, 0), (0, 1)], 2),
-        ),
-        bug(
-            "export_repeats_blocks",
-            CONVERGENCE,
-            "Two exports of the same entries produce identical blocks.",
-            Defect::ExportRepeatsBlocks,
-            |model| bound(model, &[(0, 0), (0, 1), (0, 0)], 0, 2),
-        ),
-        bug(
-            "no_export_for_holes",
-            CONVERGENCE,
-            "A node does not export again when a peer's repair is stuck at a pruned block.",
-            Defect::NoExportForHoles,
-            |model| bound(model, &[(0, 0), (0, 1), (0, 0)], 2, 2),
-        ),
-        bug(
-            "repair_stops_at_hole",
-            CONVERGENCE,
-            "A node's repair stops at a block that the node itself pruned, and never reaches other \
-             missing blocks.",
-            Defect::RepairStopsAtHole,
-            |model| bound(model, &[(0, 0), (1, 0), (1, 1), (1, 1)], 3, 2),
-        ),
-        bug(
-            "nothing_withheld",
-            &["block_peer_runs"],
-            "An export creates new blocks even for entries that the receiving block peer wrote \
-             itself.",
-            Defect::NothingWithheld,
-            |model| bound(model, &[(1, 0)], 1, 1),
-        ),
-        bug(
-            "withheld_forgotten",
-            CONVERGENCE,
-            "A restarted node keeps using a block log that lacks the entries that it withheld.",
-            Defect::WithheldForgotten,
-            |model| {
-                bound(model, &[(1, 0)], 1, 0);
-                (model.faults.crashes, model.faults.block_peer_losses) = (1, 1);
-            },
-        ),
-        unfair(),
-    ]
-}
-
 pub(super) fn damage() -> Vec<Variant> {
     vec![
-        blocks_kept(),
         Variant::mutant(
             "damage_trusted",
             COUNTED,
@@ -416,7 +314,6 @@ pub(super) fn damage() -> Vec<Variant> {
 
 pub(super) fn repair() -> Vec<Variant> {
     vec![
-        blocks_kept(),
         state_overwrites(),
         bug(
             "earlier_loss_forgotten",

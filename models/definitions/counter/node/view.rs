@@ -23,7 +23,7 @@ impl Observable for Transfer {
                 made.sum::<u64>().into()
             });
             let sums = [Direction::Incr, Direction::Decr].map(|direction| {
-                let Ok(sum) = Replica::<u64>::exact_sum(&host.disk.table, direction, &key);
+                let Ok(sum) = Replica::exact_sum(&host.disk.table, direction, &key);
                 sum
             });
             let reading = nodes.node(node.into(), Some(host.incarnation(self)));

@@ -2,11 +2,9 @@
 
 use std::fmt::{self, Display};
 
-use concord_systems::counter::Direction;
 use serde::{Deserialize, Serialize};
 
 use super::deployment::{NAMES, path};
-use crate::counter::node::block_peer::{End, Exchange};
 
 /// The action kinds with their weights. The faults of a disk are enabled only until its node starts.
 pub(super) const KINDS: &[(&str, u32)] = &[
@@ -48,10 +46,6 @@ pub(super) const KINDS: &[(&str, u32)] = &[
     ("expire", 40),
     ("settle", 10),
     ("catch_up", 15),
-    ("prune", 50),
-    ("blocks", 200),
-    ("count_old", 30),
-    ("lose_old", 3),
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -59,7 +53,6 @@ pub(super) const KINDS: &[(&str, u32)] = &[
 pub(super) enum Action {
     Node(usize, NodeStep),
     Link(Route, LinkStep),
-    Blocks(BlockStep),
     /// The open connections run until all are silent.
     Settle,
     /// All nodes start, commit, publish and connect, and the connections then settle.
@@ -92,7 +85,6 @@ pub(super) enum NodeStep {
     Fold,
     Resize(u64),
     RemoveLog,
-    Prune,
     Backup,
     Close,
     Crash,
@@ -126,16 +118,6 @@ pub(super) enum LinkStep {
     Expire,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(super) enum BlockStep {
-    Connect,
-    Break,
-    Count(Direction),
-    LoseData,
-    Exchange(End, Exchange),
-}
-
 impl Action {
     /// Returns the action's kind, and its description without the subject and the argument.
     pub(super) fn kind_and_text(self) -> (&'static str, &'static str) {
@@ -155,7 +137,6 @@ impl Action {
                 NodeStep::Fold => ("fold", "ends its fold"),
                 NodeStep::Resize(_) => ("resize", "resizes its database to"),
                 NodeStep::RemoveLog => ("remove_log", "closes its store, but keeps running"),
-                NodeStep::Prune => ("prune", "prunes its blocks"),
                 NodeStep::Backup => ("backup", "is backed up"),
                 NodeStep::Close => ("close", "closes"),
                 NodeStep::Crash => ("crash", "crashes"),
@@ -184,16 +165,6 @@ impl Action {
                 LinkStep::Lag => ("lag", "is found slow"),
                 LinkStep::Expire => ("expire", "is no longer bypassed"),
             },
-            Self::Blocks(step) => match step {
-                BlockStep::Connect => ("connect", "connects"),
-                BlockStep::Break => ("break", "disconnects"),
-                BlockStep::Count(Direction::Incr) => ("count_old", "increments /k"),
-                BlockStep::Count(Direction::Decr) => ("count_old", "decrements /k"),
-                BlockStep::LoseData => ("lose_old", "loses its disk"),
-                BlockStep::Exchange(_, Exchange::Announce) => ("blocks", "receives heads"),
-                BlockStep::Exchange(_, Exchange::Fetch) => ("blocks", "fetches a block"),
-                BlockStep::Exchange(_, Exchange::Repair) => ("blocks", "looks for missing blocks"),
-            },
             Self::CatchUp => ("catch_up", "all nodes start, connect and catch up"),
             Self::Settle => ("settle", "all connections run until they are silent"),
         }
@@ -218,8 +189,6 @@ impl Display for Action {
         let (node, step) = match *self {
             Self::Node(node, step) => (node, step),
             Self::Link(route, _) => return write!(f, "{route} {text}"),
-            Self::Blocks(BlockStep::Exchange(End::New, _)) => return write!(f, "a {text}"),
-            Self::Blocks(_) => return write!(f, "old {text}"),
             Self::Settle | Self::CatchUp => return f.write_str(text),
         };
         write!(f, "{} {text}", NAMES[node])?;

@@ -8,16 +8,7 @@ use concord_systems::counter::{Generation, MAX_AMOUNT};
 
 use crate::sampled::Setup;
 
-/// The names of the nodes, and of the block peer.
-pub(super) const NAMES: [&str; 6] = [
-    "a",
-    "b",
-    "c",
-    "d",
-    "e",
-    crate::counter::node::block_peer::NAME,
-];
-pub(super) const BLOCK_PEER: usize = 5;
+pub(super) const NAMES: [&str; 5] = ["a", "b", "c", "d", "e"];
 
 /// The maximum of the bound `keys`.
 pub(super) const MAX_KEYS: usize = 8;
@@ -64,10 +55,6 @@ pub(super) enum Feature {
     LargeAmounts,
     /// The counters fill more than one word of the cache's bitmap, and lookups skip entries.
     ManyKeys,
-    /// The first node runs with `--keep-blocks`.
-    KeepBlocks,
-    /// The first node has a peer that replicates by blocks.
-    BlockPeer,
 }
 
 #[derive(Clone, Copy, Debug, Hash)]
@@ -83,17 +70,13 @@ pub(super) struct Deployment {
 
 impl Deployment {
     pub(super) fn all(setup: &Setup) -> Vec<Self> {
-        use Feature::{
-            BlockPeer, Flapping, KeepBlocks, LargeAmounts, ManyKeys, PeriodicSync, Plain,
-        };
+        use Feature::{Flapping, LargeAmounts, ManyKeys, PeriodicSync, Plain};
         use Topology::{Chain, Mesh, Ring};
         let shapes = [
             (2, Mesh, Plain),
             (2, Mesh, PeriodicSync),
             (2, Mesh, LargeAmounts),
-            (2, Chain, KeepBlocks),
-            (2, Mesh, BlockPeer),
-            (2, Chain, BlockPeer),
+            (2, Chain, Plain),
             (2, Mesh, ManyKeys),
             (3, Ring, Plain),
             (3, Mesh, PeriodicSync),
@@ -135,7 +118,7 @@ impl Deployment {
     /// Returns whether `peer` is a configured peer of `node`.
     pub(super) fn requires(&self, node: usize, peer: usize) -> bool {
         if peer >= self.nodes {
-            return (node, peer, self.feature) == (0, BLOCK_PEER, Feature::BlockPeer);
+            return false;
         }
         match self.topology {
             Topology::Mesh => peer != node,

@@ -46,10 +46,6 @@ impl Cluster {
                 NodeStep::Sync,
             );
             offer(is_folding, NodeStep::Fold);
-            offer(
-                node.replica.may_prune() && !node.has_block_peer(),
-                NodeStep::Prune,
-            );
         }
         if node.index != self.turn {
             return offer(true, NodeStep::Turn);
@@ -97,10 +93,8 @@ impl Cluster {
         offer(!store.database.lost.is_empty(), NodeStep::DamageRanges);
         offer(true, NodeStep::LoseData);
         offer(host.backup.is_some(), NodeStep::Restore);
-        // The blocks of another node withhold nothing from the block peer, which is not its peer.
-        let may_copy = node.index > 0 || self.deployment.feature != Feature::BlockPeer;
         for source in 0..self.nodes.len() {
-            offer(may_copy && source != node.index, NodeStep::Copy(source));
+            offer(source != node.index, NodeStep::Copy(source));
         }
     }
 
@@ -151,7 +145,7 @@ impl Cluster {
                 node.try_scan()?;
                 node.try_handles()?;
                 node.try_fork()?;
-                node.try_block_after_prefetch()?;
+                node.try_merge_after_prefetch()?;
                 node.read_all()?;
             }
             NodeStep::Publish => node.sweep()?,
@@ -166,11 +160,6 @@ impl Cluster {
             }
             NodeStep::Resize(len) => node.storage.store.resize(len)?,
             NodeStep::RemoveLog => node.close_log()?,
-            NodeStep::Prune => {
-                node.prune()?;
-                node.observe()?;
-                return self.note_change(index);
-            }
             NodeStep::Backup => host.backup = Some(node.storage.store.clone()),
             NodeStep::Close => self.close(index)?,
             NodeStep::Crash => self.stop(index),

@@ -4,8 +4,6 @@
 //! or another thread, such as for a publication or the end of a fold, the walk chooses the moment.
 
 mod action;
-mod blocks;
-mod dag;
 mod deployment;
 mod hosts;
 mod network;
@@ -25,7 +23,6 @@ use std::hash::{Hash, Hasher};
 use concord_systems::counter::transfer::Message;
 use serde_json::{Map, Value};
 
-use super::node::block_peer::BlockPeer;
 use crate::checker::{Mark, MarkKind};
 use crate::registry::Variant;
 use crate::sampled::{
@@ -33,17 +30,14 @@ use crate::sampled::{
 };
 use crate::shared::Shared;
 use crate::view::{Counter, Events, Observable, Reader};
-use action::{Action, BlockStep, LinkStep, NodeStep, Route};
-use deployment::{BLOCK_PEER, Deployment, Feature, MAX_KEYS, NAMES};
+use action::{Action, LinkStep, NodeStep, Route};
+use deployment::{Deployment, Feature, MAX_KEYS, NAMES};
 use hosts::Host;
 use network::{Lane, Traffic};
 use node::Node;
 use properties::{CONVERGENCE, COUNTED_EXACTLY_ONCE, Halt, Outcome, REPAIR_ENDS};
 use reference::Versions;
 use store::Store;
-
-/// The timer periods in which a withheld entry ages, is released, and reaches the block peer, even by an export.
-const BLOCK_PERIODS: usize = 5;
 
 /// Returns the sampled model of counter nodes.
 pub fn model() -> Sample<impl Observable<Reading = Counter>> {
@@ -59,7 +53,6 @@ struct Cluster {
     hosts: Vec<Shared<Host>>,
     /// The two lanes of each link, side by side.
     lanes: Vec<Lane>,
-    block_peer: Shared<BlockPeer>,
     /// The node that gets the calls and the faults.
     turn: usize,
     starts: u64,
@@ -132,7 +125,6 @@ impl World for Cluster {
         "messages are not encoded, so the pieces of a frame arrive together",
         "damage is found at a start",
         "the completeness depth is the number of nodes",
-        "at most one block peer, whose node keeps its blocks in memory and gets no other node's store",
     ];
 
     fn initial(setup: &Setup) -> Vec<Self> {
@@ -154,9 +146,6 @@ impl World for Cluster {
             self.node_actions(node, actions);
         }
         self.link_actions(actions);
-        if self.deployment.feature == Feature::BlockPeer {
-            self.block_actions(actions);
-        }
         if !self.is_settled {
             actions.push(Action::Settle);
         }
@@ -182,8 +171,8 @@ impl World for Cluster {
                 | LinkStep::ResetReceiver,
             ) => None,
             Action::Link(Route { from, to, lane }, _) => Some((from << 8 | to << 4 | lane) as u32),
-            Action::Blocks(BlockStep::Connect) | Action::Settle => Some(0),
-            Action::CatchUp | Action::Node(..) | Action::Blocks(_) => None,
+            Action::Settle => Some(0),
+            Action::CatchUp | Action::Node(..) => None,
         }
     }
 
@@ -193,7 +182,6 @@ impl World for Cluster {
         let outcome = match action {
             Action::Node(node, step) => self.step_node(node, step, witnessed),
             Action::Link(route, step) => self.step_link(self.lane(route), step),
-            Action::Blocks(step) => self.step_blocks(step),
             Action::Settle => self.settle(),
             Action::CatchUp => self.catch_up(witnessed),
         };
@@ -264,14 +252,6 @@ impl World for Cluster {
                     store.history.written, store.history.synced
                 ),
             );
-            show(
-                name,
-                " blocks",
-                store.database.blocks.blocks.len().to_string(),
-            );
-        }
-        if feature == Feature::BlockPeer {
-            show(NAMES[BLOCK_PEER], "", self.block_peer_entries().to_string());
         }
         for lane in &self.lanes {
             let Some(connection) = &lane.connection else {
@@ -314,7 +294,6 @@ impl World for Cluster {
                 at(MarkKind::Message, route.to).from(NAMES[route.from])
             }
             Action::Link(route, _) => at(MarkKind::Local, route.from),
-            Action::Blocks(_) => at(MarkKind::Local, BLOCK_PEER),
         })
     }
 
@@ -327,7 +306,7 @@ impl World for Cluster {
     }
 
     fn is_current(&self) -> bool {
-        self.deployment.feature != Feature::BlockPeer
+        true
     }
 }
 
@@ -352,7 +331,6 @@ impl Cluster {
             hosts: vec![Shared::default(); nodes.len()],
             nodes,
             lanes,
-            block_peer: Shared::new(BlockPeer::new(1)),
             turn: 0,
             starts: 0,
             connections: 0,
@@ -368,19 +346,12 @@ impl Cluster {
 
     fn settle(&mut self) -> Outcome {
         self.drain(0..self.lanes.len())?;
-        if self.nodes[0].has_block_peer() {
-            for _ in 0..BLOCK_PERIODS {
-                self.run_block_timers()?;
-                self.drain(0..self.lanes.len())?;
-            }
-        }
         // A timer ends the repair of a node that became complete by the end of a connection.
         for node in self.nodes.iter_mut().filter(|node| node.is_running) {
             node.try_ending_repair()?;
         }
-        self.is_steady = self.is_full_mesh()
-            && self.nodes.iter().all(|node| node.bypassed.is_empty())
-            && self.deployment.feature != Feature::BlockPeer;
+        self.is_steady =
+            self.is_full_mesh() && self.nodes.iter().all(|node| node.bypassed.is_empty());
         self.is_settled = true;
         Ok(())
     }
@@ -402,11 +373,6 @@ impl Cluster {
             let Route { from, to, .. } = link[0].route;
             has_all(to, &self.nodes[to].committed, &self.nodes[from].committed)?;
         }
-        if self.deployment.feature == Feature::BlockPeer {
-            let entries = self.block_peer_entries();
-            has_all(BLOCK_PEER, &entries, &self.nodes[0].committed)?;
-            has_all(0, &self.nodes[0].committed, &entries)?;
-        }
         for node in self.nodes.iter().filter(|node| node.is_running) {
             if let Err(Halt::Violated(violation)) = node.clone().read_all() {
                 return Err(violation.text);
@@ -416,11 +382,7 @@ impl Cluster {
     }
 
     fn is_repaired(&self) -> Result<(), String> {
-        let lacks_blocks = self
-            .nodes
-            .iter()
-            .any(|node| node.replica.blocks().needs_repair());
-        if lacks_blocks || self.lanes.iter().any(|lane| lane.is_cut) {
+        if self.lanes.iter().any(|lane| lane.is_cut) {
             return Ok(());
         }
         for node in self.nodes.iter().filter(|node| node.is_running) {

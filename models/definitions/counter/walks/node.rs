@@ -4,10 +4,12 @@ use std::ops::{ControlFlow, Deref, DerefMut};
 use std::sync::Arc;
 
 use concord_systems::counter::process::{
-    Incoming, Options, Process, Staging, Store as _, SyncPolicy,
+    Flush, Incoming, Options, Process, Staging, Store as _, SyncPolicy,
 };
 use concord_systems::counter::shell::{Counted, Live};
-use concord_systems::counter::transfer::{Cache, Entries, Incarnation, Message, Sweep, Table as _};
+use concord_systems::counter::transfer::{
+    Cache, Entries, Incarnation, Message, Origin, Sweep, Table as _,
+};
 use concord_systems::counter::{CounterDelta, DataKey, Direction, Generation, PnCounters, process};
 
 use super::deployment::{Deployment, Feature, NAMES, path};
@@ -40,11 +42,6 @@ pub(super) struct Node {
     pub(super) overtaken: Vec<Incarnation>,
     /// The state in which a message that stays in flight was sent, for each receiver (CTR-45).
     pub(super) kept: Vec<(Incarnation, Arc<Snapshot>)>,
-    /// Whether the block peer has connected since the last export.
-    pub(super) owes_export: bool,
-    pub(super) has_failed_fetch: bool,
-    /// The greatest height of a stored head after the last call.
-    pub(super) height: u64,
     /// The sums of the increments and decrements that clients have requested of each key, also of earlier processes.
     pub(super) requested: Shared<Vec<[u128; 2]>>,
     counts: usize,
@@ -100,11 +97,9 @@ impl Node {
                 Feature::PeriodicSync => SyncPolicy::Periodic,
                 _ => SyncPolicy::EachCount,
             },
-            needs_blocks: false,
+            issues_ticket: true,
         };
-        let blocks = (*store.database.blocks).clone();
-        let mut process = Process::open(store, blocks, options, Live::new())?;
-        process.want_ticket();
+        let process = Process::open(store, options, Live::new())?;
         let mut oracle = PnCounters::new(NAMES[index], generation);
         oracle.merge(&delta(&entries.iter_from("").collect()));
         Ok(Self {
@@ -119,9 +114,6 @@ impl Node {
             interrupted: Vec::new(),
             overtaken: Vec::new(),
             kept: Vec::new(),
-            owes_export: false,
-            has_failed_fetch: false,
-            height: 0,
             requested: Shared::new(vec![[0; 2]; deployment.keys]),
             counts: 0,
             actions: 0,
@@ -134,17 +126,16 @@ impl Node {
     }
 
     pub(super) fn configure(&mut self) -> Outcome {
-        let peers = self.required().map(|peer| NAMES[peer]);
-        let keeps_blocks = self.keeps_blocks();
-        self.join(peers, keeps_blocks)?;
+        for peer in self.required() {
+            self.replica.require(NAMES[peer]);
+        }
         let lost = self.storage.store.database.lost.clone();
         if !lost.is_empty() {
-            self.begin_repair(lost, false)?;
+            self.begin_repair(lost)?;
         }
         self.observe()?;
         self.is_running = true;
-        self.check_dag()?;
-        self.check_blocks(&self.published)
+        Ok(())
     }
 
     pub(super) fn name(&self) -> &'static str {
@@ -192,7 +183,7 @@ impl Node {
             self.check_sums(path, sums)?;
         }
         if self.staging.needs_commit() {
-            self.commit_with(&[], false)?;
+            self.commit_with(&[], Flush::Written)?;
         }
         Ok(())
     }
@@ -260,17 +251,12 @@ impl Node {
         // Timers and clients also ask for syncs under the other policies.
         let syncs =
             self.deployment.feature != Feature::PeriodicSync || self.counts.is_multiple_of(7);
-        self.commit_with(&[], syncs)
+        self.commit_with(&[], if syncs { Flush::Synced } else { Flush::Written })
     }
 
-    pub(super) fn commit_with(&mut self, totals: &[Counted], syncs: bool) -> Outcome {
+    pub(super) fn commit_with(&mut self, totals: &[Counted], flush: Flush) -> Outcome {
         let name = self.name();
-        let height = if self.replica.is_log_unused() {
-            0
-        } else {
-            self.height
-        };
-        self.commit(totals, syncs)?;
+        self.commit(totals, flush)?;
         if self.staging.is_in_transaction() {
             return self.observe();
         }
@@ -281,7 +267,7 @@ impl Node {
             let old = self.committed.get(key);
             version.total += old.total;
             version.priority = running.logged.get(key).priority;
-            outranks &= version.priority > old.priority.max(height);
+            outranks &= version.priority > old.priority;
             true
         });
         ensure!(
@@ -296,8 +282,7 @@ impl Node {
         );
         self.committed.join(&written);
         self.observe()?;
-        self.check_blocks(&written)?;
-        if syncs {
+        if flush == Flush::Synced {
             self.storage.store.sync_log()?;
             self.check_durable(&self.committed)?;
         }
@@ -384,7 +369,7 @@ impl Node {
         Ok(())
     }
 
-    /// Checks the store and the table after a call, which may have evicted, published, folded, pruned or exported.
+    /// Checks the store and the table after a call, which may have evicted, published or folded.
     pub(super) fn observe(&mut self) -> Outcome {
         let name = self.name();
         let logged = &self.storage.store.running.logged;
@@ -412,7 +397,7 @@ impl Node {
             );
             self.published = table;
         }
-        self.observe_blocks()
+        Ok(())
     }
 
     /// Returns the entries of the table, unless they are those after the last call.
@@ -466,10 +451,14 @@ impl Node {
             self.oracle.merge(&delta(entries));
         }
         let session = self.note_message(connection, message);
-        let origin = (NAMES[session.peer], connection, session.origin);
+        let origin = Origin {
+            node: NAMES[session.peer],
+            connection,
+            incarnation: session.origin,
+        };
         let changed = self.receive(origin, incoming)?;
         self.observe_merge(&changed, &newer)?;
-        self.note_omissions(&newer, origin.2);
+        self.note_omissions(&newer, origin.incarnation);
         // Another connection can do this between two slices, and before the sync.
         self.try_ending_repair()
     }
@@ -505,7 +494,7 @@ impl Node {
             self.name(),
             Versions::of(changed)
         );
-        self.check_blocks(expected)
+        Ok(())
     }
 }
 

@@ -66,14 +66,11 @@ pub(super) const INVARIANTS: &[Requirement] = &[
     RECORDS_APPLY_ONCE,
     CRASH_IS_NOT_DAMAGE,
     DATABASE_IS_SEPARATE,
-    BLOCKS_FOLLOW_RETENTION,
-    DAG_IS_SOUND,
-    BLOCK_PEER_RUNS,
 ];
 
 pub(super) const COUNTED_EXACTLY_ONCE: Requirement = Requirement {
     name: "counted_exactly_once",
-    ids: "CTR-S3 CTR-S5 CTR-S6 CTR-S14 CTR-S15 CTR-S17",
+    ids: "CTR-S1 CTR-S2 CTR-S3 CTR-S5 CTR-S6 CTR-S14 CTR-S15 CTR-S17 CTR-S18",
     statement: "A node's entries, its messages and its log records match a map to which each commit adds once, and \
                 in which each merge keeps the greater version.",
 };
@@ -148,24 +145,6 @@ pub(super) const DATABASE_IS_SEPARATE: Requirement = Requirement {
     ids: "CTR-S25",
     statement: "The database finds the length that it set, and grows by zeros.",
 };
-pub(super) const BLOCKS_FOLLOW_RETENTION: Requirement = Requirement {
-    name: "blocks_follow_retention",
-    ids: "CTR-S2 CTR-S18 CTR-27",
-    statement: "Blocks are written only for a block peer or on request, and are kept meanwhile. They cover the \
-                entries, and new heads are never lower.",
-};
-pub(super) const DAG_IS_SOUND: Requirement = Requirement {
-    name: "dag_is_sound",
-    ids: "CTR-S1 CTR-S12 CTR-S13 CTR-S16",
-    statement: "The heads of a block log lead to every processed block, except flags and interrupted exports. The \
-                entries include those blocks, and a missing parent is noticed. Until a restart or a failed fetch, no \
-                head has a child outside a walk.",
-};
-pub(super) const BLOCK_PEER_RUNS: Requirement = Requirement {
-    name: "block_peer_runs",
-    ids: "CTR-S20",
-    statement: "The block peer never fetches a block of its own generation.",
-};
 pub(super) const CONVERGENCE: Requirement = Requirement {
     name: "convergence",
     ids: "CTR-L1 CTR-L2 CTR-L3",
@@ -174,7 +153,7 @@ pub(super) const CONVERGENCE: Requirement = Requirement {
 pub(super) const REPAIR_ENDS: Requirement = Requirement {
     name: "repair_ends",
     ids: "CTR-L5",
-    statement: "Unless a link stays cut or a block is lost, eventually all nodes are complete, and none with a \
+    statement: "Unless a link stays cut, eventually all nodes are complete, and none with a \
                 configured peer is repairing.",
 };
 

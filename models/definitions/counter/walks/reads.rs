@@ -8,7 +8,8 @@ use super::node::Node;
 use super::properties::{Outcome, ensure};
 use super::reference::{DIRECTIONS, StoreKey, store_key};
 use super::sessions::report;
-use crate::counter::node::host::{address, summary};
+use super::trials::STRANGER;
+use crate::counter::node::host::summary;
 
 impl Node {
     pub(super) fn expected_sums(&self, path: &str) -> [u128; 2] {
@@ -72,8 +73,8 @@ impl Node {
         for path in (0..self.deployment.keys).map(path) {
             let expected = self.published.sums(path);
             let key = DataKey::new(path);
-            let sums = DIRECTIONS
-                .map(|direction| Replica::<u64>::exact_sum(&self.storage, direction, &key).ok());
+            let sums =
+                DIRECTIONS.map(|direction| Replica::exact_sum(&self.storage, direction, &key).ok());
             ensure!(
                 READS_ARE_EXACT,
                 sums == expected.map(Some),
@@ -140,7 +141,7 @@ impl Node {
     fn check_pass(&self) -> Outcome {
         const PEER: Incarnation = Incarnation::MAX;
         let mut sender = self.replica.clone();
-        let mut fresh = Replica::open(sender.config().clone(), Default::default(), &self.storage)?;
+        let mut fresh = Replica::new(sender.config().clone());
         fresh.set_summary(summary(self.published.iter_from("")));
         sender.start_sending(PEER);
         let mut unsent = self.published.iter_from("").peekable();
@@ -154,7 +155,7 @@ impl Node {
                     unsent.next_if(|next| *next == entry);
                 }
             } else if report(&message).is_none() {
-                let (_, reply) = fresh.receive(("", 0, PEER), message, &self.storage, address)?;
+                let (_, reply) = fresh.receive(STRANGER, message, &self.storage)?;
                 ensure!(
                     COMPARISONS_ARE_EXACT,
                     !reply.contains(&true),

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use concord_systems::counter::transfer::{Incarnation, Message, Version};
 
-use super::deployment::{BLOCK_PEER, NAMES};
+use super::deployment::NAMES;
 use super::node::Node;
 use super::properties::{Outcome, ensure};
 use super::reference::Versions;
-use crate::counter::node::host::address;
+use super::trials::STRANGER;
 
 pub(super) type Writers = Vec<Arc<str>>;
 
@@ -60,11 +60,6 @@ impl Node {
         peer: usize,
         origin: Incarnation,
     ) -> Outcome {
-        // A block peer can listen to a node that has not yet dialed it, and so has not learned its protocol.
-        if peer != BLOCK_PEER || self.deployment.scale == 1 {
-            self.set_block_peer(NAMES[peer], peer == BLOCK_PEER)?;
-            self.observe()?;
-        }
         self.sessions.push(Session {
             connection,
             peer,
@@ -75,7 +70,6 @@ impl Node {
             owes_pass: false,
         });
         self.replica.set_depth(NAMES[peer], connection, None);
-        self.check_blocks(&self.published)?;
         self.try_ending_repair()
     }
 
@@ -142,9 +136,6 @@ impl Node {
     }
 
     pub(super) fn depth(&self) -> u8 {
-        if self.replica.blocks().needs_repair() {
-            return 0;
-        }
         let mut least = self.replica.config().max_depth;
         for peer in self
             .required()
@@ -214,7 +205,7 @@ impl Node {
             entries: [entry].into_iter().collect(),
             depth: None,
         };
-        replica.receive(("", 0, Incarnation::MAX), change, &self.storage, address)?;
+        replica.receive(STRANGER, change, &self.storage)?;
         for session in self
             .sessions
             .iter()

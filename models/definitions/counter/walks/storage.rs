@@ -1,18 +1,13 @@
 //! The simulated store as a process uses it, with the conditions under which each of its operations is safe.
 
-use std::sync::Arc;
-
 use concord_systems::counter::Generation;
-use concord_systems::counter::process::{self, Action, Applied, Fold};
-use concord_systems::counter::transfer::{BlockHash, Record, Table, Ticket, Version, Visitor};
+use concord_systems::counter::process::{self, Action, Append, Fold};
+use concord_systems::counter::transfer::{Record, Table, Ticket, Visitor};
 use concord_systems::counter::wal::{Checkpoint, Host, Wal};
-use concord_systems::merkle::{self, Write};
 
 use super::properties::{Halt, Outcome, ensure};
 use super::reference::Versions;
 use super::store::Store;
-use crate::counter::node::host::{Ids, address};
-use crate::shared::Shared;
 
 /// The number of times that a process finds a fold in progress, unless the walk ends it earlier. Folds take these in turn.
 const FOLD_LENGTHS: [u8; 5] = [40, 3, 12, 0, 1];
@@ -35,16 +30,6 @@ pub(super) struct Running {
     pub(super) logged: Versions,
     /// The number of actions that this process has written.
     pub(super) actions: u8,
-    pub(super) events: Events,
-}
-
-/// The changes of the block log since the node last checked it.
-#[derive(Clone, Default)]
-pub(super) struct Events {
-    pub(super) has_pruned: bool,
-    /// The nonce of an export, and the blocks before it.
-    pub(super) export: Option<(u64, Shared<merkle::Disk<Ids>>)>,
-    pub(super) announced: Option<u64>,
 }
 
 impl Running {
@@ -128,46 +113,15 @@ impl Store {
         }
         Ok(())
     }
-
-    fn write_directly(&mut self, writes: &[Write<Ids>], actions: &[Action]) -> Outcome {
-        self.finish_fold()?;
-        // A later fold or recovery would replace these entries with older ones.
-        self.ensure_folded("writes to its database")?;
-        if let Some((_, before)) = &self.running.events.export {
-            ensure!(
-                BLOCKS_FOLLOW_RETENTION,
-                self.database.blocks.heads == before.heads,
-                "a process stores a head before its export ends"
-            );
-        }
-        let database = self.transaction()?;
-        for write in writes {
-            match write {
-                Write::Entry(key, entry) => {
-                    database
-                        .entries
-                        .0
-                        .insert(Arc::clone(key), Version::of(entry));
-                }
-                write => database.blocks.apply(write),
-            }
-        }
-        self.running.logged = self.database.entries.clone();
-        self.count_actions(actions)
-    }
 }
 
 impl process::Store for Store {
-    type Address = u64;
-
-    const HASH: BlockHash<u64> = address;
-
-    fn has_log(&self) -> bool {
-        true
-    }
-
-    fn append(&mut self, record: Record, has_actions: bool, syncs: bool) -> Outcome {
-        let appended = self.append_record(record, has_actions, syncs)?;
+    fn append(&mut self, record: Record, mode: Append) -> Outcome {
+        let appended = self.append_record(
+            record,
+            mode == Append::WithActions,
+            mode != Append::Unsynced,
+        )?;
         self.running.logged.join(&appended.entries);
         self.count_actions(&appended.actions)
     }
@@ -221,9 +175,13 @@ impl process::Store for Store {
         Ok(())
     }
 
-    fn end_fold(&mut self, waits: bool) -> Outcome<bool> {
+    fn await_fold(&mut self) -> Outcome {
+        self.finish_fold()
+    }
+
+    fn poll_fold(&mut self) -> Outcome<bool> {
         match &mut self.running.fold {
-            Some((_, remaining @ 1..)) if !waits => *remaining -= 1,
+            Some((_, remaining @ 1..)) => *remaining -= 1,
             _ => self.finish_fold()?,
         }
         Ok(self.running.fold.is_none())
@@ -234,22 +192,6 @@ impl process::Store for Store {
             Some(_) => self.remove_folded_log(),
             None => Ok(()),
         }
-    }
-
-    fn write(
-        &mut self,
-        writes: Vec<Write<Ids>>,
-        actions: Vec<Action>,
-    ) -> Result<(), (Applied, Halt)> {
-        let written = self.write_directly(&writes, &actions);
-        written.map_err(|halt| (Applied::Unknown, halt))
-    }
-
-    fn prune(&mut self) -> Outcome<bool> {
-        self.finish_fold()?;
-        self.transaction()?.blocks = Shared::default();
-        self.running.events.has_pruned = true;
-        Ok(true)
     }
 
     fn forget_lost(&mut self) -> Outcome {
@@ -281,17 +223,6 @@ impl process::Store for Store {
 
     fn revoke_ticket(&mut self, ticket: Ticket) -> bool {
         self.running.ticket.take_if(|it| *it == ticket).is_some()
-    }
-
-    fn nonce(&mut self) -> u64 {
-        let nonce = self.running.unique();
-        // Only an export needs a nonce.
-        self.running.events.export = Some((nonce, self.database.blocks.clone()));
-        nonce
-    }
-
-    fn announce(&mut self, head: Option<u64>) {
-        self.running.events.announced = head;
     }
 }
 

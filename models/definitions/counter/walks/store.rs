@@ -5,13 +5,11 @@ use std::sync::Arc;
 use concord_systems::counter::process::Action;
 use concord_systems::counter::transfer::{KeyRange, Record, Replay, Ticket};
 use concord_systems::counter::wal::{Checkpoint, Config, File as _, Host, Note, Wal};
-use concord_systems::merkle;
 
 use super::properties::{Halt, Outcome, ensure};
 use super::reference::Versions;
 use super::storage::Running;
 use crate::counter::log::disk::{Damage, Disk, Killed, Process};
-use crate::counter::node::host::Ids;
 use crate::shared::Shared;
 
 pub(super) const LAYOUT: Config = Config {
@@ -53,7 +51,6 @@ impl File {
 #[derive(Clone, Default)]
 pub(super) struct Database {
     pub(super) entries: Versions,
-    pub(super) blocks: Shared<merkle::Disk<Ids>>,
     pub(super) checkpoint: Option<Checkpoint>,
     has_local_data: bool,
     pub(super) ticket: Option<Ticket>,

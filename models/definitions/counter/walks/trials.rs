@@ -2,11 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use concord_systems::counter::process::{self, Cursor, Incoming};
-use concord_systems::counter::transfer::{Incarnation, Message, Version};
+use concord_systems::counter::process::{self, Cursor, Flush, Incoming};
+use concord_systems::counter::transfer::{Incarnation, Message, Origin, Version};
 use concord_systems::counter::{DataKey, Direction, saturate};
-use concord_systems::merkle::value::encode;
-use concord_systems::merkle::{Entry, Write};
 
 use super::deployment::path;
 use super::node::{Node, delta};
@@ -14,8 +12,12 @@ use super::properties::{Outcome, ensure};
 use super::reference::{DIRECTIONS, Versions, store_key};
 use super::store::Store;
 
-/// The name, the connection and the incarnation of a peer that is not part of the walk.
-const STRANGER: (&str, u64, Incarnation) = ("", 0, Incarnation::MAX);
+/// A peer that is not part of the walk.
+pub(super) const STRANGER: Origin<'_> = Origin {
+    node: "",
+    connection: 0,
+    incarnation: Incarnation::MAX,
+};
 
 impl Node {
     /// Returns a copy whose process is not killed.
@@ -48,7 +50,7 @@ impl Node {
         let mut copy = self.spare_copy();
         let before = copy.storage.store.running.clone();
         // Each call should be refused, but only its effects matter.
-        _ = copy.commit(&[], true);
+        _ = copy.commit(&[], Flush::Synced);
         _ = copy.publish_slice();
         for key in 0..self.deployment.keys {
             _ = copy.sums(&DataKey::new(path(key)));
@@ -95,7 +97,7 @@ impl Node {
         for round in 1..=2 {
             live.handle(&key, Direction::Incr).add_one();
             copy.expect_count(Direction::Incr, path, 1);
-            copy.commit_with(&[((Direction::Incr, key.clone()), round)], true)?;
+            copy.commit_with(&[((Direction::Incr, key.clone()), round)], Flush::Synced)?;
             copy.stage(Some(((Direction::Decr, key.clone()), 1)), None)?;
             copy.expect_count(Direction::Decr, path, 1);
             copy.observe()?;
@@ -130,28 +132,21 @@ impl Node {
         Ok(())
     }
 
-    /// Lets a block bring an entry between the lookup of its stored version and the merge of a message that has it too.
-    pub(super) fn try_block_after_prefetch(&self) -> Outcome {
+    /// Lets a snapshot bring an entry between the lookup of its stored version and the merge of a message that has it too.
+    pub(super) fn try_merge_after_prefetch(&self) -> Outcome {
         let mut copy = self.spare_copy();
         // The cache keeps no versions of the node's other generations, so this one is looked up.
         let writer = format!("/{}/{:032x}", self.name(), u128::MAX);
         let key = store_key(Direction::Incr, path(0), &writer);
         copy.receive_unchecked(&key, 1)?;
-        if !copy.replica.is_logging() {
-            return Ok(());
-        }
         let mut incoming = message(&key, 2);
-        copy.prefetch(STRANGER.1, &mut incoming)?;
-        let entry = Entry {
-            priority: 2,
-            value: encode(2),
-        };
-        copy.merge_blocks(vec![Write::Entry(key.as_str().into(), entry)])?;
+        copy.prefetch(STRANGER.connection, &mut incoming)?;
+        copy.merge([(&key, version(2))].into_iter().collect())?;
         let changed = copy.receive(STRANGER, &mut incoming)?;
         ensure!(
             COUNTED_EXACTLY_ONCE,
             changed.is_empty(),
-            "{} would count {} from a block, and again from a message",
+            "{} would count {} from a snapshot, and again from a message",
             self.name(),
             Versions::of(&changed)
         );

@@ -37,7 +37,7 @@ pub(super) fn events(cluster: &Cluster, action: Action, events: &mut Events) {
                 }
             }
         }
-        Action::Link(..) | Action::Blocks(_) | Action::Settle | Action::CatchUp => {}
+        Action::Link(..) | Action::Settle | Action::CatchUp => {}
     }
 }
 
@@ -59,8 +59,8 @@ fn node_events(node: usize, step: NodeStep, events: &mut Events) {
         LoseData => Event::DiskLoss,
         Restore => Event::Restore,
         Copy(_) => Event::Copy,
-        Turn | Commit | Read(_) | List | Publish | Sync | Fold | Resize(_) | RemoveLog | Prune
-        | Backup | Start => return,
+        Turn | Commit | Read(_) | List | Publish | Sync | Fold | Resize(_) | RemoveLog | Backup
+        | Start => return,
     };
     events.at(node, event);
 }

@@ -2,7 +2,7 @@
 //!
 //! Every committed count reaches every node that is connected to this one, directly or through others, now or later. A
 //! node that lost its store gets its counts back from its peers. The store must belong to this node alone. This module
-//! decides only when timers fire and which peer is asked first; see section 12 of `docs/spec/counter.md`.
+//! decides only when timers fire; see section 12 of `docs/spec/counter.md`.
 
 mod namesakes;
 mod pieces;
@@ -15,45 +15,37 @@ mod wire;
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::hash::{BuildHasher as _, RandomState};
 use std::io;
 use std::net::{SocketAddr, TcpListener};
-use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use concord_systems::broadcast::{CAPACITY, Inbox, PubSub, TOPIC};
 use concord_systems::counter::Generation;
 use concord_systems::counter::transfer::Incarnation;
-use concord_systems::merkle::Exchanged;
 use thiserror::Error;
 
 use super::commit::CommitError;
-use super::compat::announcement;
 use super::failure::{CallError, OpenError};
 use super::generation;
 use super::memory::Memory;
-use super::network::{Address, Ids, Network, Unreachable};
 use super::shared::{Durability, SharedCounter};
-use super::storage::random;
 use crate::cluster::ClusterName;
-use crate::database::Database;
 use crate::error::Error;
 use crate::integrity::{self, OnDamage};
-use crate::merkle::MerkleTables;
-use crate::peers::{self, Identity, Link, Peer, Peers, PeersError, Served, Upgrade};
+use crate::peers::{self, Identity, Link, Peer, Peers, PeersError, Served};
 use crate::threads::{Stop, locked, spawn};
 use namesakes::Namesakes;
 use pieces::Reassembly;
+use recorder::Recorder;
 use requests::TracedCounter;
 use wire::Handshake;
 
 pub use posts::{PostError, Posts};
-pub(super) use recorder::Recorder;
 pub use requests::{RequestError, Requests};
-pub(super) use transfer::Session;
 
 /// The configuration of a [`Node`].
 #[derive(Debug)]
@@ -70,6 +62,7 @@ pub struct Config {
     pub identity: Option<Identity>,
     /// When counts become durable.
     pub durability: Durability,
+    /// The limits and timeouts.
     pub limits: Limits,
 }
 
@@ -78,11 +71,8 @@ pub struct Config {
 #[non_exhaustive]
 pub struct Options {
     /// Whether the node continues the generation of its store if that is safe: see
-    /// [`Counter::resume`](crate::Counter::resume).
+    /// [`SharedCounter::resume`].
     pub resume: bool,
-    /// Whether the node writes a block for every change and never prunes. By default it writes blocks only while a peer
-    /// that speaks only the block protocol is connected.
-    pub keep_blocks: bool,
     /// The file to write a trace to, if any. It records only requests made through [`Node::requests`] and
     /// [`Node::posts`].
     pub trace: Option<PathBuf>,
@@ -100,22 +90,15 @@ pub struct Options {
 pub struct Limits {
     /// The limits and timeouts of peer connections.
     pub connections: peers::Limits,
-    /// The maximum number of queued announcements. The oldest are dropped first.
-    pub announcements: NonZeroU64,
-    /// The interval for re-announcing heads that no peer has announced, and how long blocks are kept after the last
-    /// peer that needs them has left.
-    pub reannounce: Duration,
-    /// The interval between checks for missing blocks.
-    pub repair: Duration,
+    /// The period of the timer that ends bypasses, suspended transfers and repairs.
+    pub tick: Duration,
 }
 
 impl Default for Limits {
     fn default() -> Self {
         Self {
             connections: peers::Limits::default(),
-            announcements: CAPACITY,
-            reannounce: Duration::from_secs(60),
-            repair: Duration::from_secs(5),
+            tick: Duration::from_secs(5),
         }
     }
 }
@@ -143,17 +126,17 @@ pub struct Status {
     /// The generation under which the node writes. A node that was asked to resume reports the stored generation until
     /// its first commit.
     pub generation: Generation,
-    /// The number of heads in the block log, which is 0 after pruning.
-    pub heads: usize,
     /// Whether the node has caught up with all configured and all connected peers, and they with theirs (CTR-25).
     pub is_complete: bool,
     /// Whether the node lost entries to damage, and refuses the reads that depend on them until it is complete (CTR-31).
     pub is_repairing: bool,
     /// The names of the connected peers from which the node receives, in ascending order.
     pub peers: Vec<String>,
+    /// The number of peers to which the node sends.
+    pub listeners: usize,
 }
 
-impl NodeCounter {
+impl SharedCounter {
     /// Returns the state of replication.
     pub fn status(&self) -> Status {
         let engine = self.locked();
@@ -163,15 +146,14 @@ impl NodeCounter {
         let recorded = self.recorded.filter(|_| !engine.has_counted());
         Status {
             generation: recorded.unwrap_or(replica.config().generation),
-            heads: replica.blocks().disk().heads.len(),
             is_complete: replica.is_complete() && !replica.is_repairing(),
             is_repairing: replica.is_repairing(),
             peers,
+            listeners: replica.receiver_count(),
         }
     }
 
     /// Returns the part of the cache that holds the stored versions of the peers' entries, in bytes.
-    #[doc(hidden)]
     pub fn peer_version_bytes(&self) -> usize {
         self.staging.cache().peer_version_bytes()
     }
@@ -199,123 +181,71 @@ pub enum NodeError {
 #[derive(Debug, Default)]
 pub struct Traffic {
     announced: AtomicU64,
-    pub(super) heard: AtomicU64,
-    pub(super) dropped: AtomicU64,
+    heard: AtomicU64,
     merged: AtomicU64,
-    unfetched: AtomicU64,
-    pub(super) queued: AtomicU64,
     entries_sent: AtomicU64,
     entries_received: AtomicU64,
     behind: Mutex<BTreeMap<String, u64>>,
 }
 
 impl Traffic {
-    /// Returns the number of sub-counters that this node sent by state transfer.
+    /// Returns the number of sub-counters that this node sent.
     pub fn entries_sent(&self) -> u64 {
         self.entries_sent.load(Relaxed)
     }
 
-    /// Returns the number of sub-counters that this node received by state transfer, newer or not.
+    /// Returns the number of sub-counters that this node received, newer or not.
     pub fn entries_received(&self) -> u64 {
         self.entries_received.load(Relaxed)
     }
 
-    /// Returns the number of announcements: one for each commit or merge that changed a sub-counter, and one each time
-    /// that heads were repeated.
+    /// Returns the number of commits and merges that changed a sub-counter.
     pub fn announced(&self) -> u64 {
         self.announced.load(Relaxed)
     }
 
-    /// Returns the number of received announcements: messages with entries, range digests or heads. One message can
-    /// carry several commits.
+    /// Returns the number of received messages with entries or range digests. One message can carry several commits.
     pub fn heard(&self) -> u64 {
         self.heard.load(Relaxed)
     }
 
-    /// Returns the number of received announcements that were dropped from the full queue.
-    pub fn dropped(&self) -> u64 {
-        self.dropped.load(Relaxed)
-    }
-
-    /// Returns the number of remote updates that were merged. An update is one commit of one sub-counter, whether it
-    /// arrived as a block or by state transfer. If a block log is in use, an update can be counted more than once.
+    /// Returns the number of remote updates that were merged. An update is one commit of one sub-counter.
     pub fn merged(&self) -> u64 {
         self.merged.load(Relaxed)
     }
 
-    /// Returns the number of failed block fetches.
-    pub fn unfetched(&self) -> u64 {
-        self.unfetched.load(Relaxed)
+    pub(super) fn note_change(&self) {
+        self.announced.fetch_add(1, Relaxed);
     }
 
-    /// Returns the number of announcements waiting to be processed.
-    pub fn queued(&self) -> u64 {
-        self.queued.load(Relaxed)
-    }
-
-    /// Returns, for each peer, how much of its latest announcement is missing locally: the entries in the ranges that
-    /// differ, or the blocks of a block peer.
+    /// Returns, for each peer, the number of entries in the ranges of its latest comparison that differ.
     pub fn behind(&self) -> BTreeMap<String, u64> {
         locked(&self.behind).clone()
     }
-
-    /// Records the result of an announcement by `sender`, or of a repair if `sender` is empty.
-    pub(super) fn note(&self, sender: &str, exchanged: &Exchanged<Ids>) {
-        self.merged
-            .fetch_add(exchanged.merged.len() as u64, Relaxed);
-        let missing = exchanged.missing.len() as u64;
-        self.unfetched.fetch_add(missing, Relaxed);
-        if !exchanged.dirty {
-            self.reset_lag();
-        }
-        if !sender.is_empty() {
-            locked(&self.behind).insert(sender.to_owned(), missing);
-        }
-    }
-
-    pub(super) fn reset_lag(&self) {
-        locked(&self.behind).values_mut().for_each(|lag| *lag = 0);
-    }
 }
-
-/// The [`Network`] of a node's counter. It sends announcements without blocking.
-#[derive(Clone, Debug)]
-pub struct Announcer {
-    pub(super) peers: Arc<Peers>,
-    pub(super) traffic: Arc<Traffic>,
-    /// The node's name, sent with every announcement so that peers know whom to fetch from.
-    name: Arc<str>,
-}
-
-/// The counter of a node.
-pub type NodeCounter = SharedCounter<Database<MerkleTables<Ids>>, Announcer>;
 
 /// A running node. [`Node::shutdown`] stops it gracefully; otherwise it runs until the process ends.
 pub struct Node {
     shared: Arc<Shared>,
     posts: OnceLock<Arc<Posts>>,
-    threads: Vec<JoinHandle<()>>,
+    timer: JoinHandle<()>,
 }
 
-pub(super) struct Shared {
-    pub(super) counter: Arc<NodeCounter>,
-    pub(super) trace: Option<Arc<Recorder>>,
-    pub(super) announcer: Announcer,
+struct Shared {
+    name: String,
+    counter: Arc<SharedCounter>,
+    trace: Option<Arc<Recorder>>,
+    peers: Peers,
+    traffic: Arc<Traffic>,
     incarnation: Incarnation,
     /// The number of peer connections opened so far.
     sessions: AtomicU64,
     /// Raised under the counter's lock to make every sender check at once whether its peer is alive.
     probes: AtomicU64,
     namesakes: Namesakes,
-    pub(super) reassembly: Reassembly,
-    pub(super) inbox: Inbox<Vec<u8>>,
-    /// The earliest time at which the block log may be pruned.
-    pub(super) prune_at: Mutex<Instant>,
-    pub(super) has_met_block_peer: AtomicBool,
-    /// Announced blocks that no peer supplied, by their last announcer. They are requested again.
-    pub(super) late: Mutex<BTreeMap<String, Vec<Address>>>,
-    pub(super) limits: Limits,
-    pub(super) stop: Stop,
+    reassembly: Reassembly,
+    limits: Limits,
+    stop: Stop,
     tell: Arc<EventHandler>,
     has_reported_failure: Arc<AtomicBool>,
 }
@@ -365,47 +295,36 @@ impl Node {
         };
         let telling = Arc::clone(&tell);
         let tell_peers = Box::new(move |event: peers::Event<'_>| telling(Event::Peers(event)));
-        let upgrade: Box<dyn Upgrade> = Box::new(service.clone());
-        let peers = Peers::start_with(
-            connecting,
-            Box::new(service.clone()),
-            Some(upgrade),
-            tell_peers,
-        )?;
-        let announcer = Announcer {
-            peers: Arc::new(peers),
-            traffic: Arc::default(),
-            name: config.name.as_str().into(),
-        };
-        let (counter, trace) = match open(
+        let peers = Peers::start(connecting, Box::new(service.clone()), tell_peers)?;
+        let opened = open(
             &config.store,
-            &announcer,
+            &config.name,
+            &peers,
             config.durability,
             options,
             &*tell,
-        ) {
+        );
+        let (counter, trace) = match opened {
             Ok(opened) => opened,
             Err(error) => {
                 drop(served);
-                announcer.peers.stop();
+                peers.stop();
                 return Err(error);
             }
         };
         counter.stop_on_damage(Arc::clone(&tell));
         let shared = Arc::new(Shared {
+            name: config.name,
+            traffic: Arc::clone(&counter.signals.traffic),
             counter: Arc::new(counter),
             trace,
-            announcer,
-            incarnation: random(),
+            peers,
+            // Unlike `getrandom`, this source of randomness cannot fail.
+            incarnation: RandomState::new().hash_one(()),
             sessions: AtomicU64::new(0),
             probes: AtomicU64::new(0),
             namesakes: Namesakes::default(),
             reassembly: Reassembly::default(),
-            inbox: Inbox::with_capacity(limits.announcements),
-            // By then, every running peer has dialed again.
-            prune_at: Mutex::new(Instant::now() + 2 * limits.connections.longest_pause),
-            has_met_block_peer: AtomicBool::new(false),
-            late: Mutex::default(),
             limits,
             stop: Stop::default(),
             tell,
@@ -414,7 +333,7 @@ impl Node {
         *served = Arc::downgrade(&shared);
         drop(served);
         shared.report_background_failure();
-        let peers = &shared.announcer.peers;
+        let peers = &shared.peers;
         peers.open(shared.counter.cluster.clone());
         for (peer, sends) in peers.names().flat_map(|peer| [(peer, false), (peer, true)]) {
             let (shared, name) = (Arc::clone(&shared), peer.to_owned());
@@ -422,35 +341,29 @@ impl Node {
                 shared.dial(&name, sends, attempt)
             })?;
         }
-        let run = |name, task: fn(&Shared) -> Result<(), CallError>| {
-            let shared = Arc::clone(&shared);
-            spawn(name, move || {
-                // If a caller's own commit stopped the counter, no event has reported it yet.
-                if let Err(error) = task(&shared)
-                    && !shared.has_reported_failure.load(Relaxed)
-                {
-                    shared.report(shared.counter.failure().unwrap_or(&error));
-                }
-            })
-        };
-        let threads = vec![
-            run("merger", Shared::merge_announcements)?,
-            run("timer", Shared::run_timers)?,
-        ];
+        let running = Arc::clone(&shared);
+        let timer = spawn("timer", move || {
+            // If a caller's own commit stopped the counter, no event has reported it yet.
+            if let Err(error) = running.run_timer()
+                && !running.has_reported_failure.load(Relaxed)
+            {
+                running.report(running.counter.failure().unwrap_or(&error));
+            }
+        })?;
         Ok(Self {
             shared,
             posts: OnceLock::new(),
-            threads,
+            timer,
         })
     }
 
     /// Returns the address that the node listens on.
     pub fn address(&self) -> SocketAddr {
-        self.shared.announcer.peers.address()
+        self.shared.peers.address()
     }
 
     /// Returns the node's counter. The store stays open as long as any clone of it exists.
-    pub fn counter(&self) -> &Arc<NodeCounter> {
+    pub fn counter(&self) -> &Arc<SharedCounter> {
         &self.shared.counter
     }
 
@@ -471,7 +384,7 @@ impl Node {
         if let Some(posts) = self.posts.get() {
             return Ok(Arc::clone(posts));
         }
-        let posts = Posts::open(&self.shared.announcer.name, self.recorded())?;
+        let posts = Posts::open(&self.shared.name, self.recorded())?;
         Ok(Arc::clone(self.posts.get_or_init(|| Arc::new(posts))))
     }
 
@@ -482,14 +395,14 @@ impl Node {
         }
     }
 
-    /// Returns the node's peer connections.
-    pub fn peers(&self) -> &Arc<Peers> {
-        &self.shared.announcer.peers
+    /// Returns the names of the configured peers.
+    pub fn peers(&self) -> impl Iterator<Item = &str> {
+        self.shared.peers.names()
     }
 
     /// Returns the node's replication statistics.
     pub fn traffic(&self) -> &Arc<Traffic> {
-        &self.shared.announcer.traffic
+        &self.shared.traffic
     }
 
     /// Shuts down gracefully: commits pending counts, closes all connections and releases the store.
@@ -497,24 +410,17 @@ impl Node {
     /// # Errors
     /// If the last counts could not be committed.
     pub fn shutdown(self) -> Result<(), CommitError> {
-        let Self {
-            shared, threads, ..
-        } = self;
+        let Self { shared, timer, .. } = self;
         // Commit while the peers are still connected.
         let committed = shared.counter.commit();
         shared.drain();
         shared.stop.set();
-        shared.inbox.cancel();
         // Under the lock, so that no sender is between its check of `stop` and its wait.
         drop(shared.counter.locked());
         shared.counter.signals.changed.notify_all();
-        shared.announcer.peers.stop();
-        for thread in threads {
-            // A panic in a thread does not interrupt shutdown.
-            let _ = thread.join();
-        }
-        // A failure here loses nothing: the next start prunes.
-        let _ = shared.prune_if(|| !shared.has_met_block_peer.load(Relaxed));
+        shared.peers.stop();
+        // A panic in the thread does not interrupt shutdown.
+        let _ = timer.join();
         let _between_transactions = shared.counter.signals.exclude_transactions();
         let committed = committed.and_then(|()| match &shared.trace {
             // Other threads may have counted since the first commit.
@@ -528,21 +434,36 @@ impl Node {
     }
 }
 
+impl Shared {
+    /// Lets time pass for the replica, until the node stops.
+    fn run_timer(&self) -> Result<(), CallError> {
+        while self.stop.pause(self.limits.tick) {
+            self.counter.locked().ensure_running()?;
+            self.counter.locked().replica.elapse(self.limits.tick);
+            // A sender notices a break late, and only then begins to wait for the next connection.
+            self.reassembly
+                .expire(2 * self.limits.connections.timeouts.idle);
+            self.end_repair();
+        }
+        Ok(())
+    }
+}
+
 /// Opens a node's store and its trace.
 fn open(
     store: &Path,
-    announcer: &Announcer,
+    name: &str,
+    peers: &Peers,
     durability: Durability,
     options: Options,
     tell: &EventHandler,
-) -> Result<(NodeCounter, Option<Arc<Recorder>>), NodeError> {
+) -> Result<(SharedCounter, Option<Arc<Recorder>>), NodeError> {
     let had_store = store.exists();
-    let peers = announcer.peers.names().count();
+    let peer_count = peers.names().count();
     let on_damage = match options.on_damage {
-        OnDamage::Repair if peers == 0 => OnDamage::Refuse,
+        OnDamage::Repair if peer_count == 0 => OnDamage::Refuse,
         on_damage => on_damage,
     };
-    let name = &announcer.name;
     let memory = options.cache.map_or(Memory::DEFAULT, Memory);
     let open_store = |path: &Path| {
         super::repair::open(path, memory, on_damage, &|event| tell(Event::Store(event)))
@@ -550,13 +471,12 @@ fn open(
     let cluster = options.cluster.as_ref();
     let opened = generation::open(store, name, options.resume, cluster, &open_store)?;
     let lost = super::repair::read_lost(&opened.store).map_err(OpenError::Database)?;
-    let counter = NodeCounter::on_file(opened, name, announcer.clone(), durability, memory, peers)?;
+    let counter = SharedCounter::on_file(opened, name, durability, memory, peer_count)?;
     let mut engine = counter.locked();
     if options.resume && had_store && !engine.replica.config().is_resumed {
         tell(Event::NewGeneration);
     }
-    let joined = engine.join(announcer.peers.names(), options.keep_blocks);
-    joined.map_err(OpenError::Database)?;
+    peers.names().for_each(|peer| engine.replica.require(peer));
     let has_all_data = had_store && lost.as_ref().is_none_or(Vec::is_empty);
     // The trace is opened after the store, which only one process can open.
     let trace = options.trace.map(|file| {
@@ -583,7 +503,7 @@ fn open(
     Ok((counter, trace))
 }
 
-/// The handler for incoming peer connections: it serves blocks and accepts state transfers.
+/// The handler for incoming peer connections, which accepts state transfers.
 #[derive(Clone, Default)]
 struct Service(Arc<Mutex<Weak<Shared>>>);
 
@@ -594,16 +514,6 @@ impl Service {
 }
 
 impl Served for Service {
-    fn answer(&self, question: &[u8]) -> Option<Vec<u8>> {
-        self.node()?.serve_blocks(question)
-    }
-
-    fn greeting(&self) -> Option<Vec<u8>> {
-        self.node()?.greet_block_peer()
-    }
-}
-
-impl Upgrade for Service {
     fn take_over(&self, question: &[u8], link: &mut Link) -> bool {
         let Some(peer) = Handshake::decode(question) else {
             return false;
@@ -618,54 +528,12 @@ impl Upgrade for Service {
     }
 }
 
-impl Announcer {
-    pub(super) fn send(&self, blocks: &[Address]) {
-        self.traffic.announced.fetch_add(1, Relaxed);
-        self.peers.say(TOPIC, announcement(&self.name, blocks));
-    }
-}
-
-impl Network for Announcer {
-    fn announce(&mut self, blocks: &[Address]) -> Result<(), Unreachable> {
-        self.send(blocks);
-        Ok(())
-    }
-
-    /// Always returns `None`, since fetching here would block the counter.
-    fn fetch(&mut self, _: &Address) -> Option<Vec<u8>> {
-        None
-    }
-
-    /// Returns `false`: the node turns the block log on only when a peer needs it.
-    fn needs_blocks(&self) -> bool {
-        false
-    }
-
-    fn note_change(&mut self) {
-        self.traffic.announced.fetch_add(1, Relaxed);
-    }
-}
-
-impl PubSub<Vec<u8>> for Announcer {
-    type Error = io::Error;
-
-    fn subscribe(
-        &self,
-        topic: &str,
-        handler: Box<dyn Fn(Vec<u8>) + Send + Sync>,
-    ) -> io::Result<()> {
-        self.peers.subscribe(topic, handler)
-    }
-
-    fn publish(&self, topic: &str, message: Vec<u8>) -> io::Result<()> {
-        self.peers.publish(topic, message)
-    }
-}
-
 impl fmt::Debug for Node {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut fields = f.debug_struct("Node");
-        fields.field("peers", self.peers()).finish_non_exhaustive()
+        fields
+            .field("peers", &self.shared.peers)
+            .finish_non_exhaustive()
     }
 }
 
@@ -675,15 +543,22 @@ mod tests {
 
     use concord_systems::counter::Direction;
     use concord_systems::counter::process::Incoming;
-    use concord_systems::counter::transfer::{Message, Version};
+    use concord_systems::counter::transfer::{Message, Origin, Version};
     use concord_systems::stats::Op;
 
+    use super::transfer::Session;
     use super::*;
+
+    const FROM_B: Origin<'_> = Origin {
+        node: "b",
+        connection: 0,
+        incarnation: 0,
+    };
 
     /// Starts a node. Also returns its store's directory and its events.
     fn start(
         durability: Durability,
-        repair: Duration,
+        tick: Duration,
     ) -> (Node, tempfile::TempDir, Receiver<String>) {
         let folder = tempfile::tempdir().expect("a directory");
         let config = Config {
@@ -694,8 +569,7 @@ mod tests {
             identity: None,
             durability,
             limits: Limits {
-                repair,
-                reannounce: repair,
+                tick,
                 ..Limits::default()
             },
         };
@@ -747,7 +621,7 @@ mod tests {
             assert!(
                 node.counter()
                     .locked()
-                    .receive(("b", 0, 0), &mut Incoming::new(vec![message(1)]))
+                    .receive(FROM_B, &mut Incoming::new(vec![message(1)]))
                     .is_ok()
             );
             assert_eq!(is_synced(), durability == Durability::EachIncrement);
@@ -784,7 +658,7 @@ mod tests {
             .fail(&io::Error::other("no space"));
         assert!(
             engine
-                .receive(("b", 0, 0), &mut Incoming::new(vec![message]))
+                .receive(FROM_B, &mut Incoming::new(vec![message]))
                 .is_err()
         );
         drop(engine);

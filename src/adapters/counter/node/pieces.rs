@@ -47,7 +47,7 @@ pub(super) fn send(link: &mut Link, frame: &[u8]) -> Result<Option<Vec<u8>>, Con
 
 /// The frames that are arriving in pieces, at most one for each node name.
 #[derive(Default)]
-pub(in crate::counter) struct Reassembly(Mutex<Vec<PartialFrame>>);
+pub(super) struct Reassembly(Mutex<Vec<PartialFrame>>);
 
 struct PartialFrame {
     peer: String,
@@ -93,7 +93,7 @@ impl Reassembly {
     }
 
     /// Discards the frames of which no piece has arrived for `timeout`.
-    pub(in crate::counter) fn expire(&self, timeout: Duration) {
+    pub(super) fn expire(&self, timeout: Duration) {
         locked(&self.0).retain(|frame| frame.heard_at.elapsed() < timeout);
     }
 }

@@ -18,7 +18,7 @@ use concord_systems::stats::{Failure, Input, Op, Output, Returns, Stat, State, T
 use thiserror::Error;
 
 use super::requests::{RequestError, TracedCounter};
-use crate::counter::network::Ids;
+use crate::counter::PostIds;
 use crate::error::Error;
 use crate::stats::{encode_changes, load_local};
 use crate::threads::locked;
@@ -38,7 +38,7 @@ pub enum PostError {
 /// The statistics of posts, and the actions of this node's users on them.
 #[derive(Debug)]
 pub struct Posts {
-    local: Mutex<State<Ids>>,
+    local: Mutex<State<PostIds>>,
     recorded: TracedCounter,
 }
 

@@ -23,7 +23,7 @@ const AMOUNT: &str = "\"by\":";
 
 /// Writes the trace of a node.
 #[derive(Debug)]
-pub(crate) struct Recorder {
+pub(super) struct Recorder {
     node: String,
     writing: Mutex<TraceFile>,
 }
@@ -190,18 +190,18 @@ impl Recorder {
     }
 
     /// Runs a merge, and records the entries that it changed in `trace`, if any, before any read can follow.
-    pub(crate) fn merge<T, E>(
+    pub(super) fn merge<E>(
         trace: Option<&Self>,
-        merge: impl FnOnce() -> Result<(Entries, T), E>,
-    ) -> Result<T, E> {
+        merge: impl FnOnce() -> Result<Entries, E>,
+    ) -> Result<(), E> {
         let writing = trace.map(|trace| (&trace.node, locked(&trace.writing)));
-        let (changed, result) = merge()?;
+        let changed = merge()?;
         if let Some((node, mut writing)) = writing.filter(|_| !changed.is_empty()) {
             let args = json!({"entries": to_json(&changed), "node": node});
             // The next request says that the trace is broken.
             let _ = writing.write(&done("merge", &args));
         }
-        Ok(result)
+        Ok(())
     }
 
     /// Returns the offset of the next step.

@@ -5,21 +5,23 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use concord_systems::counter::transfer::KeyRange;
 
-use super::{Event, EventHandler, NodeCounter, Shared};
+use super::{Event, EventHandler, Shared, SharedCounter};
 use crate::error::Error;
 use crate::integrity::{self, OnDamage};
 
-impl NodeCounter {
+impl SharedCounter {
     /// Continues the repair that a starting node's store records, or ends it if there is nothing to wait for.
     pub(super) fn begin_repair(
         &self,
-        lost: Vec<KeyRange>,
+        mut lost: Vec<KeyRange>,
         on_damage: OnDamage,
         tell: &EventHandler,
     ) -> Result<(), Error> {
-        let accepts_loss = on_damage == OnDamage::AcceptLoss;
+        if on_damage == OnDamage::AcceptLoss {
+            lost.clear();
+        }
         let mut engine = self.locked();
-        if engine.begin_repair(lost, accepts_loss)? {
+        if engine.begin_repair(lost)? {
             tell(Event::Store(integrity::Event::Repaired));
         } else {
             self.signals.is_repairing.store(true, Relaxed);
@@ -56,7 +58,7 @@ impl NodeCounter {
 
 impl Shared {
     /// Ends a repair if the core allows it. Call it whenever the node may have become complete.
-    pub(in crate::counter) fn end_repair(&self) {
+    pub(super) fn end_repair(&self) {
         let signals = &self.counter.signals;
         if !signals.is_repairing.load(Relaxed) {
             return;

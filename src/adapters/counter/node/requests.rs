@@ -11,12 +11,10 @@ use thiserror::Error;
 
 use super::posts::{PostError, Posts};
 use super::recorder::Recorder;
-use super::{Announcer, NodeCounter};
-use crate::counter::archive::Store;
 use crate::counter::commit::CommitError;
 use crate::counter::engine::Engine;
 use crate::counter::failure::CallError;
-use crate::counter::shared::Durability;
+use crate::counter::shared::{Durability, SharedCounter};
 
 /// An error from a request to a node.
 #[derive(Debug, Error)]
@@ -36,7 +34,6 @@ pub enum RequestError {
     Amount(u64),
 }
 
-#[doc(hidden)]
 impl From<process::Error<crate::error::Error>> for RequestError {
     fn from(error: process::Error<crate::error::Error>) -> Self {
         Self::Call(error.into())
@@ -163,13 +160,17 @@ impl Requests {
     }
 
     /// Like [`Requests::read`], but returns `None` for a counter without counts.
-    #[doc(hidden)]
+    ///
+    /// # Errors
+    /// As [`Requests::read`].
     pub fn get(&self, key: &str) -> Result<Option<u64>, RequestError> {
         self.recorded.get(key)
     }
 
     /// Like [`Requests::stage`], and returns the counter's new value. Changes nothing if a repair keeps it unknown.
-    #[doc(hidden)]
+    ///
+    /// # Errors
+    /// As [`Requests::stage`] and [`Requests::read`].
     pub fn stage_and_read(
         &mut self,
         direction: Direction,
@@ -190,11 +191,10 @@ impl Requests {
         self.read(key)
     }
 
-    /// Takes back an amount that was staged in the [transaction](NodeCounter::atomically) in progress.
+    /// Takes back an amount that was staged in the [transaction](SharedCounter::atomically) in progress.
     ///
     /// # Panics
     /// If the amount was not staged, or a handle, a writer or a reader has used the key, since their counts only grow.
-    #[doc(hidden)]
     pub fn unstage(&mut self, direction: Direction, key: &str, amount: u64) {
         let staging = &self.recorded.counter.staging;
         assert!(staging.is_in_transaction() && !staging.is_live(key));
@@ -205,7 +205,9 @@ impl Requests {
     }
 
     /// Returns the position of the next request in the trace, or 0 without a trace.
-    #[doc(hidden)]
+    ///
+    /// # Errors
+    /// If the trace cannot be used.
     pub fn trace_position(&self) -> Result<u64, RequestError> {
         match &self.recorded.trace {
             Some(trace) => Ok(trace.position()?),
@@ -215,7 +217,9 @@ impl Requests {
 
     /// Removes the requests of a transaction that is rolled back from the trace. `position` must have been taken during
     /// that transaction, so that no merge follows it.
-    #[doc(hidden)]
+    ///
+    /// # Errors
+    /// If the trace cannot be written.
     pub fn truncate_trace(&self, position: u64) -> Result<(), RequestError> {
         match &self.recorded.trace {
             Some(trace) => Ok(trace.truncate(position)?),
@@ -229,13 +233,17 @@ impl Requests {
     }
 
     /// Returns a page of the node's counters.
-    #[doc(hidden)]
+    ///
+    /// # Errors
+    /// If the node is repairing, or the database fails or has failed before.
     pub fn list(&self, cursor: &Cursor, count: usize) -> Result<Page, RequestError> {
         Ok(self.engine_with_all_keys()?.list(cursor, count)?)
     }
 
     /// Returns the number of counters that have counts.
-    #[doc(hidden)]
+    ///
+    /// # Errors
+    /// As [`Requests::list`].
     pub fn count_counters(&self) -> Result<u64, RequestError> {
         Ok(self
             .engine_with_all_keys()?
@@ -245,14 +253,15 @@ impl Requests {
     }
 
     /// Returns whether a request for this many keys may read the disk, and the cache could keep all of them.
-    #[doc(hidden)]
     pub fn should_prefetch(&self, keys: usize) -> bool {
         let cache = self.recorded.counter.staging.cache();
         !cache.has_all() && keys < cache.positions().len()
     }
 
     /// Loads a counter into the cache. One without counts gets a place only if `will_count` is set.
-    #[doc(hidden)]
+    ///
+    /// # Errors
+    /// If the database cannot be read.
     pub fn prefetch(&self, key: &str, will_count: bool) -> Result<(), RequestError> {
         let counter = &self.recorded.counter;
         let is_cached = counter.staging.cache().get(key).is_some();
@@ -271,9 +280,7 @@ impl Requests {
     }
 
     /// Locks the engine, once it knows every key.
-    fn engine_with_all_keys(
-        &self,
-    ) -> Result<MutexGuard<'_, Engine<Store, Announcer>>, RequestError> {
+    fn engine_with_all_keys(&self) -> Result<MutexGuard<'_, Engine>, RequestError> {
         let counter = &self.recorded.counter;
         if !counter.staging.is_in_transaction() {
             match counter.staging.used_live() {
@@ -301,12 +308,11 @@ impl Drop for Transaction<'_> {
     }
 }
 
-impl NodeCounter {
+impl SharedCounter {
     /// Runs a transaction: no merge happens during `run`, and the counts that it stages reach the log in one record.
     ///
     /// A commit during `run` leaves all staged counts to the next one. No thread may therefore acknowledge a count
     /// meanwhile. If `run` returns `false` or panics, the counter stops, so that no part of the transaction is written.
-    #[doc(hidden)]
     pub fn atomically(&self, run: &mut dyn FnMut() -> bool) {
         let _exclusive = self.signals.lock(&self.signals.transaction);
         self.staging.begin_transaction();
@@ -359,7 +365,7 @@ impl NodeCounter {
 /// A counter, and the trace of its node if there is one.
 #[derive(Clone, Debug)]
 pub(super) struct TracedCounter {
-    pub(super) counter: Arc<NodeCounter>,
+    pub(super) counter: Arc<SharedCounter>,
     pub(super) trace: Option<Arc<Recorder>>,
 }
 

@@ -11,7 +11,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use concord_systems::counter::process::Incoming;
-use concord_systems::counter::transfer::{Incarnation, Lag, Message, Reply};
+use concord_systems::counter::transfer::{Incarnation, Lag, Message, Origin, Reply};
 
 use super::namesakes::Process;
 use super::wire::{self, Handshake, Piece};
@@ -21,9 +21,6 @@ use crate::counter::signals::SLICE_PAUSE;
 use crate::net::tls::{ConnectionError, failed};
 use crate::peers::{Attempt, Link};
 use crate::threads::locked;
-
-/// The topic under which outgoing transfers are counted as listeners. Nothing is published on it.
-const TOPIC: &str = "state";
 
 /// The maximum time that a shutdown waits for peers to acknowledge the last changes.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
@@ -40,28 +37,19 @@ const MIN_PREFETCHED: usize = 64;
 
 /// A guard that registers one peer connection with the replica. The node does not count as caught up until some
 /// connection with that peer has reported its progress (depth, CTR-25).
-pub(in crate::counter) struct Session<'a> {
+pub(super) struct Session<'a> {
     node: &'a Shared,
     peer: &'a str,
     number: u64,
 }
 
 impl<'a> Session<'a> {
-    pub(crate) fn open(node: &'a Shared, peer: &'a str) -> Self {
+    pub(super) fn open(node: &'a Shared, peer: &'a str) -> Self {
         let number = node.sessions.fetch_add(1, Relaxed);
-        let session = Self { node, peer, number };
-        session.set_depth(None);
-        session
-    }
-
-    pub(crate) fn set_depth(&self, depth: Option<u8>) {
-        let counter = &self.node.counter;
-        counter
-            .locked()
-            .replica
-            .set_depth(self.peer, self.number, depth);
-        counter.signals.changed.notify_all();
-        self.node.end_repair();
+        node.counter.locked().replica.set_depth(peer, number, None);
+        node.counter.signals.changed.notify_all();
+        node.end_repair();
+        Self { node, peer, number }
     }
 }
 
@@ -76,8 +64,7 @@ impl Drop for Session<'_> {
 }
 
 impl Shared {
-    /// Dials a peer and runs one direction of the state transfer. If the peer lacks state transfer, listens to its
-    /// block announcements instead.
+    /// Dials a peer and runs one direction of the state transfer.
     pub(super) fn dial(
         &self,
         peer: &str,
@@ -87,22 +74,17 @@ impl Shared {
         let handshake = Handshake {
             sends,
             incarnation: self.incarnation,
-            name: &self.announcer.name,
+            name: &self.name,
         };
-        match attempt.upgrade(&handshake.encode())? {
-            Some((answer, (mut link, _permit))) => {
-                let incarnation = answer.try_into().map_err(|_| malformed("an incarnation"))?;
-                let _heard = attempt.succeeded();
-                self.transfer(
-                    &mut link,
-                    peer,
-                    Incarnation::from_be_bytes(incarnation),
-                    sends,
-                )
-            }
-            None if sends => Err(malformed("an incarnation")),
-            None => self.hear_blocks(peer, attempt),
-        }
+        let (answer, (mut link, _permit)) = attempt.connect(&handshake.encode())?;
+        let incarnation = answer.try_into().map_err(|_| malformed("an incarnation"))?;
+        attempt.succeeded();
+        self.transfer(
+            &mut link,
+            peer,
+            Incarnation::from_be_bytes(incarnation),
+            sends,
+        )
     }
 
     /// Sends or receives entries on a connection, as `sends` selects, until the connection ends.
@@ -113,8 +95,6 @@ impl Shared {
         incarnation: Incarnation,
         sends: bool,
     ) -> Result<Infallible, ConnectionError> {
-        let noted = self.counter.locked().set_block_peer(peer, false);
-        noted.map_err(|error| self.fail(&error.into()))?;
         let session = Session::open(self, peer);
         if !sends {
             let ended = self.receive(link, &session, incarnation);
@@ -127,11 +107,9 @@ impl Shared {
             self.probes.fetch_add(1, Relaxed);
             self.counter.signals.changed.notify_all();
         }
-        let mut listener = None;
-        let ended = self.send(link, &process, || {
-            listener = Some(self.announcer.peers.count_listener(TOPIC))
-        });
-        if listener.is_some() {
+        let mut has_started = false;
+        let ended = self.send(link, &process, || has_started = true);
+        if has_started {
             let timeout = self.limits.connections.timeouts.idle;
             let mut engine = self.counter.locked();
             engine.replica.suspend_sending(peer, incarnation, timeout);
@@ -207,8 +185,7 @@ impl Shared {
                 (self.tell)(Event::DuplicateName(process.name));
             }
             if let Some(message) = message {
-                self.announcer
-                    .traffic
+                self.traffic
                     .entries_sent
                     .fetch_add(message.entry_count() as u64, Relaxed);
                 let is_late = asked_at.elapsed() > limits.timeouts.progress / LATE_REPLY_DIVISOR;
@@ -347,7 +324,7 @@ impl Shared {
         peer: Incarnation,
         message: Message,
     ) -> Result<Reply, CallError> {
-        let traffic = &self.announcer.traffic;
+        let traffic = &self.traffic;
         let entries = message.entry_count() as u64;
         let range_lens = match &message {
             Message::Compare(ranges) => ranges.iter().map(|range| range.len).collect(),
@@ -358,7 +335,11 @@ impl Shared {
         if entries > 0 || range_lens.iter().any(|len| *len > 0) {
             traffic.heard.fetch_add(1, Relaxed);
         }
-        let origin = (session.peer, session.number, peer);
+        let origin = Origin {
+            node: session.peer,
+            connection: session.number,
+            incarnation: peer,
+        };
         let mut incoming = Incoming::new(message.into_slices());
         while let Some(len) = incoming.next_slice().map(Message::entry_count) {
             self.counter.signals.yield_to_waiters();
@@ -374,7 +355,7 @@ impl Shared {
                 if self.trace.is_some() && !changed.is_empty() {
                     self.counter.sync_log()?;
                 }
-                Ok::<_, CallError>((changed, ()))
+                Ok::<_, CallError>(changed)
             };
             let _between_transactions = self.counter.signals.exclude_transactions();
             Recorder::merge(self.trace.as_deref(), receive)?;
@@ -427,7 +408,7 @@ impl Shared {
     }
 
     /// Reports a failure of the store, unless it follows from an earlier one, and returns an error for the connection.
-    pub(crate) fn fail(&self, error: &CallError) -> ConnectionError {
+    pub(super) fn fail(&self, error: &CallError) -> ConnectionError {
         if !matches!(error, CallError::Stopped) {
             self.report(error);
         }

@@ -6,8 +6,8 @@ use concord_systems::counter::transfer::{
 
 use crate::peers::MAX_FRAME;
 
-/// The prefix of the handshake that switches a connection to state transfer. An older node treats the handshake as a
-/// request for an unknown block.
+/// The prefix of the handshake that switches a connection to state transfer. A node of storage format 2 treats it
+/// as a request for an unknown block.
 const PROTOCOL: &[u8] = b"concord-state/1";
 
 const COMPARE: u8 = 1;

@@ -45,10 +45,6 @@ impl Filters {
         }
     }
 
-    pub(crate) fn clear(&self) {
-        locked(&self.by_run).clear();
-    }
-
     /// Creates the filter of a run that will grow to `run_bytes`. It takes at most a third of the remaining memory,
     /// since a false positive costs as much in a small run, where it is cheaper to avoid.
     pub(super) fn create(&self, run: u64, run_bytes: u64) {

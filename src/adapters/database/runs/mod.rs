@@ -83,14 +83,6 @@ impl<V: Value + 'static> Tiered<V> {
         renew(to, self.tree)
     }
 
-    /// Returns whether the table has no record.
-    pub(crate) fn is_empty(&self, to: &WriteTransaction) -> Result<bool, redb::Error> {
-        let has_runs = to
-            .list_tables()?
-            .any(|table| table.name() == self.runs.name());
-        Ok(!has_runs && to.open_table(self.tree)?.first()?.is_none())
-    }
-
     /// Writes records. If a key occurs twice, the later record wins.
     pub(crate) fn write(
         &self,

@@ -111,12 +111,12 @@ fn filters_skip_most_runs_but_none_with_a_current_record() {
             TABLE.write_sorted(to, records.into_iter(), Some(&filters))
         });
         let table = open(&database).unwrap();
-        // These stand for a restart, and for a write that the filters did not see. Some happen during a merge.
+        // These stand for restarts, of which only some fill the filters. Some happen during a merge.
         if write % 16 == 15 {
             filters = new_filters(1 << 20);
             table.fill(&filters).unwrap();
         } else if write == 19 || write == 20 {
-            filters.clear();
+            filters = new_filters(1 << 20);
         }
         for (key, value) in map.iter().skip(write % 7).step_by(7) {
             let mut scan = table.scan_filtered(&key[..8], Some(&filters)).unwrap();

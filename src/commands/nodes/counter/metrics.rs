@@ -48,7 +48,8 @@ pub(super) fn gather(
     node: &Node,
     answered: &RequestMetrics,
 ) -> impl Fn() -> Vec<Metric> + Send + 'static {
-    let (counter, peers) = (Arc::clone(node.counter()), Arc::clone(node.peers()));
+    let counter = Arc::clone(node.counter());
+    let peers: Vec<String> = node.peers().map(str::to_owned).collect();
     let (traffic, answered) = (Arc::clone(node.traffic()), answered.clone());
     move || {
         let counts = OPERATIONS
@@ -57,9 +58,8 @@ pub(super) fn gather(
             .zip(&*answered.counts);
         let status = counter.status();
         let connected = peers
-            .names()
-            .map(|name| (name, status.peers.iter().any(|peer| peer == name).into()));
-        let (listeners, lost) = peers.listeners();
+            .iter()
+            .map(|name| (name.as_str(), status.peers.contains(name).into()));
         vec![
             Metric::each(
                 "concord_counter_requests_total",
@@ -68,11 +68,6 @@ pub(super) fn gather(
                 counts.map(|(op, count)| (op, count.load(Relaxed))),
             ),
             Metric::Times(answered.durable.clone()),
-            Metric::one(
-                "concord_counter_heads",
-                "Heads of the block log.",
-                status.heads as u64,
-            ),
             Metric::one(
                 "concord_counter_incomplete",
                 "1 until the node has caught up with its peers.",
@@ -94,46 +89,32 @@ pub(super) fn gather(
             ),
             Metric::each(
                 "concord_counter_announcements_total",
-                "Announcements by outcome: sent, heard (processed), dropped from the local queue, or lost from the \
-                 queue of a slow listener.",
+                "Commits and merges that changed a sub-counter (sent), and messages with entries or digests (heard).",
                 "outcome",
-                [
-                    ("sent", traffic.announced()),
-                    ("heard", traffic.heard()),
-                    ("dropped", traffic.dropped()),
-                    ("lost", lost),
-                ],
+                [("sent", traffic.announced()), ("heard", traffic.heard())],
             ),
             Metric::each(
                 "concord_counter_blocks_total",
-                "Remote updates that were merged, and failed fetches of blocks.",
+                "Remote updates that were merged.",
                 "outcome",
-                [
-                    ("merged", traffic.merged()),
-                    ("missing", traffic.unfetched()),
-                ],
-            ),
-            Metric::one(
-                "concord_counter_queued_announcements",
-                "Received announcements that are waiting to be processed.",
-                traffic.queued(),
+                [("merged", traffic.merged())],
             ),
             Metric::each(
                 "concord_counter_peer_lag_blocks",
-                "Entries or blocks of a peer's latest announcement that are missing locally.",
+                "Entries in the ranges of a peer's latest comparison that differ.",
                 "peer",
                 traffic.behind(),
             ),
             Metric::each(
                 "concord_counter_peer_heard",
-                "1 for each peer that this node is subscribed to.",
+                "1 for each peer that this node receives from.",
                 "peer",
                 connected,
             ),
             Metric::one(
                 "concord_counter_listeners",
-                "Peers that are subscribed to this node.",
-                listeners as u64,
+                "Peers that this node sends to.",
+                status.listeners as u64,
             ),
         ]
     }

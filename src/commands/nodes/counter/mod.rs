@@ -33,8 +33,8 @@ use resp::Resp;
 /// The size of the cache without `--cache`, in bytes.
 const DEFAULT_CACHE: usize = 256 << 20;
 
-/// The connections that a node opens to a peer: one for each direction, and one to ask for blocks.
-const LINKS_PER_PEER: usize = 3;
+/// The connections that a node opens to a peer: one for each direction.
+const LINKS_PER_PEER: usize = 2;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -120,11 +120,6 @@ pub(crate) struct NodeArguments {
     #[arg(long)]
     resume: bool,
 
-    /// Write a block for every change and never prune, so that the store stays readable as storage format 2. The node
-    /// then syncs every count. A repair ignores this flag.
-    #[arg(long)]
-    keep_blocks: bool,
-
     /// Write a trace to this file, for `concord replay counter`. The trace continues across restarts, so back it up and
     /// restore it with the store.
     #[arg(long, value_name = "FILE")]
@@ -201,7 +196,6 @@ impl NodeArguments {
         let mut options = Options::default();
         options.resume = self.resume;
         options.cache = self.cache;
-        options.keep_blocks = self.keep_blocks;
         options.trace.clone_from(&self.trace);
         options.cluster.clone_from(&self.store_options.cluster);
         options.on_damage = self.store_options.on_damage(!self.peers.is_empty());
@@ -250,7 +244,7 @@ impl NodeArguments {
 
 /// Logs an event to standard error. Exits the process if the node cannot use its store.
 fn tell(event: &Event<'_>, health: &Health) {
-    use peers::Event::{Accept, Incoming, Lost, Reached, Refused};
+    use peers::Event::{Accept, Incoming, Lost, Outdated, Reached, Refused};
     match event {
         Event::Peers(Incoming { from, error }) => {
             diagnose!("note: connection from {from}: {error}");
@@ -259,6 +253,10 @@ fn tell(event: &Event<'_>, health: &Health) {
         Event::Peers(Lost { peer, error }) => diagnose!("note: peer {peer}: {error}"),
         Event::Peers(Reached { peer }) => diagnose!("note: peer {peer} is reached"),
         Event::Peers(Refused { peer, error }) => diagnose!("warning: {peer}: {error}"),
+        Event::Peers(Outdated { peer }) => diagnose!(
+            "warning: {peer}: refused, because its release has storage format 2 and replicates only by blocks; upgrade \
+             that node, which keeps its store and then sends its counts"
+        ),
         Event::DuplicateName(name) => diagnose!(
             "warning: two live processes are called {name:?}, and the counts of both are merged; give each node its own \
              name, and keep deployments apart with --cluster"

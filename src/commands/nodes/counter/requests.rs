@@ -8,9 +8,8 @@ use serde_json::{Map, Value, json};
 
 use super::metrics::RequestMetrics;
 use crate::adapters::counter::{
-    CallError, Node, NodeCounter, PostError, Posts, RequestError, Requests,
+    CallError, Node, PostError, Posts, RequestError, Requests, SharedCounter,
 };
-use crate::adapters::peers::Peers;
 use crate::commands::nodes::serving::{Failure, Handler};
 use crate::systems::counter::{DataKey, Direction, MAX_AMOUNT};
 use crate::systems::replay::{Args, Flaw};
@@ -46,8 +45,7 @@ const MAX_KEY_WARNINGS: usize = 10;
 
 pub(super) struct CounterHandler {
     name: String,
-    pub(super) counter: Arc<NodeCounter>,
-    peers: Arc<Peers>,
+    pub(super) counter: Arc<SharedCounter>,
     pub(super) requests: Requests,
     posts: Arc<Posts>,
     answered: RequestMetrics,
@@ -92,7 +90,6 @@ impl CounterHandler {
         Ok(Self {
             name,
             counter: Arc::clone(node.counter()),
-            peers: Arc::clone(node.peers()),
             requests: node.requests(),
             posts: node.posts()?,
             answered,
@@ -179,16 +176,14 @@ impl CounterHandler {
     }
 
     fn status(&self) -> Value {
-        let (status, (listeners, lost)) = (self.counter.status(), self.peers.listeners());
+        let status = self.counter.status();
         json!({
             "name": self.name,
             "generation": status.generation.to_string(),
-            "heads": status.heads,
             "complete": status.is_complete,
             "repairing": status.is_repairing,
             "hears": status.peers,
-            "listeners": listeners,
-            "lost": lost,
+            "listeners": status.listeners,
         })
     }
 }

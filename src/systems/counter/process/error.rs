@@ -25,6 +25,19 @@ impl<E> Error<E> {
     }
 }
 
+impl<E: fmt::Display> fmt::Display for Error<E> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Store(applied, source) => write!(f, "{applied}: {source}"),
+            Self::Stopped => f.write_str("the process has stopped"),
+            Self::Outdated => f.write_str("another process has counted under this generation"),
+            Self::Overflow => f.write_str("the count would overflow"),
+        }
+    }
+}
+
+impl<E: std::error::Error> std::error::Error for Error<E> {}
+
 /// Whether a call was applied before the database failed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Applied {

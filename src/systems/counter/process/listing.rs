@@ -9,6 +9,7 @@ use crate::transfer::{Listing, Sweep};
 /// The progress of a listing. Positions in the cache apply only to the generation that has returned them.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Cursor {
+    /// No page has been returned yet.
     Start,
     /// All counters are cached, and those at these positions remain.
     Cached(Generation, Range<u32>),
@@ -23,6 +24,7 @@ pub enum Cursor {
 pub struct Page {
     /// The counters' keys without the leading slash.
     pub paths: Vec<String>,
+    /// The cursor of the next page, unless this is the last.
     pub next: Option<Cursor>,
 }
 

@@ -6,10 +6,10 @@
 #![allow(clippy::missing_errors_doc, reason = "each failure is an `Error`")]
 
 mod alerts;
-mod blocks;
 mod budget;
 mod error;
 mod listing;
+mod memory;
 mod peers;
 mod publication;
 mod staging;
@@ -21,23 +21,21 @@ use std::ops::ControlFlow;
 
 pub use alerts::Alerts;
 pub use budget::Budget;
-use concord_merkle::Disk;
 pub use error::{Applied, Error};
 use foldhash::fast::FixedState;
 use hashbrown::HashMap;
 pub use listing::{Cursor, Page};
+pub use memory::MemoryStore;
 pub use peers::Incoming;
 pub use staging::Staging;
 pub use storage::Storage;
-pub use store::{Action, Fold, Store, Write};
+pub use store::{Action, Append, Fold, Store};
 
 // Loom compiles this module beside its own copy of the shell.
 use super::shell::{Counted, Live};
 use crate::sync::Arc;
-use crate::transfer::{
-    Cache, Config, Entries, Record, Replica, Summary, Table, Ticket, Update, Version,
-};
-use crate::{DataKey, Direction, Text, saturate};
+use crate::transfer::{Cache, Config, Entries, Record, Replica, Summary, Table, Ticket, Version};
+use crate::{DataKey, Direction, saturate};
 
 /// One of the two sums of a counter.
 pub type Sum = (Direction, DataKey);
@@ -56,6 +54,16 @@ pub enum SyncPolicy {
     OnDemand,
 }
 
+/// How far a commit takes its counts.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Flush {
+    /// They survive a crash of the process.
+    Written,
+    /// They are also durable, once the caller has synced the log unless it [is synced](Store::is_synced). That sync
+    /// needs no lock.
+    Synced,
+}
+
 /// The settings of a process.
 #[derive(Clone, Debug)]
 pub struct Options {
@@ -65,14 +73,50 @@ pub struct Options {
     pub budget: Budget,
     /// When the log is synced.
     pub syncs: SyncPolicy,
-    /// Whether every commit must be announced as a block.
-    pub needs_blocks: bool,
+    /// Whether a [close](Process::close) issues a ticket, with which the next process can resume this generation.
+    pub issues_ticket: bool,
+}
+
+impl Options {
+    /// Returns the settings of a node with 256 MiB of memory, whose clients wait for each sync.
+    pub fn new(config: Config) -> Self {
+        Self {
+            config,
+            budget: Budget::of_bytes(256 << 20),
+            syncs: SyncPolicy::EachCount,
+            issues_ticket: false,
+        }
+    }
 }
 
 /// One run of a node, from the opening of its store to a close or a crash.
+///
+/// ```
+/// use concord_counter::process::{Flush, MemoryStore, Options, Process};
+/// use concord_counter::shell::Live;
+/// use concord_counter::transfer::Config;
+/// use concord_counter::{DataKey, Direction, Generation};
+///
+/// let open = |name, generation| {
+///     let options = Options::new(Config::new(name, Generation([generation; 16])));
+///     Process::open(MemoryStore::default(), options, Live::new())
+/// };
+/// let (Ok(mut a), Ok(mut b)) = (open("a", 1), open("b", 2));
+/// let likes = DataKey::new("likes");
+/// let increments = (Direction::Incr, likes.clone());
+/// a.admit(&increments, 3)?;
+/// a.stage(Some((increments, 3)), None)?;
+/// a.commit(&[], Flush::Synced)?;
+///
+/// b.merge(a.snapshot()?)?;
+/// assert_eq!(b.sums(&likes)?, [3, 0]);
+/// # Ok::<(), concord_counter::process::Error<std::convert::Infallible>>(())
+/// ```
+///
+/// Nodes send only what a peer lacks: see [`Process::next_message`] and [`Process::receive`].
 pub struct Process<S: Store> {
     /// The state of the replication.
-    pub replica: Replica<S::Address>,
+    pub replica: Replica,
     /// The table of the replica, which has the published entries.
     pub storage: Storage<S>,
     /// The part that threads use without the lock.
@@ -111,18 +155,14 @@ impl<S: Store + Clone> Clone for Process<S> {
 }
 
 impl<S: Store> Process<S> {
-    /// Opens a process on a recovered store, whose block log is `image`. Reads every entry, and caches as many as fit.
+    /// Opens a process on a recovered store. Reads every entry, and caches as many as fit.
     /// Handles and writers count in `live`.
-    pub fn open(
-        store: S,
-        image: Disk<Text<S::Address>>,
-        options: Options,
-        live: Live,
-    ) -> std::result::Result<Self, S::Error> {
+    pub fn open(store: S, options: Options, live: Live) -> std::result::Result<Self, S::Error> {
         let Options { budget, syncs, .. } = options;
         // Clients that choose keys cannot predict a random generation.
         let seed = FixedState::default().hash_one(options.config.generation);
-        let (storage, mut replica) = Storage::open(store, image, options.config)?;
+        let storage = Storage::new(store);
+        let mut replica = Replica::new(options.config);
         let alerts = Alerts::default();
         let mut cache = Cache::new(replica.config(), budget.counters);
         let mut summary = Summary::default();
@@ -137,7 +177,7 @@ impl<S: Store> Process<S> {
             storage.store.expect_lookups()?;
         }
         replica.set_summary(summary);
-        let mut process = Self {
+        Ok(Self {
             replica,
             storage,
             staging: Arc::new(Staging::new(cache, budget.staged, alerts, live)),
@@ -147,17 +187,12 @@ impl<S: Store> Process<S> {
             staged_actions: Vec::new(),
             has_counted: false,
             misses: 0,
-            ticket: TicketState::NotWanted,
-        };
-        if options.needs_blocks || process.replica.has_merged_blocks(&process.storage)? {
-            process.keep_blocks_from_open()?;
-        }
-        Ok(process)
-    }
-
-    /// Makes each [close](Self::close) issue a ticket.
-    pub fn want_ticket(&mut self) {
-        self.ticket = TicketState::Wanted;
+            ticket: if options.issues_ticket {
+                TicketState::Wanted
+            } else {
+                TicketState::NotWanted
+            },
+        })
     }
 
     /// Returns whether this process has committed a count.
@@ -209,7 +244,13 @@ impl<S: Store> Process<S> {
         sum.checked_add(amount).map(drop).ok_or(Error::Overflow)
     }
 
-    /// Returns all stored sub-counters, in key order.
+    /// Returns all committed and merged sub-counters, after publishing them.
+    pub fn snapshot(&mut self) -> Result<Entries, S> {
+        self.publish()?;
+        self.check(self.entries())
+    }
+
+    /// Returns the published and merged sub-counters, in key order.
     pub fn entries(&self) -> std::result::Result<Entries, S::Error> {
         let mut entries = Entries::default();
         self.storage.scan("", &mut |key, version| {
@@ -235,15 +276,12 @@ impl<S: Store> Process<S> {
 
     /// Writes these in-memory totals and all staged amounts and actions, atomically. If there are none, succeeds even
     /// after a stop.
-    ///
-    /// They then survive a crash of the process. If `syncs` is set, they are durable once the caller has synced the log
-    /// unless it [is synced](Store::is_synced), which needs no lock.
-    pub fn commit(&mut self, totals: &[Counted], syncs: bool) -> Result<(), S> {
+    pub fn commit(&mut self, totals: &[Counted], flush: Flush) -> Result<(), S> {
         let has_staged = self.staging.cache().staged_bytes() > 0 || !self.staged_actions.is_empty();
         if totals.is_empty() && !has_staged {
             return Ok(());
         }
-        self.prepare_write()?;
+        self.ensure_running()?;
         if let TicketState::Issued(issued) = self.ticket {
             self.ticket = TicketState::Wanted;
             if !self.storage.store.revoke_ticket(issued) {
@@ -273,24 +311,18 @@ impl<S: Store> Process<S> {
         }
         let had_unpublished = cache.unpublished_bytes() > 0;
         let mut record = Record::default();
-        cache.commit(self.replica.log_height(), &mut record);
+        cache.commit(&mut record);
         self.has_counted |= has_counts;
         let actions = std::mem::take(&mut self.staged_actions);
-        if !self.uses_log() {
-            let mut update = self
-                .replica
-                .publish(cache.publish(usize::MAX), true, S::HASH);
-            drop(cache);
-            self.write(&mut update, actions)?;
-            return self.make_room_after_commit();
-        }
         drop(cache);
         // The caller syncs several records, or those of a timer, without the lock, so that requests need not wait.
-        let syncs = syncs && self.syncs != SyncPolicy::Periodic && self.storage.store.is_synced();
+        let syncs = flush == Flush::Synced
+            && self.syncs != SyncPolicy::Periodic
+            && self.storage.store.is_synced();
         let appended = self.storage.append(record, actions, syncs);
         self.check_write(appended)?;
         if has_counts {
-            self.storage.store.announce(None);
+            self.storage.store.note_change();
         }
         // Otherwise the senders already wait for the next publication.
         if !had_unpublished {
@@ -304,42 +336,6 @@ impl<S: Store> Process<S> {
     fn make_room_after_commit(&mut self) -> Result<(), S> {
         self.evict_if_full()
             .map_err(|error| error.applied(Applied::Unknown))
-    }
-
-    /// Returns whether writes go to the write-ahead log. Blocks cannot, since peers fetch them from the database.
-    fn uses_log(&self) -> bool {
-        self.storage.store.has_log() && !self.replica.is_logging()
-    }
-
-    /// Checks that the process is running, and prunes an unused block log before a write would add to it.
-    fn prepare_write(&mut self) -> Result<(), S> {
-        self.ensure_running()?;
-        if self.replica.is_log_unused() {
-            self.prune()?;
-        }
-        Ok(())
-    }
-
-    /// Takes the writes of an update and makes them durable, then announces it.
-    fn write(&mut self, update: &mut Update<S::Address>, actions: Vec<Action>) -> Result<(), S> {
-        let writes = std::mem::take(&mut update.writes);
-        if !writes.is_empty() || !actions.is_empty() {
-            self.close_log()?;
-            let written = self.storage.write(writes, actions);
-            written.map_err(|(applied, source)| self.stop(applied, source))?;
-        }
-        for (_, version) in update.changes.entries.iter() {
-            self.staging.alerts.note_total(version.total);
-        }
-        if let Some(head) = update.head {
-            self.storage.release(&mut self.replica);
-            // A failed announcement is repeated by the timer.
-            self.storage.store.announce(Some(head));
-        } else if !self.replica.is_logging() && !update.changes.entries.is_empty() {
-            self.storage.store.announce(None);
-        }
-        self.storage.store.wake();
-        Ok(())
     }
 
     fn is_stopped(&self) -> bool {
@@ -373,7 +369,7 @@ impl<S: Store> Process<S> {
     }
 
     /// Folds the log and removes it. Then issues a ticket that lets the next process resume this generation, if
-    /// resuming was requested. A later commit begins a new log, and revokes the ticket.
+    /// the options ask for one. A later commit begins a new log, and revokes the ticket.
     ///
     /// A failure loses nothing: the next process recovers the log, and starts a new generation.
     pub fn close(&mut self) -> Result<(), S> {

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use super::alerts::LARGE_TOTAL;
 use super::{Applied, Error, Process, Result, Store, SyncPolicy};
 use crate::transfer::{
-    Cache, Entries, Incarnation, KeyRange, Keys, Message, PendingMerge, Reply, Sweep,
+    Cache, Entries, Incarnation, KeyRange, Keys, Message, Origin, PendingMerge, Reply, Sweep,
 };
 use crate::{DataKey, path};
 
@@ -56,29 +56,10 @@ impl Incoming {
 }
 
 impl<S: Store> Process<S> {
-    /// Makes an opened process a node with these configured peers. Unless it `keeps_blocks`, it keeps a block log only
-    /// while one of them needs it.
-    pub fn join<'a>(
-        &mut self,
-        peers: impl Iterator<Item = &'a str>,
-        keeps_blocks: bool,
-    ) -> std::result::Result<(), S::Error> {
-        peers.for_each(|peer| self.replica.require(peer));
-        if keeps_blocks {
-            return self.keep_blocks_from_open();
-        }
-        self.replica.keep_stored_log_for_peers();
-        Ok(())
-    }
-
-    /// Continues the repair of the ranges that the store has `lost`. Returns `true` if it has ended instead, because
-    /// there are none or the user `accepts_loss` (CTR-31).
-    pub fn begin_repair(
-        &mut self,
-        lost: Vec<KeyRange>,
-        accepts_loss: bool,
-    ) -> std::result::Result<bool, S::Error> {
-        if lost.is_empty() || accepts_loss {
+    /// Continues the repair of the ranges that the store has `lost` (CTR-31). Returns `true` if it has ended instead,
+    /// because there are none. To accept the loss, pass none.
+    pub fn begin_repair(&mut self, lost: Vec<KeyRange>) -> std::result::Result<bool, S::Error> {
+        if lost.is_empty() {
             return self.record_end_of_repair().map(|()| true);
         }
         self.replica.begin_repair(lost);
@@ -144,34 +125,47 @@ impl<S: Store> Process<S> {
         self.publish_slice().map(|_| false)
     }
 
+    /// Merges entries that came on no connection, such as a [snapshot](Self::snapshot), and returns those that have
+    /// changed. They are durable once the log is synced.
+    pub fn merge(&mut self, entries: Entries) -> Result<Entries, S> {
+        // They may bring back unpublished counts, from a copy of the store (CTR-38).
+        self.publish()?;
+        let merged = self.replica.import(entries, &self.storage);
+        let merged = self.check(merged)?;
+        let merge = self
+            .staging
+            .cache()
+            .begin_merge(merged, None, &self.storage);
+        self.apply_merge(self.check(merge)?)
+    }
+
     /// Writes a merge, then makes it visible to readers. Returns the entries that changed.
-    pub(super) fn apply_merge(
-        &mut self,
-        mut merge: PendingMerge<S::Address>,
-    ) -> Result<Entries, S> {
+    fn apply_merge(&mut self, merge: PendingMerge) -> Result<Entries, S> {
         let partly = |error: Error<S::Error>| error.applied(Applied::Partly);
         // Write first: if the write fails, no reader may have seen these counts.
-        if !self.uses_log() {
-            merge.update.add_entry_writes();
-        } else if !merge.changed().is_empty() {
+        if !merge.changed().is_empty() {
             // Clients that do not wait for their own syncs must not wait for those of a merge (CTR-41).
             let syncs = self.syncs == SyncPolicy::EachCount;
             let appended = self.storage.append(merge.record(), Vec::new(), syncs);
             self.check_write(appended).map_err(partly)?;
             self.storage.insert(merge.changed().clone());
+            for (_, version) in merge.changed().iter() {
+                self.staging.alerts.note_total(version.total);
+            }
+            self.storage.store.note_change();
         }
-        self.write(&mut merge.update, Vec::new()).map_err(partly)?;
+        self.storage.store.wake();
         self.raise_sums(&merge).map_err(partly)?;
         if self.replica.is_forked(merge.changed()) {
             self.staging.alerts.stop();
             return Err(Error::Outdated);
         }
         self.advance_checkpoint(0).map_err(partly)?;
-        Ok(merge.update.changes.entries)
+        Ok(merge.into_changed())
     }
 
     /// Makes a written merge visible to readers.
-    fn raise_sums(&mut self, merge: &PendingMerge<S::Address>) -> Result<(), S> {
+    fn raise_sums(&mut self, merge: &PendingMerge) -> Result<(), S> {
         let mut cache = self.staging.cache();
         cache.raise(merge);
         let Some(live) = self.staging.used_live() else {
@@ -201,20 +195,13 @@ impl<S: Store> Process<S> {
     }
 
     /// Handles the next slice of a peer's message, and returns the entries that have changed.
-    pub fn receive(
-        &mut self,
-        origin: (&str, u64, Incarnation),
-        incoming: &mut Incoming,
-    ) -> Result<Entries, S> {
+    pub fn receive(&mut self, origin: Origin<'_>, incoming: &mut Incoming) -> Result<Entries, S> {
         self.ensure_running()?;
         let has_entries = incoming
             .next_slice()
             .is_some_and(|slice| slice.entry_count() > 0);
-        if has_entries {
-            self.prepare_write()?;
-            if self.must_publish_before(incoming) {
-                self.publish()?;
-            }
+        if has_entries && self.must_publish_before(incoming) {
+            self.publish()?;
         }
         incoming.wanted = None;
         let Some(message) = incoming.slices.pop_front() else {
@@ -222,12 +209,12 @@ impl<S: Store> Process<S> {
         };
         let keys = incoming.keys.take();
         let cache = &*self.staging;
-        let received =
-            self.replica
-                .receive_cached(origin, message, keys, cache, &self.storage, S::HASH);
+        let received = self
+            .replica
+            .receive_cached(origin, message, keys, cache, &self.storage);
         let (merge, reply) = self.check(received)?;
         incoming.reply.extend(reply);
-        incoming.merged = incoming.merged.saturating_add(merge.update.merged);
+        incoming.merged = incoming.merged.saturating_add(merge.commits());
         // Even an entry that is no news may still be unsynced, from an earlier merge or commit.
         incoming.needs_sync |= has_entries;
         self.apply_merge(merge)

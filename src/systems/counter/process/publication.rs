@@ -79,12 +79,7 @@ impl<S: Store> Process<S> {
 
     /// Adds published entries to the table, and queues them for the peers. Returns their number.
     fn insert(&mut self, published: Published) -> Result<usize, S> {
-        // The write-ahead log already has these versions, so the update needs no writes.
-        let entries = self
-            .replica
-            .publish(published, false, S::HASH)
-            .changes
-            .entries;
+        let entries = self.replica.publish(published);
         let len = entries.len();
         if len > 0 {
             let must_wait = self.storage.memtable_bytes() >= self.budget.max_unfolded;

@@ -1,16 +1,11 @@
 //! The table of a process: its memtable, the fold in progress, and the database.
 //!
-//! A store with a log takes entries through it, and they stay in the memtable until they are folded. Blocks, and all
-//! writes to other stores, go directly to the database.
+//! Entries enter the log first, and stay in the memtable until they are folded.
 
 use std::sync::Arc;
 
-use concord_merkle::Disk;
-
-use super::error::Applied;
-use super::store::{Action, Fold, Store, Write};
-use crate::Text;
-use crate::transfer::{Config, Entries, Memtable, Record, Replica, Sweep, Table, Visitor};
+use super::store::{Action, Append, Fold, Store};
+use crate::transfer::{Entries, Memtable, Record, Sweep, Table, Visitor};
 use crate::wal::Checkpoint;
 
 /// A store with the logged entries that its database lacks.
@@ -39,24 +34,14 @@ struct PendingCheckpoint {
 }
 
 impl<S: Store> Storage<S> {
-    /// Opens a replica and its storage on `store`, whose block log is `image`. Prunes an incomplete block log.
-    pub fn open(
-        store: S,
-        image: Disk<Text<S::Address>>,
-        config: Config,
-    ) -> Result<(Self, Replica<S::Address>), S::Error> {
-        let mut storage = Self {
+    pub(super) fn new(store: S) -> Self {
+        Self {
             store,
             memtable: Memtable::default(),
             actions: Vec::new(),
             checkpoint: None,
             folding: None,
-        };
-        let mut replica = Replica::open(config, image, &storage)?;
-        if replica.has_stale_log() && storage.prune()? {
-            replica.pruned();
         }
-        Ok((storage, replica))
     }
 
     /// Appends a record with the encoded `actions`. It is durable on return if `syncs` is set, or if it has actions,
@@ -68,9 +53,14 @@ impl<S: Store> Storage<S> {
         syncs: bool,
     ) -> Result<(), S::Error> {
         actions.iter().for_each(|action| record.push_local(action));
-        let has_actions = !actions.is_empty();
-        self.store
-            .append(record, has_actions, syncs || has_actions)?;
+        let mode = if !actions.is_empty() {
+            Append::WithActions
+        } else if syncs {
+            Append::Synced
+        } else {
+            Append::Unsynced
+        };
+        self.store.append(record, mode)?;
         self.actions.extend(actions);
         Ok(())
     }
@@ -81,7 +71,7 @@ impl<S: Store> Storage<S> {
     }
 
     /// Returns the size of the entries that the next fold writes.
-    pub fn memtable_bytes(&self) -> usize {
+    pub(super) fn memtable_bytes(&self) -> usize {
         self.memtable.bytes()
     }
 
@@ -144,7 +134,13 @@ impl<S: Store> Storage<S> {
 
     /// Returns whether no fold is in progress, after waiting for it if `waits` is set.
     pub(super) fn end_fold(&mut self, waits: bool) -> Result<bool, S::Error> {
-        if self.folding.is_some() && self.store.end_fold(waits)? {
+        if self.folding.is_none() {
+            return Ok(true);
+        }
+        if waits {
+            self.store.await_fold()?;
+        }
+        if waits || self.store.poll_fold()? {
             self.folding = None;
         }
         Ok(self.folding.is_none())
@@ -160,43 +156,6 @@ impl<S: Store> Storage<S> {
         self.begin_fold()?;
         self.end_fold(true)?;
         self.store.remove_log()
-    }
-
-    /// Makes `writes` and `actions` durable in one transaction, after all logged entries, which must have been inserted.
-    pub(super) fn write(
-        &mut self,
-        writes: Vec<Write<S::Address>>,
-        actions: Vec<Action>,
-    ) -> Result<(), (Applied, S::Error)> {
-        self.close_log().map_err(|source| (Applied::No, source))?;
-        self.store.write(writes, actions)
-    }
-
-    /// Removes the block log, and returns whether the store supports that.
-    pub(super) fn prune(&mut self) -> Result<bool, S::Error> {
-        self.end_fold(true)?;
-        self.store.prune()
-    }
-
-    /// Drops the replica's in-memory blocks and processed marks, if they can be reloaded from the disk.
-    pub(super) fn release(&self, replica: &mut Replica<S::Address>) {
-        if self.store.loads_blocks() {
-            replica.blocks_mut().release_records();
-        }
-    }
-
-    /// Writes all entries as blocks (CTR-27), and returns the new head.
-    pub fn export(&mut self, replica: &mut Replica<S::Address>) -> Result<S::Address, S::Error> {
-        let nonce = self.store.nonce().to_be_bytes();
-        loop {
-            let update = replica.export(&nonce, self, S::HASH)?;
-            self.write(update.writes, Vec::new())
-                .map_err(|(_, source)| source)?;
-            self.release(replica);
-            if let Some(head) = update.head {
-                return Ok(head);
-            }
-        }
     }
 
     /// Scans the memtable over the fold in progress, and that over the `stored` entries.

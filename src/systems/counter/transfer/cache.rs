@@ -46,7 +46,6 @@ const RESERVED_VERSIONS: usize = 2;
 
 /// The sizes of a [`Cache`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[doc(hidden)]
 pub struct Capacity {
     /// The number of counters at which the cache is full.
     pub counters: usize,
@@ -72,7 +71,6 @@ impl Capacity {
 
 /// The working set of counters.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Cache {
     /// The last two segments of this process's store keys.
     writer: String,
@@ -114,7 +112,6 @@ pub(super) enum Writer {
 
 /// The progress of the publications, which go round the cache.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
-#[doc(hidden)]
 pub struct Sweep {
     round: u64,
     position: u32,
@@ -122,7 +119,6 @@ pub struct Sweep {
 
 /// A counter in a [`Cache`].
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Cached<'a> {
     cache: &'a mut Cache,
     position: u32,
@@ -132,7 +128,6 @@ pub struct Cached<'a> {
 /// add them to the table before the next [`Cache::fetch`].
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[must_use]
-#[doc(hidden)]
 pub struct Published {
     /// The entries, which are not yet sorted.
     pub(super) entries: Entries,
@@ -421,10 +416,9 @@ impl Cache {
         Ok(stored)
     }
 
-    /// Adds the staged amounts to their sub-counters (CTR-22), and appends the new versions to `record`. `height` is
-    /// [`Replica::log_height`](super::Replica::log_height). Write the record to the log before the next publication
-    /// or eviction.
-    pub fn commit(&mut self, height: u64, record: &mut Record) {
+    /// Adds the staged amounts to their sub-counters (CTR-22), and appends the new versions to `record`.
+    /// Write the record to the log before the next publication or eviction.
+    pub fn commit(&mut self, record: &mut Record) {
         if !self.staged.is_empty() {
             record.push_writer(&self.writer);
         }
@@ -439,7 +433,7 @@ impl Cache {
                         continue;
                     }
                     let old = slot.own(direction);
-                    let new = old.after_commit(amount, height);
+                    let new = old.after_commit(amount);
                     // An entry is counted once, however many commits precede its publication. A saturated version does not
                     // change, and so needs none.
                     if old == slot.published(direction) && new != old {

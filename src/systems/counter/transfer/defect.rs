@@ -5,7 +5,6 @@ concord_base::choices! {
     #[non_exhaustive]
     Defect {
         StateOverwrites,
-        LateBlockOverwrites,
         DigestOfKeys,
         OverflowDropped,
         ChangesDuringPassDropped,
@@ -15,13 +14,6 @@ concord_base::choices! {
         ResumeUnproved,
         ResumeAfterClose,
         ResumeFromZero,
-        HeadBelowParents,
-        HeadsBeforeExportEnds,
-        ExportRepeatsBlocks,
-        NoExportForHoles,
-        RepairStopsAtHole,
-        NothingWithheld,
-        WithheldForgotten,
         ReadsDuringRepair,
         RebuildResumes,
         EarlierLossForgotten,

@@ -4,8 +4,6 @@ use std::cmp::Ordering;
 use std::fmt;
 
 use concord_base::provable;
-use concord_merkle::value::{Bytes, decode, encode};
-use concord_merkle::{Entry, Ids};
 use serde::Serialize;
 
 use crate::space::{counter_of, prefix_of};
@@ -13,21 +11,21 @@ use crate::{DataKey, Direction};
 
 provable!(
     mod counter_version {
-        /// The state of a sub-counter. Versions are ordered by priority, then by total, as blocks are (CTR-16). The
+        /// The state of a sub-counter. Versions are ordered by priority, then by total (CTR-22). The
         /// default stands for a missing entry.
         #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, serde::Serialize)]
         pub struct Version {
             /// The version's rank in merges. It rises with every write of the sub-counter.
             pub priority: u64,
+            /// The sum of all amounts that the writer has counted.
             pub total: u64,
         }
 
         impl Version {
-            /// Returns the version after a commit of `amount`, while the highest head of the block log has `height`
-            /// (CTR-22).
-            pub(super) fn after_commit(self, amount: u64, height: u64) -> Self {
+            /// Returns the version after a commit of `amount` (CTR-22).
+            pub(super) fn after_commit(self, amount: u64) -> Self {
                 Self {
-                    priority: self.priority.max(height).saturating_add(1),
+                    priority: self.priority.saturating_add(1),
                     total: self.total.saturating_add(amount),
                 }
             }
@@ -39,23 +37,6 @@ provable!(
         }
     }
 );
-
-impl Version {
-    /// Returns the version that a stored entry holds.
-    pub fn of<I: Ids<Value = Bytes>>(entry: &Entry<I>) -> Self {
-        Self {
-            priority: entry.priority,
-            total: decode(&entry.value),
-        }
-    }
-
-    pub(super) fn entry<I: Ids<Value = Bytes>>(self) -> Entry<I> {
-        Entry {
-            priority: self.priority,
-            value: encode(self.total),
-        }
-    }
-}
 
 impl fmt::Debug for Version {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -236,7 +217,6 @@ impl Entries {
     }
 
     /// Returns the version of a sub-counter. O(log n).
-    #[doc(hidden)]
     pub fn version_mut(&mut self, key: &str) -> Option<&mut Version> {
         let index = self.lower_bound(key);
         (index < self.len() && self.key(index) == key).then(|| &mut self.versions[index])
@@ -298,7 +278,6 @@ impl Entries {
     }
 
     /// Returns the entries whose stored version is not `known`.
-    #[doc(hidden)]
     pub fn unknown(&self, known: &[Option<Version>]) -> Self {
         let mut unknown = Self::default();
         for (index, _) in known
@@ -327,8 +306,8 @@ impl Entries {
 
     /// Returns the number of commits by which these versions are ahead of the `previous` ones, which are lower.
     ///
-    /// A commit raises both the priority and the total by at least 1, so the result is never too low. It is exact if
-    /// the writer keeps no block log, or adds 1 per commit.
+    /// A commit raises both the priority and the total by at least 1, so the result is never too low. It is exact
+    /// unless the writer ran an earlier release that kept blocks, whose priorities could skip numbers.
     pub(super) fn commits_since(&self, previous: &[Version]) -> u64 {
         let pairs = self.versions.iter().zip(previous);
         let commits = pairs.map(|(new, old)| {

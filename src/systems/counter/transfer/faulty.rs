@@ -6,12 +6,9 @@
 
 use std::mem;
 
-use concord_merkle::Input;
-
 use super::cache::{Published, Writer};
 use super::defect::Defect;
 use super::entries::{Entries, Version};
-use super::log::{BlockAddress, BlockHash, Chain};
 use super::message::{Message, RangeDigest, Reply};
 use super::ownership::Ticket;
 use super::ranges::CoarseRanges;
@@ -20,13 +17,10 @@ use super::replica::{Config, Incarnation, Merged, Replica, Update};
 use super::sender::{InFlight, Sender};
 use super::summary::Summary;
 use super::table::{Table, Visitor};
-use crate::{DataKey, Direction, Generation, Text};
+use crate::{DataKey, Direction, Generation};
 
 /// Runs `step` with the defect switched off, so that it takes the correct path.
-fn correctly<A: BlockAddress, R>(
-    replica: &mut Replica<A>,
-    step: impl FnOnce(&mut Replica<A>) -> R,
-) -> R {
+fn correctly<R>(replica: &mut Replica, step: impl FnOnce(&mut Replica) -> R) -> R {
     let defect = replica.config.defect.take();
     let result = step(replica);
     replica.config.defect = defect;
@@ -35,52 +29,35 @@ fn correctly<A: BlockAddress, R>(
 
 /// Counts from zero in a resumed generation.
 #[cold]
-pub(super) fn commit<A: BlockAddress, T: Table>(
-    replica: &mut Replica<A>,
+pub(super) fn commit<T: Table>(
+    replica: &mut Replica,
     increases: Vec<((Direction, DataKey), u64)>,
     table: &T,
-    hash: BlockHash<A>,
-) -> Result<Update<A>, T::Error> {
+) -> Result<Update, T::Error> {
     let is_resumed = mem::take(&mut replica.config.is_resumed);
-    let update = correctly(replica, |replica| replica.commit(increases, table, hash));
+    let update = correctly(replica, |replica| replica.commit(increases, table));
     replica.config.is_resumed = is_resumed;
     update
 }
 
 /// Leaves the published versions out of the summary.
 #[cold]
-pub(super) fn publish<A: BlockAddress>(
-    replica: &mut Replica<A>,
-    mut published: Published,
-    needs_writes: bool,
-    hash: BlockHash<A>,
-) -> Update<A> {
+pub(super) fn publish(replica: &mut Replica, mut published: Published) -> Entries {
     published.summary_change = Summary::default();
-    correctly(replica, |replica| {
-        replica.publish(published, needs_writes, hash)
-    })
+    correctly(replica, |replica| replica.publish(published))
 }
 
-pub(super) const MERGE: &[Defect] = &[Defect::StateOverwrites, Defect::LateBlockOverwrites];
-
-/// Lets the entries of a message, or those of a block, replace newer ones.
+/// Lets the entries of a message replace newer ones.
 #[cold]
-pub(super) fn merge<A: BlockAddress>(
-    replica: &mut Replica<A>,
+pub(super) fn merge(
+    replica: &mut Replica,
     mut stored: Vec<Version>,
     entries: Entries,
     origin: Option<Incarnation>,
-) -> Merged<A> {
-    // Only the entries of blocks have no origin.
-    let defect = match origin {
-        Some(_) => Defect::StateOverwrites,
-        None => Defect::LateBlockOverwrites,
-    };
-    if replica.config.has(defect) {
-        for (old, (_, new)) in stored.iter_mut().zip(entries.iter()) {
-            if *old != new {
-                old.priority = 0;
-            }
+) -> Merged {
+    for (old, (_, new)) in stored.iter_mut().zip(entries.iter()) {
+        if *old != new {
+            old.priority = 0;
         }
     }
     correctly(replica, |replica| replica.merge(stored, entries, origin))
@@ -95,11 +72,7 @@ pub(super) const ENQUEUE: &[Defect] = &[
 
 /// Hides changes from the cached digests or from some peers.
 #[cold]
-pub(super) fn enqueue<A: BlockAddress>(
-    replica: &mut Replica<A>,
-    changed: &Entries,
-    origin: Option<Incarnation>,
-) {
+pub(super) fn enqueue(replica: &mut Replica, changed: &Entries, origin: Option<Incarnation>) {
     let coarse = replica.coarse.clone();
     let senders = replica.senders.clone();
     correctly(replica, |replica| replica.enqueue(changed, origin));
@@ -132,8 +105,8 @@ pub(super) const NEXT_MESSAGE: &[Defect] = &[
 
 /// Sends nothing during a repair, reports a depth too high or too early, or digests only keys.
 #[cold]
-pub(super) fn next_message<A: BlockAddress, T: Table>(
-    replica: &mut Replica<A>,
+pub(super) fn next_message<T: Table>(
+    replica: &mut Replica,
     peer: Incarnation,
     table: &T,
 ) -> Result<Option<Message>, T::Error> {
@@ -200,8 +173,8 @@ impl<E> Table for KeysOnly<'_, E> {
 
 /// Compares only the keys of ranges.
 #[cold]
-pub(super) fn compare<A: BlockAddress, E>(
-    replica: &mut Replica<A>,
+pub(super) fn compare<E>(
+    replica: &mut Replica,
     ranges: &[RangeDigest],
     table: &dyn Table<Error = E>,
 ) -> Result<Reply, E> {
@@ -227,7 +200,7 @@ pub(super) const UPDATE_SOURCES: &[Defect] = &[Defect::SourcesIgnored, Defect::L
 
 /// Ignores a peer's sources, or makes no pass after the peer has lost one.
 #[cold]
-pub(super) fn update_sources<A: BlockAddress>(replica: &mut Replica<A>, peer: Incarnation) {
+pub(super) fn update_sources(replica: &mut Replica, peer: Incarnation) {
     if replica.config.has(Defect::SourcesIgnored) {
         return;
     }
@@ -243,13 +216,13 @@ pub(super) fn update_sources<A: BlockAddress>(replica: &mut Replica<A>, peer: In
 
 /// Takes a replica for complete once it has caught up with its direct peers.
 #[cold]
-pub(super) fn is_complete<A: BlockAddress>(replica: &Replica<A>) -> bool {
+pub(super) fn is_complete(replica: &Replica) -> bool {
     replica.depth() >= replica.config.max_depth.min(1)
 }
 
 /// Ends a repair once the replica has caught up with its direct peers.
 #[cold]
-pub(super) fn end_repair<A: BlockAddress>(replica: &mut Replica<A>) -> bool {
+pub(super) fn end_repair(replica: &mut Replica) -> bool {
     let max_depth = replica.config.max_depth;
     replica.config.max_depth = max_depth.min(1);
     let has_ended = correctly(replica, Replica::end_repair);
@@ -273,51 +246,6 @@ pub(super) fn plan(
     }
 }
 
-/// Makes a chain's last block the head, even if an earlier block is higher.
-#[cold]
-pub(super) fn finish_chain<A: BlockAddress>(
-    replica: &mut Replica<A>,
-    mut chain: Chain<A>,
-    update: Update<A>,
-    hash: BlockHash<A>,
-) -> Update<A> {
-    chain.max_height = 0;
-    correctly(replica, |replica| replica.finish_chain(chain, update, hash))
-}
-
-/// Requests no missing block separately, so the repair ends at the first unavailable one.
-#[cold]
-pub(super) fn repair_inputs<A: BlockAddress>() -> [Input<Text<A>>; 2] {
-    [Input::Announced(Vec::new()), Input::Repair]
-}
-
-pub(super) const EXPORT: &[Defect] = &[Defect::ExportRepeatsBlocks, Defect::HeadsBeforeExportEnds];
-
-/// Exports without a nonce, or replaces the heads after every page.
-#[cold]
-pub(super) fn export<A: BlockAddress, T: Table>(
-    replica: &mut Replica<A>,
-    mut nonce: &[u8],
-    table: &T,
-    hash: BlockHash<A>,
-) -> Result<Update<A>, T::Error> {
-    if replica.config.has(Defect::ExportRepeatsBlocks) {
-        nonce = &[];
-    }
-    let mut update = correctly(replica, |replica| replica.export(nonce, table, hash))?;
-    if replica.config.has(Defect::HeadsBeforeExportEnds)
-        && let Some((mut chain, next)) = replica.log.export.take()
-    {
-        let recorded = update.writes.len();
-        replica
-            .log
-            .replace_heads(&mut chain, &mut update.writes, hash);
-        replica.log.export = Some((chain, next));
-        replica.blocks_mut().record(&update.writes[recorded..]);
-    }
-    Ok(update)
-}
-
 /// Takes a peer for an unlisted writer, so that the cache keeps no version of its stored entry and takes that for absent.
 #[cold]
 pub(super) fn without_version(writer: Writer) -> Writer {
@@ -329,7 +257,6 @@ pub(super) fn without_version(writer: Writer) -> Writer {
 
 impl Ticket {
     /// Like [`Ticket::redeem`], with a seeded bug.
-    #[doc(hidden)]
     pub fn redeem_with(
         self,
         destroy: impl FnOnce(&[u8; 16]) -> bool,

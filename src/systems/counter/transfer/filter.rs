@@ -8,7 +8,6 @@ const PROBES: u32 = 4;
 
 /// A set of hashes with false positives.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Filter(Vec<u64>);
 
 impl Filter {

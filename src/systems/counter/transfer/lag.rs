@@ -10,7 +10,6 @@ const WAIT_PER_WORK: u32 = 4;
 
 /// The time for which one incoming connection has kept its receiver waiting since the sender last emptied its queue.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct Lag {
     heartbeat: Duration,
     waited: Duration,

@@ -11,7 +11,6 @@ pub(super) const MAX_BYTES: usize = 1 << 16;
 
 /// Some of the stored counters.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-#[doc(hidden)]
 pub struct Listing {
     /// The counters' keys without the leading slash, in ascending order.
     pub paths: Vec<String>,

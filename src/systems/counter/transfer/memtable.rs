@@ -8,7 +8,6 @@ use super::table::{Table, Visitor};
 
 /// A set of entries that grows by sorted batches. An insertion costs O(log n) copies per entry, amortized.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct Memtable {
     /// Each run has more than twice as many entries as the next. A key can be in several.
     runs: Vec<Entries>,

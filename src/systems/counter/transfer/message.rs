@@ -25,7 +25,6 @@ pub enum Message {
 
 impl Message {
     /// Returns the number of entries that the message carries.
-    #[doc(hidden)]
     pub fn entry_count(&self) -> usize {
         match self {
             Self::Compare(_) => 0,
@@ -35,13 +34,11 @@ impl Message {
 
     /// Splits the message into at least one slice, each of which takes a receiver a short time. Receiving them in order
     /// has the effect of the message, and their concatenated replies are its reply.
-    #[doc(hidden)]
     pub fn into_slices(self) -> Vec<Self> {
         self.into_slices_of(SLICE_LEN)
     }
 
     /// Like [`Message::into_slices`], with at most `max_len` entries in each slice of a merge.
-    #[doc(hidden)]
     pub fn into_slices_of(self, max_len: usize) -> Vec<Self> {
         let mut slices = Vec::new();
         match self {

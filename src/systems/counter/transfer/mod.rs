@@ -1,13 +1,10 @@
-//! State-based replication of the counter (spec section 12): the current core, which nodes and
-//! `SharedCounter` run.
+//! State-based replication of the counter (spec section 12): the parts that a [`Process`](crate::process::Process) drives.
 //!
 //! Each sub-counter has one writer and only grows, so replicas join their entries and need no history. A [`Replica`]
-//! compares ranges of its entries with each peer, sends the ranges that differ, and streams its changes meanwhile. It keeps
-//! a log of blocks only while a peer replicates by blocks.
+//! compares ranges of its entries with each peer, sends the ranges that differ, and streams its changes meanwhile.
 //!
-//! Entries stay in a [`Table`] that the driver provides, so memory does not grow with the store. Models:
-//! `counter/transfer`, `counter/relay`, `counter/backups`, `counter/mixed`, `counter/damage`,
-//! `counter/repair`, `counter/reconnect`, `counter/mesh`, `counter/breaks`, `counter/bypass` and `counter/cache`.
+//! Entries stay in a [`Table`] that the driver provides, and the counters in use in a [`Cache`], so memory does not
+//! grow with the store. `concord list counter` shows the models.
 //!
 //! Nodes set no [`Defect`], so a reader can skip the early return with which some functions enter a seeded bug.
 
@@ -18,7 +15,6 @@ mod faulty;
 mod filter;
 mod lag;
 mod listing;
-mod log;
 mod memtable;
 mod message;
 mod ownership;
@@ -30,35 +26,27 @@ mod record;
 mod relay;
 mod repair;
 mod replica;
-mod retention;
 mod sender;
 mod slot;
 mod slots;
 mod summary;
 mod table;
 mod window;
-mod withheld;
 
+pub use cache::{Cache, Cached, Capacity, Keys, LockCache, PendingMerge, Published, Sweep};
 pub use defect::Defect;
 pub use entries::{Changes, Entries, Version};
-pub use log::{BlockAddress, BlockHash};
+pub use filter::Filter;
+pub use lag::Lag;
+pub use listing::Listing;
+pub use memtable::Memtable;
 pub use message::{Message, RangeDigest, Reply};
 pub use ownership::Ticket;
+pub use record::{Record, Replay};
 pub use repair::{KeyRange, Rebuild};
-pub use replica::{Config, Incarnation, Replica, Update};
-pub use retention::Retention;
+pub use replica::{Config, Incarnation, Merged, Origin, Replica, Update};
+pub use summary::Summary;
 pub use table::{Table, Visitor};
-#[doc(hidden)]
-pub use {
-    cache::{Cache, Cached, Capacity, Keys, LockCache, PendingMerge, Published, Sweep},
-    filter::Filter,
-    lag::Lag,
-    listing::Listing,
-    memtable::Memtable,
-    record::{Record, Replay},
-    replica::Merged,
-    summary::Summary,
-};
 
 /// The number of entries after which a step of a transfer ends, because a node's clients wait for each step.
 const SLICE_LEN: usize = 2048;

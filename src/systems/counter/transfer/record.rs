@@ -24,7 +24,6 @@ const MIN_SORTED: usize = 1 << 14;
 
 /// Encodes the payload of one record.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct Record {
     bytes: Vec<u8>,
     last_key: Vec<u8>,
@@ -108,7 +107,6 @@ fn shared_len(one: &[u8], other: &[u8]) -> usize {
 
 /// The combined changes of several records.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-#[doc(hidden)]
 pub struct Replay {
     /// The greatest version of each entry.
     pub entries: Entries,

@@ -7,15 +7,15 @@ use serde::Serialize;
 
 use super::defect::Defect;
 use super::faulty;
-use super::log::BlockAddress;
 use super::replica::Replica;
 use crate::{DataKey, Direction, Space as _, Text};
 
 /// The keys strictly between two keys. `None` is no bound, so the default range has all keys.
-#[doc(hidden)]
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize)]
 pub struct KeyRange {
+    /// The last key below the range.
     pub after: Option<Vec<u8>>,
+    /// The first key above the range.
     pub before: Option<Vec<u8>>,
 }
 
@@ -28,9 +28,7 @@ impl KeyRange {
     }
 }
 
-/// The records that a rebuilt store gets besides its intact entries. It gets no block log, whose processed marks would
-/// keep lost entries from being merged again.
-#[doc(hidden)]
+/// The records that a rebuilt store gets besides its intact entries.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct Rebuild {
@@ -64,8 +62,7 @@ impl Rebuild {
     }
 }
 
-#[doc(hidden)]
-impl<A: BlockAddress> Replica<A> {
+impl Replica {
     /// Begins or continues the repair of the ranges that the store records as lost.
     pub fn begin_repair(&mut self, lost: Vec<KeyRange>) {
         self.lost = lost;
@@ -82,7 +79,7 @@ impl<A: BlockAddress> Replica<A> {
             return false;
         }
         let is_lost = |direction| {
-            let prefix = Text::<A>::view(direction, key);
+            let prefix = Text::<u32>::view(direction, key);
             let mut ranges = self.lost.iter();
             ranges.any(|range| range.overlaps(prefix.as_bytes()))
         };

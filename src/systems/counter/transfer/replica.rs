@@ -8,14 +8,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use concord_base::map::SortedMap;
-use concord_merkle::{Disk, Write};
 use serde::Serialize;
 
 use super::cache::Published;
 use super::defect::Defect;
 use super::entries::{Changes, Entries, Version, sorted};
 use super::faulty;
-use super::log::{BlockAddress, BlockHash, Log};
 use super::message::{Message, RangeDigest, Reply};
 use super::prefetch::Prefetched;
 use super::ranges::CoarseRanges;
@@ -30,21 +28,32 @@ use crate::{DataKey, Direction, Generation, Place, Space, Text, saturate};
 /// Identifies one run of a peer's process. Unlike its generation, it is new after every start.
 pub type Incarnation = u64;
 
+/// The connection on which a message has arrived.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Origin<'a> {
+    /// The name of the sending node.
+    pub node: &'a str,
+    /// The number of the connection, which no other open connection of the receiver has.
+    pub connection: u64,
+    /// The sending process.
+    pub incarnation: Incarnation,
+}
+
 /// The identity and the limits of a [`Replica`].
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[non_exhaustive]
 pub struct Config {
+    /// The name of the node, which is part of its store keys.
     pub node: Arc<str>,
     /// The id under which this process counts. It must be new, unless the process resumes after a graceful close.
     pub generation: Generation,
     /// Whether an earlier process wrote under this generation: see [`Ticket`](super::Ticket).
     pub is_resumed: bool,
-    /// The size, in bytes, at which a page of entries in a transfer or an export is full.
+    /// The size, in bytes, at which a page of entries in a transfer is full.
     pub page_bytes: usize,
     /// The maximum number of entries that one range digest covers.
     pub range_len: usize,
     /// The mean number of entries in a coarse range, with which a replica that has a summary begins a pass (CTR-39).
-    #[doc(hidden)]
     #[serde(skip)]
     pub coarse_len: u64,
     /// The maximum size, in bytes, of the queue of unsent changes for one peer.
@@ -54,7 +63,7 @@ pub struct Config {
     pub message_bytes: usize,
     /// The number of hops that [`Replica::is_complete`] covers.
     pub max_depth: u8,
-    #[doc(hidden)]
+    /// The seeded bug of a model's variant.
     pub defect: Option<Defect>,
 }
 
@@ -76,7 +85,6 @@ impl Config {
     }
 
     /// Returns the last two segments of the store keys that this generation writes.
-    #[doc(hidden)]
     pub fn writer(&self) -> String {
         let mut writer = String::new();
         push_writer(&self.node, &self.generation, &mut writer);
@@ -93,81 +101,68 @@ impl Config {
     }
 }
 
-/// The writes and changes that result from a replica's step. The caller must make `writes` durable, atomically, before
-/// it does anything else with the replica or acknowledges the step.
-#[derive(Clone, PartialEq, Eq, Debug)]
+/// The result of a replica's step. The caller must store the changed entries, atomically, before it does anything else
+/// with the replica or acknowledges the step.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
-pub struct Update<A: BlockAddress> {
-    pub writes: Vec<Write<Text<A>>>,
+pub struct Update {
+    /// The changed entries and sums.
     pub changes: Changes,
-    /// The new head of the block log, to be announced.
-    pub head: Option<A>,
     /// The number of remote commits of a sub-counter that a merge caught up on. A version may stand for several.
-    #[doc(hidden)]
     pub merged: u64,
 }
 
-impl<A: BlockAddress> Default for Update<A> {
-    fn default() -> Self {
-        Self::of(Changes::default())
-    }
-}
-
-impl<A: BlockAddress> Update<A> {
-    /// Returns an update with these changes and no writes.
-    fn of(changes: Changes) -> Self {
-        Self {
-            writes: Vec::new(),
-            changes,
-            head: None,
-            merged: 0,
-        }
-    }
-
-    /// Adds a write for each changed entry, before the other writes.
-    #[doc(hidden)]
-    pub fn add_entry_writes(&mut self) {
-        let entries = self.changes.entries.iter();
-        let writes = entries.map(|(key, version)| Write::Entry(key.into(), version.entry()));
-        self.writes.splice(..0, writes);
-    }
-}
-
-/// The result of a merge, for a driver with a [`Cache`](super::Cache) and a log.
-#[derive(Debug)]
-#[doc(hidden)]
-pub struct Merged<A: BlockAddress> {
-    /// The update, without its increases and without the writes of its entries. Both would allocate for each entry.
-    pub update: Update<A>,
+/// The result of a merge, for [`Cache::begin_merge`](super::Cache::begin_merge).
+/// Unlike an [`Update`], it lists no increases, which would allocate for each entry.
+#[derive(Debug, Default)]
+pub struct Merged {
+    pub(super) changed: Entries,
     /// The version that each changed entry has replaced.
-    pub previous: Vec<Version>,
+    pub(super) previous: Vec<Version>,
 }
 
-impl<A: BlockAddress> Merged<A> {
-    fn nothing() -> Self {
-        Self {
-            update: Update::default(),
-            previous: Vec::new(),
+impl Merged {
+    fn into_update(self) -> Update {
+        Update {
+            merged: self.changed.commits_since(&self.previous),
+            changes: Changes {
+                increases: self.changed.increases_over(&self.previous),
+                entries: self.changed,
+            },
         }
     }
-
-    pub(super) fn into_update(self) -> Update<A> {
-        let mut update = self.update;
-        update.changes.increases = update.changes.entries.increases_over(&self.previous);
-        update.add_entry_writes();
-        update
-    }
 }
 
-/// A counter replica that replicates by state transfer. `A` is the address of a block. After an error of the [`Table`],
-/// open a new replica.
+/// The replication state of a node: what it owes to each peer, and how far it has caught up with them.
+///
+/// ```
+/// use concord_counter::transfer::{Config, Memtable, Origin, Replica};
+/// use concord_counter::{DataKey, Direction, Generation};
+///
+/// let mut a = Replica::new(Config::new("a", Generation([1; 16])));
+/// let mut b = Replica::new(Config::new("b", Generation([2; 16])));
+/// let (mut table_a, mut table_b) = (Memtable::default(), Memtable::default());
+/// let likes = DataKey::new("likes");
+/// let Ok(update) = a.commit(vec![((Direction::Incr, likes.clone()), 3)], &table_a);
+/// table_a.insert(update.changes.entries);
+///
+/// let from_a = Origin { node: "a", connection: 1, incarnation: 10 };
+/// let incarnation_of_b = 20;
+/// a.start_sending(incarnation_of_b);
+/// while let Ok(Some(message)) = a.next_message(incarnation_of_b, &table_a) {
+///     let Ok((update, reply)) = b.receive(from_a, message, &table_b);
+///     table_b.insert(update.changes.entries);
+///     a.replied(incarnation_of_b, &reply);
+/// }
+/// assert_eq!(Replica::sum(&table_b, Direction::Incr, &likes), Ok(3));
+/// ```
+///
+/// After an error of the [`Table`], create a new replica.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
-#[serde(bound = "")]
-pub struct Replica<A: BlockAddress> {
+pub struct Replica {
     pub(super) config: Config,
     /// The sub-counters that this process wrote, so that a commit reads nothing.
     own: SortedMap<Arc<str>, Version>,
-    pub(super) log: Log<A>,
     pub(super) senders: SortedMap<Incarnation, Sender>,
     /// The depth (hops caught up, CTR-25) that each incoming connection last reported, by peer name and connection
     /// number.
@@ -191,23 +186,12 @@ pub struct Replica<A: BlockAddress> {
     prefetched: Prefetched,
 }
 
-impl<A: BlockAddress> Replica<A> {
-    /// Opens a replica with the entries in `table` and the block log in `image`. The entries of `image` are ignored.
-    ///
-    /// # Errors
-    /// If the table cannot be read.
-    pub fn open<T: Table>(
-        config: Config,
-        image: Disk<Text<A>>,
-        table: &T,
-    ) -> Result<Self, T::Error> {
-        let mut first = Entries::default();
-        // Even a page of size 0 takes one entry, which shows whether the table is empty.
-        table::fill_page(table, "", None, 0, &mut first)?;
-        Ok(Self {
+impl Replica {
+    /// Creates a replica that has no peers yet.
+    pub fn new(config: Config) -> Self {
+        Self {
             config,
             own: SortedMap::new(),
-            log: Log::open(image, !first.is_empty()),
             senders: SortedMap::new(),
             depths: SortedMap::new(),
             required: Vec::new(),
@@ -217,12 +201,11 @@ impl<A: BlockAddress> Replica<A> {
             reports: SortedMap::new(),
             bypasses: Vec::new(),
             prefetched: Prefetched::default(),
-        })
+        }
     }
 
     /// Sets the summary of the table, which the replica then keeps current. A pass then ends at once if the peer's
     /// summary is equal (CTR-37), and otherwise compares coarse ranges first (CTR-39).
-    #[doc(hidden)]
     pub fn set_summary(&mut self, summary: Summary) {
         self.summary = Some(summary);
     }
@@ -254,7 +237,7 @@ impl<A: BlockAddress> Replica<A> {
         direction: Direction,
         key: &DataKey,
     ) -> Result<u128, T::Error> {
-        let prefix = Text::<A>::view(direction, key);
+        let prefix = Text::<u32>::view(direction, key);
         let mut sum = 0;
         table.scan(&prefix, &mut |full, version| {
             match place(&prefix, full) {
@@ -276,16 +259,15 @@ impl<A: BlockAddress> Replica<A> {
         &mut self,
         increases: Vec<((Direction, DataKey), u64)>,
         table: &T,
-        hash: BlockHash<A>,
-    ) -> Result<Update<A>, T::Error> {
+    ) -> Result<Update, T::Error> {
         if self.config.has(Defect::ResumeFromZero) {
-            return faulty::commit(self, increases, table, hash);
+            return faulty::commit(self, increases, table);
         }
         let Config {
             node, generation, ..
         } = &self.config;
         // Each key ends with the node and its generation, so no other process writes it.
-        let full = |(direction, key): &_| Text::<A>::full(*direction, key, node, generation);
+        let full = |(direction, key): &_| Text::<u32>::full(*direction, key, node, generation);
         let keys: Vec<Arc<str>> = increases.iter().map(|(counter, _)| full(counter)).collect();
         // A resumed generation must continue its stored totals, so each is read before its first commit.
         if self.config.is_resumed {
@@ -295,11 +277,10 @@ impl<A: BlockAddress> Replica<A> {
                 self.own.insert(key.into(), version);
             }
         }
-        let height = self.log.height();
         let mut written = Entries::default();
         for (key, (_, amount)) in keys.into_iter().zip(&increases) {
             let version = self.own.or_default(Arc::clone(&key));
-            let previous = std::mem::replace(version, version.after_commit(*amount, height));
+            let previous = std::mem::replace(version, version.after_commit(*amount));
             if let Some(summary) = &mut self.summary {
                 summary.replace(&key, previous, *version);
             }
@@ -307,39 +288,23 @@ impl<A: BlockAddress> Replica<A> {
         }
         let entries = sorted(written);
         self.enqueue(&entries, None);
-        let mut update = Update::of(Changes { entries, increases });
-        update.add_entry_writes();
-        self.append_blocks(&mut update, hash);
-        Ok(update)
+        Ok(Update {
+            changes: Changes { entries, increases },
+            merged: 0,
+        })
     }
 
-    /// Like [`Replica::commit`], for versions that a [`Cache`](super::Cache) has committed. The update lists no
-    /// increases. It has writes only if `needs_writes` is set, which it must be unless a log has the versions and
-    /// the block log is off.
-    #[doc(hidden)]
-    pub fn publish(
-        &mut self,
-        published: Published,
-        needs_writes: bool,
-        hash: BlockHash<A>,
-    ) -> Update<A> {
+    /// Queues the versions that a [`Cache`](super::Cache) has committed for the peers, and returns them for the table.
+    pub fn publish(&mut self, published: Published) -> Entries {
         if self.config.has(Defect::SummaryOmitsCommits) {
-            return faulty::publish(self, published, needs_writes, hash);
+            return faulty::publish(self, published);
         }
         if let Some(summary) = &mut self.summary {
             summary.apply(published.summary_change);
         }
-        let changes = Changes {
-            entries: sorted(published.entries),
-            increases: Vec::new(),
-        };
-        self.enqueue(&changes.entries, None);
-        let mut update = Update::of(changes);
-        if needs_writes {
-            update.add_entry_writes();
-            self.append_blocks(&mut update, hash);
-        }
-        update
+        let entries = sorted(published.entries);
+        self.enqueue(&entries, None);
+        entries
     }
 
     /// Returns the end of the store keys that this generation writes.
@@ -349,12 +314,6 @@ impl<A: BlockAddress> Replica<A> {
         suffix
     }
 
-    /// Returns the greatest height of a head of the block log, above which a commit raises its priorities.
-    #[doc(hidden)]
-    pub fn log_height(&self) -> u64 {
-        self.log.height()
-    }
-
     /// Joins entries into the table, and queues those that were newer for every peer but `origin`.
     /// `stored` has the table's version of each entry.
     pub(super) fn merge(
@@ -362,8 +321,8 @@ impl<A: BlockAddress> Replica<A> {
         mut stored: Vec<Version>,
         mut entries: Entries,
         origin: Option<Incarnation>,
-    ) -> Merged<A> {
-        if self.config.has_any(faulty::MERGE) {
+    ) -> Merged {
+        if self.config.has(Defect::StateOverwrites) {
             return faulty::merge(self, stored, entries, origin);
         }
         entries.retain_newer(&mut stored);
@@ -373,11 +332,19 @@ impl<A: BlockAddress> Replica<A> {
             }
         }
         self.enqueue(&entries, origin);
-        let mut merged = Merged::nothing();
-        merged.update.merged = entries.commits_since(&stored);
-        merged.update.changes.entries = entries;
-        merged.previous = stored;
-        merged
+        Merged {
+            changed: entries,
+            previous: stored,
+        }
+    }
+
+    /// Joins entries that came on no connection, and queues those that were newer for every peer.
+    ///
+    /// # Errors
+    /// If the table cannot be read.
+    pub fn import<T: Table>(&mut self, entries: Entries, table: &T) -> Result<Merged, T::Error> {
+        let stored = table::lookup(table, &entries)?.into_versions();
+        Ok(self.merge(stored, entries, None))
     }
 
     /// Queues changed entries for every peer but `origin`.
@@ -421,7 +388,6 @@ impl<A: BlockAddress> Replica<A> {
     }
 
     /// Like [`Replica::start_sending`], for a link that may be weak: the first messages are small (CTR-43).
-    #[doc(hidden)]
     pub fn start_sending_slowly(&mut self, peer: Incarnation) -> bool {
         let has_started = self.start_sending(peer);
         if has_started && let Some(sender) = self.senders.get_mut(&peer) {
@@ -431,7 +397,6 @@ impl<A: BlockAddress> Replica<A> {
     }
 
     /// Makes the messages for a peer smaller, because its last reply took a considerable part of the timeout.
-    #[doc(hidden)]
     pub fn note_late_reply(&mut self, peer: Incarnation) {
         if let Some(sender) = self.senders.get_mut(&peer) {
             sender.window.note_late();
@@ -440,7 +405,6 @@ impl<A: BlockAddress> Replica<A> {
 
     /// Like [`Replica::stop_sending`], but the transfer continues where it ended if it is started again within `timeout`
     /// (CTR-43). `node` is the peer's name.
-    #[doc(hidden)]
     pub fn suspend_sending(&mut self, node: &str, peer: Incarnation, timeout: Duration) {
         // A node that keeps restarting must not leave a queue for each of its processes.
         self.retain_suspended(&|suspension| *suspension.node != *node);
@@ -454,7 +418,6 @@ impl<A: BlockAddress> Replica<A> {
 
     /// Keeps a lost message of `bytes` bytes in flight during the next suspension, unless a smaller one can replace it
     /// (CTR-45).
-    #[doc(hidden)]
     pub fn keep_if_oversized(&mut self, peer: Incarnation, lost: &Message, bytes: usize) {
         if let Some(sender) = self.senders.get_mut(&peer) {
             sender.keep_if_oversized(lost, bytes);
@@ -462,7 +425,6 @@ impl<A: BlockAddress> Replica<A> {
     }
 
     /// Returns the message that has stayed in flight, if any. It must be the first one on the new connection.
-    #[doc(hidden)]
     pub fn take_kept_message(&mut self, peer: Incarnation) -> Option<Message> {
         self.senders.get_mut(&peer)?.take_kept()
     }
@@ -474,7 +436,6 @@ impl<A: BlockAddress> Replica<A> {
 
     /// Asks the other peers to relay the entries of `peer` for the next `period`, because its connection has
     /// [lagged](super::Lag) or ended (CTR-44).
-    #[doc(hidden)]
     pub fn bypass(&mut self, peer: Incarnation, period: Duration) {
         self.bypasses.retain(|bypass| bypass.peer != peer);
         self.bypasses.push(Bypass {
@@ -484,7 +445,6 @@ impl<A: BlockAddress> Replica<A> {
     }
 
     /// Lets time pass for the bypasses and the suspended transfers, and ends those that expire.
-    #[doc(hidden)]
     pub fn elapse(&mut self, time: Duration) {
         let count_down = |remaining: &mut Duration| {
             *remaining = remaining.saturating_sub(time);
@@ -500,6 +460,11 @@ impl<A: BlockAddress> Replica<A> {
         senders.filter(|sender| sender.suspension.is_none())
     }
 
+    /// Returns the number of processes to which this replica is sending.
+    pub fn receiver_count(&self) -> usize {
+        self.connected_senders().count()
+    }
+
     /// Ends the transfer to a peer, after its connection has ended.
     pub fn stop_sending(&mut self, peer: Incarnation) {
         self.senders.remove(&peer);
@@ -510,7 +475,6 @@ impl<A: BlockAddress> Replica<A> {
     ///
     /// # Errors
     /// If the table cannot be read.
-    #[doc(hidden)]
     pub fn prepare_message<T: Table>(
         &mut self,
         peer: Incarnation,
@@ -598,7 +562,6 @@ impl<A: BlockAddress> Replica<A> {
     }
 
     /// Returns whether the queue of some peer is so full that a large publication should wait.
-    #[doc(hidden)]
     pub fn is_congested(&self) -> bool {
         self.senders
             .values()
@@ -620,7 +583,6 @@ impl<A: BlockAddress> Replica<A> {
     /// Adds a required peer: `is_complete` is false whenever this peer is not connected.
     pub fn require(&mut self, peer: &str) {
         self.required.push(peer.into());
-        self.add_block_peer(peer);
     }
 
     /// Records the depth that an incoming connection has reported: the number of hops within which its peer has caught
@@ -645,44 +607,45 @@ impl<A: BlockAddress> Replica<A> {
     /// If the table cannot be read.
     pub fn receive<T: Table>(
         &mut self,
-        (peer, connection, origin): (&str, u64, Incarnation),
+        origin: Origin<'_>,
         message: Message,
         table: &T,
-        hash: BlockHash<A>,
-    ) -> Result<(Update<A>, Reply), T::Error> {
+    ) -> Result<(Update, Reply), T::Error> {
         let known = vec![None; message.entry_count()];
-        let (merged, reply) =
-            self.receive_known((peer, connection, origin), message, known, table, hash)?;
+        let (merged, reply) = self.receive_known(origin, message, known, table)?;
         Ok((merged.into_update(), reply))
     }
 
     /// Like [`Replica::receive`], but does not search the table for the entries whose stored version is `known`.
     pub(super) fn receive_known<T: Table>(
         &mut self,
-        (peer, connection, origin): (&str, u64, Incarnation),
+        origin: Origin<'_>,
         message: Message,
         known: Vec<Option<Version>>,
         table: &T,
-        hash: BlockHash<A>,
-    ) -> Result<(Merged<A>, Reply), T::Error> {
+    ) -> Result<(Merged, Reply), T::Error> {
+        let Origin {
+            node,
+            connection,
+            incarnation,
+        } = origin;
         match message {
             Message::Compare(ranges) => {
                 // A report is encoded as ranges, so that a node that knows no reports can still answer it (CTR-40).
                 if let Some(report) = Report::decode(&ranges) {
                     self.reports
-                        .insert((peer.into(), connection), (origin, report));
-                    self.update_sources(origin);
-                    return Ok((Merged::nothing(), vec![true; ranges.len()]));
+                        .insert((node.into(), connection), (incarnation, report));
+                    self.update_sources(incarnation);
+                    return Ok((Merged::default(), vec![true; ranges.len()]));
                 }
-                Ok((Merged::nothing(), self.compare(&ranges, table)?))
+                Ok((Merged::default(), self.compare(&ranges, table)?))
             }
             Message::Merge { entries, depth } => {
                 let stored = self.prefetched.finish(connection, &entries, known, table)?;
-                let mut merged = self.merge(stored, entries, Some(origin));
-                self.append_blocks(&mut merged.update, hash);
+                let merged = self.merge(stored, entries, Some(incarnation));
                 // A message without a depth, such as an early part of a large queue, does not withdraw the last one.
                 if depth.is_some() {
-                    self.set_depth(peer, connection, depth);
+                    self.set_depth(node, connection, depth);
                 }
                 Ok((merged, Reply::new()))
             }
@@ -694,7 +657,6 @@ impl<A: BlockAddress> Replica<A> {
     ///
     /// # Errors
     /// If the table cannot be read.
-    #[doc(hidden)]
     pub fn prefetch<T: Table>(
         &mut self,
         connection: u64,
@@ -736,7 +698,7 @@ impl<A: BlockAddress> Replica<A> {
     }
 
     /// Returns the number of hops within which this replica has caught up: one more than the least depth of its
-    /// required and connected peers, or 0 if one has reported none or blocks are missing (CTR-25).
+    /// required and connected peers, or 0 if one has reported none (CTR-25).
     pub(super) fn depth(&self) -> u8 {
         let max_depth = self.config.max_depth;
         let via = |peer: &str| {
@@ -751,11 +713,6 @@ impl<A: BlockAddress> Replica<A> {
             .iter()
             .map(|peer| &**peer)
             .chain(self.connected());
-        let limit = if self.blocks().needs_repair() {
-            0
-        } else {
-            max_depth
-        };
-        peers.map(via).fold(limit, u8::min)
+        peers.map(via).fold(max_depth, u8::min)
     }
 }

@@ -11,7 +11,6 @@ use super::message::RangeDigest;
 
 /// The digest of a set of entries, or the difference between two such digests. The default is that of the empty set.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
-#[doc(hidden)]
 pub struct Summary([u8; 16]);
 
 impl Summary {

@@ -23,7 +23,6 @@ pub trait Table {
     fn scan(&self, first: &str, visit: &mut Visitor<'_>) -> Result<(), Self::Error>;
 
     /// Like [`Table::scan`] from the `prefix` of a counter. Entries of other counters may be missing or outdated.
-    #[doc(hidden)]
     fn scan_counter(&self, prefix: &str, visit: &mut Visitor<'_>) -> Result<(), Self::Error> {
         self.scan(prefix, visit)
     }

@@ -20,7 +20,6 @@ use std::ops::Range;
 
 use anchor::{Anchor, Mark};
 pub use defect::Defect;
-#[doc(hidden)]
 pub use order::{Host, Note};
 pub use recovery::Recovered;
 use serde::Serialize;
@@ -117,7 +116,6 @@ pub struct Wal {
 /// The slow part of a change of the database's length. The log can take records while it runs.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[must_use]
-#[doc(hidden)]
 pub struct Resize {
     /// The log as the anchors in the file describe it.
     anchored: Wal,
@@ -346,7 +344,6 @@ impl Wal {
 
     /// Begins [`Wal::resize_database`], without a sync. [Run](Resize::run) the result, and pass it to
     /// [`Wal::end_resize`].
-    #[doc(hidden)]
     pub fn begin_resize<F: File>(&mut self, file: &mut F, len: u64) -> Result<Resize, F::Error> {
         let anchored = self.clone();
         let area = self.area();
@@ -365,7 +362,6 @@ impl Wal {
     }
 
     /// Ends a resize that has run.
-    #[doc(hidden)]
     pub fn end_resize(&mut self, resize: &Resize) {
         self.anchor = resize.anchored.anchor;
         self.current_copy = resize.anchored.current_copy;

@@ -11,10 +11,9 @@ use std::fmt;
 use common::soak;
 use concord_node::{Context, Node, Nodes};
 use concord_systems::counter::transfer::{
-    Config, Defect, Message, Replica, Reply, Summary, Update, Version,
+    Config, Defect, Message, Origin, Replica, Reply, Summary, Update, Version,
 };
 use concord_systems::counter::{DataKey, Direction, Generation};
-use concord_systems::merkle::{Disk, Write};
 use serde::{Deserialize, Serialize};
 
 use super::Topology::{self, Line, Mesh, Ring};
@@ -28,7 +27,7 @@ const RESTRICTIONS: &[&str] = &[
      crash of its receiver",
     "no cache, log or database: `Replica::commit` counts, and each step is durable",
     "no decrement, second key, pass of several pages, or overflow of a queue",
-    "no block log, repair or resumed generation, and no depths behind `Replica::is_complete`",
+    "no repair or resumed generation, and no depths behind `Replica::is_complete`",
 ];
 
 const KEY: &str = "x";
@@ -52,7 +51,7 @@ enum Packet {
 
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct Counter {
-    replica: Replica<u64>,
+    replica: Replica,
     /// The disk. Each step writes to it atomically.
     table: Table,
     /// The request that awaits a reply, for each neighbor.
@@ -76,8 +75,7 @@ impl Counter {
         let mut config = Config::new(name, Generation((generation as u128).to_be_bytes()));
         config.max_depth = 0;
         config.defect = setup.defect;
-        let Ok(mut replica) = Replica::open(config, Disk::default(), &table);
-        replica.pruned();
+        let mut replica = Replica::new(config);
         let mut summary = Summary::default();
         for (key, version) in table.iter() {
             summary.replace(key, Version::default(), *version);
@@ -102,13 +100,9 @@ impl Counter {
         counter
     }
 
-    fn write(&mut self, update: Update<u64>, context: &mut Context<Self>) {
-        for write in update.writes {
-            let Write::Entry(key, entry) = write else {
-                panic!("the block log is off");
-            };
-            let version = Version::of(&entry);
-            let old = self.table.insert(key, version).unwrap_or_default();
+    fn write(&mut self, update: Update, context: &mut Context<Self>) {
+        for (key, version) in update.changes.entries.iter() {
+            let old = self.table.insert(key.into(), version).unwrap_or_default();
             context.assert(version.total >= old.total, "an increment is undone");
         }
     }
@@ -140,7 +134,7 @@ impl Node for Counter {
 
     fn call(&mut self, id: u32, number: u8, context: &mut Context<Self>) {
         let increases = vec![((Direction::Incr, DataKey::new(KEY)), amount(number))];
-        let Ok(update) = self.replica.commit(increases, &self.table, |_| 0);
+        let Ok(update) = self.replica.commit(increases, &self.table);
         self.write(update, context);
         self.send_requests(context);
         context.reply(id, ());
@@ -151,10 +145,13 @@ impl Node for Counter {
         match packet {
             Packet::Request(body) => {
                 let message = Message::from(body);
-                let origin = (NAMES[from], 0, peer);
+                let origin = Origin {
+                    node: NAMES[from],
+                    connection: 0,
+                    incarnation: peer,
+                };
                 let Ok((update, reply)) =
-                    self.replica
-                        .receive(origin, message.clone(), &self.table, |_| 0);
+                    self.replica.receive(origin, message.clone(), &self.table);
                 self.write(update, context);
                 context.send(from, Packet::Reply(message.into(), reply));
             }
@@ -183,7 +180,7 @@ impl Node for Counter {
     }
 
     fn view(&self) -> u64 {
-        let Ok(sum) = Replica::<u64>::sum(&self.table, Direction::Incr, &DataKey::new(KEY));
+        let Ok(sum) = Replica::sum(&self.table, Direction::Incr, &DataKey::new(KEY));
         sum
     }
 }

@@ -7,10 +7,9 @@ use std::ops::DerefMut;
 
 use super::super::defect::Defect;
 use super::super::entries::{Entries, Version};
-use super::super::log::{BlockAddress, BlockHash};
 use super::super::message::{Message, Reply};
 use super::super::record::Record;
-use super::super::replica::{Incarnation, Merged, Replica, Update};
+use super::super::replica::{Merged, Origin, Replica};
 use super::super::table::Table;
 use super::{Cache, Writer};
 use crate::space::{PATH_OFFSET, prefix_of, split_prefix};
@@ -18,7 +17,6 @@ use crate::{Direction, path};
 
 /// The parsed store keys of some entries. They apply only to the cache that has returned them.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Keys {
     /// `None` stands for a key that belongs to no counter.
     keys: Vec<Option<Key>>,
@@ -44,7 +42,6 @@ impl Key {
 }
 
 /// Access to a cache that other threads may use between the steps of a merge.
-#[doc(hidden)]
 pub trait LockCache {
     /// Returns the cache for one step.
     fn lock_cache(&mut self) -> impl DerefMut<Target = Cache>;
@@ -56,22 +53,20 @@ impl LockCache for &mut Cache {
     }
 }
 
-impl<A: BlockAddress> Replica<A> {
+impl Replica {
     /// Like [`Replica::receive`], but searches the table only for the versions that the cache lacks. Pass the message's
     /// `keys` if they are already [parsed](Cache::parse).
     ///
     /// # Errors
     /// If the table cannot be read.
-    #[doc(hidden)]
     pub fn receive_cached<T: Table>(
         &mut self,
-        origin: (&str, u64, Incarnation),
+        origin: Origin<'_>,
         message: Message,
         mut keys: Option<Keys>,
         mut cache: impl LockCache,
         table: &T,
-        hash: BlockHash<A>,
-    ) -> Result<(PendingMerge<A>, Reply), T::Error> {
+    ) -> Result<(PendingMerge, Reply), T::Error> {
         let mut known = Vec::new();
         if let Message::Merge { entries, .. } = &message {
             let mut cache = cache.lock_cache();
@@ -79,7 +74,7 @@ impl<A: BlockAddress> Replica<A> {
             known = cache.stored_versions(entries, keys);
         }
         // The cache is unlocked here, so that requests need not wait for the searches of the table.
-        let (merged, reply) = self.receive_known(origin, message, known, table, hash)?;
+        let (merged, reply) = self.receive_known(origin, message, known, table)?;
         let merge = cache.lock_cache().begin_merge(merged, keys, table)?;
         Ok((merge, reply))
     }
@@ -88,20 +83,28 @@ impl<A: BlockAddress> Replica<A> {
 /// A merge that readers do not see yet. Write it, and then pass it to [`Cache::raise`].
 #[derive(Debug)]
 #[must_use]
-#[doc(hidden)]
-pub struct PendingMerge<A: BlockAddress> {
-    /// The update, without its increases and without the writes of its entries.
-    pub update: Update<A>,
+pub struct PendingMerge {
+    changed: Entries,
     /// The keys of the changed entries.
     keys: Keys,
     /// The version that each changed entry replaces.
     previous: Vec<Version>,
 }
 
-impl<A: BlockAddress> PendingMerge<A> {
+impl PendingMerge {
     /// Returns the entries that the merge changes.
     pub fn changed(&self) -> &Entries {
-        &self.update.changes.entries
+        &self.changed
+    }
+
+    /// Returns the number of remote commits that the changes stand for.
+    pub fn commits(&self) -> u64 {
+        self.changed.commits_since(&self.previous)
+    }
+
+    /// Like [`PendingMerge::changed`], without a copy.
+    pub fn into_changed(self) -> Entries {
+        self.changed
     }
 
     /// Returns the direction, the path and the increase modulo 2^64 of each changed entry that belongs to a counter.
@@ -251,19 +254,18 @@ impl Cache {
     ///
     /// # Errors
     /// If the table cannot be read.
-    pub fn begin_merge<A: BlockAddress, T: Table>(
+    pub fn begin_merge<T: Table>(
         &mut self,
-        Merged { update, previous }: Merged<A>,
+        Merged { changed, previous }: Merged,
         received: Option<Keys>,
         table: &T,
-    ) -> Result<PendingMerge<A>, T::Error> {
-        let changed = &update.changes.entries;
+    ) -> Result<PendingMerge, T::Error> {
         // The changes are a subset of the received entries, so equal numbers imply equal keys.
         let keys = received.filter(|keys| keys.keys.len() == changed.len());
-        let keys = keys.unwrap_or_else(|| self.parse(changed));
-        self.count_new(changed, &keys, &previous, table)?;
+        let keys = keys.unwrap_or_else(|| self.parse(&changed));
+        self.count_new(&changed, &keys, &previous, table)?;
         Ok(PendingMerge {
-            update,
+            changed,
             keys,
             previous,
         })
@@ -299,7 +301,7 @@ impl Cache {
     }
 
     /// Adds a merge to the sums, once it is written.
-    pub fn raise<A: BlockAddress>(&mut self, merge: &PendingMerge<A>) {
+    pub fn raise(&mut self, merge: &PendingMerge) {
         self.raise_entries(merge.changed(), &merge.keys, &merge.previous);
     }
 
