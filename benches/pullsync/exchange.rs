@@ -6,13 +6,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use concord_goals::Bound::AtMost;
-use concord_pullsync::chunk;
+use concord_pullsync::exchange::Exchange;
 use concord_pullsync::limits::{MAX_PAGE, PENDING_CANCELS, STAMP_SIZE};
+use concord_pullsync::server::{Ranged, Server};
 use concord_pullsync::wire::{self, Kind, Reader};
 use concord_pullsync::{
-    Address, Batches, Chunk, Disk, Exchange, Message, Mode, Ranged, Real, Server, Storage as _,
-    Strategies,
+    Address, Batches, Chunk, Disk, Message, Mode, Real, Storage as _, Strategies,
 };
+use concord_pullsync::{chunk, store};
 use criterion::{BenchmarkId, Throughput};
 use support::Goals;
 use support::rounds::Rounds;
@@ -99,10 +100,16 @@ impl Pair {
         opening.into_iter().for_each(|message| up.send(message));
         self.offer(&mut up, &mut down);
 
-        let Message::Offer { topmost, hashes } = down.receive(Kind::Offer) else {
+        let Message::Offer {
+            topmost,
+            hashes,
+            fingerprints,
+        } = down.receive(Kind::Offer)
+        else {
             unreachable!("the kind is given");
         };
-        let offered = exchange.offer(topmost, &hashes, |address| pulled.has(address), &HOW);
+        let has = store::has_offered(&pulled, &hashes, &fingerprints);
+        let offered = exchange.offer(topmost, &hashes, has, &HOW);
         let offered = offered.expect("the offer is legal");
         let bits = offered.want.expect("the offer is not empty").to_bytes();
         up.send(Message::Want { bit_vector: bits });
@@ -112,7 +119,8 @@ impl Pair {
             let Message::Delivery(delivery) = down.receive(Kind::Delivery) else {
                 unreachable!("the kind is given");
             };
-            let delivered = exchange.delivery(delivery, &self.batches, &HOW);
+            let delivered =
+                exchange.delivery(delivery, |address| pulled.has(address), &self.batches, &HOW);
             if let Some(complete) = delivered.expect("the delivery is legal").complete {
                 pulled
                     .put(Mode::Sync, &complete.kept)
@@ -133,13 +141,21 @@ impl Pair {
         let Message::GetRange { bin, from, to } = up.receive(Kind::GetRange) else {
             unreachable!("the kind is given");
         };
-        let ranged = self
-            .server
-            .range(&self.served, self.stream, (bin, from, to), false);
+        let ranged = self.server.range(
+            &self.served,
+            self.stream,
+            (bin, from, to),
+            store::Timer::Pending,
+        );
         let Ok(Ranged::Offered { topmost, hashes }) = ranged else {
             panic!("a whole page is there");
         };
-        down.send(Message::Offer { topmost, hashes });
+        let fingerprints = store::fingerprints(&self.served, &hashes).expect("a disk in memory");
+        down.send(Message::Offer {
+            topmost,
+            hashes,
+            fingerprints,
+        });
     }
 
     fn deliver(&mut self, up: &mut Pipe, down: &mut Pipe) {
@@ -148,7 +164,8 @@ impl Pair {
         };
         let ending = self.server.want(&self.served, self.stream, &bit_vector);
         for chunk in ending.expect("as many bits as hashes").deliveries {
-            down.send(Message::Delivery(chunk.into()));
+            let delivery = store::delivery_of(&self.served, chunk).expect("a disk in memory");
+            down.send(Message::Delivery(delivery));
         }
         self.server.forget(self.stream);
     }

@@ -1,4 +1,4 @@
-//! Benchmarks a whole sync from one peer, by the cores that nodes run and by those without versions.
+//! Benchmarks a whole sync from one peer.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use concord_pullsync::limits::{BINS, MAX_PAGE, PENDING_CANCELS, STAMP_SIZE};
 use concord_pullsync::{
-    Address, Annex, Batches, Chunk, Disk, Input, Mode, Neighbour, Node, Output, Real, Settings,
+    Address, Batches, Chunk, Disk, Input, Mode, Neighbour, Node, Output, Real, Settings,
     Storage as _, Strategies, chunk,
 };
 use criterion::{BenchmarkId, Throughput};
@@ -15,8 +15,6 @@ use crate::{CONCORD, Criterion};
 
 const CHUNKS: usize = 1_000;
 const OVERLAYS: [Address; 2] = [Address([0; 32]), Address([1; 32])];
-
-type Constructor = fn(Settings<Real>) -> Node<Real>;
 
 /// Returns the disk of the first node, with chunks outside bin 0 whose payloads have `length` bytes.
 fn filled(length: usize) -> Disk<Real> {
@@ -37,10 +35,10 @@ fn filled(length: usize) -> Disk<Real> {
 }
 
 /// Runs two nodes until they are silent, and returns the number of chunks that the second one has pulled.
-fn sync(new: Constructor, served: &Disk<Real>) -> usize {
+fn sync(served: &Disk<Real>) -> usize {
     let mut disks = [served.clone(), Disk::of(OVERLAYS[1])];
     let mut nodes = OVERLAYS.map(|overlay| {
-        new(Settings {
+        Node::new(Settings {
             overlay,
             bins: BINS,
             max_page: MAX_PAGE,
@@ -52,16 +50,16 @@ fn sync(new: Constructor, served: &Disk<Real>) -> usize {
     let mut inputs = VecDeque::from([0, 1].map(|node| {
         let peer = OVERLAYS[1 - node];
         let peers = vec![Neighbour { peer, order: 7 }];
-        (node, Input::Change { depth: 0, peers }, Annex::default())
+        (node, Input::Change { depth: 0, peers })
     }));
     let mut outputs = Vec::new();
     let mut ruid = 0;
-    while let Some((node, input, annex)) = inputs.pop_front() {
-        nodes[node].step_with(&mut disks[node], input, annex, &mut outputs);
-        for (output, annex) in outputs.drain(..) {
+    while let Some((node, input)) = inputs.pop_front() {
+        nodes[node].step(&mut disks[node], input, &mut outputs);
+        for output in outputs.drain(..) {
             match output {
                 Output::Send { stream, message } => {
-                    inputs.push_back((1 - node, Input::Message { stream, message }, annex));
+                    inputs.push_back((1 - node, Input::Message { stream, message }));
                 }
                 Output::Open { peer, purpose } => {
                     ruid += 1;
@@ -77,7 +75,7 @@ fn sync(new: Constructor, served: &Disk<Real>) -> usize {
                         stream,
                         ruid,
                     };
-                    inputs.extend([(1 - node, accepted, annex.clone()), (node, opened, annex)]);
+                    inputs.extend([(1 - node, accepted), (node, opened)]);
                 }
                 _ => {}
             }
@@ -89,17 +87,11 @@ fn sync(new: Constructor, served: &Disk<Real>) -> usize {
 pub(crate) fn synced(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("pullsync/sync");
     group.throughput(Throughput::Elements(CHUNKS as u64));
-    let cores: [(_, Constructor); 2] = [
-        ("without versions", |settings| Node::new(Arc::new(settings))),
-        (CONCORD, Node::with_versions),
-    ];
     for length in [4096, 64] {
         let served = filled(length);
-        for (name, new) in cores {
-            assert_eq!(sync(new, &served), CHUNKS);
-            let id = BenchmarkId::new(name, format!("{CHUNKS} chunks of {length} bytes"));
-            group.bench_function(id, |b| b.iter(|| sync(new, &served)));
-        }
+        assert_eq!(sync(&served), CHUNKS);
+        let id = BenchmarkId::new(CONCORD, format!("{CHUNKS} chunks of {length} bytes"));
+        group.bench_function(id, |b| b.iter(|| sync(&served)));
     }
     group.finish();
 }

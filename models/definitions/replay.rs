@@ -28,7 +28,7 @@ pub fn causal(source: &mut dyn Source, _: Reference) -> io::Result<Replayed> {
 
 /// Replays a trace of `pullsync`, which has only the correct reference.
 pub fn pullsync(source: &mut dyn Source, _: Reference) -> io::Result<Replayed> {
-    concord_systems::pullsync::trace::replay(source)
+    concord_systems::pullsync::replay::replay(source)
 }
 
 /// Replays a trace of `catalog`, which has only the correct reference.

@@ -5,10 +5,11 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
+use concord_systems::pullsync::error::Reason;
 use concord_systems::pullsync::limits::{BINS, HASH_SIZE, MAX_PAGE, PENDING_CANCELS, STAMP_SIZE};
 use concord_systems::pullsync::store::interval_key;
 use concord_systems::pullsync::{
-    Address, Batches, Chunk, Disk, Input, Mode, Neighbour, Node, Output, Real, Reason, Settings,
+    Address, Batches, Chunk, Disk, Input, Mode, Neighbour, Node, Output, Real, Settings,
     Storage as _, Strategies, chunk, wire,
 };
 use rand::RngExt as _;
@@ -77,7 +78,7 @@ impl Replica {
             strategies,
         };
         Self {
-            node: Node::new(Arc::new(settings)),
+            node: Node::new(settings),
             disk: Disk::new(overlay, strategies),
             connections: BTreeMap::new(),
             armed: BTreeMap::new(),

@@ -5,9 +5,13 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use concord_systems::map::FlatMap;
+use concord_systems::pullsync::error::Reason;
+use concord_systems::pullsync::message::Purpose;
+use concord_systems::pullsync::puller::Worker;
+use concord_systems::pullsync::strategy::BadPage;
 use concord_systems::pullsync::{
-    Chunk, Defect, Disk, Input, Message, Mode, Neighbour, Node, Output, Purpose, Reason, Settings,
-    SmallData, Storage as _, Strategies, Worker, Write, limits,
+    Chunk, Disk, Input, Message, Mode, Neighbour, Node, Output, Settings, SmallData, Storage as _,
+    Strategies, Write, limits,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -50,7 +54,6 @@ struct DamagedServer {
     uploads: u8,
     /// The maximum number of records that are damaged.
     damages: u8,
-    defect: Option<Defect>,
     strategies: Strategies,
     fairness: Fairness,
 }
@@ -176,7 +179,7 @@ impl DamagedServer {
             verifier: (),
             strategies: self.strategies,
         });
-        Node::new(settings).with_defect(self.defect)
+        Node::new(settings)
     }
 
     /// Gives the puller an input, and runs both nodes until no message is left. The server has no state between
@@ -315,7 +318,7 @@ impl Checkable for DamagedServer {
     fn restrictions(&self, _: &dyn Fn(&str) -> bool) -> Vec<String> {
         vec![
             "each exchange is one step, and stamps are never damaged".to_owned(),
-            super::WITHOUT_VERSIONS.to_owned(),
+            super::ONE_VERSION.to_owned(),
         ]
     }
 
@@ -375,7 +378,6 @@ fn correct(budget: Budget) -> DamagedServer {
     DamagedServer {
         uploads: 2,
         damages: if budget == Budget::Full { 2 } else { 1 },
-        defect: None,
         strategies: Strategies::CORRECT,
         fairness: FAIR,
     }
@@ -444,7 +446,7 @@ fn variants() -> Vec<VariantOf<DamagedServer>> {
             "bad_page_retried",
             &["bad_record_isolated"],
             "A worker retries a page with a bad record as a whole, and never gets past it.",
-            |model: &mut DamagedServer| model.defect = Some(Defect::BadPageRetried),
+            |model: &mut DamagedServer| model.strategies.bad_page = BadPage::Retried,
         ),
         VariantOf::mutant(
             "content_unchecked",

@@ -10,7 +10,6 @@ pub mod stream;
 pub mod walks;
 pub mod wire;
 
-/// The restriction of a model that runs `Node::new` or its parts. Only `pullsync/bins` and the walks run the core with
-/// versions.
-const WITHOUT_VERSIONS: &str =
-    "nodes neither merge versions nor defer offers (pullsync/walks covers the shipped node)";
+/// The restriction of a model whose chunks have no versions, and whose pullers have one peer.
+const ONE_VERSION: &str =
+    "each address has one payload, and each puller has one peer (pullsync/walks covers more)";

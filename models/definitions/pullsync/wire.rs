@@ -2,7 +2,7 @@
 //! prescribes.
 
 use bytes::Bytes;
-use concord_systems::pullsync::Epoch;
+use concord_systems::pullsync::epoch::Epoch;
 use concord_systems::pullsync::wire::{
     self, Body, FrameError, Kind, Message, Reader, Strategies, faulty,
 };
@@ -21,7 +21,8 @@ pub fn model() -> Precompiled<impl Checkable> {
     crate::lockstep::model::<Wire>()
 }
 
-const EPOCH: u64 = 15;
+/// The field that upstream lacks: the epochs of an ack, the fingerprints of an offer, or the stamps of a delivery.
+const EXTENSION: u64 = 15;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct Wire {
@@ -74,7 +75,7 @@ impl Wire {
             Kind::Syn => Message::Syn,
             Kind::Ack => {
                 let cursors = self.values(1).flat_map(numbers).collect();
-                match Vec::from_iter(self.values(EPOCH).filter_map(epoch)) {
+                match Vec::from_iter(self.values(EXTENSION).filter_map(epoch)) {
                     epochs if epochs.is_empty() => Message::Ack { cursors },
                     epochs => Message::AckWithEpochs { cursors, epochs },
                 }
@@ -93,6 +94,7 @@ impl Wire {
             Kind::Offer => Message::Offer {
                 topmost: number(1),
                 hashes: bytes(2),
+                fingerprints: self.values(EXTENSION).flat_map(fingerprints).collect(),
             },
             Kind::Want => Message::Want {
                 bit_vector: bytes(1),
@@ -101,6 +103,10 @@ impl Wire {
                 address: bytes(1),
                 data: bytes(2),
                 stamp: bytes(3),
+                stamps: self
+                    .values(EXTENSION)
+                    .map(|value| contents(value).into())
+                    .collect(),
             },
         }
     }
@@ -113,6 +119,27 @@ fn numbers(value: &Value) -> Vec<u64> {
         Value::Text(text) => text.bytes().map(u64::from).collect(),
         _ => Vec::new(),
     }
+}
+
+/// Returns the bytes in a field with the number [`EXTENSION`], which the model fills only with messages.
+fn contents(value: &Value) -> Vec<u8> {
+    match value {
+        Value::Message(fields) => protobuf::encode(fields),
+        _ => Vec::new(),
+    }
+}
+
+/// Reads the contents of a field as packed varints.
+fn fingerprints(value: &Value) -> Vec<u64> {
+    let number = |bytes: &[u8]| {
+        bytes
+            .iter()
+            .rfold(0, |high, byte| high << 7 | u64::from(byte & 0x7f))
+    };
+    contents(value)
+        .split_inclusive(|byte| *byte < 0x80)
+        .map(number)
+        .collect()
 }
 
 fn epoch(value: &Value) -> Option<Epoch> {
@@ -148,7 +175,7 @@ fn canonical(message: &Message) -> Vec<u8> {
         Message::AckWithEpochs { cursors, epochs } => {
             let epoch = |epoch: &Epoch| {
                 bytes(
-                    EPOCH,
+                    EXTENSION,
                     &[number(1, epoch.id), packed(2, &epoch.cursors)].concat(),
                 )
             };
@@ -158,13 +185,32 @@ fn canonical(message: &Message) -> Vec<u8> {
         Message::GetRange { bin, from, to } => {
             [number(1, *bin as u64), number(2, *from), number(3, *to)].concat()
         }
-        Message::Offer { topmost, hashes } => [number(1, *topmost), bytes(2, hashes)].concat(),
+        Message::Offer {
+            topmost,
+            hashes,
+            fingerprints,
+        } => [
+            number(1, *topmost),
+            bytes(2, hashes),
+            packed(EXTENSION, fingerprints),
+        ]
+        .concat(),
         Message::Want { bit_vector } => bytes(1, bit_vector),
         Message::Delivery {
             address,
             data,
             stamp,
-        } => [bytes(1, address), bytes(2, data), bytes(3, stamp)].concat(),
+            stamps,
+        } => {
+            let others = stamps.iter().flat_map(|stamp| delimited(EXTENSION, stamp));
+            [
+                bytes(1, address),
+                bytes(2, data),
+                bytes(3, stamp),
+                others.collect(),
+            ]
+            .concat()
+        }
     }
 }
 
@@ -224,7 +270,7 @@ impl Pair for Wire {
         let epoch = [Field(1, Value::Varint(1)), Field(2, Value::Varint(300))];
         fields.extend(
             [&epoch[..], &epoch[..1], &epoch[1..]]
-                .map(|parts| Field(EPOCH, Value::Message(parts.into()))),
+                .map(|parts| Field(EXTENSION, Value::Message(parts.into()))),
         );
         fields
     }

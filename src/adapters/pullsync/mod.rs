@@ -1,6 +1,6 @@
 //! Nodes of `pullsync` on real connections and a database.
 //!
-//! [`ChunkStore`] is a node's storage, [`transport`] carries its streams, and [`Node`] runs the core on both.
+//! [`ChunkStore`] is a node's storage, [`transport`] carries its streams, and [`Node`] runs the core's process on both.
 //!
 //! Specification: `docs/spec/pullsync.md`, sections 3 and 6 to 9.
 
@@ -11,8 +11,8 @@ mod task;
 pub mod transport;
 
 pub use node::{
-    Config, Event, Identity, Intervals, Limits, Node, NodeError, Options, Peer, Requests, Status,
-    Tally,
+    Config, Event, Identity, Intervals, Limits, MessageCounts, Node, NodeError, Options, Peer,
+    Requests, Status, Tally, Traffic,
 };
 pub use store::{ChunkStore, Synced, Unrestored};
 pub(crate) use store::{FORMAT_PREFIX, invalid_records};

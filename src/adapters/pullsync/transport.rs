@@ -1,7 +1,7 @@
 //! Multiplexes the streams between two nodes on one TCP connection.
 //!
 //! Both sides first send a greeting: `/concord/pullsync/1`, a line feed, and the 32 bytes of their overlay. A node
-//! with a cluster name sends version 2, which earlier releases refuse, and appends the name's length in one byte and
+//! with a cluster name sends version 2, and appends the name's length in one byte and
 //! the name. The connection then runs yamux, with the dialler as client. The opener of a stream sends its protocol ID
 //! (spec 6) and a line feed, and frames follow.
 //!
@@ -22,9 +22,11 @@ use std::sync::atomic::AtomicU64;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use concord_systems::pullsync::Address;
+use concord_systems::pullsync::error::Reason;
 use concord_systems::pullsync::limits::HASH_SIZE;
+use concord_systems::pullsync::message::Protocol;
 use concord_systems::pullsync::wire::{self, FrameError, Kind, Message, protocol_id};
-use concord_systems::pullsync::{Address, Annex, Protocol, Real, Reason};
 use rustls::pki_types::ServerName;
 use socket2::SockRef;
 use thiserror::Error;
@@ -624,18 +626,8 @@ pub async fn receive(
     frames: &mut wire::Reader,
     kind: Kind,
 ) -> Result<Message, Reason> {
-    let (message, _) = receive_with(stream, frames, kind).await?;
-    Ok(message)
-}
-
-/// Reads the next message like [`receive`], together with its annex.
-pub(crate) async fn receive_with(
-    stream: &mut (impl AsyncRead + Unpin),
-    frames: &mut wire::Reader,
-    kind: Kind,
-) -> Result<(Message, Annex<Real>), Reason> {
     loop {
-        match frames.next_with(kind) {
+        match frames.next(kind) {
             Ok(Some(message)) => return Ok(message),
             Ok(None) => {}
             Err(_) => return Err(Reason::Malformed),

@@ -97,7 +97,6 @@ pub enum ExchangeError {
     #[error("a chunk that is neither content-addressed nor single-owner")]
     InvalidChunk,
     /// A stamp failed verification. Faulty variants only: correct code skips the chunk (D17).
-    #[doc(hidden)]
     #[error("a chunk whose stamp is not verifiable")]
     InvalidStamp,
     /// The storage failed while looking up an offered chunk or storing the accepted chunks.

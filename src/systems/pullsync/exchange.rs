@@ -96,7 +96,6 @@ pub struct Broken<S: Space> {
     /// The addresses whose stamps failed verification, in delivery order.
     pub rejected: Vec<S::Address>,
     /// The highest bin ID that the offer covers, if deliveries were expected. Faulty variants only (D43).
-    #[doc(hidden)]
     pub topmost: Option<u64>,
     /// The request ID to cancel at the server.
     pub ruid: u32,
@@ -159,31 +158,19 @@ impl<S: Space> Exchange<S> {
         Ok(offered)
     }
 
-    /// Handles a delivery (spec 7, rule 7). An error ends the exchange and discards its chunks. O(n) for n outstanding
-    /// hashes, or O(1) in offer order.
+    /// Handles a delivery (spec 7, rule 7). `has` returns whether a chunk is in the pull index. An error ends the
+    /// exchange and discards its chunks. O(n) for n outstanding hashes, or O(1) in offer order.
     pub fn delivery(
         &mut self,
         delivery: Delivery<S>,
-        verifier: &S::Verifier,
-        how: &Strategies,
-    ) -> Result<Delivered<S>, ExchangeError> {
-        self.delivery_with(delivery, Vec::new(), &|_| Ok(false), verifier, how)
-    }
-
-    /// Handles a delivery like [`Exchange::delivery`], with the stamps of its annex. An address for which `is_paid`
-    /// holds needs no accepted stamp.
-    pub(super) fn delivery_with(
-        &mut self,
-        delivery: Delivery<S>,
-        stamps: Vec<S::Stamp>,
-        is_paid: &dyn Fn(&S::Address) -> Result<bool, StoreError>,
+        has: impl FnOnce(&S::Address) -> Result<bool, StoreError>,
         verifier: &S::Verifier,
         how: &Strategies,
     ) -> Result<Delivered<S>, ExchangeError> {
         let Phase::Deliveries(mut delivering) = mem::replace(&mut self.phase, Phase::Ended) else {
             return Err(ExchangeError::OutOfTurn);
         };
-        let rejected = delivering.take(delivery, stamps, is_paid, verifier, how)?;
+        let rejected = delivering.take(delivery, has, verifier, how)?;
         let remaining = delivering.expected;
         let complete = if remaining == 0 {
             Some(delivering.complete())
@@ -258,10 +245,10 @@ impl<S: Space> Exchange<S> {
         }
     }
 
-    /// Returns the offer's topmost ID and the number of accepted chunks, while deliveries are expected.
-    pub(super) fn progress(&self) -> Option<(u64, usize)> {
+    /// Returns the offer's topmost ID, while deliveries are expected.
+    pub(super) const fn topmost(&self) -> Option<u64> {
         match &self.phase {
-            Phase::Deliveries(delivering) => Some((delivering.topmost, delivering.kept.len())),
+            Phase::Deliveries(delivering) => Some(delivering.topmost),
             Phase::Offer | Phase::Ended => None,
         }
     }
@@ -296,8 +283,7 @@ impl<S: Space> Delivering<S> {
     fn take(
         &mut self,
         delivery: Delivery<S>,
-        stamps: Vec<S::Stamp>,
-        is_paid: &dyn Fn(&S::Address) -> Result<bool, StoreError>,
+        has: impl FnOnce(&S::Address) -> Result<bool, StoreError>,
         verifier: &S::Verifier,
         how: &Strategies,
     ) -> Result<bool, ExchangeError> {
@@ -305,6 +291,7 @@ impl<S: Space> Delivering<S> {
             address,
             data,
             stamp,
+            stamps,
         } = delivery;
         let address = address.ok_or(ExchangeError::UnsolicitedChunk)?;
         let at = self.outstanding.iter().position(|hash| *hash == address);
@@ -318,7 +305,8 @@ impl<S: Space> Delivering<S> {
             stamp,
         };
         let mut version = Version { chunk, stamps };
-        if !version.show_accepted(verifier) && !is_paid(&address)? {
+        // Nodes that hold an address must agree on its payload, whichever batches have paid for the newer one.
+        if !version.show_accepted(verifier) && !has(&address)? {
             faulty::refuse_stamp(self.expected, how.stamps)?;
             self.rejected.push(address);
             return Ok(true);

@@ -17,6 +17,9 @@
 //! gets an offer of hashes up to a *topmost* ID, and fetches the chunks that it lacks. It then *seals* the range by
 //! adding it to its interval set for that peer and bin.
 //!
+//! A whole node is a [`Process`] on a [`Storage`]. It drives a [`Node`], which serves and pulls ranges. The modules have
+//! the parts of both, and [`shell`] shares a process between threads.
+//!
 //! Guarantee: a puller holds the chunks of every range that it sealed, no chunk is fetched twice, and every exchange
 //! ends. Once uploads stop, every node eventually has every admissible chunk of the bins that it syncs (spec 10).
 //! Assumptions: synced writes survive, servers offer the chunks that they hold, and streams deliver in order until they
@@ -27,51 +30,36 @@
 
 pub mod bits;
 pub mod chunk;
-mod compat;
-mod epoch;
-mod error;
-mod exchange;
+pub mod epoch;
+pub mod error;
+pub mod exchange;
 pub mod interval;
 pub mod limits;
-mod message;
-mod node;
-#[doc(hidden)]
+pub mod message;
+pub mod node;
 pub mod process;
-mod puller;
-mod server;
+pub mod puller;
+#[cfg(feature = "trace")]
+pub mod replay;
+pub mod server;
 pub mod shell;
-mod space;
+pub mod space;
 mod state;
 pub mod store;
-#[doc(hidden)]
 pub mod strategy;
-#[cfg(feature = "trace")]
-pub mod trace;
 mod version;
 pub mod wire;
 
 // The shell imports `crate::sync`, so that loom can compile it with its own primitives.
 use concord_base::sync;
 
-pub use bits::BitVector;
-pub use epoch::Epoch;
-pub use error::{
-    ArgumentError, ExchangeError, HandlerError, PageError, Reason, SealError, StoreError,
-};
-pub use exchange::{Broken, Complete, Delivered, Exchange, Offered};
+pub use error::StoreError;
 pub use interval::{Gap, IntervalSet};
-pub use message::{Exchanged, Failure, Input, Message, Output, Protocol, Purpose};
-#[doc(hidden)]
-pub use node::Defect;
-pub use node::{Node, Running, Settings};
-pub use puller::{
-    Arrived, Changed, CursorsError, Neighbour, Outcome, Puller, Range, Start, Worker, WorkerState,
-    hist_next, live_next, seal,
-};
-pub use server::{Canceled, Ending, Handler, HandlerState, Opened, Ranged, Server, process_want};
-pub use space::{Address, Batches, Chunk, Delivery, Real, Small, SmallData, Space};
+pub use message::{Input, Message, Output};
+pub use node::{Node, Settings};
+pub use process::Process;
+pub use puller::Neighbour;
+pub use space::{Address, Batches, Chunk, Real, Small, SmallData, Space};
 pub use state::State;
-pub use store::{Disk, Mode, Page, Placed, Scan, Storage, Write};
+pub use store::{Disk, Mode, Storage, Write};
 pub use strategy::Strategies;
-#[doc(hidden)]
-pub use version::{Annex, Version};

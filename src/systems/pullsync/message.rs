@@ -33,7 +33,7 @@ pub enum Protocol {
 pub enum Message<S: Space> {
     /// Requests the peer's cursors, the highest ID in each of its bins.
     Syn,
-    /// The reply to [`Message::Syn`] from a store without epochs.
+    /// The reply to [`Message::Syn`] from a store without epochs, such as upstream's.
     Ack {
         /// The highest ID ever assigned in each bin.
         cursors: Vec<u64>,
@@ -65,6 +65,9 @@ pub enum Message<S: Space> {
         topmost: u64,
         /// The addresses of the page's chunks, ordered by bin ID.
         hashes: Vec<S::Address>,
+        /// The fingerprint of each offered version (spec 3.4). Upstream sends none.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        fingerprints: Vec<u64>,
     },
     /// Selects the offered chunks to deliver.
     Want {

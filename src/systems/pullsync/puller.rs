@@ -151,12 +151,6 @@ pub enum CursorsError {
 
 impl<S: Space> Puller<S> {
     /// Creates a puller with no peers and depth 0. `bins` must be from 1 to 32.
-    pub const fn with_bins(bins: u8) -> Self {
-        Self::new(bins, Strategies::CORRECT)
-    }
-
-    /// Creates a puller like [`Self::with_bins`], with the seeded bugs that `how` selects.
-    #[doc(hidden)]
     pub const fn new(bins: u8, how: Strategies) -> Self {
         Self {
             bins,

@@ -13,7 +13,7 @@ use serde::Serialize;
 use super::bits::BitVector;
 use super::error::{HandlerError, PageError};
 use super::space::{Chunk, Space};
-use super::store::{Page, Storage, collect};
+use super::store::{Page, Storage, Timer, collect};
 use super::strategy::{EarlyCancel, EarlyWant, Gone, Strategies};
 
 /// A node's request handlers, each identified by its stream.
@@ -140,12 +140,6 @@ pub struct Canceled<S: Space> {
 impl<S: Space> Server<S> {
     /// Creates a server without handlers. `max_page` is the maximum number of hashes in an offer, at least 1.
     /// `pending_cancels` is the maximum per peer.
-    pub const fn with_limits(max_page: usize, pending_cancels: usize) -> Self {
-        Self::new(max_page, pending_cancels, Strategies::CORRECT)
-    }
-
-    /// Creates a server like [`Self::with_limits`], with the seeded bugs that `how` selects.
-    #[doc(hidden)]
     pub const fn new(max_page: usize, pending_cancels: usize, how: Strategies) -> Self {
         Self {
             handlers: SortedMap::new(),
@@ -198,10 +192,10 @@ impl<S: Space> Server<S> {
         storage: &impl Storage<S>,
         stream: S::Stream,
         range: (i32, u64, u64),
-        idle: bool,
+        timer: Timer,
     ) -> Result<Ranged<S>, HandlerError> {
         match self.running(&stream)? {
-            HandlerState::Open => self.page(storage, stream, range, idle),
+            HandlerState::Open => self.page(storage, stream, range, timer),
             _ => Err(HandlerError::OutOfTurn),
         }
     }
@@ -211,11 +205,11 @@ impl<S: Space> Server<S> {
         &mut self,
         storage: &impl Storage<S>,
         stream: S::Stream,
-        idle: bool,
+        timer: Timer,
     ) -> Result<Ranged<S>, HandlerError> {
         match *self.running(&stream)? {
             HandlerState::Waiting { bin, from, to, .. } => {
-                self.page(storage, stream, (bin, from, to), idle)
+                self.page(storage, stream, (bin, from, to), timer)
             }
             _ => Err(HandlerError::OutOfTurn),
         }
@@ -342,9 +336,9 @@ impl<S: Space> Server<S> {
         storage: &impl Storage<S>,
         stream: S::Stream,
         range: (i32, u64, u64),
-        idle: bool,
+        timer: Timer,
     ) -> Result<Ranged<S>, HandlerError> {
-        match collect(storage, range, self.max_page, idle, &self.how) {
+        match collect(storage, range, self.max_page, timer, &self.how) {
             Err(error) => {
                 self.finish(&stream);
                 Err(error.into())

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
 
 use super::chunk;
 use super::limits::{HASH_SIZE, STAMP_SIZE};
@@ -17,6 +18,10 @@ pub trait Space:
 {
     /// Number of bins of a store.
     const BINS: u8 = super::limits::BINS;
+
+    /// Whether the versions of an address have fingerprints (spec 3.4). Such a space implements [`Self::split_stamp`]
+    /// and [`Self::data_bytes`]. In any other, an address has only one valid payload.
+    const HAS_FINGERPRINTS: bool = false;
 
     /// A node's overlay address, by which its neighbours identify it.
     type Peer: Copy + Ord + Hash + Debug + Serialize + Send + Sync;
@@ -34,6 +39,13 @@ pub trait Space:
     /// Returns a chunk's bin on the node with this overlay, below [`super::limits::BINS`] (spec 2.3).
     fn bin(overlay: &Self::Peer, address: &Self::Address) -> u8;
 
+    /// Returns the proximity order of two overlays (spec 2.3).
+    fn proximity(own: &Self::Peer, peer: &Self::Peer) -> u8;
+
+    /// Returns a name for a further process of `overlay`. It has the overlay's proximity, and differs for each rank
+    /// (spec 9.6).
+    fn alias(overlay: &Self::Peer, rank: u64) -> Self::Peer;
+
     /// Returns whether an address is all zeros (spec 7, rule 4d).
     fn is_zero(address: &Self::Address) -> bool;
 
@@ -44,13 +56,11 @@ pub trait Space:
     fn is_stamped(verifier: &Self::Verifier, address: &Self::Address, stamp: &Self::Stamp) -> bool;
 
     /// Returns the batch and the serial of a well-formed stamp, by which versions are merged (spec 3.4).
-    #[doc(hidden)]
     fn split_stamp(_stamp: &Self::Stamp) -> Option<(&[u8], &[u8])> {
         None
     }
 
     /// Returns the bytes of a chunk's data, from which its fingerprint is computed (spec 3.4).
-    #[doc(hidden)]
     fn data_bytes(_data: &Self::Data) -> &[u8] {
         &[]
     }
@@ -84,6 +94,9 @@ pub struct Delivery<S: Space> {
     pub data: S::Data,
     /// The chunk's stamp.
     pub stamp: S::Stamp,
+    /// The stamps of the other batches that have paid for the address (spec 3.4). Upstream sends none.
+    #[serde(default = "Vec::new", skip_serializing_if = "Vec::is_empty")]
+    pub stamps: Vec<S::Stamp>,
 }
 
 impl<S: Space> From<Chunk<S>> for Delivery<S> {
@@ -92,6 +105,7 @@ impl<S: Space> From<Chunk<S>> for Delivery<S> {
             address: Some(chunk.address),
             data: chunk.data,
             stamp: chunk.stamp,
+            stamps: Vec::new(),
         }
     }
 }
@@ -109,6 +123,8 @@ pub struct Address(pub [u8; HASH_SIZE]);
 pub struct Batches(pub Arc<BTreeSet<[u8; HASH_SIZE]>>);
 
 impl Space for Real {
+    const HAS_FINGERPRINTS: bool = true;
+
     type Peer = Address;
     type Address = Address;
     type Data = Bytes;
@@ -118,6 +134,18 @@ impl Space for Real {
 
     fn bin(overlay: &Address, address: &Address) -> u8 {
         chunk::proximity(overlay, address)
+    }
+
+    fn proximity(own: &Address, peer: &Address) -> u8 {
+        chunk::proximity(own, peer)
+    }
+
+    fn alias(overlay: &Address, rank: u64) -> Address {
+        let hash = Sha256::new().chain_update(overlay.0);
+        let mut alias: [u8; HASH_SIZE] = hash.chain_update(rank.to_be_bytes()).finalize().into();
+        // The first 32 bits determine the proximity order.
+        alias[..4].copy_from_slice(&overlay.0[..4]);
+        Address(alias)
     }
 
     fn is_zero(address: &Address) -> bool {
@@ -172,6 +200,16 @@ impl<const BINS: u8> Space for Small<BINS> {
     /// Returns a chunk's bin: the upper four bits of its address.
     fn bin(_: &u8, address: &u8) -> u8 {
         address >> 4
+    }
+
+    /// Returns the highest order, so all nodes are neighbours.
+    fn proximity(_: &u8, _: &u8) -> u8 {
+        BINS - 1
+    }
+
+    /// Puts the rank into the upper four bits, so overlays with aliases must be below 16.
+    fn alias(overlay: &u8, rank: u64) -> u8 {
+        overlay | (rank as u8) << 4
     }
 
     fn is_zero(address: &u8) -> bool {

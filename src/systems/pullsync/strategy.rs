@@ -85,12 +85,15 @@ strategies! {
         pub epochs: Epochs,
         /// How a repeated upload with another stamp is handled.
         pub restamped: Restamped,
+        /// How an offer of chunks that another peer is delivering is handled (D21).
+        pub overlap: Overlap,
+        /// How a page with a bad record is retried.
+        pub bad_page: BadPage,
     }
 }
 
 strategies! {
     /// The correct or defective behaviors of interval set insertion, search and parsing.
-    #[doc(hidden)]
     pub struct Intervals {
         /// How a range inside an existing one is added (D1).
         pub inside: Inside,
@@ -424,6 +427,20 @@ choices! {
         /// A chunk uploaded again with another stamp keeps its old stamp.
         Ignored,
     }
+    /// The handling of an offer whose chunks another peer is delivering.
+    Overlap {
+        /// The answer to the offer waits for the other peer (spec 7.1).
+        Deferred,
+        /// The chunks are fetched from both peers (D21).
+        Fetched,
+    }
+    /// The retry of a page that has a record which the server cannot deliver.
+    BadPage {
+        /// The page is bisected, so that the other records are pulled (spec 9.4).
+        Bisected,
+        /// The page is retried as a whole, so the worker never gets past it.
+        Retried,
+    }
     /// The handling of a disconnected peer's handlers.
     Gone {
         /// A disconnected peer's handlers are cancelled (spec 8.4).
@@ -504,6 +521,8 @@ impl Strategies {
         gone: Gone::Canceled,
         epochs: Epochs::Followed,
         restamped: Restamped::Numbered,
+        overlap: Overlap::Deferred,
+        bad_page: BadPage::Bisected,
     };
 
     /// The behavior of the upstream version that the specification describes, with all its defects.
@@ -537,6 +556,7 @@ impl Strategies {
         eviction: Eviction::Kept,
         ranges: Ranges::ByCursor,
         keys_of_bins: KeysOfBins::Prefix,
+        overlap: Overlap::Fetched,
         ..Self::CORRECT
     };
 }

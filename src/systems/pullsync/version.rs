@@ -8,7 +8,7 @@ use concord_base::map::SortedMap;
 use super::chunk::keccak;
 use super::error::StoreError;
 use super::limits::{HASH_SIZE, SIGNATURE_SIZE};
-use super::space::{Chunk, Space};
+use super::space::{Chunk, Delivery, Space};
 use super::store::{Mode, Storage};
 
 /// The maximum number of stamps of an address, which keeps its delivery within one message.
@@ -17,28 +17,10 @@ const MAX_STAMPS: usize = 1_000;
 /// Everything that a node holds for an address.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Version<S: Space> {
-    /// The payload, with the stamp that clients and peers of earlier releases see.
+    /// The payload, with the stamp that clients and upstream's nodes see.
     pub chunk: Chunk<S>,
     /// The stamps of the other batches that have paid for the address.
     pub stamps: Vec<S::Stamp>,
-}
-
-/// The optional part of a message, which earlier releases skip (spec 6).
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub struct Annex<S: Space> {
-    /// In an offer, the fingerprint of each offered version.
-    pub fingerprints: Vec<u64>,
-    /// In a delivery, the stamps of the other batches.
-    pub stamps: Vec<S::Stamp>,
-}
-
-impl<S: Space> Default for Annex<S> {
-    fn default() -> Self {
-        Self {
-            fingerprints: Vec::new(),
-            stamps: Vec::new(),
-        }
-    }
 }
 
 impl<S: Space> From<Chunk<S>> for Version<S> {
@@ -121,7 +103,7 @@ impl<S: Space> Version<S> {
     /// Returns the version that replaces this indexed one under a new ID when `new` is put, if there is one.
     pub(crate) fn merged(&self, mode: Mode, new: &Self) -> Option<Self> {
         let winner = if self.supersedes(new) { self } else { new };
-        // Peers of earlier releases see one stamp, and a client gives them another by uploading it.
+        // Upstream's nodes see one stamp, and a client gives them another by uploading it.
         let shown = if mode == Mode::Upload { new } else { self };
         let chunk = Chunk {
             stamp: shown.chunk.stamp.clone(),
@@ -225,35 +207,34 @@ fn unpadded<S: Space>(chunk: &Chunk<S>) -> &[u8] {
     &data[..last.map_or(0, |index| index + 1)]
 }
 
-impl<S: Space> Annex<S> {
-    /// Returns the annex of an offer. A chunk that cannot be found gets the fingerprint 0, so the puller asks for it.
-    pub(crate) fn of_offer(
-        storage: &impl Storage<S>,
-        hashes: &[S::Address],
-    ) -> Result<Self, StoreError> {
-        let mut annex = Self::default();
+/// Returns the fingerprints of an offer. A chunk that cannot be found gets 0, so the puller asks for it.
+pub fn fingerprints<S: Space>(
+    storage: &impl Storage<S>,
+    hashes: &[S::Address],
+) -> Result<Vec<u64>, StoreError> {
+    let mut fingerprints = Vec::new();
+    if S::HAS_FINGERPRINTS {
         for address in hashes {
             let version = Version::read(storage, address)?;
-            let fingerprint = version.map_or(0, |version| version.fingerprint());
-            annex.fingerprints.push(fingerprint);
+            fingerprints.push(version.map_or(0, |version| version.fingerprint()));
         }
-        Ok(annex)
     }
+    Ok(fingerprints)
+}
 
-    /// Returns the annex of a delivery.
-    pub(crate) fn of_delivery(
-        storage: &impl Storage<S>,
-        address: &S::Address,
-    ) -> Result<Self, StoreError> {
-        Ok(Self {
-            stamps: storage.other_stamps(address)?,
-            ..Self::default()
-        })
-    }
+/// Returns the delivery of a stored chunk, with all its stamps.
+pub fn delivery_of<S: Space>(
+    storage: &impl Storage<S>,
+    chunk: Chunk<S>,
+) -> Result<Delivery<S>, StoreError> {
+    Ok(Delivery {
+        stamps: storage.other_stamps(&chunk.address)?,
+        ..chunk.into()
+    })
 }
 
 /// Returns the test whether a storage has the offered version of an address. Without fingerprints, any version counts.
-pub(crate) fn has_offered<'a, S: Space>(
+pub fn has_offered<'a, S: Space>(
     storage: &'a impl Storage<S>,
     hashes: &[S::Address],
     fingerprints: &[u64],

@@ -10,10 +10,13 @@ use bytes::Bytes;
 use common::cases;
 use concord_adapters::Error;
 use concord_adapters::pullsync::{ChunkStore, Synced};
+use concord_systems::pullsync::epoch::Epoch;
 use concord_systems::pullsync::limits::{BINS, EPOCHS, MAX};
+use concord_systems::pullsync::process::Store as _;
+use concord_systems::pullsync::puller::Puller;
 use concord_systems::pullsync::{
-    Address, Batches, Chunk, Disk, Epoch, IntervalSet, Mode, Neighbour, Puller, Real, Storage,
-    StoreError, Strategies,
+    Address, Batches, Chunk, Disk, IntervalSet, Mode, Neighbour, Real, Storage, StoreError,
+    Strategies,
 };
 use proptest::collection::vec;
 use proptest::option;
@@ -36,7 +39,6 @@ enum Call {
     Scan(u8, u64, u64, usize),
     Cursors,
     Put(Mode, Vec<Chunk<Real>>),
-    Merge(Mode, Vec<Chunk<Real>>),
     OtherStamps(Address),
     Delete(Address),
     Intervals(Address, u8),
@@ -60,7 +62,6 @@ fn answer(storage: &mut impl Storage<Real>, call: &Call) -> String {
         Call::Scan(bin, from, to, limit) => told(storage.scan(*bin, *from, *to, *limit)),
         Call::Cursors => told(storage.cursors()),
         Call::Put(mode, chunks) => told(storage.put(*mode, chunks)),
-        Call::Merge(mode, chunks) => told(storage.merge(*mode, chunks)),
         Call::OtherStamps(address) => told(storage.other_stamps(address)),
         Call::Delete(address) => told(storage.delete(address)),
         Call::Intervals(peer, bin) => told(storage.intervals(peer, *bin)),
@@ -137,8 +138,7 @@ fn call() -> impl Strategy<Value = Call> {
         3 => (bin(), number(), number(), 1..4_usize)
             .prop_map(|(bin, from, to, limit)| Call::Scan(bin, from, to, limit)),
         1 => Just(Call::Cursors),
-        6 => (mode(), vec(chunk(), 0..4)).prop_map(|(mode, chunks)| Call::Put(mode, chunks)),
-        6 => (mode(), vec(chunk(), 0..4)).prop_map(|(mode, chunks)| Call::Merge(mode, chunks)),
+        12 => (mode(), vec(chunk(), 0..4)).prop_map(|(mode, chunks)| Call::Put(mode, chunks)),
         4 => address().prop_map(Call::OtherStamps),
         2 => address().prop_map(Call::Delete),
         2 => (peer(), bin()).prop_map(|(peer, bin)| Call::Intervals(peer, bin)),
@@ -300,7 +300,7 @@ fn first_release_store_opens_and_gains_epochs_and_stamps() {
         stamp: stamp(batch, 0).into(),
         ..chunks[0].clone()
     });
-    store.merge(Mode::Upload, &paid).expect("it is stored");
+    store.put(Mode::Upload, &paid).expect("it is stored");
     drop(store);
     let [first, _] = paid;
     assert_eq!(open(&file).other_stamps(&address), Ok(vec![first.stamp]));
@@ -321,7 +321,7 @@ fn first_release_store_opens_and_gains_epochs_and_stamps() {
 
 /// Returns the bins whose sets a peer deletes when it fetches the store's cursors.
 fn reset_bins(peer: &mut Disk<Real>, store: &ChunkStore) -> Vec<u8> {
-    let mut puller = Puller::with_bins(BINS);
+    let mut puller = Puller::new(BINS, Strategies::CORRECT);
     let neighbour = Neighbour {
         peer: OVERLAY,
         order: 0,

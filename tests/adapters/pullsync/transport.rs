@@ -8,8 +8,10 @@ use bytes::Bytes;
 use concord_adapters::pullsync::transport::{
     Bounds, Connection, Side, Stream, TransportError, connect, receive,
 };
+use concord_systems::pullsync::Address;
+use concord_systems::pullsync::error::Reason;
+use concord_systems::pullsync::message::Protocol;
 use concord_systems::pullsync::wire::{Kind, Message, Reader, frame};
-use concord_systems::pullsync::{Address, Protocol, Reason};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Builder;

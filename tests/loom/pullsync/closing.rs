@@ -3,17 +3,18 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use loom_support::process::own_process;
+
 use crate::explore::{both_ways, explore, fails};
-use crate::process::own_process;
 use crate::small_streams::{
-    LIVE, SmallDriver, SmallShell, SmallSpace, actions, chunk, node, open, range,
+    LIVE, SmallDriver, SmallShell, SmallSpace, actions, chunk, connect, node, open, range,
 };
 use crate::tasks::finish;
 
 use super::shell::{self, Action, Enrolling, Event, Joining};
 use super::{
-    CORE, DEADLOCK, Mode, Neighbour, PEER, Protocol, Purpose, RUID, SHELL, accepted,
-    assert_registered, joined, routine, serve, server,
+    CORE, DEADLOCK, Mode, PEER, Protocol, RUID, SHELL, accepted, assert_registered, joined,
+    routine, serve, server,
 };
 
 /// Closes the node while a handler's reader and writer are waiting.
@@ -144,17 +145,15 @@ fn a_second_close_is_harmless_and_the_driver_ends() {
                 assert!(shell.join().is_err());
             })
         });
-        let order = 0;
-        let changed = shell.change(0, vec![Neighbour { peer: PEER, order }]);
+        let changed = connect(&shell, PEER);
         closers.into_iter().for_each(joined);
         let events = joined(driving);
         assert!(shell.put(Mode::Upload, vec![]).is_err());
-        let fetch = Event::Open {
-            peer: PEER,
-            purpose: Purpose::Fetch,
-        };
         // A change after the close has no effect, and a change after the shutdown has completed is refused.
-        assert!(events.is_empty() || events == [fetch]);
+        assert!(
+            events.is_empty()
+                || matches!(events[..], [Event::Open(fetch)] if fetch.protocol() == Protocol::Cursors)
+        );
         changed.is_ok()
     });
 }

@@ -8,4 +8,4 @@ mod pullsync;
 mod small_streams;
 
 use concord_pullsync::*;
-use loom_support::{explore, process, sync, tasks};
+use loom_support::{explore, sync, tasks};

@@ -1,5 +1,6 @@
 //! Tests the pullsync shell under loom: the registry on one key, the seals of one set, and closing the node.
 
+use concord_pullsync::message::Protocol;
 pub use concord_pullsync::*;
 
 // The production shell, compiled with loom's primitives.
@@ -68,8 +69,8 @@ fn serve(
 
 /// Asserts that a key is registered exactly if a running handler owns it (`registry_exact`).
 fn assert_registered(shell: &SmallShell, expected: &[(u8, u32)]) {
-    shell.inspect(|node, _| {
-        let server = node.server();
+    shell.inspect(|process, _| {
+        let server = process.node().server();
         let mut running = Vec::new();
         for (key, stream) in server.registered() {
             let handler = server.handler(stream).expect("it runs");

@@ -16,7 +16,11 @@ use super::{
 
 fn offer(topmost: u64, chunks: &[u8]) -> SmallAction {
     let hashes = chunks.iter().map(|number| chunk(*number).address).collect();
-    Action::Send(Message::Offer { topmost, hashes })
+    Action::Send(Message::Offer {
+        topmost,
+        hashes,
+        fingerprints: Vec::new(),
+    })
 }
 
 fn is_delivery(action: &SmallAction) -> bool {
@@ -33,7 +37,7 @@ fn open_and_cancel(core: Strategies, how: shell::Strategies) -> bool {
     let (actions, stopped) = joined(handler);
     assert_eq!(actions, [Action::Reset]);
     assert_registered(&shell, &[]);
-    shell.inspect(|node, _| assert!(node.server().pending(&PEER).is_empty()));
+    shell.inspect(|process, _| assert!(process.node().server().pending(&PEER).is_empty()));
     stopped
 }
 
@@ -78,7 +82,7 @@ fn finish_and_cancel() -> bool {
     });
     cancel(canceling, RUID);
     let actions = joined(handler);
-    let finished = shell.inspect(|node, _| node.server().pending(&PEER) == [RUID]);
+    let finished = shell.inspect(|process, _| process.node().server().pending(&PEER) == [RUID]);
     match &actions[..] {
         [delivery, Action::Finish] if is_delivery(delivery) => assert!(finished),
         [Action::Reset] => assert!(!finished),
@@ -271,7 +275,7 @@ fn finish_and_disconnect() -> bool {
         let _ = give(&mut reader, want());
         actions(&mut writer)
     });
-    shell.disconnected(PEER).expect("the node is open");
+    shell.disconnected(PEER, 0).expect("the node is open");
     let actions = joined(handler);
     match &actions[..] {
         [] => {}

@@ -2,15 +2,13 @@
 
 use crate::explore::{both_ways, fails};
 use crate::small_streams::{
-    BIN, SmallDriver, SmallReader, SmallShell, SmallSpace, SmallWriter, give, node,
+    BIN, SmallDriver, SmallReader, SmallShell, SmallSpace, SmallWriter, connect, give, node,
 };
 use crate::tasks::finish;
 
+use super::message::{Failure, Protocol};
 use super::shell::{self, Action, Event, Sealing};
-use super::{
-    Arc, CORE, Failure, Message, Neighbour, PEER, Purpose, SHELL, Storage, joined, routine,
-    strategy,
-};
+use super::{Arc, CORE, Message, PEER, SHELL, Storage, joined, routine, strategy};
 
 /// The cursor that the peer reports.
 const CURSOR: u64 = 3;
@@ -26,11 +24,7 @@ struct Pulling {
 
 fn pulling(core: strategy::Strategies, how: shell::Strategies) -> Pulling {
     let (shell, mut driver) = node(1, 0, core, how);
-    let peers = vec![Neighbour {
-        peer: PEER,
-        order: 0,
-    }];
-    shell.change(0, peers).expect("the node is open");
+    connect(&shell, PEER).expect("the node is open");
     let (mut fetch, writer) = opened(&shell, &mut driver, 0);
     let cursors = vec![CURSOR; usize::from(BIN) + 1];
     give(&mut fetch, Message::Ack { cursors }).expect("the stream is open");
@@ -52,12 +46,16 @@ fn pulling(core: strategy::Strategies, how: shell::Strategies) -> Pulling {
 
 /// Opens the driver's next stream, and consumes its first messages.
 fn opened(shell: &SmallShell, driver: &mut SmallDriver, stream: u32) -> (SmallReader, SmallWriter) {
-    let Some(Event::Open { peer, purpose }) = finish(driver.event()).0 else {
+    let Some(Event::Open(opening)) = finish(driver.event()).0 else {
         panic!("a stream is to be opened");
     };
-    let opened = shell.opened(peer, purpose, (0, stream), stream);
+    let opened = shell.opened(opening, (0, stream), stream);
     let (reader, mut writer) = opened.expect("the node is open");
-    let messages = if purpose == Purpose::Fetch { 1 } else { 2 };
+    let messages = if opening.protocol() == Protocol::Cursors {
+        1
+    } else {
+        2
+    };
     for _ in 0..messages {
         let action = finish(writer.action()).0;
         assert!(matches!(action, Some(Action::Send(_))), "{action:?}");
@@ -76,7 +74,11 @@ fn exchanged(driver: &mut SmallDriver) -> Result<u64, Failure> {
 /// Returns an empty offer, which seals a range.
 fn empty(topmost: u64) -> Message<SmallSpace> {
     let hashes = Vec::new();
-    Message::Offer { topmost, hashes }
+    Message::Offer {
+        topmost,
+        hashes,
+        fingerprints: Vec::new(),
+    }
 }
 
 fn sealed(shell: &SmallShell) -> Option<Vec<(u64, u64)>> {

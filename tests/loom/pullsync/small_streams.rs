@@ -1,13 +1,15 @@
 //! A minimal pullsync node built on the test crate's copy of the shell, and the actions of its peers.
 
+use std::num::NonZeroU64;
 use std::pin::pin;
-use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::pullsync::shell::{Action, Driver, Reader, Shell, Stopped, Writer};
+use crate::pullsync::message::Protocol;
+use crate::pullsync::process::{Connection, Options};
+use crate::pullsync::shell::{Action, Driver, Reader, Refused, Shell, Stopped, Writer};
 use crate::pullsync::strategy::Strategies;
-use crate::pullsync::{Chunk, Disk, Message, Mode, Node, Protocol, Settings, SmallData, Storage};
+use crate::pullsync::{Chunk, Disk, Message, Mode, Process, Settings, SmallData, Storage};
 use crate::tasks::finish;
 
 /// A space with two bins: bin 0, which is never synced, and the bin under test.
@@ -39,7 +41,17 @@ pub(crate) fn node(
     let mut disk = Disk::new(0, core);
     let held: Vec<_> = (0..chunks).map(chunk).collect();
     disk.put(Mode::Upload, &held).expect("it does not fail");
-    Shell::new(Node::new(Arc::new(settings)), disk, how)
+    let started = Process::start(&mut disk, settings, NonZeroU64::MIN, Options::default());
+    let (process, _) = started.expect("it does not fail");
+    Shell::new(process, disk, how)
+}
+
+/// Reports the only connection of a node, which has the number 0.
+pub(crate) fn connect(shell: &SmallShell, peer: u8) -> Result<(), Refused> {
+    let answer = Message::Ack {
+        cursors: Vec::new(),
+    };
+    shell.connected(Connection::identify(peer, 0, answer).expect("it is an answer"))
 }
 
 /// A chunk of the bin.

@@ -55,7 +55,7 @@ fn disconnect_wakes_a_waiting_reader_and_writer() {
             assert_eq!(actions(&mut writer), []);
             writer
         });
-        shell.disconnected(PEER).expect("the node is open");
+        shell.disconnected(PEER, 0).expect("the node is open");
         drop((joined(reading), joined(writing)));
     });
 }

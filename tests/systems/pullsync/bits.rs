@@ -1,8 +1,7 @@
 //! Bit vectors (spec 5).
 
 use common::cases;
-use concord_systems::pullsync::BitVector;
-use concord_systems::pullsync::bits::{IndexOutOfRange, InvalidLength};
+use concord_systems::pullsync::bits::{BitVector, IndexOutOfRange, InvalidLength};
 use proptest::prelude::*;
 
 fn vector(length: usize) -> BitVector {

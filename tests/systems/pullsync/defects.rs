@@ -7,21 +7,26 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use concord_systems::machine::Machine as _;
+use concord_systems::pullsync::error::{
+    ArgumentError, ExchangeError, HandlerError, PageError, Reason,
+};
+use concord_systems::pullsync::exchange::{Exchange, Offered};
 use concord_systems::pullsync::limits::MAX;
-use concord_systems::pullsync::store::{Failing, Recording, collect};
+use concord_systems::pullsync::message::{Failure, Purpose};
+use concord_systems::pullsync::puller::{Range, Worker};
+use concord_systems::pullsync::server::{Canceled, HandlerState, Server, process_want};
+use concord_systems::pullsync::store::{Failing, Page, Recording, Timer, collect};
 use concord_systems::pullsync::strategy::{
     BinCheck, CancelDeadline, Collected, Cursor, EarlyCancel, EarlyWant, FailedScan, Hook, Keys,
     KeysOfBins, Partial, Presence, PutError, RangeCheck, Repeats, SecondClose, Stamps, Topmost,
     Unopened, Unregister, ZeroAddress,
 };
 use concord_systems::pullsync::{
-    ArgumentError, Canceled, Chunk, Disk, Exchange, ExchangeError, Failure, HandlerError,
-    HandlerState, Input, IntervalSet, Message, Mode, Neighbour, Offered, Output, Page, PageError,
-    Purpose, Range, Reason, Server, Settings, Small, State, Storage, Strategies, Worker,
-    process_want,
+    Chunk, Disk, Input, IntervalSet, Message, Mode, Neighbour, Output, Settings, Small, State,
+    Storage, Strategies,
 };
 
-use crate::small::{CORRECT, chunk, delivery, holding, invalid, unstamped};
+use crate::small::{CORRECT, chunk, delivery, holding, invalid, lacks, unstamped};
 
 /// Opens an exchange and gives it an offer of chunks that the node does not have.
 fn offer(
@@ -42,15 +47,15 @@ fn deliver(chunks: &[Chunk<Small>], how: &Strategies) -> Result<Vec<u8>, Exchang
     let mut kept = None;
     for chunk in chunks {
         kept = exchange
-            .delivery(delivery(chunk.clone()), &(), how)?
+            .delivery(delivery(chunk.clone()), lacks, &(), how)?
             .complete;
     }
     let kept = kept.expect("everything was delivered").kept;
     Ok(kept.into_iter().map(|chunk| chunk.address).collect())
 }
 
-fn page(disk: &Disk<Small>, range: (i32, u64, u64), idle: bool, how: &Strategies) -> Page<Small> {
-    collect(disk, range, 9, idle, how).unwrap()
+fn page(disk: &Disk<Small>, range: (i32, u64, u64), timer: Timer, how: &Strategies) -> Page<Small> {
+    collect(disk, range, 9, timer, how).unwrap()
 }
 
 fn complete(topmost: u64, addresses: &[u8]) -> Page<Small> {
@@ -136,6 +141,7 @@ impl Pulling {
         node.message(Message::Offer {
             topmost: 2,
             hashes: vec![0x11, 0x12],
+            fingerprints: Vec::new(),
         });
         let outputs = node.message(Message::Delivery(delivery(chunk(0x11))));
         (node, outputs)
@@ -204,7 +210,7 @@ fn a_want_sent_early_is_lost() {
         let mut server = server(how);
         server.open(P, 7, 5).unwrap();
         server.early_want(P, Bytes::from_static(&[1]));
-        server.range(&disk, P, (1, 1, 1), false).unwrap();
+        server.range(&disk, P, (1, 1, 1), Timer::Pending).unwrap();
         server.handler(&P).unwrap().early.clone()
     };
     let lost = Strategies {
@@ -223,7 +229,7 @@ fn a_hash_offered_twice_loses_the_page() {
         let count = offered.unwrap().count;
         let mut last = None;
         for _ in 0..count {
-            let delivered = exchange.delivery(delivery(chunk(0x11)), &(), how);
+            let delivered = exchange.delivery(delivery(chunk(0x11)), lacks, &(), how);
             last = Some(delivered.map(|delivered| delivered.complete.map(|all| all.kept)));
         }
         (count, last.unwrap())
@@ -392,10 +398,10 @@ fn a_bin_is_truncated_to_eight_bits() {
     };
     for (bin, served) in [(256, 0x01), (257, 0x11), (-256, 0x01), (-255, 0x11)] {
         assert_eq!(
-            page(&disk, (bin, 1, 1), false, &truncated),
+            page(&disk, (bin, 1, 1), Timer::Pending, &truncated),
             complete(1, &[served])
         );
-        let refused = collect(&disk, (bin, 1, 1), 9, false, &CORRECT);
+        let refused = collect(&disk, (bin, 1, 1), 9, Timer::Pending, &CORRECT);
         let expected = PageError::Argument(ArgumentError::BinOutOfRange(bin));
         assert_eq!(refused, Err(expected));
     }
@@ -409,11 +415,14 @@ fn bad_ranges_are_served() {
         range: RangeCheck::Served,
         ..CORRECT
     };
-    assert_eq!(page(&disk, (1, 5, 3), false, &served), complete(3, &[]));
-    let live = page(&disk, (1, 2, 0), true, &served);
+    assert_eq!(
+        page(&disk, (1, 5, 3), Timer::Pending, &served),
+        complete(3, &[])
+    );
+    let live = page(&disk, (1, 2, 0), Timer::Fired, &served);
     assert_eq!(live, Page::Waiting { found: 0 });
     for (from, to) in [(5, 3), (2, 0)] {
-        let refused = collect(&disk, (1, from, to), 9, true, &CORRECT);
+        let refused = collect(&disk, (1, from, to), 9, Timer::Fired, &CORRECT);
         let expected = PageError::Argument(ArgumentError::InvalidRange { from, to });
         assert_eq!(refused, Err(expected));
     }
@@ -487,7 +496,7 @@ fn a_cancel_that_comes_early_is_forgotten() {
         let mut server = server(how);
         let noted = server.cancel(7, 9);
         let opened = server.open(P, 7, 9).unwrap();
-        let ranged = server.range(&disk, P, (1, 1, MAX), true);
+        let ranged = server.range(&disk, P, (1, 1, MAX), Timer::Fired);
         (noted, opened.canceled, ranged.is_ok())
     };
     let forgotten = Strategies {
@@ -556,14 +565,14 @@ fn cursor_regresses_after_a_deletion() {
     };
     let disk = deleted(surviving);
     assert_eq!(disk.cursors().unwrap()[1], 2);
-    let ask = |from, idle| page(&disk, (1, from, 3), idle, &surviving);
-    assert_eq!(ask(3, true), Page::Waiting { found: 0 });
-    assert_eq!(ask(1, false), Page::Waiting { found: 2 });
-    assert_eq!(ask(1, true), complete(2, &[0x11, 0x12]));
+    let ask = |from, timer| page(&disk, (1, from, 3), timer, &surviving);
+    assert_eq!(ask(3, Timer::Fired), Page::Waiting { found: 0 });
+    assert_eq!(ask(1, Timer::Pending), Page::Waiting { found: 2 });
+    assert_eq!(ask(1, Timer::Fired), complete(2, &[0x11, 0x12]));
 
     let disk = deleted(CORRECT);
     assert_eq!(disk.cursors().unwrap()[1], 3);
-    let ask = |from| page(&disk, (1, from, 3), false, &CORRECT);
+    let ask = |from| page(&disk, (1, from, 3), Timer::Pending, &CORRECT);
     assert_eq!(ask(3), complete(3, &[]));
     assert_eq!(ask(1), complete(3, &[0x11, 0x12]));
 }
@@ -580,9 +589,9 @@ fn a_failing_iteration_completes_the_page() {
         };
         let mut server = server(*how);
         server.open(P, 7, 5).unwrap();
-        let page = collect(&failing, (1, 1, MAX), 9, true, how);
+        let page = collect(&failing, (1, 1, MAX), 9, Timer::Fired, how);
         failing.failing.set(Some(Failing::Scan));
-        let ranged = server.range(&failing, P, (1, 1, MAX), true);
+        let ranged = server.range(&failing, P, (1, 1, MAX), Timer::Fired);
         (page, ranged, server.handler(&P).unwrap().state.clone())
     };
     let taken = Strategies {

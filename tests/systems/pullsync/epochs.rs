@@ -4,11 +4,13 @@
 use std::collections::BTreeMap;
 
 use common::cases;
+use concord_systems::pullsync::epoch::Epoch;
 use concord_systems::pullsync::limits::EPOCHS;
+use concord_systems::pullsync::puller::{Puller, seal};
 use concord_systems::pullsync::strategy::Epochs;
 use concord_systems::pullsync::wire::{Kind, Message};
 use concord_systems::pullsync::{
-    Chunk, Disk, Epoch, Mode, Neighbour, Puller, Small, SmallData, Storage as _, Strategies, seal,
+    Chunk, Disk, Mode, Neighbour, Small, SmallData, Storage as _, Strategies,
 };
 use proptest::prelude::*;
 
@@ -200,7 +202,7 @@ fn epoch(id: u64, cursor: u64) -> Epoch {
 
 /// Returns whether a peer that sealed 1..=5 resets its set on meeting a store with these epochs and 9 numbers.
 fn resets(met: Option<u64>, epochs: &[Epoch]) -> bool {
-    let mut puller = Puller::<Net>::with_bins(2);
+    let mut puller = Puller::<Net>::new(2, Strategies::CORRECT);
     let mut disk = Disk::of(1);
     seal(&mut disk, &SERVER, BIN, 1, 5, &Strategies::CORRECT).unwrap();
     disk.meet_epoch(&SERVER, met).unwrap();

@@ -4,17 +4,19 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use common::cases;
+use concord_systems::pullsync::error::{ArgumentError, ExchangeError};
+use concord_systems::pullsync::exchange::{Broken, Complete, Delivered, Exchange, Offered};
 use concord_systems::pullsync::limits::MAX;
+use concord_systems::pullsync::space::Delivery;
 use concord_systems::pullsync::{
-    Address, ArgumentError, Batches, Broken, Chunk, Complete, Delivered, Delivery, Exchange,
-    ExchangeError, Message, Mode, Offered, Real, Small, SmallData, Storage, StoreError,
+    Address, Batches, Chunk, Message, Mode, Real, Small, SmallData, Storage, StoreError,
     chunk as bmt,
 };
 use proptest::prelude::*;
 use proptest::sample::select;
 use quickcheck::quickcheck;
 
-use crate::small::{CORRECT, chunk, delivery, holding, invalid, unstamped};
+use crate::small::{CORRECT, chunk, delivery, holding, invalid, lacks, unstamped};
 
 fn open(from: u64, to: u64) -> Exchange<Small> {
     Exchange::open(1, from, to, 9).unwrap().0
@@ -36,7 +38,7 @@ fn take(
     exchange: &mut Exchange<Small>,
     chunk: Chunk<Small>,
 ) -> Result<Delivered<Small>, ExchangeError> {
-    exchange.delivery(delivery(chunk), &(), &CORRECT)
+    exchange.delivery(delivery(chunk), lacks, &(), &CORRECT)
 }
 
 /// Returns the indices of the bits set in the `Want`.
@@ -196,8 +198,9 @@ fn unsolicited_chunk_is_fatal() {
         address: None,
         data: SmallData::Valid,
         stamp: true,
+        stamps: Vec::new(),
     };
-    let taken = offered(&[0x11]).delivery(nothing, &(), &CORRECT);
+    let taken = offered(&[0x11]).delivery(nothing, lacks, &(), &CORRECT);
     assert_eq!(taken, Err(ExchangeError::UnsolicitedChunk));
 }
 
@@ -336,8 +339,9 @@ fn exchange_validates_real_chunks_and_stamps() {
             address: Some(foo),
             data: data.clone(),
             stamp,
+            stamps: Vec::new(),
         };
-        exchange.delivery(delivery, &verifier, &CORRECT)
+        exchange.delivery(delivery, lacks, &verifier, &CORRECT)
     };
     assert!(!run(&foo_data, stamp(5)).unwrap().rejected);
     assert!(run(&foo_data, stamp(6)).unwrap().rejected);
@@ -392,8 +396,9 @@ fn fate(exchange: &mut Exchange<Small>, coming: &[Coming]) -> Fate {
             address: *address,
             data: *data,
             stamp: *stamp,
+            stamps: Vec::new(),
         };
-        match exchange.delivery(delivery, &(), &CORRECT) {
+        match exchange.delivery(delivery, lacks, &(), &CORRECT) {
             Err(error) => return Fate::Fatal(error),
             Ok(Delivered {
                 complete: Some(complete),

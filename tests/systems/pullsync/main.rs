@@ -12,6 +12,7 @@ mod fuzz;
 mod intervals;
 mod network;
 mod node;
+mod process;
 mod puller;
 mod renaming;
 mod server;

@@ -4,10 +4,12 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use concord_systems::machine::Machine as _;
+use concord_systems::pullsync::error::Reason;
+use concord_systems::pullsync::message::{Exchanged, Protocol, Purpose};
 use concord_systems::pullsync::store::Failing;
 use concord_systems::pullsync::{
-    Chunk, Disk, Exchanged, Input, Message, Mode, Neighbour, Output, Protocol, Purpose, Reason,
-    Settings, Small, SmallData, State, Strategies, Write,
+    Chunk, Disk, Input, Message, Mode, Neighbour, Output, Settings, Small, SmallData, State,
+    Strategies, Write,
 };
 use proptest::prelude::*;
 use rand::SeedableRng as _;

@@ -2,15 +2,18 @@
 
 use bytes::Bytes;
 use concord_systems::machine::Machine as _;
-use concord_systems::pullsync::store::Failing;
+use concord_systems::pullsync::epoch::Epoch;
+use concord_systems::pullsync::error::{ExchangeError, Reason, SealError};
+use concord_systems::pullsync::message::{Exchanged, Failure, Protocol, Purpose};
+use concord_systems::pullsync::puller::{CursorsError, Range, Worker, WorkerState};
+use concord_systems::pullsync::store::{Failing, Placed, Scan};
 use concord_systems::pullsync::strategy::{
     CancelDeadline, Eviction, Fetching, Hook, Partial, PutError, Sealing, SecondClose, Unopened,
 };
 use concord_systems::pullsync::wire::Kind;
 use concord_systems::pullsync::{
-    Chunk, CursorsError, Delivery, Disk, ExchangeError, Exchanged, Failure, Input, IntervalSet,
-    Message, Mode, Neighbour, Output, Placed, Protocol, Purpose, Range, Reason, Scan, SealError,
-    State, Storage, StoreError, Strategies, Worker, WorkerState, Write,
+    Chunk, Disk, Input, IntervalSet, Message, Mode, Neighbour, Output, State, Storage, StoreError,
+    Strategies, Write,
 };
 
 use super::network::{Net, Stream, chunk, settings};
@@ -186,7 +189,11 @@ const fn get_range(from: u64, to: u64) -> Message<Net> {
 
 fn offer(topmost: u64, hashes: &[u8]) -> Message<Net> {
     let hashes = hashes.to_vec();
-    Message::Offer { topmost, hashes }
+    Message::Offer {
+        topmost,
+        hashes,
+        fingerprints: Vec::new(),
+    }
 }
 
 fn want(bits: u8) -> Message<Net> {
@@ -194,13 +201,9 @@ fn want(bits: u8) -> Message<Net> {
     Message::Want { bit_vector }
 }
 
-const fn delivery(address: u8) -> Message<Net> {
+fn delivery(address: u8) -> Message<Net> {
     let chunk = chunk(address);
-    Message::Delivery(Delivery {
-        address: Some(chunk.address),
-        data: chunk.data,
-        stamp: chunk.stamp,
-    })
+    Message::Delivery(chunk.into())
 }
 
 fn written(mode: Mode, addresses: &[u8]) -> Output<Net> {
@@ -403,9 +406,15 @@ fn broken_stream_stores_its_partial_page_unsealed() {
         expected.extend((reason != Reason::Reset).then_some(Output::Reset { stream }));
         expected.push(exchanged(hist(1, 3), &[0x22], Err(Failure::Broken(reason))));
         expected.push(canceled());
+        // After a clean end, the server has withheld a chunk, so the page is bisected at once.
+        let is_withheld = reason == Reason::Eof;
+        expected.extend(is_withheld.then(|| open(1, hist(1, 2))));
         assert_eq!(rig.ended(stream, reason), expected);
-        assert_eq!((rig.set(), rig.state.node().has_retries()), (None, true));
-        assert_eq!(rig.change(2, &[1]), [open(1, hist(1, 3))]);
+        assert_eq!(rig.set(), None);
+        if !is_withheld {
+            assert!(rig.state.node().has_retries());
+            assert_eq!(rig.change(2, &[1]), [open(1, hist(1, 3))]);
+        }
         assert!(!rig.state.node().has_retries());
         let (cancel, outputs) = rig.opened(1, Purpose::Cancel { ruid: 7 });
         let expected = [
@@ -1015,6 +1024,18 @@ impl Storage<Net> for UnreadableSets {
     }
     fn reset_intervals(&mut self, _: Option<&u8>, _: Option<u8>) -> Result<u64, StoreError> {
         Ok(1)
+    }
+    fn other_stamps(&self, _: &u8) -> Result<Vec<bool>, StoreError> {
+        Ok(Vec::new())
+    }
+    fn epochs(&self) -> Result<Vec<Epoch>, StoreError> {
+        Ok(Vec::new())
+    }
+    fn epoch_met(&self, _: &u8) -> Result<Option<u64>, StoreError> {
+        Ok(None)
+    }
+    fn meet_epoch(&mut self, _: &u8, _: Option<u64>) -> Result<(), StoreError> {
+        Ok(())
     }
     fn remove_intervals(&mut self, _: &u8, _: u8) -> Result<bool, StoreError> {
         Ok(true)

@@ -1,12 +1,14 @@
 //! Peers, cursors, workers, seals (spec 9).
 
+use concord_systems::pullsync::error::SealError;
+use concord_systems::pullsync::puller::{
+    Changed, CursorsError, Outcome, Puller, Range, Start, Worker, WorkerState, hist_next,
+    live_next, seal,
+};
 use concord_systems::pullsync::strategy::{
     FailedWorker, KeysOfBins, LiveRetry, LostDatabase, Ranges, Returning, Topmost, WrongLength,
 };
-use concord_systems::pullsync::{
-    Changed, CursorsError, Disk, IntervalSet, Neighbour, Outcome, Puller, Range, SealError, Small,
-    Start, Storage as _, Strategies, Worker, WorkerState, hist_next, live_next, seal,
-};
+use concord_systems::pullsync::{Disk, IntervalSet, Neighbour, Small, Storage as _, Strategies};
 
 use Worker::{Hist, Live};
 

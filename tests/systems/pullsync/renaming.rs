@@ -3,10 +3,15 @@
 use bytes::Bytes;
 use common::cases;
 use concord_systems::machine::Machine as _;
+use concord_systems::pullsync::epoch::Epoch;
+use concord_systems::pullsync::error::Reason;
+use concord_systems::pullsync::message::{Exchanged, Protocol, Purpose};
+use concord_systems::pullsync::puller::{Range, Worker};
+use concord_systems::pullsync::space::Delivery;
 use concord_systems::pullsync::store::Failing;
 use concord_systems::pullsync::{
-    Chunk, Delivery, Disk, Epoch, Exchanged, Input, Message, Mode, Neighbour, Output, Protocol,
-    Purpose, Range, Reason, Settings, SmallData, Space, State, Strategies, Worker, Write,
+    Chunk, Disk, Input, Message, Mode, Neighbour, Output, Settings, SmallData, Space, State,
+    Strategies, Write,
 };
 use proptest::prelude::*;
 use serde::Serialize;
@@ -41,6 +46,14 @@ impl Space for Wide {
 
     fn bin(_: &u64, address: &[u64; 2]) -> u8 {
         (address[0] / 3) as u8 >> 4
+    }
+
+    fn proximity(_: &u64, _: &u64) -> u8 {
+        unreachable!("the tests run no process")
+    }
+
+    fn alias(_: &u64, _: u64) -> u64 {
+        unreachable!("the tests run no process")
     }
 
     fn is_zero(address: &[u64; 2]) -> bool {
@@ -79,15 +92,21 @@ fn message_of(message: Message<Net>) -> Message<Wide> {
         Message::AckWithEpochs { cursors, epochs } => Message::AckWithEpochs { cursors, epochs },
         Message::Ruid { ruid } => Message::Ruid { ruid },
         Message::GetRange { bin, from, to } => Message::GetRange { bin, from, to },
-        Message::Offer { topmost, hashes } => Message::Offer {
+        Message::Offer {
+            topmost,
+            hashes,
+            fingerprints,
+        } => Message::Offer {
             topmost,
             hashes: addresses_of(&hashes),
+            fingerprints,
         },
         Message::Want { bit_vector } => Message::Want { bit_vector },
         Message::Delivery(delivery) => Message::Delivery(Delivery {
             address: delivery.address.map(address_of),
             data: (9, delivery.data == SmallData::Valid),
             stamp: [delivery.stamp, false],
+            stamps: Vec::new(),
         }),
         Message::Cancel { ruid } => Message::Cancel { ruid },
     }
@@ -374,6 +393,7 @@ impl Twins {
             Kind::Offer => Message::Offer {
                 topmost: number,
                 hashes: some.to_vec(),
+                fingerprints: Vec::new(),
             },
             Kind::Want => Message::Want {
                 bit_vector: Bytes::copy_from_slice(&[small]),
@@ -387,6 +407,7 @@ impl Twins {
                     address,
                     data,
                     stamp,
+                    stamps: Vec::new(),
                 })
             }
             Kind::Cancel => Message::Cancel {

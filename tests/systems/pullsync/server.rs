@@ -4,15 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use common::cases;
+use concord_systems::pullsync::epoch::Epoch;
+use concord_systems::pullsync::error::{ArgumentError, HandlerError, PageError};
 use concord_systems::pullsync::limits::MAX;
-use concord_systems::pullsync::{
-    ArgumentError, Canceled, Disk, Ending, HandlerError, HandlerState, Mode, Opened, PageError,
-    Placed, Ranged, Scan, Server, Small, Space, Storage, StoreError, process_want,
+use concord_systems::pullsync::server::{
+    Canceled, Ending, HandlerState, Opened, Ranged, Server, process_want,
 };
+use concord_systems::pullsync::store::{Placed, Scan, Timer};
 use concord_systems::pullsync::{Chunk, IntervalSet};
+use concord_systems::pullsync::{Disk, Mode, Small, Space, Storage, StoreError};
 use proptest::prelude::*;
 
-use crate::small::{CORRECT, chunk, holding};
+use crate::small::{CORRECT, chunk, holding, timer};
 
 /// A handler is named by its stream.
 type Name = (u8, u32);
@@ -59,10 +62,10 @@ fn busy(disk: &Disk<Small>) -> Server<Small> {
     for (name, ruid) in [(A, 1), (B, 2), (C, 1)] {
         assert_eq!(server.open(name, name.0, ruid), Ok(OPENED));
     }
-    let waiting = server.range(disk, B, (2, 1, MAX), true);
+    let waiting = server.range(disk, B, (2, 1, MAX), Timer::Fired);
     assert_eq!(waiting, Ok(Ranged::Waiting { found: 0 }));
     assert_eq!(
-        server.range(disk, C, (1, 1, 2), false),
+        server.range(disk, C, (1, 1, 2), Timer::Pending),
         offered(2, &[0x11, 0x12])
     );
     server
@@ -79,7 +82,7 @@ fn a_handler_offers_delivers_and_unregisters() {
     assert_eq!(server.open(A, 7, 5), Ok(OPENED));
     assert_eq!(registered(&server), [(7, 5, A)]);
     assert_eq!(
-        server.range(&disk, A, (1, 1, 2), false),
+        server.range(&disk, A, (1, 1, 2), Timer::Pending),
         offered(2, &[0x11, 0x12])
     );
     let ending = Ending {
@@ -99,7 +102,7 @@ fn offer_is_limited_to_the_page_size() {
     let mut server = server();
     server.open(A, 7, 5).unwrap();
     assert_eq!(
-        server.range(&disk, A, (1, 1, 3), false),
+        server.range(&disk, A, (1, 1, 3), Timer::Pending),
         offered(2, &[0x11, 0x12])
     );
 }
@@ -110,7 +113,7 @@ fn an_empty_page_finishes_the_handler() {
     disk.delete(&0x12).unwrap();
     let mut server = server();
     server.open(A, 7, 5).unwrap();
-    let ranged = server.range(&disk, A, (1, 2, 2), false);
+    let ranged = server.range(&disk, A, (1, 2, 2), Timer::Pending);
     assert_eq!(ranged, Ok(Ranged::Empty { topmost: 2 }));
     assert_eq!(registered(&server), []);
     assert_eq!(server.want(&disk, A, &[0]), Err(HandlerError::Finished));
@@ -122,14 +125,17 @@ fn waiting_handler_rescans_on_poll() {
     let mut server = server();
     server.open(A, 7, 5).unwrap();
     let waiting = |found| Ok(Ranged::Waiting { found });
-    assert_eq!(server.range(&disk, A, (1, 3, 4), true), waiting(0));
-    assert_eq!(server.poll(&disk, A, true), waiting(0));
+    assert_eq!(server.range(&disk, A, (1, 3, 4), Timer::Fired), waiting(0));
+    assert_eq!(server.poll(&disk, A, Timer::Fired), waiting(0));
     disk.put(Mode::Upload, &[chunk(0x13)]).unwrap();
-    assert_eq!(server.poll(&disk, A, false), waiting(1));
+    assert_eq!(server.poll(&disk, A, Timer::Pending), waiting(1));
     let state = &server.handler(&A).unwrap().state;
     assert!(matches!(state, HandlerState::Waiting { found: 1, .. }));
-    assert_eq!(server.poll(&disk, A, true), offered(3, &[0x13]));
-    assert_eq!(server.poll(&disk, A, true), Err(HandlerError::OutOfTurn));
+    assert_eq!(server.poll(&disk, A, Timer::Fired), offered(3, &[0x13]));
+    assert_eq!(
+        server.poll(&disk, A, Timer::Fired),
+        Err(HandlerError::OutOfTurn)
+    );
 }
 
 #[test]
@@ -137,10 +143,10 @@ fn a_range_that_closes_while_waiting_may_be_empty() {
     let mut disk = two();
     let mut server = server();
     server.open(A, 7, 5).unwrap();
-    server.range(&disk, A, (1, 3, 3), true).unwrap();
+    server.range(&disk, A, (1, 3, 3), Timer::Fired).unwrap();
     disk.put(Mode::Upload, &[chunk(0x13)]).unwrap();
     disk.delete(&0x13).unwrap();
-    let ranged = server.poll(&disk, A, false);
+    let ranged = server.poll(&disk, A, Timer::Pending);
     assert_eq!(ranged, Ok(Ranged::Empty { topmost: 3 }));
 }
 
@@ -153,10 +159,10 @@ fn bad_arguments_finish_the_handler() {
         let mut server = server();
         server.open(A, 7, 5).unwrap();
         let error = HandlerError::Page(PageError::Argument(refused));
-        assert_eq!(server.range(&disk, A, asked, false), Err(error));
+        assert_eq!(server.range(&disk, A, asked, Timer::Pending), Err(error));
         assert_eq!(registered(&server), []);
         assert_eq!(
-            server.range(&disk, A, (1, 1, 2), false),
+            server.range(&disk, A, (1, 1, 2), Timer::Pending),
             Err(HandlerError::Finished)
         );
     }
@@ -167,7 +173,7 @@ fn a_vector_that_is_too_short_finishes_the_handler() {
     let disk = holding(&[1, 2, 3, 4, 5, 6, 7, 8, 9], CORRECT);
     let mut server = Server::new(9, 2, CORRECT);
     server.open(A, 7, 5).unwrap();
-    server.range(&disk, A, (0, 1, 9), false).unwrap();
+    server.range(&disk, A, (0, 1, 9), Timer::Pending).unwrap();
     let ending = server.want(&disk, A, &[0xff]);
     assert!(matches!(ending, Err(HandlerError::InvalidLength(_))));
     assert_eq!(registered(&server), []);
@@ -237,6 +243,18 @@ impl<S: Space> Storage<S> for Unreadable {
     fn reset_intervals(&mut self, _: Option<&S::Peer>, _: Option<u8>) -> Result<u64, StoreError> {
         unreadable()
     }
+    fn other_stamps(&self, _: &S::Address) -> Result<Vec<S::Stamp>, StoreError> {
+        unreadable()
+    }
+    fn epochs(&self) -> Result<Vec<Epoch>, StoreError> {
+        unreadable()
+    }
+    fn epoch_met(&self, _: &S::Peer) -> Result<Option<u64>, StoreError> {
+        unreadable()
+    }
+    fn meet_epoch(&mut self, _: &S::Peer, _: Option<u64>) -> Result<(), StoreError> {
+        unreadable()
+    }
     fn remove_intervals(&mut self, _: &S::Peer, _: u8) -> Result<bool, StoreError> {
         unreadable()
     }
@@ -247,10 +265,10 @@ fn a_storage_that_fails_finishes_the_handler() {
     let failure = || HandlerError::Page(PageError::Store(StoreError::Failed("unreadable".into())));
     let mut server = busy(&two());
     assert_eq!(
-        server.range(&Unreadable, A, (1, 1, 2), false),
+        server.range(&Unreadable, A, (1, 1, 2), Timer::Pending),
         Err(failure())
     );
-    assert_eq!(server.poll(&Unreadable, B, false), Err(failure()));
+    assert_eq!(server.poll(&Unreadable, B, Timer::Pending), Err(failure()));
     assert_eq!(server.want(&Unreadable, C, &[1]), Err(failure()));
     assert_eq!(registered(&server), []);
     let states = server.handlers().map(|(_, handler)| &handler.state);
@@ -268,11 +286,11 @@ fn calls_out_of_turn_change_nothing() {
     let before = server.clone();
     let range = (1, 1, 2);
     for name in [B, C, (9, 9)] {
-        let ranged = server.range(&disk, name, range, false);
+        let ranged = server.range(&disk, name, range, Timer::Pending);
         assert_eq!(ranged, Err(HandlerError::OutOfTurn));
     }
     for name in [A, C, (9, 9)] {
-        let ranged = server.poll(&disk, name, false);
+        let ranged = server.poll(&disk, name, Timer::Pending);
         assert_eq!(ranged, Err(HandlerError::OutOfTurn));
     }
     for name in [A, B, (9, 9)] {
@@ -310,9 +328,9 @@ fn cancelled_handler_returns_canceled_until_forgotten() {
     assert_eq!(server.cancel(8, 1), ended(C));
     assert_eq!(registered(&server), []);
     for _ in 0..2 {
-        let ranged = server.range(&disk, A, (1, 1, 2), false);
+        let ranged = server.range(&disk, A, (1, 1, 2), Timer::Pending);
         assert_eq!(ranged, Err(HandlerError::Canceled));
-        let ranged = server.poll(&disk, B, false);
+        let ranged = server.poll(&disk, B, Timer::Pending);
         assert_eq!(ranged, Err(HandlerError::Canceled));
         let ending = server.want(&disk, C, &[3]);
         assert_eq!(ending, Err(HandlerError::Canceled));
@@ -337,7 +355,7 @@ fn a_handler_of_the_same_key_is_cancelled_and_replaced() {
     };
     assert_eq!(server.open(B, 7, 5), Ok(opened));
     assert_eq!(registered(&server), [(7, 5, B)]);
-    let ranged = server.range(&disk, A, (1, 1, 2), false);
+    let ranged = server.range(&disk, A, (1, 1, 2), Timer::Pending);
     assert_eq!(ranged, Err(HandlerError::Canceled));
     server.forget(A);
     assert_eq!(registered(&server), [(7, 5, B)]);
@@ -367,7 +385,7 @@ fn a_cancel_that_overtook_its_handler_cancels_it() {
     };
     assert_eq!(server.open(A, 7, 5), Ok(opened));
     assert_eq!(registered(&server), []);
-    let ranged = server.range(&disk, A, (1, 1, 2), false);
+    let ranged = server.range(&disk, A, (1, 1, 2), Timer::Pending);
     assert_eq!(ranged, Err(HandlerError::Canceled));
     assert!(server.pending(&7).is_empty());
     assert_eq!(server.open(B, 7, 5), Ok(OPENED));
@@ -443,7 +461,7 @@ fn a_want_that_comes_early_is_kept() {
     server.open(A, 7, 5).unwrap();
     server.early_want(A, Bytes::from_static(&[2]));
     server.early_want(A, Bytes::from_static(&[1]));
-    server.range(&disk, A, (1, 1, 2), false).unwrap();
+    server.range(&disk, A, (1, 1, 2), Timer::Pending).unwrap();
     let early = server.handler(&A).unwrap().early.clone().unwrap();
     let ending = server.want(&disk, A, &early).unwrap();
     assert_eq!(ending.deliveries, [chunk(0x12)]);
@@ -470,8 +488,8 @@ enum Act {
     Put(u8),
     Delete(u8),
     Open(u8, u32),
-    Range(usize, u64, u64, bool),
-    Poll(usize, bool),
+    Range(usize, u64, u64, Timer),
+    Poll(usize, Timer),
     Want(usize, u8),
     Early(usize),
     Broken(usize),
@@ -487,9 +505,9 @@ fn some_act() -> impl Strategy<Value = Act> {
         3 => (0x11u8..0x16).prop_map(Act::Put),
         1 => (0x11u8..0x16).prop_map(Act::Delete),
         6 => (7u8..9, 0u32..3).prop_map(|(peer, ruid)| Act::Open(peer, ruid)),
-        5 => (at(), 0u64..4, prop_oneof![0u64..5, Just(MAX)], any::<bool>())
-            .prop_map(|(at, from, to, idle)| Act::Range(at, from, to, idle)),
-        4 => (at(), any::<bool>()).prop_map(|(at, idle)| Act::Poll(at, idle)),
+        5 => (at(), 0u64..4, prop_oneof![0u64..5, Just(MAX)], timer())
+            .prop_map(|(at, from, to, timer)| Act::Range(at, from, to, timer)),
+        4 => (at(), timer()).prop_map(|(at, timer)| Act::Poll(at, timer)),
         4 => (at(), any::<u8>()).prop_map(|(at, bits)| Act::Want(at, bits)),
         1 => at().prop_map(Act::Early),
         1 => at().prop_map(Act::Broken),
@@ -536,16 +554,18 @@ impl Watched {
             Act::Put(address) => drop(self.disk.put(Mode::Upload, &[chunk(address)])),
             Act::Delete(address) => drop(self.disk.delete(&address)),
             Act::Open(peer, ruid) => self.open(peer, ruid),
-            Act::Range(at, from, to, idle) => {
-                let ranged = self.server.range(&self.disk, name(at), (1, from, to), idle);
+            Act::Range(at, from, to, timer) => {
+                let ranged = self
+                    .server
+                    .range(&self.disk, name(at), (1, from, to), timer);
                 self.check_offer(from, to, ranged);
             }
-            Act::Poll(at, idle) => {
+            Act::Poll(at, timer) => {
                 let range = match self.server.handler(&name(at)).map(|one| &one.state) {
                     Some(HandlerState::Waiting { from, to, .. }) => (*from, *to),
                     _ => (0, 0),
                 };
-                let ranged = self.server.poll(&self.disk, name(at), idle);
+                let ranged = self.server.poll(&self.disk, name(at), timer);
                 self.check_offer(range.0, range.1, ranged);
             }
             Act::Want(at, bits) => self.want(name(at), bits),

@@ -8,13 +8,15 @@ use std::task::{Context, Waker};
 use std::thread;
 
 use common::soak;
+use concord_systems::pullsync::error::Reason;
+use concord_systems::pullsync::message::Protocol;
 use concord_systems::pullsync::shell::{self, Action, Event};
 use concord_systems::pullsync::strategy;
-use concord_systems::pullsync::{Message, Mode, Neighbour, Protocol, Reason, Storage};
+use concord_systems::pullsync::{Message, Mode, Storage};
 
 use crate::small_streams::{
     BIN, LIVE, SmallDriver, SmallReader, SmallShell, SmallSpace, SmallWriter, actions, cancel,
-    canceler, chunk, give, node, open, range, want,
+    canceler, chunk, connect, give, node, open, range, want,
 };
 use crate::tasks::finish;
 
@@ -70,9 +72,9 @@ fn every_cancelled_handler_terminates() {
             assert_eq!(placed.map(|placed| placed.len()), Ok(1));
         }
     });
-    shell.inspect(|node, _| {
-        assert_eq!(node.server().handlers().count(), 0);
-        assert_eq!(node.server().registered().count(), 0);
+    shell.inspect(|process, _| {
+        assert_eq!(process.node().server().handlers().count(), 0);
+        assert_eq!(process.node().server().registered().count(), 0);
     });
     finish(shell.ended());
 }
@@ -124,7 +126,7 @@ fn close_ends_all_routines_and_rejects_new_ones() {
     });
     let late = shell.accepted(1, (1, u32::MAX), Protocol::Cursors);
     assert_eq!(late.err(), Some(shell::Refused));
-    shell.inspect(|node, _| assert_eq!(node.server().handlers().count(), 0));
+    shell.inspect(|process, _| assert_eq!(process.node().server().handlers().count(), 0));
 }
 
 /// The stream's writer is done, and its reader only waits for the peer to close.
@@ -178,14 +180,14 @@ fn drive(
     const PULLER: u8 = 2;
     thread::scope(|scope| {
         while let (Some(event), _) = finish(driver.event()) {
-            let Event::Open { peer, purpose } = event else {
+            let Event::Open(opening) = event else {
                 continue;
             };
             let number = streams.fetch_add(1, Ordering::Relaxed);
             let stream = (PULLER, number);
-            let protocol = purpose.protocol();
+            let protocol = opening.protocol();
             let Ok((ours, theirs)) = puller
-                .opened(peer, purpose, stream, number)
+                .opened(opening, stream, number)
                 .and_then(|ours| Ok((ours, server.accepted(PULLER, stream, protocol)?)))
             else {
                 continue;
@@ -205,12 +207,7 @@ fn puller_receives_chunks_added_concurrently() {
     let streams = AtomicU32::new(0);
     thread::scope(|scope| {
         scope.spawn(|| drive(driver, &puller, &server, &streams));
-        let order = 0;
-        let peers = vec![Neighbour {
-            peer: SERVER,
-            order,
-        }];
-        puller.change(0, peers).expect("the node is open");
+        connect(&puller, SERVER).expect("the node is open");
         for number in 5..CHUNKS {
             server
                 .put(Mode::Upload, vec![chunk(number)])
@@ -233,5 +230,5 @@ fn puller_receives_chunks_added_concurrently() {
         finish(puller.ended());
     });
     finish(server.ended());
-    server.inspect(|node, _| assert_eq!(node.server().handlers().count(), 0));
+    server.inspect(|process, _| assert_eq!(process.node().server().handlers().count(), 0));
 }

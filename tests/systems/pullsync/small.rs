@@ -1,8 +1,11 @@
 //! Nodes whose addresses are numbers: the upper half of an address is its bin.
 
+use concord_systems::pullsync::space::Delivery;
+use concord_systems::pullsync::store::Timer;
 use concord_systems::pullsync::{
-    Chunk, Delivery, Disk, Mode, Small, SmallData, Storage as _, Strategies,
+    Chunk, Disk, Mode, Small, SmallData, Storage as _, StoreError, Strategies,
 };
+use proptest::prelude::*;
 
 pub(crate) const CORRECT: Strategies = Strategies::CORRECT;
 
@@ -35,7 +38,17 @@ pub(crate) fn delivery(chunk: Chunk<Small>) -> Delivery<Small> {
         address: Some(chunk.address),
         data: chunk.data,
         stamp: chunk.stamp,
+        stamps: Vec::new(),
     }
+}
+
+pub(crate) fn timer() -> impl Strategy<Value = Timer> {
+    prop_oneof![Just(Timer::Pending), Just(Timer::Fired)]
+}
+
+/// Says of every chunk that the puller lacks it.
+pub(crate) fn lacks<A>(_: &A) -> Result<bool, StoreError> {
+    Ok(false)
 }
 
 /// A disk to which chunks were uploaded, one after the other.

@@ -5,17 +5,20 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use common::cases;
+use concord_systems::pullsync::error::{ArgumentError, PageError};
 use concord_systems::pullsync::limits::{BINS, MAX};
-use concord_systems::pullsync::store::{Failing, Recording, collect, interval_key};
+use concord_systems::pullsync::store::{
+    Failing, Page, Placed, Recording, Timer, collect, interval_key,
+};
 use concord_systems::pullsync::strategy::Restamped;
 use concord_systems::pullsync::{
-    Address, ArgumentError, Chunk, Disk, IntervalSet, Mode, Page, PageError, Placed, Real, Small,
-    SmallData, Storage, StoreError, Strategies, chunk as bmt,
+    Address, Chunk, Disk, IntervalSet, Mode, Real, Small, SmallData, Storage, StoreError,
+    Strategies, chunk as bmt,
 };
 use proptest::prelude::*;
 use proptest::sample::select;
 
-use crate::small::{CORRECT, chunk, holding, invalid, unstamped};
+use crate::small::{CORRECT, chunk, holding, invalid, timer, unstamped};
 
 fn new_in(bin: u8, bin_id: u64) -> Placed {
     Placed {
@@ -62,13 +65,24 @@ fn the_numbers_of_each_bin_are_dense_from_1() {
 fn an_indexed_chunk_keeps_number_data_and_stamp() {
     let mut disk = holding(&[0x11, 0x12], CORRECT);
     let before = disk.clone();
-    for mode in [Mode::Upload, Mode::Sync, Mode::Cache] {
+    for mode in [Mode::Upload, Mode::Cache] {
         assert_eq!(disk.put(mode, &[invalid(0x12)]).unwrap(), [old_in(1, 2)]);
     }
     for mode in [Mode::Sync, Mode::Cache] {
         assert_eq!(disk.put(mode, &[unstamped(0x12)]).unwrap(), [old_in(1, 2)]);
     }
     assert_eq!(disk, before);
+}
+
+#[test]
+fn a_pulled_lesser_version_moves_the_held_chunk_to_the_next_number() {
+    let mut disk = holding(&[0x11, 0x12], CORRECT);
+    assert_eq!(
+        disk.put(Mode::Sync, &[invalid(0x11)]).unwrap(),
+        [old_in(1, 1)]
+    );
+    assert_eq!(disk.chunk(&0x11).unwrap(), Some(chunk(0x11)));
+    assert_eq!(entries(&disk, 1), [(2, 0x12), (3, 0x11)]);
 }
 
 #[test]
@@ -230,8 +244,8 @@ fn interval_key_is_hex_overlay_and_bin() {
     assert_eq!(interval_key(&Address(peer), -1), format!("{hex}|-1"));
 }
 
-fn page(disk: &Disk<Small>, (from, to): (u64, u64), limit: usize, idle: bool) -> Page<Small> {
-    collect(disk, (1, from, to), limit, idle, &CORRECT).unwrap()
+fn page(disk: &Disk<Small>, (from, to): (u64, u64), limit: usize, timer: Timer) -> Page<Small> {
+    collect(disk, (1, from, to), limit, timer, &CORRECT).unwrap()
 }
 
 fn complete(topmost: u64, addresses: &[u8]) -> Page<Small> {
@@ -242,8 +256,9 @@ fn complete(topmost: u64, addresses: &[u8]) -> Page<Small> {
 #[test]
 fn the_bin_is_checked_before_the_range() {
     let disk = holding(&[0x11], CORRECT);
-    let error =
-        |bin, from, to| collect(&disk, (bin, from, to), 2, false, &CORRECT).expect_err("refused");
+    let error = |bin, from, to| {
+        collect(&disk, (bin, from, to), 2, Timer::Pending, &CORRECT).expect_err("refused")
+    };
     for bin in [-1, 32, 256, i32::MIN, i32::MAX] {
         for (from, to) in [(1, 1), (5, 3), (0, 0)] {
             let refused = ArgumentError::BinOutOfRange(bin);
@@ -259,18 +274,18 @@ fn the_bin_is_checked_before_the_range() {
 #[test]
 fn range_from_0_equals_range_from_1() {
     let disk = holding(&[0x11, 0x12], CORRECT);
-    for idle in [false, true] {
-        assert_eq!(page(&disk, (0, 2), 9, idle), complete(2, &[0x11, 0x12]));
+    for timer in [Timer::Pending, Timer::Fired] {
+        assert_eq!(page(&disk, (0, 2), 9, timer), complete(2, &[0x11, 0x12]));
     }
 }
 
 #[test]
 fn a_full_page_ends_at_its_last_entry() {
     let disk = holding(&[0x11, 0x12, 0x13], CORRECT);
-    for idle in [false, true] {
+    for timer in [Timer::Pending, Timer::Fired] {
         for to in [2, 3, 9, MAX] {
-            assert_eq!(page(&disk, (1, to), 2, idle), complete(2, &[0x11, 0x12]));
-            assert_eq!(page(&disk, (2, to), 1, idle), complete(2, &[0x12]));
+            assert_eq!(page(&disk, (1, to), 2, timer), complete(2, &[0x11, 0x12]));
+            assert_eq!(page(&disk, (2, to), 1, timer), complete(2, &[0x12]));
         }
     }
 }
@@ -281,11 +296,11 @@ fn closed_range_is_complete_despite_deleted_chunks() {
     for address in [0x12, 0x13] {
         disk.delete(&address).unwrap();
     }
-    for idle in [false, true] {
-        assert_eq!(page(&disk, (1, 3), 9, idle), complete(3, &[0x11]));
-        assert_eq!(page(&disk, (2, 3), 9, idle), complete(3, &[]));
-        assert_eq!(page(&disk, (3, 3), 1, idle), complete(3, &[]));
-        assert_eq!(page(&disk, (1, 3), 1, idle), complete(1, &[0x11]));
+    for timer in [Timer::Pending, Timer::Fired] {
+        assert_eq!(page(&disk, (1, 3), 9, timer), complete(3, &[0x11]));
+        assert_eq!(page(&disk, (2, 3), 9, timer), complete(3, &[]));
+        assert_eq!(page(&disk, (3, 3), 1, timer), complete(3, &[]));
+        assert_eq!(page(&disk, (1, 3), 1, timer), complete(1, &[0x11]));
     }
 }
 
@@ -293,11 +308,17 @@ fn closed_range_is_complete_despite_deleted_chunks() {
 fn an_open_range_waits_for_entries_and_then_for_the_timer() {
     let disk = holding(&[0x11, 0x12], CORRECT);
     for to in [3, MAX] {
-        for idle in [false, true] {
-            assert_eq!(page(&disk, (3, to), 9, idle), Page::Waiting { found: 0 });
+        for timer in [Timer::Pending, Timer::Fired] {
+            assert_eq!(page(&disk, (3, to), 9, timer), Page::Waiting { found: 0 });
         }
-        assert_eq!(page(&disk, (1, to), 9, false), Page::Waiting { found: 2 });
-        assert_eq!(page(&disk, (1, to), 9, true), complete(2, &[0x11, 0x12]));
+        assert_eq!(
+            page(&disk, (1, to), 9, Timer::Pending),
+            Page::Waiting { found: 2 }
+        );
+        assert_eq!(
+            page(&disk, (1, to), 9, Timer::Fired),
+            complete(2, &[0x11, 0x12])
+        );
     }
 }
 
@@ -371,7 +392,7 @@ fn injected_failure_occurs_once_and_changes_nothing() {
     assert_eq!(recorder.act(put), (Ok(vec![new_in(1, 1)]), 1));
 
     recorder.failing.set(Some(Failing::Scan));
-    let live = |to: &mut Recording<'_, Small>| collect(to, (1, 1, MAX), 9, true, &CORRECT);
+    let live = |to: &mut Recording<'_, Small>| collect(to, (1, 1, MAX), 9, Timer::Fired, &CORRECT);
     assert!(matches!(recorder.act(live), (Err(PageError::Store(_)), 0)));
     assert_eq!(recorder.act(live), (Ok(complete(1, &[0x11])), 0));
 }
@@ -433,11 +454,22 @@ impl Slow {
             Mode::Upload | Mode::Sync => self.numbers.contains_key(&address),
         };
         let number = self.numbers.get(&address).copied();
-        let restamps = exists && mode == Mode::Upload && self.held[&address].stamp != chunk.stamp;
-        if !exists || restamps {
-            self.held.insert(address, chunk.clone());
+        let mut next = chunk.clone();
+        let mut changes = !exists;
+        if exists && mode != Mode::Cache {
+            let held = &self.held[&address];
+            if held.data == SmallData::Valid {
+                next.data = SmallData::Valid;
+            }
+            if mode == Mode::Sync {
+                next.stamp = held.stamp;
+            }
+            changes = next != *held || mode == Mode::Sync && chunk.data != held.data;
         }
-        if (!exists && mode != Mode::Cache) || restamps {
+        if changes {
+            self.held.insert(address, next);
+        }
+        if changes && mode != Mode::Cache {
             let assigned = self.assigned.entry(bin).or_default();
             assigned.push(address);
             self.numbers.insert(address, assigned.len() as u64);
@@ -472,7 +504,17 @@ fn agrees_with_the_definition(acts: &[Act]) -> (Disk<Small>, Slow) {
                 let (placed, _) = recorder.act(|to| to.put(mode, &chunks));
                 assert_eq!(placed.is_err(), fails);
                 if let Ok(placed) = placed {
-                    let expected: Vec<_> = chunks.iter().map(|one| slow.put(mode, one)).collect();
+                    let mut expected = Vec::new();
+                    for version in chunks.chunk_by(|one, next| {
+                        mode == Mode::Sync && (one.address, one.data) == (next.address, next.data)
+                    }) {
+                        let first = slow.put(mode, &version[0]);
+                        expected.push(first);
+                        expected.extend(version[1..].iter().map(|_| Placed {
+                            exists: true,
+                            ..first
+                        }));
+                    }
                     assert_eq!(placed, expected);
                 }
             }
@@ -539,6 +581,8 @@ proptest! {
         let mut chunks = chunks;
         chunks.sort_by_key(|chunk| chunk.address);
         chunks.dedup_by_key(|chunk| chunk.address);
+        // Pulled chunks are valid. A lesser version would get a new ID each time.
+        chunks.retain(|chunk| mode == Mode::Upload || chunk.data == SmallData::Valid);
         let (mut disk, _) = agrees_with_the_definition(&acts);
         let first = disk.put(mode, &chunks).unwrap();
         let before = disk.clone();
@@ -564,7 +608,7 @@ proptest! {
     fn page_contains_surviving_chunks_up_to_topmost(
         acts in prop::collection::vec(some_act(), 0..30),
         from in 0u64..8, length in prop_oneof![0u64..6, Just(MAX - 8)],
-        limit in 1usize..4, idle: bool,
+        limit in 1usize..4, timer in timer(),
     ) {
         let (disk, slow) = agrees_with_the_definition(&acts);
         let to = (from + length).max(1);
@@ -573,16 +617,16 @@ proptest! {
             entries.filter(|(id, _)| (from..=to).contains(id)).map(|(_, address)| address).collect()
         };
         let closed = to <= slow.cursors()[1];
-        match page(&disk, (from, to), limit, idle) {
+        match page(&disk, (from, to), limit, timer) {
             Page::Complete { topmost, addresses } => {
                 prop_assert!(from <= topmost && topmost <= to && topmost != MAX);
                 prop_assert!(topmost <= slow.cursors()[1]);
                 prop_assert!(addresses.len() <= limit);
                 prop_assert_eq!(&addresses, &inside(topmost));
-                prop_assert!(closed || idle || addresses.len() == limit);
+                prop_assert!(closed || timer == Timer::Fired || addresses.len() == limit);
             }
             Page::Waiting { found } => {
-                prop_assert!(!closed && found < limit && (found == 0 || !idle));
+                prop_assert!(!closed && found < limit && (found == 0 || timer == Timer::Pending));
                 prop_assert_eq!(found, inside(to).len());
             }
         }

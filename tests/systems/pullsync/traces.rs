@@ -14,7 +14,7 @@ mod values;
 use std::io::Cursor;
 
 use common::notation;
-use concord_systems::pullsync::trace::replay;
+use concord_systems::pullsync::replay::replay;
 use concord_systems::replay::Replayed;
 use serde_json::{Value, json};
 

@@ -1,16 +1,17 @@
-//! The merging of versions, and the annex that carries them (spec 3.4 and 6).
+//! The merging of versions, and the fields that carry them (spec 3.4 and 6).
 
 use bytes::Bytes;
 use common::cases;
-use concord_systems::pullsync::wire::{Kind, Message, Reader, frame_with};
+use concord_systems::pullsync::wire::{Kind, Message, Reader, frame};
 use concord_systems::pullsync::{
-    self, Address, Annex, Batches, Chunk, Disk, Input, Mode, Node, Output, Real, Settings,
-    Storage as _, StoreError, Strategies, chunk,
+    self, Address, Batches, Chunk, Disk, Input, Mode, Node, Output, Real, Settings, Storage as _,
+    StoreError, Strategies, chunk,
 };
 use fuzzer::Fuzzer;
 use proptest::prelude::*;
 
 use crate::chunks::owned::Owner;
+use crate::wire::peer;
 
 const OVERLAY: Address = Address([0; 32]);
 
@@ -29,7 +30,7 @@ fn signed(payload: u8, batch: u8, serial: u8) -> Chunk<Real> {
 }
 
 fn node(max_page: usize) -> Node<Real> {
-    Node::with_versions(Settings {
+    Node::new(Settings {
         overlay: OVERLAY,
         bins: 32,
         max_page,
@@ -55,7 +56,7 @@ fn upload(disk: &mut Disk<Real>, chunks: &[Chunk<Real>]) -> Result<(), StoreErro
 /// Returns the data and the sorted stamps that a new disk holds after it has pulled these chunks of one address.
 fn pulled(chunks: &[Chunk<Real>]) -> (Bytes, Vec<Bytes>) {
     let mut disk = Disk::of(OVERLAY);
-    disk.merge(Mode::Sync, chunks).unwrap();
+    disk.put(Mode::Sync, chunks).unwrap();
     let held = disk.chunk(&chunks[0].address).unwrap().unwrap();
     let mut stamps = disk.other_stamps(&held.address).unwrap();
     stamps.push(held.stamp);
@@ -137,12 +138,9 @@ fn largest_offer_and_delivery_fit_into_a_message() {
     let offer = Message::Offer {
         topmost: u64::MAX,
         hashes: vec![1; 32 * page].into(),
-    };
-    let annex = Annex {
         fingerprints: vec![u64::MAX; page],
-        stamps: Vec::new(),
     };
-    frame_with(&offer, &annex).unwrap();
+    frame(&offer).unwrap();
 
     let data = Bytes::from(vec![1; 4201]);
     let chunks = (0..1_400_u16).map(|batch| Chunk {
@@ -151,43 +149,57 @@ fn largest_offer_and_delivery_fit_into_a_message() {
         stamp: [&batch.to_be_bytes()[..], &[0; 95]].concat().into(),
     });
     let (data, mut stamps) = pulled(&Vec::from_iter(chunks));
-    let delivery = pullsync::Message::Delivery(pullsync::Delivery {
+    let delivery = pullsync::Message::Delivery(pullsync::space::Delivery {
         address: Some(OVERLAY),
         data,
         stamp: stamps.remove(0),
-    });
-    let annex = Annex {
-        fingerprints: Vec::new(),
         stamps,
-    };
-    frame_with(&Message::untyped(delivery), &annex).unwrap();
+    });
+    frame(&Message::untyped(delivery)).unwrap();
 }
 
 #[test]
-fn fuzz_annexes_round_trip_and_earlier_readers_skip_them() {
-    for kind in [Kind::Offer, Kind::Delivery] {
-        let mut annex = Annex::default();
-        match kind {
-            Kind::Offer => annex.fingerprints = vec![0, 7, u64::MAX],
-            _ => annex.stamps = vec![stamp(1, 2), stamp(3, 4)],
-        }
-        let reader = |bytes: &[u8]| {
+fn fuzz_fingerprints_and_stamps_round_trip_and_upstream_skips_them() {
+    let offer = Message::Offer {
+        topmost: 0,
+        hashes: Bytes::new(),
+        fingerprints: vec![0, 7, u64::MAX],
+    };
+    let delivery = Message::Delivery {
+        address: Bytes::new(),
+        data: Bytes::new(),
+        stamp: Bytes::new(),
+        stamps: vec![stamp(1, 2), stamp(3, 4)],
+    };
+    for message in [offer, delivery] {
+        let kind = message.kind();
+        let read = |bytes: &[u8]| {
             let mut reader = Reader::default();
             reader.push(bytes);
-            reader
+            reader.next(kind)
         };
-        let message = Message::decode(kind, Bytes::new()).unwrap();
-        let sample = frame_with(&message, &annex).unwrap();
-        assert_eq!(reader(&sample).next_with(kind), Ok(Some((message, annex))));
+        let sample = frame(&message).unwrap();
+        assert_eq!(read(&sample), Ok(Some(message)));
         Fuzzer::new([sample.to_vec()]).run(|bytes| {
-            let Ok(Some((message, annex))) = reader(bytes).next_with(kind) else {
+            let Ok(Some(message)) = read(bytes) else {
                 return false;
             };
-            assert_eq!(reader(bytes).next(kind), Ok(Some(message.clone())));
-            if let Ok(again) = frame_with(&message, &annex) {
-                assert_eq!(reader(&again).next_with(kind), Ok(Some((message, annex))));
+            let theirs = peer::decode(kind, &message.encode()).unwrap();
+            assert_eq!(theirs, peer::understood(message.clone()));
+            if let Ok(again) = frame(&message) {
+                assert_eq!(read(&again), Ok(Some(message)));
             }
             true
         });
     }
+}
+
+#[test]
+fn invalid_fingerprints_are_skipped_together() {
+    // Field 15 as the varint 1, as an unterminated packed varint, and as the varint 2.
+    let body = Bytes::from_static(&[0x78, 1, 0x7a, 1, 0x80, 0x78, 2]);
+    assert_eq!(
+        Message::decode(Kind::Offer, body),
+        Message::decode(Kind::Offer, Bytes::new())
+    );
 }

@@ -1,8 +1,8 @@
 //! Formats the states of a chain's nodes for counterexamples.
 
-use concord_systems::pullsync::{
-    Disk, Handler, HandlerState, Mode, Server, Storage as _, Worker, Write,
-};
+use concord_systems::pullsync::puller::Worker;
+use concord_systems::pullsync::server::{Handler, HandlerState, Server};
+use concord_systems::pullsync::{Disk, Mode, Storage as _, Write};
 use serde_json::Value;
 
 use super::history::{has_valid_stamp, is_indexed, is_stamped, worker};

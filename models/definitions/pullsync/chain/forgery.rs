@@ -1,6 +1,7 @@
 //! The damaged and forged messages that may replace a real message in the chain models.
 
-use concord_systems::pullsync::{Message, Protocol as Streams, SmallData};
+use concord_systems::pullsync::message::Protocol as Streams;
+use concord_systems::pullsync::{Message, SmallData};
 
 use super::protocol::{End, FOREIGN, LIVE, Part};
 
@@ -90,10 +91,20 @@ fn forge(kind: Forgery, message: &Message<super::Ids>) -> Option<Message<super::
     match (kind, &mut message) {
         (Forgery::RepeatedHash, Message::Offer { hashes, .. }) => hashes.push(*hashes.first()?),
         (Forgery::ZeroHash, Message::Offer { hashes, .. }) => *hashes.first_mut()? = 0,
-        (Forgery::TopmostBelow, Message::Offer { topmost, hashes }) if !hashes.is_empty() => {
+        (
+            Forgery::TopmostBelow,
+            Message::Offer {
+                topmost, hashes, ..
+            },
+        ) if !hashes.is_empty() => {
             *topmost = 0;
         }
-        (Forgery::TopmostAbove, Message::Offer { topmost, hashes }) if !hashes.is_empty() => {
+        (
+            Forgery::TopmostAbove,
+            Message::Offer {
+                topmost, hashes, ..
+            },
+        ) if !hashes.is_empty() => {
             *topmost = topmost.saturating_add(3);
         }
         (Forgery::TopmostMax, Message::Offer { topmost, .. }) => *topmost = u64::MAX,

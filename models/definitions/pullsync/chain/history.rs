@@ -1,9 +1,11 @@
 //! History variables of the chain models, and the properties that are checked on single steps.
 
 use concord_systems::map::FlatMap;
+use concord_systems::pullsync::message::Protocol as Streams;
+use concord_systems::pullsync::puller::{Worker, WorkerState};
+use concord_systems::pullsync::server::{Handler, HandlerState, Server};
 use concord_systems::pullsync::{
-    Chunk, Disk, Handler, HandlerState, IntervalSet, Message, Mode, Protocol as Streams, Server,
-    SmallData, Storage as _, Worker, WorkerState, Write,
+    Chunk, Disk, IntervalSet, Message, Mode, SmallData, Storage as _, Write,
 };
 use serde::Serialize;
 
@@ -476,7 +478,10 @@ impl<'a, 'b> Step<'a, 'b> {
             }
         }
         for (part, message) in sent(self.seen) {
-            let Message::Offer { topmost, hashes } = message else {
+            let Message::Offer {
+                topmost, hashes, ..
+            } = message
+            else {
                 continue;
             };
             let Some((from, to)) = self.asked(part.stream) else {

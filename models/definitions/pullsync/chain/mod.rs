@@ -13,10 +13,11 @@ mod view;
 
 use std::sync::Arc;
 
+use concord_systems::pullsync::puller::Worker;
 use concord_systems::pullsync::store::Failing;
-use concord_systems::pullsync::{Chunk, Mode, Settings, SmallData, Strategies, Worker, limits};
+use concord_systems::pullsync::{Chunk, Mode, Settings, SmallData, Strategies, limits};
 
-use super::WITHOUT_VERSIONS;
+use super::ONE_VERSION;
 use crate::assumptions::no_duplicate;
 use crate::check::Check;
 use crate::checker::{Checkable, claims};
@@ -138,7 +139,7 @@ fn declared(cluster: Cluster) -> Check<Cluster> {
     Check::precompiled(cluster)
         .documented(properties)
         .all_assume(assumption)
-        .restriction(WITHOUT_VERSIONS)
+        .restriction(ONE_VERSION)
         .parameter_fn(
             "replicas",
             |cluster| cluster.bounds.replicas as u64,

@@ -1,8 +1,9 @@
 //! Properties of pullsync on a chain (spec 10).
 
 use concord_systems::map::FlatSet;
+use concord_systems::pullsync::puller::{Worker, WorkerState};
 use concord_systems::pullsync::store::Failing;
-use concord_systems::pullsync::{Disk, IntervalSet, Worker, WorkerState};
+use concord_systems::pullsync::{Disk, IntervalSet};
 
 use crate::assumptions::{no_backup, no_cut_link, no_death, no_disk_loss};
 use crate::checker::{Fairness, Stated};
@@ -58,9 +59,14 @@ fn applies(cluster: &Cluster, property: &str) -> bool {
 }
 
 /// Returns whether a live worker can overtake a historical one. Only the chains about replication upload the chunk
-/// that this takes.
+/// that this takes. Timers wait for all messages, so the live page must fill up, or a failure must hold up the other
+/// worker.
 fn seals_out_of_order(cluster: &Cluster) -> bool {
-    cluster.protocol.claimed.contains(&"eventual_replication")
+    let uploads = workload(cluster).filter(|call| matches!(call, Call::Put(..)));
+    let fills_page = uploads.count() >= cluster.protocol.settings[0].max_page;
+    let has_failure = cluster.bounds.faults.damages > 0
+        || workload(cluster).any(|call| matches!(call, Call::Expire(_) | Call::Refuse(_)));
+    cluster.protocol.claimed.contains(&"eventual_replication") && (fills_page || has_failure)
 }
 
 /// Returns the properties that the specification names.

@@ -4,10 +4,13 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use concord_systems::machine::Machine as _;
+use concord_systems::pullsync::error::Reason;
+use concord_systems::pullsync::message::{Protocol as Streams, Purpose};
+use concord_systems::pullsync::puller::Worker;
+use concord_systems::pullsync::server::HandlerState;
 use concord_systems::pullsync::store::Failing;
 use concord_systems::pullsync::{
-    Chunk, Disk, HandlerState, Input, Message, Mode, Neighbour, Output, Protocol as Streams,
-    Purpose, Reason, Settings, Small, State, Worker, Write,
+    Chunk, Disk, Input, Message, Mode, Neighbour, Output, Settings, Small, State, Write,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -46,7 +49,7 @@ pub struct Chain {
     pub held: Vec<(usize, Mode, Chunk<Ids>)>,
     /// The kinds of forgery that may replace a message in flight.
     pub forgeries: &'static [Forgery],
-    /// Whether stores keep epochs. Without them, nodes behave as in an earlier release.
+    /// Whether stores keep epochs. Without them, a lost store is detected by its cursors alone, as upstream's is.
     pub epochs: bool,
     /// The names of the properties that some variant violates. The others are checked too.
     pub claimed: Vec<&'static str>,

@@ -2,7 +2,8 @@
 
 use std::fmt::Write as _;
 
-use concord_systems::pullsync::{Message, Mode, SmallData, Worker};
+use concord_systems::pullsync::puller::Worker;
+use concord_systems::pullsync::{Message, Mode, SmallData};
 
 use super::Ids;
 use super::protocol::{Body, CANCEL, Call, End, FETCH, FOREIGN, LIVE, Packet, Stream};
@@ -73,7 +74,9 @@ pub(super) fn message_text(message: &Message<Ids>) -> String {
         Message::Ruid { ruid } => format!("ruid {}", self::ruid(*ruid)),
         Message::GetRange { bin, from, to } if *to == u64::MAX => format!("get {bin}:{from}.."),
         Message::GetRange { bin, from, to } => format!("get {bin}:{from}..={to}"),
-        Message::Offer { topmost, hashes } => format!("offer {} up to {topmost}", names(hashes)),
+        Message::Offer {
+            topmost, hashes, ..
+        } => format!("offer {} up to {topmost}", names(hashes)),
         Message::Want { bit_vector } => format!("want {:b}", bit_vector.first().unwrap_or(&0)),
         Message::Delivery(delivery) => match delivery.address {
             Some(address) => format!("chunk {}", name(address)),

@@ -58,7 +58,9 @@ pub(super) fn message(model: &Stream, message: &Message) -> String {
     match message {
         Message::Ruid { ruid } => format!("ruid {ruid}"),
         Message::GetRange { bin, from, to } => format!("get {bin}:{from}..={to}"),
-        Message::Offer { topmost, hashes } => {
+        Message::Offer {
+            topmost, hashes, ..
+        } => {
             let names = hashes.chunks(HASH_SIZE).map(|hash| chunk(model, hash));
             format!("offer {} up to {topmost}", braced(names))
         }

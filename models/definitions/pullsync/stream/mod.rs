@@ -10,8 +10,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use concord_systems::pullsync::limits::{HASH_SIZE, MAX_MESSAGE, STAMP_SIZE};
+use concord_systems::pullsync::server::Server;
 use concord_systems::pullsync::{
-    Address, Batches, Chunk, Disk, Real, Server, Storage as _, Strategies, chunk, wire,
+    Address, Batches, Chunk, Disk, Real, Storage as _, Strategies, chunk, wire,
 };
 use serde::{Deserialize, Serialize};
 use stateright::Model;
@@ -248,7 +249,7 @@ impl Checkable for Stream {
     fn restrictions(&self, _: &dyn Fn(&str) -> bool) -> Vec<String> {
         vec![
             "reads end only next to the boundaries of a frame's length and body".to_owned(),
-            super::WITHOUT_VERSIONS.to_owned(),
+            super::ONE_VERSION.to_owned(),
         ]
     }
 

@@ -1,10 +1,12 @@
 //! The puller and the server of the stream model. Each feeds the system's real code from a real frame reader.
 
+use concord_systems::pullsync::bits::BitVector;
+use concord_systems::pullsync::exchange::Exchange;
+use concord_systems::pullsync::server::{HandlerState, Ranged, Server};
+use concord_systems::pullsync::space::Delivery;
+use concord_systems::pullsync::store::Timer;
 use concord_systems::pullsync::wire::{Kind, Message as Written, Reader, faulty};
-use concord_systems::pullsync::{
-    Address, BitVector, Chunk, Delivery, Disk, Exchange, HandlerState, Message, Mode, Ranged, Real,
-    Server, Storage as _,
-};
+use concord_systems::pullsync::{Address, Chunk, Disk, Message, Mode, Real, Storage as _};
 use serde::Serialize;
 
 use super::pipe::{Ending, Pipe};
@@ -207,7 +209,12 @@ impl Client {
     fn delivered(&mut self, delivery: Delivery<Real>, model: &Stream) -> Option<()> {
         let exchange = self.exchange.as_mut()?;
         let taken = exchange
-            .delivery(delivery, &model.batches, &model.how)
+            .delivery(
+                delivery,
+                |address| self.disk.has(address),
+                &model.batches,
+                &model.how,
+            )
             .ok()?;
         if let Some(complete) = taken.complete {
             self.store(&complete.kept)?;
@@ -232,7 +239,9 @@ impl Side for Client {
 
     fn take(&mut self, message: Message<Real>, up: &mut Pipe, model: &Stream) -> Option<()> {
         match message {
-            Message::Offer { topmost, hashes } => self.offered((topmost, &hashes), up, model)?,
+            Message::Offer {
+                topmost, hashes, ..
+            } => self.offered((topmost, &hashes), up, model)?,
             Message::Delivery(delivery) => self.delivered(delivery, model)?,
             _ => return None,
         }
@@ -250,6 +259,15 @@ impl Side for Client {
             .map(|exchange| exchange.broken().kept);
         self.store(&kept.unwrap_or_default())
             .expect("a disk that is a value never fails");
+    }
+}
+
+/// Returns an offer without fingerprints, whose bytes would only add positions at which to cut the stream.
+fn offer(topmost: u64, hashes: Vec<Address>) -> Message<Real> {
+    Message::Offer {
+        topmost,
+        hashes,
+        fingerprints: Vec::new(),
     }
 }
 
@@ -283,7 +301,7 @@ impl Serving {
         let put = self.disk.put(Mode::Upload, &[chunk]);
         put.expect("a disk that is a value never fails");
         if let Some(HandlerState::Waiting { .. }) = self.state() {
-            let ranged = self.server.poll(&self.disk, STREAM, false);
+            let ranged = self.server.poll(&self.disk, STREAM, Timer::Pending);
             let (up, down) = pipes;
             if ranged
                 .ok()
@@ -310,12 +328,12 @@ impl Serving {
             Ranged::Waiting { .. } => Some(()),
             Ranged::Empty { topmost } => {
                 let hashes = Vec::new();
-                write(down, Message::Offer { topmost, hashes }, model)?;
+                write(down, offer(topmost, hashes), model)?;
                 self.finish(down);
                 Some(())
             }
             Ranged::Offered { topmost, hashes } => {
-                write(down, Message::Offer { topmost, hashes }, model)?;
+                write(down, offer(topmost, hashes), model)?;
                 let early = self.server.handler(&STREAM)?.early.clone();
                 early.map_or(Some(()), |want| self.deliver(&want, down, model))
             }
@@ -325,12 +343,7 @@ impl Serving {
     fn deliver(&mut self, bit_vector: &[u8], down: &mut Pipe, model: &Stream) -> Option<()> {
         let ending = self.server.want(&self.disk, STREAM, bit_vector).ok()?;
         for chunk in ending.deliveries {
-            let delivery = Delivery {
-                address: Some(chunk.address),
-                data: chunk.data,
-                stamp: chunk.stamp,
-            };
-            write(down, Message::Delivery(delivery), model)?;
+            write(down, Message::Delivery(chunk.into()), model)?;
         }
         self.finish(down);
         Some(())
@@ -366,7 +379,10 @@ impl Side for Serving {
             }
             Message::GetRange { bin, from, to } => {
                 let range = (bin, from, to);
-                let ranged = self.server.range(&self.disk, STREAM, range, false).ok()?;
+                let ranged = self
+                    .server
+                    .range(&self.disk, STREAM, range, Timer::Pending)
+                    .ok()?;
                 self.answer(ranged, down, model)
             }
             Message::Want { bit_vector } => match self.state()? {

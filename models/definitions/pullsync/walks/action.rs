@@ -2,8 +2,11 @@
 
 use std::fmt::{self, Display};
 
+use concord_systems::pullsync::Mode;
 use concord_systems::pullsync::limits::EPOCHS;
-use concord_systems::pullsync::{Mode, Purpose, Worker};
+use concord_systems::pullsync::message::Purpose;
+use concord_systems::pullsync::process::Opener;
+use concord_systems::pullsync::puller::Worker;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::letter;
@@ -18,7 +21,6 @@ pub(super) const KINDS: &[(&str, u32)] = &[
     ("dial", 100),
     ("identify", 500),
     ("notice", 300),
-    ("search", 200),
     ("idle", 200),
     ("retry", 100),
     ("early_retry", 100),
@@ -35,7 +37,6 @@ pub(super) const KINDS: &[(&str, u32)] = &[
     ("backup", 50),
     ("restart", 35),
     ("many_restarts", 4),
-    ("upgrade", 60),
     ("restore", 50),
     ("lose_store", 20),
     ("salvage", 25),
@@ -72,8 +73,6 @@ pub(super) enum Action {
     /// A connection on which only the first node has identified its peer so far.
     Dial(u8, u8),
     Identify(u8, u8),
-    /// The retry of a page that a repair has failed to fetch.
-    Search(u8, u8),
     Stall(u8, u8),
     Disconnect(u8, u8),
     Notice(u8, u8),
@@ -150,7 +149,6 @@ pub(super) enum Restart {
     Often,
     AcceptBatch,
     SwapBatch,
-    Upgrade,
     Backup,
     Restore,
     LoseStore,
@@ -243,19 +241,22 @@ pub(super) struct Lane(pub(super) u8);
 
 impl Lane {
     const FETCH: Self = Lane(0);
-    const CANCEL: Self = Lane(1);
-    pub(super) const REPAIR: Self = Lane(14);
+    pub(super) const CANCEL: Self = Lane(1);
+    const REPAIR: Self = Lane(14);
     pub(super) const FOREIGN: Self = Lane(15);
 
     pub(super) fn has_worker(self) -> bool {
         (Lane::CANCEL.0 + 1..Lane::REPAIR.0).contains(&self.0)
     }
 
-    pub(super) fn of(purpose: Purpose) -> Self {
-        match purpose {
-            Purpose::Fetch => Lane::FETCH,
-            Purpose::Cancel { .. } => Lane::CANCEL,
-            Purpose::Pull { bin, worker, .. } => Lane(2 * bin + u8::from(worker == Worker::Live)),
+    pub(super) fn of(opener: Opener) -> Self {
+        match opener {
+            Opener::Repair => Lane::REPAIR,
+            Opener::Node(Purpose::Fetch) => Lane::FETCH,
+            Opener::Node(Purpose::Cancel { .. }) => Lane::CANCEL,
+            Opener::Node(Purpose::Pull { bin, worker, .. }) => {
+                Lane(2 * bin + u8::from(worker == Worker::Live))
+            }
         }
     }
 }
@@ -284,7 +285,6 @@ impl Action {
             Action::Restart(_, Restart::Restore) => "restore",
             Action::Restart(_, Restart::LoseStore | Restart::Rebuild) => "lose_store",
             Action::Restart(_, Restart::Salvage(_)) => "salvage",
-            Action::Restart(_, Restart::Upgrade) => "upgrade",
             Action::Restart(..) => "restart",
             Action::Focus(_) => "focus",
             Action::Reopen(_) => "reopen",
@@ -300,7 +300,6 @@ impl Action {
             Action::Connect(..) => "connect",
             Action::Dial(..) => "dial",
             Action::Identify(..) => "identify",
-            Action::Search(..) => "search",
             Action::Stall(..) => "stall",
             Action::Disconnect(..) => "disconnect",
             Action::Notice(..) => "notice",
@@ -330,7 +329,6 @@ impl Action {
             | Connect(node, peer)
             | Dial(node, peer)
             | Identify(node, peer)
-            | Search(node, peer)
             | Stall(node, peer)
             | Disconnect(node, peer)
             | Notice(node, peer)
@@ -380,7 +378,6 @@ impl Display for Action {
             Action::Connect(..) => write!(f, "{node} and {peer} connect"),
             Action::Dial(..) => write!(f, "{node} connects to {peer}, and identifies it first"),
             Action::Identify(..) => write!(f, "{node} identifies the process of {peer}"),
-            Action::Search(..) => write!(f, "{node} retries its search for lost chunks at {peer}"),
             Action::Stall(..) => write!(f, "{node} stops delivering chunks to {peer}"),
             Action::Disconnect(..) => write!(f, "the connection of {node} and {peer} breaks"),
             Action::Notice(..) => write!(f, "{node} notices that {peer} is gone"),
@@ -441,7 +438,6 @@ impl Display for Restart {
             Restart::Often => return write!(f, "restarts {} times", Restart::OFTEN),
             Restart::AcceptBatch => "restarts, and accepts the foreign batch",
             Restart::SwapBatch => "restarts, and accepts another batch in place of its second",
-            Restart::Upgrade => "restarts with the current release",
             Restart::Backup => "shuts down, is backed up, and restarts",
             Restart::Restore => "restarts from its backup",
             Restart::LoseStore => "restarts with an empty store",

@@ -7,7 +7,6 @@ use serde_json::Value;
 
 use super::Cluster;
 use super::action::{Action, Call, Fault, Operation, Pick, Restart};
-use super::host::Release;
 use crate::checker::Checkable;
 use crate::lockstep::{self, Comparison, Pair, SeededBug};
 use crate::registry::Precompiled;
@@ -116,10 +115,7 @@ impl Pair for Bins {
     const RESTRICTIONS: &'static [&'static str] = &["packets arrive in one fixed order"];
 
     fn new(_: &str, trusts_snapshots: bool) -> Self {
-        let cluster = Cluster {
-            trusts_snapshots,
-            ..Cluster::new(2, 40, 2, Release::Current)
-        };
+        let cluster = Cluster::new(2, 40, 2, trusts_snapshots.then_some("snapshot_trusted"));
         let mut bins = Bins {
             history: String::new(),
             cluster,

@@ -6,7 +6,6 @@ use super::Cluster;
 use super::action::{
     Action, Call, Damage, Fault, Focus, Loss, Operation, Pick, Publication, Request, Restart,
 };
-use super::host::Release;
 use super::network::Packet;
 use super::space::{BINS, FOREIGN_BATCH};
 
@@ -106,7 +105,7 @@ impl Cluster {
         }
         actions.extend(
             (0..BINS)
-                .filter(|depth| *depth != host.topology.depth())
+                .filter(|depth| *depth != host.process.depth())
                 .map(|depth| call(&Call::Depth(depth))),
         );
         actions.extend(
@@ -114,13 +113,6 @@ impl Cluster {
                 .map(|restart| Action::Restart(node, restart)),
         );
         let mut list = |action, is_enabled: bool| actions.extend(is_enabled.then_some(action));
-        list(
-            Action::Restart(node, Upgrade),
-            matches!(
-                host.release,
-                Release::WithoutEpochs | Release::WithoutVersions
-            ),
-        );
         list(call(&Call::Mend), host.store.damage.is_some());
         list(Action::Restart(node, Restore), host.backup.is_some());
         list(
@@ -142,14 +134,17 @@ impl Cluster {
 
     fn list_timers(&self, node: u8, is_silent: bool, actions: &mut Vec<Action>) {
         let host = self.host(node);
-        let has_retries = host.core.has_retries();
-        let mut streams = host.core.exchanges().map(|(stream, _)| stream);
-        let is_silent = is_silent && !streams.any(|stream| host.core.is_deferred(stream));
+        let has_retries = host.process.has_retries();
+        let mut streams = host.core().exchanges().map(|(stream, _)| stream);
+        let is_silent = is_silent && !streams.any(|stream| host.core().is_deferred(stream));
         let is_futile = self.futile_retries[usize::from(node)] == MAX_FUTILE_RETRIES;
         let mut list = |action, is_enabled: bool| actions.extend(is_enabled.then_some(action));
-        list(Action::Reopen(node), host.core.server().is_closed());
+        list(Action::Reopen(node), host.core().server().is_closed());
         list(Action::Idle(node), self.timer(node).is_some());
-        list(Action::Expire(node), host.core.exchanges().next().is_some());
+        list(
+            Action::Expire(node),
+            host.core().exchanges().next().is_some(),
+        );
         list(Action::Retry(node), has_retries && is_silent && !is_futile);
         list(Action::EarlyRetry(node), has_retries && !is_silent);
     }
@@ -193,10 +188,6 @@ impl Cluster {
             link.is_connected && !link.is_stalled && self.hosts.len() > 2,
         );
         list(Action::Notice(from, to), !link.lingering.is_empty());
-        list(
-            Action::Search(from, to),
-            (link.search.as_ref()).is_some_and(|searching| searching.stream.is_none()),
-        );
         list(
             Action::Refuse(from, to),
             link.packets.iter().any(Packet::is_open),

@@ -1,8 +1,9 @@
 //! The oracle for one outgoing exchange (spec 7).
 
-use concord_systems::pullsync::{
-    Chunk, Exchanged, Message, Mode, Output, Purpose, Range, Reason, Worker,
-};
+use concord_systems::pullsync::error::Reason;
+use concord_systems::pullsync::message::{Exchanged, Purpose};
+use concord_systems::pullsync::puller::{Range, Worker};
+use concord_systems::pullsync::{Chunk, Message, Mode, Output};
 
 use super::host::Observed;
 use super::properties::{CANCELS_FAILURES, EXCHANGE_OUTCOME};
@@ -53,9 +54,9 @@ pub(super) struct Choices<'a> {
 }
 
 impl<'a> Choices<'a> {
-    pub(super) fn new(own: u32, outputs: &'a [Output<Names>], store: &Store) -> Self {
+    pub(super) fn new(own: u32, outputs: &'a [Output<Names>]) -> Self {
         let mut choices = Choices::default();
-        for output in outputs.iter().filter(|_| store.has_versions) {
+        for output in outputs {
             match output {
                 Output::Arm { stream } if *stream == own => choices.is_deferred = true,
                 Output::Send {
@@ -87,13 +88,17 @@ impl Outgoing {
     pub(super) fn receive(
         &mut self,
         message: &Message<Names>,
-        other_stamps: &[u8],
         choices: &Choices<'_>,
         store: &Store,
     ) -> Option<Message<Names>> {
         let mut reply = None;
         match (message, self.topmost) {
-            (Message::Offer { topmost, hashes }, None) if self.deferred.is_none() => {
+            (
+                Message::Offer {
+                    topmost, hashes, ..
+                },
+                None,
+            ) if self.deferred.is_none() => {
                 if choices.is_deferred {
                     self.deferred = Some((*topmost, hashes.clone()));
                     return None;
@@ -108,10 +113,10 @@ impl Outgoing {
                 }
             }
             (Message::Delivery(delivery), Some(_)) => {
-                let mut stamps = [&[delivery.stamp], other_stamps].concat();
+                let mut stamps = [&[delivery.stamp], &delivery.stamps[..]].concat();
                 let accepted = (stamps.iter()).position(|stamp| store.accepts_batch(batch(*stamp)));
                 stamps.swap(0, accepted.unwrap_or(0));
-                let is_held = |address| store.has_versions && store.contents.is_indexed(address);
+                let is_held = |address| store.contents.is_indexed(address);
                 match delivery
                     .address
                     .filter(|address| self.outstanding.contains(address))
@@ -146,7 +151,12 @@ impl Outgoing {
         store: &Store,
     ) -> Option<Message<Names>> {
         let (topmost, hashes) = self.deferred.take()?;
-        self.receive(&Message::Offer { topmost, hashes }, &[], choices, store)
+        let offer = Message::Offer {
+            topmost,
+            hashes,
+            fingerprints: Vec::new(),
+        };
+        self.receive(&offer, choices, store)
     }
 
     fn want(&mut self, hashes: &[u8], chosen: &[u8], contents: &Contents) -> Message<Names> {
@@ -165,10 +175,8 @@ impl Outgoing {
         }
     }
 
-    pub(super) fn end_input(&mut self, reason: Reason, store: &Store) {
-        let is_withheld = reason == Reason::Eof
-            && self.topmost.is_some()
-            && (self.kept.is_empty() || store.has_versions);
+    pub(super) fn end_input(&mut self, reason: Reason) {
+        let is_withheld = reason == Reason::Eof && self.topmost.is_some();
         self.due = Some(if is_withheld {
             Ending::BadPage
         } else {

@@ -1,16 +1,15 @@
-//! One machine: the core with its store and its oracles, and its clients' calls.
+//! One machine: a process with its store and its oracles, and its clients' calls.
 
-use std::sync::Arc;
+use std::num::NonZeroU64;
+use std::ops::Range;
 
-use concord_systems::pullsync::process::repair::Unsearched;
-use concord_systems::pullsync::process::topology::Topology;
-use concord_systems::pullsync::{
-    Annex, Chunk, Input, Mode, Node, Output, Running, Settings, Strategies,
-};
+use concord_systems::pullsync::node::Running;
+use concord_systems::pullsync::process::{self, Options};
+use concord_systems::pullsync::{Chunk, Input, Mode, Node, Output, Process, Settings, Strategies};
 
 use super::Cluster;
 use super::action::{Call, Operation, Pick, Publication, Restart};
-use super::network::{Connection, other_end};
+use super::network::{host_of, other_end};
 use super::properties::{MATCHES_STORE, ONLY_VALID_STORED, UPLOADS_KEPT};
 use super::pulling::{Cursors, Pulling};
 use super::serving::{PENDING_CANCELS, Serving};
@@ -25,43 +24,22 @@ use crate::cluster::letter;
 use crate::sampled::{Violation, Witnessed, require};
 use crate::shared::Shared;
 
-/// A node's release, by what it lacks. Each one also lacks the features of those above it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Release {
-    Current,
-    /// The core neither merges versions nor defers offers.
-    WithoutVersions,
-    /// Every epoch begins at the store's cursors, even after a crash.
-    TrustsCrashedStores,
-    WithoutEpochs,
-}
-
-impl Release {
-    pub(super) fn detects_crashed_stores(self) -> bool {
-        matches!(self, Release::Current | Release::WithoutVersions)
-    }
-}
-
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct Host {
-    pub(super) core: Node<Names>,
-    pub(super) topology: Topology<Names, Connection>,
-    pub(super) unsearched: Unsearched<u8>,
+    pub(super) process: Process<Names>,
     pub(super) store: Store,
     pub(super) streams: Streams,
     pub(super) backup: Option<Shared<Contents>>,
     pub(super) serving: Serving,
     pub(super) pulling: Pulling,
-    pub(super) release: Release,
     /// The number of processes so far.
     pub(super) life: u32,
-    /// Whether the process has configured peers, which are those that were reachable at its start.
-    pub(super) has_peers: bool,
+    /// The configured peers, which are those that were reachable at the process's start.
+    pub(super) configured: Vec<u8>,
     /// The configured peers at which no search has ended.
     pub(super) awaited: Vec<u8>,
     /// Whether the store was ever lost, restored or rebuilt.
     pub(super) was_replaced: bool,
-    pub(super) was_upgraded: bool,
 }
 
 /// One input of a core with its results, as the oracles see it.
@@ -70,7 +48,6 @@ pub(super) struct Observed<'a> {
     pub(super) outputs: &'a [Output<Names>],
     pub(super) core: &'a Node<Names>,
     pub(super) store: &'a Store,
-    pub(super) release: Release,
     pub(super) has_written: bool,
     /// The chunks of all puts but the first.
     rewritten: Vec<u8>,
@@ -99,32 +76,41 @@ impl Observed<'_> {
 }
 
 impl Host {
-    pub(super) fn new(node: u8, max_page: usize, release: Release) -> Self {
-        let store = Store {
+    pub(super) fn new(node: u8, max_page: usize, strategies: Strategies) -> Self {
+        let mut store = Store {
             overlay: node,
             contents: Shared::default(),
             synced: None,
             damage: None,
-            keeps_epochs: release != Release::WithoutEpochs,
-            has_versions: release == Release::Current,
             accepted_batches: USUAL_BATCHES,
         };
+        let settings = Settings {
+            overlay: node,
+            bins: BINS,
+            max_page,
+            pending_cancels: PENDING_CANCELS,
+            verifier: batches(USUAL_BATCHES),
+            strategies,
+        };
+        // A bug that this start reveals is reported at a later one.
+        let epoch = NonZeroU64::MIN.saturating_add(node.into());
+        let (process, _) = store.start(settings, epoch, Options::default());
         Host {
-            core: core(&store, max_page),
-            topology: Topology::new(node, 0),
-            unsearched: Unsearched::default(),
+            process,
             store,
             streams: Streams::default(),
             backup: None,
             serving: Serving::default(),
             pulling: Pulling::default(),
-            release,
             life: 0,
-            has_peers: false,
+            configured: Vec::new(),
             awaited: Vec::new(),
             was_replaced: false,
-            was_upgraded: false,
         }
+    }
+
+    pub(super) fn core(&self) -> &Node<Names> {
+        self.process.node()
     }
 
     /// Returns one of the stored chunks, of which there must be some.
@@ -155,7 +141,7 @@ impl Host {
     fn check_upload(&self, chunk: &Chunk<Names>) -> Result<(), Violation> {
         // A real store fails after a damaged read, and acknowledges nothing.
         let is_damaged = (self.store.damage).is_some_and(|(address, _)| address == chunk.address);
-        if self.release != Release::Current || is_damaged {
+        if is_damaged {
             return Ok(());
         }
         let held = self.store.contents.indexed_version(chunk.address);
@@ -173,70 +159,63 @@ impl Host {
     }
 }
 
-pub(super) fn core(store: &Store, max_page: usize) -> Node<Names> {
-    let settings = Settings {
-        overlay: store.overlay,
-        bins: BINS,
-        max_page,
-        pending_cancels: PENDING_CANCELS,
-        verifier: batches(store.accepted_batches),
-        strategies: Strategies::CORRECT,
-    };
-    if store.has_versions {
-        Node::with_versions(settings)
-    } else {
-        Node::new(Arc::new(settings))
-    }
+/// The checks of the core's steps during one step of its process.
+pub(super) struct Oracles<'a> {
+    node: u8,
+    streams: &'a mut Streams,
+    serving: &'a mut Serving,
+    pulling: &'a mut Pulling,
+    witnessed: &'a mut Witnessed,
+    /// Whether a client has asked for the step's put. Any other put stores the chunks of a peer.
+    is_upload: bool,
+    /// Whether the core has written anything, or a fault has struck.
+    has_progressed: bool,
+    trusted: Option<Trusted>,
 }
 
-impl Cluster {
-    /// Gives a core an input without an annex.
-    pub(super) fn input(
-        &mut self,
-        node: u8,
-        input: Input<Names>,
-        witnessed: &mut Witnessed,
-    ) -> Result<(), Violation> {
-        self.input_with(node, input, Annex::default(), witnessed)
-    }
+/// The sets that a node relies on from now on.
+struct Trusted {
+    name: u8,
+    bins: Range<u8>,
+    /// The stream to the process that the sets describe.
+    stream: u32,
+}
 
-    /// Gives a core an input, checks the results, and performs the outputs.
-    pub(super) fn input_with(
+impl Oracles<'_> {
+    /// Gives a core an input, and checks the results.
+    pub(super) fn step(
         &mut self,
-        node: u8,
+        access: &mut Access<'_>,
+        core: &mut Node<Names>,
         input: Input<Names>,
-        annex: Annex<Names>,
-        witnessed: &mut Witnessed,
+        all_outputs: &mut Vec<Output<Names>>,
     ) -> Result<(), Violation> {
-        let host = &mut *self.hosts[usize::from(node)];
         let before = matches!(input, Input::Change { .. } | Input::Evict { .. })
-            .then(|| host.pulling.clone());
-        let old_store = host.store.clone();
-        host.serving.follow(&input, witnessed);
-        let abandoned = host.streams.follow(&input);
+            .then(|| self.pulling.clone());
+        let old_store = access.store.clone();
+        self.serving.follow(&input, self.witnessed);
+        let abandoned = self.streams.follow(&input);
         let fetching = match input {
             Input::Message { stream, .. } => {
-                (host.core.fetches()).find_map(|(fetch, peer)| (*fetch == stream).then_some(*peer))
+                (core.fetches()).find_map(|(fetch, peer)| (*fetch == stream).then_some(*peer))
             }
             _ => None,
         };
 
         let mut outputs = Vec::new();
-        let mut access = Access::new(&mut host.store, &mut self.faults);
-        host.core
-            .step_with(&mut access, input.clone(), annex.clone(), &mut outputs);
-        let (writes, fault) = access.finish()?;
-        let (outputs, annexes): (Vec<_>, Vec<_>) = outputs.into_iter().unzip();
-        let required = host
-            .pulling
-            .follow(&input, &annex.stamps, &outputs, &old_store);
-        let has_written = !writes.is_empty();
-        if has_written || fault.is_some() {
-            self.futile_retries = Default::default();
+        access.struck.set(None);
+        core.step(access, input.clone(), &mut outputs);
+        if access.verdict.is_err() {
+            return Ok(());
         }
-        if fault.is_some_and(|fault| fault.crashes) {
-            witnessed.record("crashed_between_writes", has_written);
-            return self.restart(node, Restart::Kill);
+        let writes = std::mem::take(&mut access.writes);
+        let fault = access.struck.get();
+        let required = self.pulling.follow(&input, &outputs, &old_store);
+        let has_written = !writes.is_empty();
+        self.has_progressed |= has_written || fault.is_some();
+        if access.has_crashed() {
+            self.witnessed.record("crashed_between_writes", has_written);
+            return Ok(());
         }
 
         // These failures leave the puller as it was.
@@ -245,13 +224,14 @@ impl Cluster {
         let is_refused =
             failed == Some(Operation::ResetSets) || is_change && failed == Some(Operation::ReadSet);
         if let Some(before) = before.filter(|_| is_refused) {
-            host.pulling = before;
+            *self.pulling = before;
         }
         let fetched = required.fetched;
         if let Some(peer) = fetched.filter(|_| fault.is_some()) {
-            host.pulling.peers.insert(peer, Cursors::Unknown);
+            self.pulling.peers.insert(peer, Cursors::Unknown);
         }
-        witnessed.record("several_bins_reset", fetched.is_some() && writes.len() > 2);
+        self.witnessed
+            .record("several_bins_reset", fetched.is_some() && writes.len() > 2);
 
         let puts = writes.iter().filter_map(|write| match write {
             Write::Put(_, chunks) => Some(chunks),
@@ -260,9 +240,8 @@ impl Cluster {
         let seen = Observed {
             input: &input,
             outputs: &outputs,
-            core: &host.core,
-            store: &host.store,
-            release: host.release,
+            core,
+            store: access.store,
             has_written,
             rewritten: puts
                 .clone()
@@ -272,55 +251,113 @@ impl Cluster {
                 .collect(),
             has_failed: fault.is_some(),
         };
+        let node = self.node;
         let located = |mut violation: Violation| {
             violation.text = format!("at {}, {}", letter(node), violation.text);
             violation
         };
-        host.streams.check(&seen).map_err(located)?;
-        if !matches!(input, Input::Put { .. }) {
+        self.streams.check(&seen).map_err(located)?;
+        if !self.is_upload {
             for chunks in puts {
-                check_pulled(chunks, &old_store, &host.store, witnessed).map_err(located)?;
+                check_pulled(chunks, &old_store, seen.store, self.witnessed).map_err(located)?;
             }
         }
         if let Input::Idle { stream } = input {
             let has_given_up = |(own, running): (&u32, &Running<Names>)| {
                 *own == stream && running.exchange.is_delivering()
             };
-            witnessed.record(
-                "deferred_then_fetched",
-                host.core.exchanges().any(has_given_up),
-            );
+            self.witnessed
+                .record("deferred_then_fetched", core.exchanges().any(has_given_up));
         }
         let has_cursors = |peer: &u8| {
-            let mut tracked = host.core.puller().tracked();
+            let mut tracked = core.puller().tracked();
             tracked.any(|(name, cursors)| name == peer && cursors.is_some())
         };
-        // The sets that the node relies on from now on, and the stream to the process that they describe.
         let trusted = match (fetching.filter(has_cursors), writes.last()) {
             (Some(peer), _) => Some((peer, 0..BINS)),
             (_, Some(&Write::Seal { peer, bin, .. })) => Some((peer, bin..bin + 1)),
             _ => None,
         };
-        let trusted = trusted.zip(seen.stream());
+        if let Some(((name, bins), stream)) = trusted.zip(seen.stream()) {
+            self.trusted = Some(Trusted { name, bins, stream });
+        }
 
         required.check(writes, &seen).map_err(located)?;
-        host.pulling.check(&seen, witnessed).map_err(located)?;
-        host.serving.check(&seen).map_err(located)?;
-        for (output, annex) in outputs.into_iter().zip(annexes) {
-            self.follow_answer(node, &input, &output)?;
-            self.perform_with(node, output, annex)?;
-        }
+        self.pulling.check(&seen, self.witnessed).map_err(located)?;
+        self.serving.check(&seen).map_err(located)?;
+        all_outputs.extend(outputs);
         // The shell drops these streams, which resets those whose connection is still up.
-        for stream in abandoned {
-            self.perform(node, Output::Reset { stream })?;
+        all_outputs.extend(abandoned.into_iter().map(|stream| Output::Reset { stream }));
+        // A real node would exit. This one needs the topology to take effect, and each repetition uses up a fault.
+        if is_change && fault.is_some() {
+            self.step(access, core, input, all_outputs)?;
+        }
+        Ok(())
+    }
+}
+
+impl Cluster {
+    /// Gives a process an input, checks the results, and performs the outputs.
+    pub(super) fn input(
+        &mut self,
+        node: u8,
+        input: process::Input<Names>,
+        witnessed: &mut Witnessed,
+    ) -> Result<(), Violation> {
+        let host = &mut *self.hosts[usize::from(node)];
+        let mut access = Access::new(&mut host.store, &mut self.faults);
+        access.oracles = Some(Oracles {
+            node,
+            streams: &mut host.streams,
+            serving: &mut host.serving,
+            pulling: &mut host.pulling,
+            witnessed,
+            is_upload: matches!(input, process::Input::Put { .. }),
+            has_progressed: false,
+            trusted: None,
+        });
+        let mut outputs = Vec::new();
+        host.process.step(&mut access, input.clone(), &mut outputs);
+        let has_crashed = access.has_crashed();
+        access.verdict?;
+        let Oracles {
+            has_progressed,
+            trusted,
+            ..
+        } = access.oracles.expect("they were set above");
+        if has_progressed || access.struck.get().is_some() {
+            self.futile_retries = Default::default();
+        }
+        if has_crashed {
+            return self.restart(node, Restart::Kill);
+        }
+        if self.variant == Some("stamp_replaced") {
+            host.store.contents.stamps = Default::default();
+        }
+
+        for output in outputs {
+            match output {
+                process::Output::Node(output) => {
+                    self.follow_answer(node, &input, &output)?;
+                    self.perform(node, output)?;
+                }
+                process::Output::Open(opening) => self.begin_opening(node, opening),
+                process::Output::Searched { connection } => {
+                    self.check_searched(node, host_of(connection))?
+                }
+                process::Output::Repaired(_) => {
+                    self.check_repaired(node)?;
+                    witnessed.record("repair_ended", true);
+                }
+                process::Output::Cloned { .. } => witnessed.record("alias_pulled", true),
+                process::Output::Abandon { .. } => {}
+            }
         }
         // A deferred offer may be sealed after its process has ended. The next cursors then trigger this check.
-        if let Some(((name, bins), stream)) = trusted.filter(|(_, on)| self.is_carried(*on)) {
+        if let Some(Trusted { name, bins, stream }) = trusted
+            && self.is_carried(stream)
+        {
             self.check_seals(node, name, other_end(stream, node), bins)?;
-        }
-        // The core relies on its driver to report a topology until it has taken effect. Each repetition uses up a fault.
-        if is_change && fault.is_some() {
-            self.input(node, input, witnessed)?;
         }
         Ok(())
     }
@@ -329,12 +366,12 @@ impl Cluster {
     fn follow_answer(
         &mut self,
         node: u8,
-        input: &Input<Names>,
+        input: &process::Input<Names>,
         output: &Output<Names>,
     ) -> Result<(), Violation> {
         match (input, output) {
             (
-                Input::Put {
+                process::Input::Put {
                     mode: Mode::Upload,
                     chunks,
                 },
@@ -345,12 +382,12 @@ impl Cluster {
                     .iter()
                     .try_for_each(|chunk| host.check_upload(chunk))?;
             }
-            (Input::Delete { address }, Output::Deleted(Ok(_))) => {
+            (process::Input::Delete { address }, Output::Deleted(Ok(_))) => {
                 let history = &mut self.host_mut(node).store.contents.history;
                 history.deleted.push(*address);
                 history.ever_deleted.insert(*address, ());
             }
-            (Input::Evict { addresses }, Output::Evicted(Ok(()))) => {
+            (process::Input::Evict { addresses }, Output::Evicted(Ok(()))) => {
                 let contents = &mut self.host_mut(node).store.contents;
                 contents.history.deleted.clear();
                 let are_gone = addresses
@@ -367,27 +404,6 @@ impl Cluster {
         Ok(())
     }
 
-    /// Changes a node's topology, and passes the resulting inputs to its core.
-    pub(super) fn update(
-        &mut self,
-        node: u8,
-        witnessed: &mut Witnessed,
-        change: impl FnOnce(&mut Topology<Names, Connection>) -> Vec<Input<Names>>,
-    ) -> Result<(), Violation> {
-        let life = self.host(node).life;
-        for input in change(&mut self.host_mut(node).topology) {
-            // An input may crash the node.
-            if self.host(node).life == life {
-                self.input(node, input, witnessed)?;
-            }
-        }
-        Ok(())
-    }
-
-    pub(super) fn retry(&mut self, node: u8, witnessed: &mut Witnessed) -> Result<(), Violation> {
-        self.update(node, witnessed, |topology| vec![topology.change()])
-    }
-
     pub(super) fn call(
         &mut self,
         node: u8,
@@ -395,7 +411,7 @@ impl Cluster {
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
         let host = self.host(node);
-        let put = |mode, chunks| Input::Put { mode, chunks };
+        let put = |mode, chunks| process::Input::Put { mode, chunks };
         let input = match call {
             Call::Upload(count) => put(Mode::Upload, self.new_chunks(count, PAYLOAD, 0)),
             Call::UploadForeign => put(Mode::Upload, self.new_chunks(2, PAYLOAD, FOREIGN_BATCH)),
@@ -441,7 +457,7 @@ impl Cluster {
             }
             Call::Revert(pick) => {
                 let address = host.pick(pick).address;
-                self.input(node, Input::Delete { address }, witnessed)?;
+                self.input(node, process::Input::Delete { address }, witnessed)?;
                 let first = Chunk {
                     address,
                     data: PAYLOAD,
@@ -449,10 +465,10 @@ impl Cluster {
                 };
                 put(Mode::Upload, vec![first])
             }
-            Call::Delete(pick) => Input::Delete {
+            Call::Delete(pick) => process::Input::Delete {
                 address: host.pick(pick).address,
             },
-            Call::Evict => Input::Evict {
+            Call::Evict => process::Input::Evict {
                 addresses: vec![
                     host.pick(Pick::Middle).address,
                     host.pick(Pick::Newest).address,
@@ -462,12 +478,12 @@ impl Cluster {
                 let address = self.latest_chunk % self.chunks + 1;
                 self.call(node, Call::Upload(4), witnessed)?;
                 self.call(node, Call::Snapshot, witnessed)?;
-                Input::Delete { address }
+                process::Input::Delete { address }
             }
-            Call::Close => Input::Close,
+            Call::Close => process::Input::Close,
             Call::Depth(depth) => {
                 self.excuse_searches();
-                return self.update(node, witnessed, |topology| vec![topology.set_depth(depth)]);
+                process::Input::SetDepth(depth)
             }
             Call::Damage(pick, damage) => {
                 self.host_mut(node).store.damage = Some((host.pick(pick).address, damage));

@@ -1,6 +1,6 @@
 //! `pullsync/walks`: nodes pull several bins from several peers, under every call and every fault at once.
 //!
-//! A node is the core's `Node` with everything in its module `process`, on the simulated `tables`. The invariants read
+//! A node is the `Process` that real nodes run, on the simulated `tables`. The invariants read
 //! only these tables and the core's inputs and outputs. Two oracles also compare each input's effects with the expected
 //! ones: `serving` for incoming streams, and `pulling` for workers and writes. Nothing else reads their state, so a
 //! walk can go on after they have disagreed.
@@ -23,7 +23,10 @@ mod tables;
 mod versions;
 mod view;
 
-use concord_systems::pullsync::{Input, Reason};
+use concord_systems::pullsync::Strategies;
+use concord_systems::pullsync::error::Reason;
+use concord_systems::pullsync::process::Input;
+use concord_systems::pullsync::strategy::Overlap;
 use serde_json::{Map, Value};
 
 use crate::checker::{Mark, MarkKind};
@@ -35,7 +38,7 @@ use crate::sampled::{
 use crate::shared::Shared;
 use crate::view::{Events, Observable, Pullsync, Reader};
 use action::{Action, Call, Fault, Focus, Publication, Restart};
-use host::{Host, Release};
+use host::Host;
 use network::Link;
 use properties::{
     EVENTUAL_REPLICATION, FETCHED_FROM_ONE_PEER, SEALED_IMPLIES_PRESENT, STREAMS_END, UPLOADS_KEPT,
@@ -64,21 +67,17 @@ struct Cluster {
     chunks: u8,
     latest_chunk: u8,
     latest_epoch: u64,
-    /// The seeded bug `snapshot_trusted`.
-    trusts_snapshots: bool,
     variant: Option<&'static str>,
 }
 
 impl Cluster {
-    /// Returns a ring of unconnected nodes, of which the second runs `release`.
-    fn new(replicas: u8, chunks: u8, max_page: usize, release: Release) -> Self {
-        let host = |node| {
-            Shared::new(Host::new(
-                node,
-                max_page,
-                if node == 1 { release } else { Release::Current },
-            ))
-        };
+    /// Returns a ring of unconnected nodes, with the seeded bug of a variant.
+    fn new(replicas: u8, chunks: u8, max_page: usize, variant: Option<&'static str>) -> Self {
+        let mut strategies = Strategies::CORRECT;
+        if variant == Some("fetched_from_every_peer") {
+            strategies.overlap = Overlap::Fetched;
+        }
+        let host = |node| Shared::new(Host::new(node, max_page, strategies));
         let mut cluster = Cluster {
             hosts: (0..replicas).map(host).collect(),
             links: vec![Shared::new(vec![Link::default(); replicas.into()]); replicas.into()],
@@ -88,8 +87,7 @@ impl Cluster {
             chunks,
             latest_chunk: 0,
             latest_epoch: 0,
-            trusts_snapshots: false,
-            variant: None,
+            variant,
         };
         for node in 0..replicas {
             cluster.start(node, Restart::Clean);
@@ -108,19 +106,6 @@ impl Cluster {
         self.host_mut(2).store = self.host(0).store.clone();
         self.set_reachable(2, 0, false);
         self.start(2, Restart::Kill);
-        self
-    }
-
-    /// Seeds the bug of a variant. All but the first are those of a core without versions.
-    fn with_variant(mut self, variant: Option<&'static str>) -> Self {
-        self.variant = variant;
-        self.trusts_snapshots = variant == Some("snapshot_trusted");
-        if variant.is_some() && !self.trusts_snapshots {
-            for host in &mut self.hosts {
-                host.store.has_versions = false;
-                host.core = host::core(&host.store, host.core.settings().max_page);
-            }
-        }
         self
     }
 
@@ -229,41 +214,18 @@ impl World for Cluster {
     fn initial(setup: &Setup) -> Vec<Self> {
         let mut all = Vec::new();
         for replicas in 2..=setup.size("replicas") {
-            let mut add = |max_page, release| {
-                all.push(Cluster::new(
-                    replicas,
-                    setup.size("chunks"),
-                    max_page,
-                    release,
-                ));
-            };
-            add(3, Release::Current);
+            let cluster =
+                |max_page| Cluster::new(replicas, setup.size("chunks"), max_page, setup.variant);
+            all.push(cluster(3));
             // A walk of a small cluster gets further on each link, so most configurations are small.
             if replicas <= 3 {
-                for max_page in [1, 2, setup.size("max_page")] {
-                    add(max_page, Release::Current);
-                }
-                add(4, Release::TrustsCrashedStores);
-                add(3, Release::WithoutVersions);
-            }
-            if replicas == 2 {
-                add(4, Release::Current);
-                add(2, Release::TrustsCrashedStores);
-                add(3, Release::WithoutEpochs);
+                all.extend([1, 2, setup.size("max_page"), 4].map(cluster));
             }
             if replicas == 3 {
-                for max_page in [2, 4] {
-                    let cluster = Cluster::new(3, setup.size("chunks"), max_page, Release::Current);
-                    all.push(cluster.with_clone());
-                }
+                all.extend([2, 4].map(|max_page| cluster(max_page).with_clone()));
             }
         }
-        if setup.variant == Some("versions_ignored") {
-            // With a third node, such cores would also fetch chunks twice.
-            all.retain(|cluster| cluster.hosts.len() == 2);
-        }
-        let seed = |cluster: Self| cluster.with_variant(setup.variant);
-        all.into_iter().map(seed).collect()
+        all
     }
 
     fn actions(&self, actions: &mut Vec<Action>) {
@@ -296,7 +258,6 @@ impl World for Cluster {
             Action::Settle(node, peer)
             | Action::Connect(node, peer)
             | Action::Identify(node, peer)
-            | Action::Search(node, peer)
             | Action::Notice(node, peer) => Some((node << 4 | peer).into()),
             _ => None,
         }
@@ -319,11 +280,11 @@ impl World for Cluster {
             }
             Action::Retry(node) => {
                 self.futile_retries[usize::from(node)] += 1;
-                self.retry(node, witnessed)?;
+                self.input(node, Input::Retry, witnessed)?;
             }
-            Action::EarlyRetry(node) => self.retry(node, witnessed)?,
+            Action::EarlyRetry(node) => self.input(node, Input::Retry, witnessed)?,
             Action::Expire(node) => {
-                let newest = self.host(node).core.exchanges().last();
+                let newest = self.host(node).core().exchanges().last();
                 let stream = *newest.expect("an exchange runs").0;
                 self.input(
                     node,
@@ -353,7 +314,6 @@ impl World for Cluster {
             }
             Action::Dial(one, other) => self.dial(one, other, witnessed)?,
             Action::Identify(node, peer) => self.identify(node, peer, witnessed)?,
-            Action::Search(node, peer) => self.request_page(node, peer, witnessed)?,
             Action::Stall(from, to) => self.stall(from, to),
             Action::Disconnect(one, other) => self.disconnect(one, other),
             Action::Notice(node, peer) => self.notice_loss(node, peer, witnessed)?,
@@ -377,10 +337,9 @@ impl World for Cluster {
             show(
                 "settings",
                 format!(
-                    "{:?}, pages of {}, depth {}",
-                    host.release,
-                    host.core.settings().max_page,
-                    host.topology.depth()
+                    "pages of {}, depth {}",
+                    host.core().settings().max_page,
+                    host.process.depth()
                 ),
             );
             if host.store.overlay != node {
@@ -436,9 +395,7 @@ impl World for Cluster {
     }
 
     fn is_current(&self) -> bool {
-        self.nodes().all(|node| {
-            let host = self.host(node);
-            host.release == Release::Current && host.store.overlay == node
-        })
+        self.nodes()
+            .all(|node| self.host(node).store.overlay == node)
     }
 }

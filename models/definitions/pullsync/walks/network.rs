@@ -1,13 +1,14 @@
 //! Connections and their streams. Each stream delivers in order, and different streams overtake each other.
 
-use concord_systems::pullsync::process::topology::{self, Incarnation, Transport};
-use concord_systems::pullsync::{Annex, Input, Message, Output, Protocol, Purpose, Reason};
+use concord_systems::pullsync::error::Reason;
+use concord_systems::pullsync::message::Protocol;
+use concord_systems::pullsync::process::{Connection, Input, Opening};
+use concord_systems::pullsync::{Message, Output};
 
 use super::Cluster;
 use super::action::{Forgery, Lane, Request};
 use super::properties::EXCHANGES_END;
-use super::repair::Searching;
-use super::space::{INVALID, Names, alias, check_codec, order, overlay_of};
+use super::space::{INVALID, Names, check_codec};
 use crate::sampled::{Violation, Witnessed, require};
 
 /// The maximum number of broken connections to one peer that a node has yet to notice.
@@ -30,7 +31,9 @@ pub(super) struct Link {
     connections: u32,
     /// The broken connections that the sender has yet to notice.
     pub(super) lingering: Vec<u32>,
-    pub(super) search: Option<Box<Searching>>,
+    /// The receiver's cursors, up to which the sender's search must find its lost chunks. `None` if a forgery, a bad
+    /// record or a new depth may hide chunks from the search.
+    pub(super) promised: Option<Vec<u64>>,
     pub(super) packets: Vec<Packet>,
     /// The number of streams that the sender has opened. As a request ID, it collides with those of other nodes.
     opened: u32,
@@ -38,42 +41,19 @@ pub(super) struct Link {
     opened_earlier: u32,
 }
 
-/// A node's handle of a connection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Connection {
-    pub(super) host: u8,
-    serial: u32,
+/// A connection's number has four bits for the host at its other end, below a serial number.
+fn connection_number(host: u8, serial: u32) -> u64 {
+    u64::from(serial) << 4 | u64::from(host)
 }
 
-impl Connection {
-    fn number(self) -> u64 {
-        u64::from(self.serial) << 4 | u64::from(self.host)
-    }
-}
-
-impl Transport<Names> for Connection {
-    fn proximity(own: &u8, peer: &u8) -> u8 {
-        order(*own, overlay_of(*peer))
-    }
-
-    fn alias(overlay: &u8, rank: u64) -> u8 {
-        alias(*overlay, rank)
-    }
-}
-
-/// A stream that the core has asked for.
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) struct Opening {
-    peer: u8,
-    purpose: Purpose,
-    /// The process and the connection that `peer` stood for at that time.
-    route: Option<(Incarnation, Connection)>,
+pub(super) fn host_of(connection: u64) -> u8 {
+    connection as u8 & 0xf
 }
 
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) enum Packet {
-    Open(Opening),
-    Message(u32, Message<Names>, Annex<Names>),
+    Open(Opening<Names>),
+    Message(u32, Message<Names>),
     End(u32, Reason),
 }
 
@@ -101,14 +81,14 @@ impl Packet {
 
     pub(super) fn lane(&self) -> Lane {
         match self {
-            Packet::Open(opening) => Lane::of(opening.purpose),
+            Packet::Open(opening) => Lane::of(opening.opener),
             Packet::Message(stream, ..) | Packet::End(stream, _) => lane(*stream),
         }
     }
 
     /// Returns whether `sender` withholds this packet from a worker while it stalls.
     fn is_withheld(&self, sender: u8) -> bool {
-        let (Packet::Message(stream, Message::Delivery(_), _) | Packet::End(stream, Reason::Eof)) =
+        let (Packet::Message(stream, Message::Delivery(_)) | Packet::End(stream, Reason::Eof)) =
             self
         else {
             return false;
@@ -119,13 +99,13 @@ impl Packet {
     pub(super) fn forgeries(&self) -> &'static [Forgery] {
         use Forgery::*;
         match self {
-            Packet::Message(_, Message::Offer { .. }, _) => {
+            Packet::Message(_, Message::Offer { .. }) => {
                 &[TopmostBelow, TopmostAbove, RepeatedHash, ZeroHash]
             }
-            Packet::Message(_, Message::Delivery(_), _) => {
+            Packet::Message(_, Message::Delivery(_)) => {
                 &[InvalidChunk, Unsolicited, Omitted, Repeated, Overtaken]
             }
-            Packet::Message(_, Message::AckWithEpochs { .. }, _) => &[FewerCursors, MoreCursors],
+            Packet::Message(_, Message::AckWithEpochs { .. }) => &[FewerCursors, MoreCursors],
             _ => &[],
         }
     }
@@ -140,26 +120,24 @@ impl Cluster {
         &mut self.links[usize::from(from)][usize::from(to)]
     }
 
-    pub(super) fn perform(&mut self, node: u8, output: Output<Names>) -> Result<(), Violation> {
-        self.perform_with(node, output, Annex::default())
+    pub(super) fn begin_opening(&mut self, node: u8, opening: Opening<Names>) {
+        let link = self.link_mut(node, host_of(opening.connection));
+        link.packets.push(Packet::Open(opening));
     }
 
-    pub(super) fn perform_with(
-        &mut self,
-        node: u8,
-        output: Output<Names>,
-        annex: Annex<Names>,
-    ) -> Result<(), Violation> {
+    pub(super) fn perform(&mut self, node: u8, output: Output<Names>) -> Result<(), Violation> {
         let (stream, packet) = match output {
-            Output::Open { peer, purpose } => {
-                let opening = self.opening(node, peer, purpose);
-                let to = opening.route.map_or(overlay_of(peer), |(_, on)| on.host);
-                self.link_mut(node, to).packets.push(Packet::Open(opening));
-                return Ok(());
-            }
-            Output::Send { stream, message } => {
-                check_codec(&message, &annex, stream as usize >> 12)?;
-                (stream, Packet::Message(stream, message, annex))
+            Output::Send {
+                stream,
+                mut message,
+            } => {
+                check_codec(&message, stream as usize >> 12)?;
+                if let (Some("versions_ignored"), Message::Offer { fingerprints, .. }) =
+                    (self.variant, &mut message)
+                {
+                    fingerprints.clear();
+                }
+                (stream, Packet::Message(stream, message))
             }
             Output::Finish { stream } => (stream, Packet::End(stream, Reason::Eof)),
             Output::Reset { stream } => (stream, Packet::End(stream, Reason::Reset)),
@@ -187,17 +165,8 @@ impl Cluster {
         link.packets.retain(|packet| !packet.is_withheld(from));
     }
 
-    fn opening(&self, node: u8, peer: u8, purpose: Purpose) -> Opening {
-        let route = self.host(node).topology.route(&peer);
-        Opening {
-            peer,
-            purpose,
-            route: route.map(|(incarnation, connection)| (incarnation, *connection)),
-        }
-    }
-
     /// Returns the request ID for the latest stream of a link. Those of a node and its clone differ, as random ones do.
-    pub(super) fn ruid(&self, from: u8, to: u8) -> u32 {
+    fn ruid(&self, from: u8, to: u8) -> u32 {
         let is_clone = self.host(from).store.overlay != from;
         self.link(from, to).opened | u32::from(is_clone) << 31
     }
@@ -218,71 +187,43 @@ impl Cluster {
     ) -> Result<(), Violation> {
         match packet {
             Packet::Open(opening) => self.finish_opening(from, opening, witnessed),
-            Packet::Message(stream, message, mut annex) => {
-                if !self.host(to).store.has_versions {
-                    // Earlier releases skip the field.
-                    annex = Annex::default();
-                }
-                self.receive(to, stream, Ok((message, annex)), witnessed)
+            Packet::Message(stream, message) => {
+                self.input(to, Input::Message { stream, message }, witnessed)
             }
-            Packet::End(stream, reason) => self.receive(to, stream, Err(reason), witnessed),
+            Packet::End(stream, reason) => {
+                self.input(to, Input::Ended { stream, reason }, witnessed)
+            }
         }
     }
 
     fn finish_opening(
         &mut self,
         node: u8,
-        Opening {
-            peer,
-            purpose,
-            route,
-        }: Opening,
+        opening: Opening<Names>,
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
-        let is_up = |(_, connection): &(Incarnation, Connection)| {
-            let link = self.link(node, connection.host);
-            link.is_connected && link.connections == connection.serial
-        };
-        // The task that opens the stream may have started late enough to use a later connection.
-        let later = || self.opening(node, peer, purpose).route.filter(is_up);
-        let Some((incarnation, Connection { host, .. })) = route.filter(is_up).or_else(later)
-        else {
-            return self.input(node, Input::Unopened { peer, purpose }, witnessed);
-        };
-        let stream = self.open(node, host, Lane::of(purpose), purpose.protocol(), witnessed)?;
-        if !self.host(node).topology.admits(&peer, incarnation) {
-            self.perform(node, Output::Reset { stream })?;
-            return self.input(node, Input::Unopened { peer, purpose }, witnessed);
+        let peer = host_of(opening.connection);
+        let link = self.link(node, peer);
+        if !link.is_connected || connection_number(peer, link.connections) != opening.connection {
+            return self.input(node, Input::Unopened(opening), witnessed);
         }
-        witnessed.record("alias_pulled", peer != overlay_of(peer));
-        let ruid = self.ruid(node, host);
-        let opened = Input::Opened {
+        let stream = self.open(
+            node,
             peer,
-            purpose,
-            stream,
-            ruid,
-        };
-        self.input(node, opened, witnessed)
-    }
-
-    /// Passes a message or the end of a stream to its reader.
-    fn receive(
-        &mut self,
-        node: u8,
-        stream: u32,
-        received: Result<(Message<Names>, Annex<Names>), Reason>,
-        witnessed: &mut Witnessed,
-    ) -> Result<(), Violation> {
-        if lane(stream) == Lane::REPAIR && opener(stream) == node {
-            let peer = other_end(stream, node);
-            return self.continue_search(node, peer, stream, received, witnessed);
-        }
-        match received {
-            Ok((message, annex)) => {
-                self.input_with(node, Input::Message { stream, message }, annex, witnessed)
-            }
-            Err(reason) => self.input(node, Input::Ended { stream, reason }, witnessed),
-        }
+            Lane::of(opening.opener),
+            opening.protocol(),
+            witnessed,
+        )?;
+        let ruid = self.ruid(node, peer);
+        self.input(
+            node,
+            Input::Opened {
+                opening,
+                stream,
+                ruid,
+            },
+            witnessed,
+        )
     }
 
     /// Ends the wait for a packet that does not arrive.
@@ -294,11 +235,10 @@ impl Cluster {
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
         match *packet {
-            Packet::Open(Opening { peer, purpose, .. }) => {
-                self.input(from, Input::Unopened { peer, purpose }, witnessed)
-            }
+            Packet::Open(opening) => self.input(from, Input::Unopened(opening), witnessed),
             Packet::Message(stream, ..) | Packet::End(stream, _) => {
-                self.receive(to, stream, Err(Reason::Timeout), witnessed)
+                let reason = Reason::Timeout;
+                self.input(to, Input::Ended { stream, reason }, witnessed)
             }
         }
     }
@@ -317,7 +257,7 @@ impl Cluster {
         Ok(())
     }
 
-    pub(super) fn open(
+    fn open(
         &mut self,
         from: u8,
         to: u8,
@@ -420,24 +360,19 @@ impl Cluster {
             return Ok(());
         }
         link.is_identified = true;
-        let connection = Connection {
-            host: peer,
-            serial: link.connections,
-        };
+        let number = connection_number(peer, link.connections);
         let store = &self.host(peer).store;
-        let overlay = store.overlay;
-        let answer = Message::<Names>::ack(
-            store.contents.cursors.to_vec(),
-            store.contents.epochs.to_vec(),
-        );
-        let (incarnation, cursors) = topology::identify(answer).expect("the answer is valid");
-        self.update(node, witnessed, |topology| {
-            topology.connected(overlay, incarnation, connection.number(), connection)
-        })?;
-        if self.link(node, peer).is_connected && self.host(node).store.contents.is_repairing() {
-            self.begin_search(node, peer, cursors, witnessed)?;
+        let cursors = store.contents.cursors.to_vec();
+        let promised = store.damage.is_none().then(|| cursors.clone());
+        let answer = Message::ack(cursors, store.contents.epochs.to_vec());
+        let mut connection =
+            Connection::identify(store.overlay, number, answer).expect("the answer is valid");
+        let host = self.host(node);
+        connection.configured = host.configured.iter().position(|other| *other == peer);
+        if host.store.contents.is_repairing() {
+            self.link_mut(node, peer).promised = promised;
         }
-        Ok(())
+        self.input(node, Input::Connected(connection), witnessed)
     }
 
     /// Tells a node that its oldest broken connection to a peer is gone.
@@ -448,11 +383,11 @@ impl Cluster {
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
         let serial = self.link_mut(node, peer).lingering.remove(0);
-        let number = Connection { host: peer, serial }.number();
-        let overlay = self.host(peer).store.overlay;
-        self.update(node, witnessed, |topology| {
-            topology.disconnected(overlay, number)
-        })
+        let disconnected = Input::Disconnected {
+            peer: self.host(peer).store.overlay,
+            connection: connection_number(peer, serial),
+        };
+        self.input(node, disconnected, witnessed)
     }
 
     /// Breaks a connection without telling its ends.
@@ -464,7 +399,7 @@ impl Cluster {
             link.is_connected = false;
             link.is_identified = false;
             link.is_stalled = false;
-            link.search = None;
+            link.promised = None;
             link.packets.retain(Packet::is_open);
         }
     }
@@ -487,14 +422,14 @@ impl Cluster {
     /// Alters the oldest packet of a link that can be forged.
     pub(super) fn forge(&mut self, from: u8, to: u8, forgery: Forgery) {
         self.excuse_searches();
-        let core = &self.hosts[usize::from(to)].core;
+        let core = self.hosts[usize::from(to)].core();
         let packets = &mut self.links[usize::from(from)][usize::from(to)].packets;
         let index = packets
             .iter()
             .position(|packet| !packet.forgeries().is_empty())
             .expect("the forgery is enabled");
         let (head, tail) = packets.split_at_mut(index + 1);
-        let Packet::Message(stream, message, annex) = &mut head[index] else {
+        let Packet::Message(stream, message) = &mut head[index] else {
             return;
         };
         let running = core.exchanges().find(|(other, _)| **other == *stream);
@@ -506,9 +441,15 @@ impl Cluster {
             (Forgery::TopmostAbove, Message::Offer { topmost, .. }) => {
                 *topmost = range.map_or(0, |(_, to)| to.saturating_add(1))
             }
-            (Forgery::RepeatedHash, Message::Offer { hashes, .. }) => {
+            (
+                Forgery::RepeatedHash,
+                Message::Offer {
+                    hashes,
+                    fingerprints,
+                    ..
+                },
+            ) => {
                 hashes.extend(hashes.first().copied());
-                let fingerprints = &mut annex.fingerprints;
                 fingerprints.extend(fingerprints.first().copied());
             }
             (Forgery::ZeroHash, Message::Offer { hashes, .. }) => hashes.push(0),
@@ -532,7 +473,6 @@ impl Cluster {
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
         let ruid = self.link(from, to).opened;
-        let cancel = Packet::Open(self.opening(from, to, Purpose::Cancel { ruid }));
         let next = self.host(to).store.contents.cursors[1] + 1;
         let pull = |bin, from, to, bits: &'static [u8]| {
             vec![
@@ -548,7 +488,9 @@ impl Cluster {
             Request::CancelledFirst => {
                 // The first cancel may end a handler, and the second then stays pending.
                 for _ in 0..2 {
-                    self.deliver(from, to, cancel.clone(), witnessed)?;
+                    let stream = self.open(from, to, Lane::CANCEL, Protocol::Cancel, witnessed)?;
+                    let message = Message::Cancel { ruid };
+                    self.input(to, Input::Message { stream, message }, witnessed)?;
                 }
                 pull(1, next, u64::MAX, &[0xff; 2])
             }
@@ -559,9 +501,12 @@ impl Cluster {
             Request::EmptyRange => pull(1, 0, 0, &[]),
             Request::OutOfTurn => vec![Message::Ruid { ruid }; 2],
             Request::RepeatedCancel => {
-                self.link_mut(from, to)
-                    .packets
-                    .extend([cancel.clone(), cancel]);
+                for _ in 0..2 {
+                    let stream = self.open(from, to, Lane::CANCEL, Protocol::Cancel, witnessed)?;
+                    let message = Message::Cancel { ruid };
+                    self.perform(from, Output::Send { stream, message })?;
+                    self.perform(from, Output::Finish { stream })?;
+                }
                 return Ok(());
             }
         };

@@ -2,11 +2,12 @@
 
 use std::ops::Range;
 
-use concord_systems::pullsync::{Chunk, Worker};
+use concord_systems::pullsync::Chunk;
+use concord_systems::pullsync::puller::Worker;
 
 use super::Cluster;
-use super::network::{opener, other_end};
-use super::space::{BINS, Names, batch, order};
+use super::network::{host_of, opener, other_end};
+use super::space::{BINS, Names, order};
 use crate::cluster::letter;
 use crate::comparisons::comparison;
 use crate::sampled::{Requirement, Violation, require};
@@ -190,22 +191,9 @@ impl Cluster {
     ) -> Result<(), Violation> {
         let puller = self.host(node);
         let server = self.host(peer);
-        // Earlier releases do not detect every replaced store (spec 3.2).
-        if server.was_replaced
-            && (!server.release.detects_crashed_stores() || !puller.store.keeps_epochs)
-        {
-            return Ok(());
-        }
         let own = &puller.store.contents;
         let theirs = &server.store.contents;
-        let compares_versions = self.compare_versions(node, peer);
-        let is_rejected = |chunk: &Chunk<Names>| {
-            if compares_versions {
-                !puller.store.accepts_any(theirs.summary(chunk))
-            } else {
-                !puller.store.accepts_batch(batch(chunk.stamp))
-            }
-        };
+        let is_rejected = |chunk: &Chunk<Names>| !puller.store.accepts_any(theirs.summary(chunk));
         for bin in bins {
             let sealed = own.sealed(name, bin);
             let entries = theirs.entries(bin);
@@ -227,12 +215,16 @@ impl Cluster {
     pub(super) fn is_replicated(&self) -> Result<(), String> {
         for node in self.nodes() {
             let host = self.host(node);
-            let depth = host.topology.depth();
+            let depth = host.process.depth();
             for peer in self
                 .nodes()
                 .filter(|peer| self.link(node, *peer).is_reachable)
             {
-                if self.link(node, peer).search.is_some() {
+                if host
+                    .process
+                    .searches()
+                    .any(|connection| host_of(connection) == peer)
+                {
                     return Err(format!(
                         "{} never ends its search of {}",
                         letter(node),
@@ -255,10 +247,9 @@ impl Cluster {
 
     /// Returns the name under which a node pulls from a peer.
     fn name_of(&self, node: u8, peer: u8) -> Result<u8, String> {
-        let topology = &self.host(node).topology;
-        let leads_to_peer =
-            |name: &&u8| topology.route(name).is_some_and(|(_, on)| on.host == peer);
-        let name = topology.peers().find(leads_to_peer).copied();
+        let mut peers = self.host(node).process.peers();
+        let name =
+            peers.find_map(|(name, connection)| (host_of(connection) == peer).then_some(name));
         name.ok_or_else(|| format!("{} never pulls from {}", letter(node), letter(peer)))
     }
 
@@ -284,7 +275,7 @@ impl Cluster {
 
     pub(super) fn streams_end(&self) -> Result<(), String> {
         for (node, host) in (0..).zip(&self.hosts) {
-            for (stream, running) in host.core.exchanges() {
+            for (stream, running) in host.core().exchanges() {
                 let peer = other_end(*stream, node);
                 if self.link(peer, node).is_stalled {
                     continue;
@@ -295,7 +286,7 @@ impl Cluster {
                 }
             }
             for (stream, open) in host.streams.0.iter() {
-                let mut exchanges = self.host(opener(*stream)).core.exchanges();
+                let mut exchanges = self.host(opener(*stream)).core().exchanges();
                 if !open.has_want && !exchanges.any(|(other, _)| other == stream) {
                     return Err(format!("at {}, {open:?} never ends", letter(node)));
                 }

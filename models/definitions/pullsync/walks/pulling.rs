@@ -1,9 +1,10 @@
 //! The oracle for a node's peers, workers and writes (spec 9). It follows the core's inputs, and checks its outputs.
 
 use concord_systems::map::FlatMap;
-use concord_systems::pullsync::{
-    Epoch, Input, Message, Mode, Output, Purpose, Range, Worker, WorkerState,
-};
+use concord_systems::pullsync::epoch::Epoch;
+use concord_systems::pullsync::message::Purpose;
+use concord_systems::pullsync::puller::{Range, Worker, WorkerState};
+use concord_systems::pullsync::{Input, Message, Mode, Output};
 
 use super::exchange::{Choices, Ending, Outgoing, WorkerKey};
 use super::host::Observed;
@@ -43,11 +44,10 @@ pub(super) struct Required {
 }
 
 impl Pulling {
-    /// Follows an input with the stamps of its annex, given the store before it.
+    /// Follows an input, given the store before it.
     pub(super) fn follow(
         &mut self,
         input: &Input<Names>,
-        other_stamps: &[u8],
         outputs: &[Output<Names>],
         store: &Store,
     ) -> Required {
@@ -97,13 +97,10 @@ impl Pulling {
             }
             Input::Message { stream, message } => {
                 if let Some(exchange) = self.exchanges.get_mut(stream) {
-                    let choices = Choices::new(*stream, outputs, store);
-                    required.messages.extend(exchange.receive(
-                        message,
-                        other_stamps,
-                        &choices,
-                        store,
-                    ));
+                    let choices = Choices::new(*stream, outputs);
+                    required
+                        .messages
+                        .extend(exchange.receive(message, &choices, store));
                 }
                 match (self.end_fetch(*stream), message) {
                     (Some(peer), Message::Ack { cursors }) => {
@@ -117,14 +114,14 @@ impl Pulling {
             }
             Input::Idle { stream } => {
                 if let Some(exchange) = self.exchanges.get_mut(stream) {
-                    let choices = Choices::new(*stream, outputs, store);
+                    let choices = Choices::new(*stream, outputs);
                     required.messages.extend(exchange.resume(&choices, store));
                 }
             }
             Input::Ended { stream, reason } => {
                 self.end_fetch(*stream);
                 if let Some(exchange) = self.exchanges.get_mut(stream) {
-                    exchange.end_input(*reason, store);
+                    exchange.end_input(*reason);
                 }
             }
             Input::Disconnected { peer } => {
@@ -225,7 +222,6 @@ impl Pulling {
         };
         self.peers.insert(peer, Cursors::Known(known));
         required.fetched = Some(peer);
-        let epochs = if store.keeps_epochs { epochs } else { &[] };
         let met = store.contents.met.get(&peer).copied();
         let epoch = epochs.last().map(|epoch| epoch.id);
         let unchanged = match epochs.windows(2).find(|pair| Some(pair[0].id) == met) {

@@ -1,17 +1,19 @@
 //! The end of a node's process, the fate of its store, and the start of the next process.
 
-use concord_systems::pullsync::Epoch;
+use std::num::NonZeroU64;
+
+use concord_systems::pullsync::epoch::Epoch;
 use concord_systems::pullsync::limits::EPOCHS;
-use concord_systems::pullsync::process::repair::{self, Unsearched};
-use concord_systems::pullsync::process::topology::Topology;
-use concord_systems::pullsync::process::{rebuild, store};
+use concord_systems::pullsync::process::repair::{self, LostChunks};
+use concord_systems::pullsync::process::{Options, rebuild, store};
+use concord_systems::pullsync::{Process, Settings};
 
 use super::Cluster;
 use super::action::{Loss, Restart};
-use super::host::{Host, Release, core};
+use super::host::Host;
 use super::properties::{CHUNKS_SURVIVE, MATCHES_STORE};
-use super::space::{FOREIGN_BATCH, batches};
-use super::store::Store;
+use super::space::{FOREIGN_BATCH, Names, batches};
+use super::store::{Access, Store};
 use super::tables::{Contents, Damaged};
 use crate::sampled::{Violation, require};
 use crate::shared::Shared;
@@ -26,34 +28,41 @@ impl Cluster {
         let before = host.store.contents.clone();
         host.stop(restart)?;
 
-        let trusts_snapshots = self.trusts_snapshots || !host.release.detects_crashed_stores();
-        let store = &mut host.store;
         let starts = match restart {
-            _ if !store.keeps_epochs => 0,
             Restart::Often => Restart::OFTEN,
             _ => 1,
         };
         for start in 0..starts {
-            if trusts_snapshots || start > 0 {
-                store.close();
+            if self.variant == Some("snapshot_trusted") || start > 0 {
+                host.store.close();
             }
             // Real IDs are random, so these use all 64 bits and have no order.
             self.latest_epoch = self.latest_epoch.wrapping_add(0x9e37_79b9_7f4a_7c15);
-            store.begin_epoch(self.latest_epoch)?;
+            let epoch = NonZeroU64::new(self.latest_epoch).expect("the IDs repeat only after 2^64");
+            let settings = Settings {
+                overlay: host.store.overlay,
+                verifier: batches(host.store.accepted_batches),
+                ..Settings::clone(host.core().settings())
+            };
+            let options = Options {
+                depth: host.process.depth(),
+                peers: peers.len(),
+                lost: match restart {
+                    Restart::AcceptLoss => LostChunks::GiveUp,
+                    _ => LostChunks::Keep,
+                },
+            };
+            let verdict;
+            (host.process, verdict) = host.store.start(settings, epoch, options);
+            verdict?;
         }
-        let verifier = batches(store.accepted_batches);
-        store.transact(|tables| store::accept(tables, &verifier));
         if restart == Restart::AcceptLoss {
-            store.transact(|tables| repair::end(tables, true));
-            store.contents.history.destroyed = Default::default();
+            host.store.contents.history.destroyed = Default::default();
         }
 
         host.life += 1;
-        host.core = core(store, host.core.settings().max_page);
-        host.topology = Topology::new(store.overlay, host.topology.depth());
-        host.unsearched = Unsearched::new(peers.clone(), store.contents.is_repairing());
-        host.has_peers = !peers.is_empty();
-        host.awaited = peers;
+        host.awaited.clone_from(&peers);
+        host.configured = peers;
         host.streams = Default::default();
         host.serving = Default::default();
         host.pulling = Default::default();
@@ -70,7 +79,8 @@ impl Host {
             restart,
             Clean | Backup | AcceptBatch | SwapBatch | AcceptLoss | Often
         ) {
-            store.close();
+            let stopped = self.process.stop(&mut Access::new(store, &mut Vec::new()));
+            stopped.expect("no fault is injected");
         }
         match restart {
             Clean | Kill | Often | AcceptLoss => {}
@@ -78,12 +88,6 @@ impl Host {
                 if let Some(synced) = store.synced.take() {
                     store.contents = synced;
                 }
-            }
-            Upgrade => {
-                self.release = Release::Current;
-                self.was_upgraded = true;
-                store.keeps_epochs = true;
-                store.has_versions = true;
             }
             Backup => self.backup = Some(store.contents.clone()),
             AcceptBatch => store.accepted_batches |= 1 << FOREIGN_BATCH,
@@ -99,12 +103,26 @@ impl Host {
 }
 
 impl Store {
-    fn close(&mut self) {
+    /// Starts a process on the store, and returns it with the result of the checks.
+    pub(super) fn start(
+        &mut self,
+        settings: Settings<Names>,
+        epoch: NonZeroU64,
+        options: Options,
+    ) -> (Process<Names>, Result<(), Violation>) {
+        let mut faults = Vec::new();
+        let mut access = Access::new(self, &mut faults);
+        let started = Process::start(&mut access, settings, epoch, options);
+        let (process, _) = started.expect("no fault is injected");
+        (process, access.verdict)
+    }
+
+    pub(super) fn close(&mut self) {
         self.transact(store::end_epoch);
         self.contents.history.is_closed = true;
     }
 
-    fn begin_epoch(&mut self, id: u64) -> Result<(), Violation> {
+    pub(super) fn begin_epoch(&mut self, id: NonZeroU64) -> Result<(), Violation> {
         let earlier = self.contents.epochs.clone();
         let mut cursors = self.contents.cursors.to_vec();
         if !self.contents.history.is_closed && !earlier.is_empty() {
@@ -112,7 +130,10 @@ impl Store {
         }
         self.contents.history.is_closed = false;
         self.transact(|tables| store::begin_epoch(tables, id));
-        let latest = Epoch { id, cursors };
+        let latest = Epoch {
+            id: id.get(),
+            cursors,
+        };
         let kept = &earlier[earlier.len().saturating_sub(EPOCHS - 1)..];
         require!(
             MATCHES_STORE,

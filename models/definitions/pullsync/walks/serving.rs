@@ -1,7 +1,10 @@
 //! The oracle for a node's incoming streams (spec 3.1 and 8). It follows the core's inputs, and checks its outputs.
 
 use concord_systems::map::FlatMap;
-use concord_systems::pullsync::{Delivery, Input, Message, Output, Protocol, Reason};
+use concord_systems::pullsync::error::Reason;
+use concord_systems::pullsync::message::Protocol;
+use concord_systems::pullsync::space::Delivery;
+use concord_systems::pullsync::{Input, Message, Output};
 
 use super::host::Observed;
 use super::properties::{ANSWERS_REQUESTS, DELIVERS_WANTED, MATCHES_STORE, REGISTRY_EXACT};
@@ -294,9 +297,6 @@ impl Incoming {
         let contents = &seen.store.contents;
         if self.protocol == Protocol::Cursors {
             let is_current = match replies {
-                [Message::Ack { cursors }] => {
-                    *cursors == contents.cursors && contents.epochs.is_empty()
-                }
                 [Message::AckWithEpochs { cursors, epochs }] => {
                     *cursors == contents.cursors && *epochs == *contents.epochs
                 }
@@ -315,7 +315,13 @@ impl Incoming {
                 let byte = want.get(index / 8).copied().unwrap_or(0);
                 if byte >> (index % 8) & 1 == 1 && !seen.removes(*address) {
                     let chunk = seen.store.read(*address);
-                    expected.extend(chunk.map(|chunk| Message::Delivery(chunk.into())));
+                    let stamps = contents.stamps.get(address).cloned().unwrap_or_default();
+                    expected.extend(chunk.map(|chunk| {
+                        Message::Delivery(Delivery {
+                            stamps,
+                            ..chunk.into()
+                        })
+                    }));
                 }
             }
             require!(

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use concord_systems::pullsync::limits::{HASH_SIZE, STAMP_SIZE};
-use concord_systems::pullsync::{Address, Annex, Batches, Delivery, Message, Real, Space, wire};
+use concord_systems::pullsync::space::Delivery;
+use concord_systems::pullsync::{Address, Batches, Message, Real, Space, wire};
 use serde::Serialize;
 
 use super::properties::CODEC_ROUND_TRIP;
@@ -38,6 +39,7 @@ pub(super) struct Names;
 
 impl Space for Names {
     const BINS: u8 = BINS;
+    const HAS_FINGERPRINTS: bool = true;
 
     type Peer = u8;
     type Address = u8;
@@ -51,6 +53,14 @@ impl Space for Names {
     fn bin(node: &u8, chunk: &u8) -> u8 {
         let overlay = Address([OVERLAYS[usize::from(*node)]; HASH_SIZE]);
         Real::bin(&overlay, &address(*chunk)).min(BINS - 1)
+    }
+
+    fn proximity(own: &u8, peer: &u8) -> u8 {
+        order(*own, overlay_of(*peer))
+    }
+
+    fn alias(overlay: &u8, rank: u64) -> u8 {
+        (rank as u8) << 3 | overlay
     }
 
     fn is_zero(chunk: &u8) -> bool {
@@ -114,11 +124,6 @@ pub(super) fn bin_at(node: u8, chunk: u8) -> u8 {
     (difference.leading_zeros() as u8).min(BINS - 1)
 }
 
-/// Returns the name of a further process of an overlay.
-pub(super) fn alias(overlay: u8, rank: u64) -> u8 {
-    (rank as u8) << 3 | overlay
-}
-
 pub(super) fn overlay_of(name: u8) -> u8 {
     name & 7
 }
@@ -135,31 +140,23 @@ pub(super) fn order(node: u8, peer: u8) -> u8 {
 }
 
 /// Checks that a message survives the wire format, when its frame arrives in two parts that `cut` selects.
-pub(super) fn check_codec(
-    message: &Message<Names>,
-    annex: &Annex<Names>,
-    cut: usize,
-) -> Result<(), Violation> {
+pub(super) fn check_codec(message: &Message<Names>, cut: usize) -> Result<(), Violation> {
     let sent = expanded(message.clone());
     let untyped = wire::Message::untyped(sent.clone());
-    let annex = Annex::<Real> {
-        fingerprints: annex.fingerprints.clone(),
-        stamps: annex.stamps.iter().copied().map(stamp).collect(),
-    };
-    let frame = wire::frame_with(&untyped, &annex).unwrap_or_default();
+    let frame = wire::frame(&untyped).unwrap_or_default();
     let (head, tail) = frame.split_at(cut % frame.len().max(1));
     let mut reader = wire::Reader::default();
     reader.push(head);
     let waits = reader.next(untyped.kind()) == Ok(None);
     reader.push(tail);
     let read = reader
-        .next_with(untyped.kind())
+        .next(untyped.kind())
         .ok()
         .flatten()
-        .and_then(|(read, annex)| Some((read.typed().ok()?, annex)));
+        .and_then(|read| read.typed().ok());
     require!(
         CODEC_ROUND_TRIP,
-        waits && read == Some((sent, annex)) && reader.rest().is_empty(),
+        waits && read == Some(sent) && reader.rest().is_empty(),
         "{message:?} is not read as it was written"
     );
     Ok(())
@@ -172,9 +169,14 @@ fn expanded(message: Message<Names>) -> Message<Real> {
         Message::AckWithEpochs { cursors, epochs } => Message::AckWithEpochs { cursors, epochs },
         Message::Ruid { ruid } => Message::Ruid { ruid },
         Message::GetRange { bin, from, to } => Message::GetRange { bin, from, to },
-        Message::Offer { topmost, hashes } => Message::Offer {
+        Message::Offer {
+            topmost,
+            hashes,
+            fingerprints,
+        } => Message::Offer {
             topmost,
             hashes: hashes.into_iter().map(address).collect(),
+            fingerprints,
         },
         Message::Want { bit_vector } => Message::Want { bit_vector },
         Message::Delivery(delivery) => Message::Delivery(Delivery {
@@ -185,6 +187,7 @@ fn expanded(message: Message<Names>) -> Message<Real> {
                 b""
             }),
             stamp: stamp(delivery.stamp),
+            stamps: delivery.stamps.into_iter().map(stamp).collect(),
         }),
         Message::Cancel { ruid } => Message::Cancel { ruid },
     }

@@ -1,13 +1,18 @@
 //! A node's store: the core's transactions on a disk that loses unsynced commits, with injected failures.
 
 use std::cell::{Cell, RefCell};
+use std::num::NonZeroU64;
 
-use concord_systems::pullsync::process::{Commit, Done, store};
+use concord_systems::pullsync::epoch::Epoch;
+use concord_systems::pullsync::process::repair::{self, Candidate, LostChunks, Missing};
+use concord_systems::pullsync::process::{self, Commit, Done, store};
+use concord_systems::pullsync::store::{Placed, Scan};
 use concord_systems::pullsync::{
-    Chunk, Epoch, IntervalSet, Mode, Placed, Scan, Storage, StoreError,
+    Batches, Chunk, Input, IntervalSet, Mode, Node, Output, Storage, StoreError,
 };
 
 use super::action::{Damage, Fault, Operation};
+use super::host::Oracles;
 use super::properties::{IDS_UNIQUE, INTERVALS_NORMAL, MATCHES_STORE};
 use super::space::{CORRUPT, Names, batch, bin_at, is_valid, stamp_of};
 use super::tables::{Contents, Refusal, Sealed};
@@ -23,9 +28,6 @@ pub(super) struct Store {
     pub(super) synced: Option<Shared<Contents>>,
     /// The chunk that is offered, but cannot be read intact.
     pub(super) damage: Option<(u8, Damage)>,
-    pub(super) keeps_epochs: bool,
-    /// Whether the node's core merges versions and defers offers.
-    pub(super) has_versions: bool,
     /// One bit for each batch that the node accepts.
     pub(super) accepted_batches: u8,
 }
@@ -78,7 +80,7 @@ impl Store {
             let Chunk { address, data, .. } = chunks[0];
             let was_held =
                 contents.is_indexed(address) || contents.history.ever_deleted.contains(&address);
-            self.admits(&chunks[0]) || self.has_versions && was_held && is_valid(data)
+            self.admits(&chunks[0]) || was_held && is_valid(data)
         })
     }
 
@@ -133,7 +135,7 @@ impl Store {
         );
         let mut reference = Records::of(before);
         let mut expected = Vec::new();
-        let is_grouped = self.has_versions && mode == Mode::Sync;
+        let is_grouped = mode == Mode::Sync;
         for version in chunks.chunk_by(|one, next| {
             is_grouped && (one.address, one.data) == (next.address, next.data)
         }) {
@@ -208,12 +210,11 @@ impl Records {
         let mut version = Summary::new(data, chunks.iter().map(|chunk| chunk.stamp));
         let is_written = match (old.filter(|_| exists), mode) {
             (None, _) => true,
-            (Some((old, ..)), Mode::Upload) if !store.has_versions => old.stamp != stamp,
             (Some((old, held, _)), Mode::Upload) => {
                 version = version.join(*held);
                 version != *held || batch(stamp) != batch(old.stamp)
             }
-            (Some((old, held, _)), Mode::Sync) if store.has_versions && version != *held => {
+            (Some((old, held, _)), Mode::Sync) if version != *held => {
                 version = version.join(*held);
                 stamp = old.stamp;
                 true
@@ -254,17 +255,17 @@ pub(super) enum Write {
     Meet { peer: u8, epoch: Option<u64> },
 }
 
-/// A transaction that stores chunks.
-type Put = fn(&mut Contents, &u8, Mode, &[Chunk<Names>]) -> Result<Done<Vec<Placed>>, Refusal>;
-
-/// The core's access to a store during one input.
+/// A process's access to its store during one call.
 pub(super) struct Access<'a> {
-    store: &'a mut Store,
+    pub(super) store: &'a mut Store,
     faults: RefCell<&'a mut Vec<Fault>>,
-    struck: Cell<Option<Fault>>,
-    writes: Vec<Write>,
+    /// The fault that has struck in the current step of the core.
+    pub(super) struck: Cell<Option<Fault>>,
+    pub(super) writes: Vec<Write>,
     /// The result of the checks so far.
-    verdict: Result<(), Violation>,
+    pub(super) verdict: Result<(), Violation>,
+    /// The checks of the core's steps. A start and a stop take none.
+    pub(super) oracles: Option<Oracles<'a>>,
 }
 
 impl<'a> Access<'a> {
@@ -275,19 +276,18 @@ impl<'a> Access<'a> {
             struck: Cell::new(None),
             writes: Vec::new(),
             verdict: Ok(()),
+            oracles: None,
         }
     }
 
-    /// Returns the writes with the fault that has struck, if any.
-    pub(super) fn finish(self) -> Result<(Vec<Write>, Option<Fault>), Violation> {
-        self.verdict?;
-        Ok((self.writes, self.struck.get()))
+    pub(super) fn has_crashed(&self) -> bool {
+        self.struck.get().is_some_and(|fault| fault.crashes)
     }
 
     /// Returns the contents, unless the operation fails. After a crash, every operation fails.
     fn attempt(&self, operation: Operation) -> Result<&Shared<Contents>, StoreError> {
         let failure = || Err(StoreError::Failed("injected".into()));
-        if self.struck.get().is_some_and(|fault| fault.crashes) {
+        if self.has_crashed() {
             return failure();
         }
         let mut faults = self.faults.borrow_mut();
@@ -305,29 +305,6 @@ impl<'a> Access<'a> {
         if self.verdict.is_ok() {
             self.verdict = check(self.store);
         }
-    }
-
-    fn write(
-        &mut self,
-        put: Put,
-        mode: Mode,
-        chunks: &[Chunk<Names>],
-    ) -> Result<Vec<Placed>, StoreError> {
-        let before = self.attempt(Operation::Put)?.clone();
-        let overlay = self.store.overlay;
-        let placed = self
-            .store
-            .transact(|tables| put(tables, &overlay, mode, chunks));
-        let history = &mut self.store.contents.history;
-        for chunk in chunks {
-            history.destroyed.remove(&chunk.address);
-            if mode != Mode::Cache {
-                history.deleted.retain(|address| *address != chunk.address);
-            }
-        }
-        self.writes.push(Write::Put(mode, chunks.to_vec()));
-        self.check(|store| store.check_put(&before, mode, chunks, &placed));
-        Ok(placed)
     }
 
     /// Records the sets that a transaction has deleted, and compares their number with the `count` that it returned.
@@ -383,16 +360,26 @@ impl Storage<Names> for Access<'_> {
     }
 
     fn put(&mut self, mode: Mode, chunks: &[Chunk<Names>]) -> Result<Vec<Placed>, StoreError> {
-        self.write(store::put, mode, chunks)
+        let before = self.attempt(Operation::Put)?.clone();
+        let overlay = self.store.overlay;
+        let placed = self
+            .store
+            .transact(|tables| store::put(tables, &overlay, mode, chunks));
+        let history = &mut self.store.contents.history;
+        for chunk in chunks {
+            history.destroyed.remove(&chunk.address);
+            if mode != Mode::Cache {
+                history.deleted.retain(|address| *address != chunk.address);
+            }
+        }
+        self.writes.push(Write::Put(mode, chunks.to_vec()));
+        self.check(|store| store.check_put(&before, mode, chunks, &placed));
+        Ok(placed)
     }
 
     fn other_stamps(&self, address: &u8) -> Result<Vec<u8>, StoreError> {
         let stamps = self.attempt(Operation::Get)?.stamps.get(address);
         Ok(stamps.cloned().unwrap_or_default())
-    }
-
-    fn merge(&mut self, mode: Mode, chunks: &[Chunk<Names>]) -> Result<Vec<Placed>, StoreError> {
-        self.write(store::merge, mode, chunks)
     }
 
     fn delete(&mut self, address: &u8) -> Result<bool, StoreError> {
@@ -443,10 +430,6 @@ impl Storage<Names> for Access<'_> {
         Ok(existed)
     }
 
-    fn keeps_epochs(&self) -> bool {
-        self.store.keeps_epochs
-    }
-
     fn epochs(&self) -> Result<Vec<Epoch>, StoreError> {
         Ok(self.attempt(Operation::ReadEpochs)?.epochs.to_vec())
     }
@@ -463,5 +446,54 @@ impl Storage<Names> for Access<'_> {
         let epoch = self.store.contents.met.get(&peer).copied();
         self.writes.push(Write::Meet { peer, epoch });
         Ok(())
+    }
+}
+
+impl process::Store<Names> for Access<'_> {
+    fn begin_epoch(&mut self, id: NonZeroU64) -> Result<(), StoreError> {
+        let begun = self.store.begin_epoch(id);
+        self.check(|_| begun);
+        Ok(())
+    }
+
+    fn end_epoch(&mut self) -> Result<(), StoreError> {
+        self.store.close();
+        Ok(())
+    }
+
+    fn accept(&mut self, batches: &Batches) -> Result<(), StoreError> {
+        self.store.transact(|tables| store::accept(tables, batches));
+        Ok(())
+    }
+
+    fn is_repairing(&self) -> bool {
+        self.store.contents.is_repairing()
+    }
+
+    fn misses(&self, chunk: &Candidate<Names>) -> Result<bool, StoreError> {
+        Ok(chunk
+            .is_missed(&*self.store.contents)
+            .expect("the tables never fail"))
+    }
+
+    fn end_repair(&mut self, lost: LostChunks) -> Result<Option<Missing>, StoreError> {
+        if self.has_crashed() {
+            return Ok(None);
+        }
+        Ok(self.store.transact(|tables| repair::end(tables, lost)))
+    }
+
+    fn step_node(
+        &mut self,
+        node: &mut Node<Names>,
+        input: Input<Names>,
+        outputs: &mut Vec<Output<Names>>,
+    ) {
+        if self.verdict.is_ok() && !self.has_crashed() {
+            let mut oracles = self.oracles.take().expect("the step has oracles");
+            let checked = oracles.step(self, node, input, outputs);
+            self.check(|_| checked);
+            self.oracles = Some(oracles);
+        }
     }
 }

@@ -1,9 +1,10 @@
 //! A node's open streams. They follow only the core's inputs and outputs, so they assume nothing about its decisions.
 
 use concord_systems::map::FlatMap;
-use concord_systems::pullsync::{Input, Message, Output, Reason};
+use concord_systems::pullsync::error::Reason;
+use concord_systems::pullsync::{Input, Message, Output};
 
-use super::host::{Observed, Release};
+use super::host::Observed;
 use super::properties::{FETCHED_FROM_ONE_PEER, TOPMOST_BACKED};
 use super::space::{Names, show_peer};
 use crate::sampled::{Violation, require};
@@ -100,6 +101,7 @@ impl Streams {
                         Message::Offer {
                             topmost,
                             ref hashes,
+                            ..
                         },
                 } => {
                     if let Some(request) = self.0.get(&stream).and_then(|open| open.request) {
@@ -109,7 +111,7 @@ impl Streams {
                 Output::Send {
                     stream,
                     message: Message::Want { ref bit_vector },
-                } if seen.release == Release::Current => self.check_want(stream, bit_vector)?,
+                } => self.check_want(stream, bit_vector)?,
                 _ => {}
             }
         }

@@ -5,7 +5,6 @@ use std::fmt::{self, Display};
 use concord_systems::pullsync::Chunk;
 
 use super::Cluster;
-use super::host::Release;
 use super::space::{Names, batch, bin_at, is_valid, order, serial};
 use super::store::Store;
 use super::tables::Contents;
@@ -72,8 +71,7 @@ impl Store {
     pub(super) fn supersedes(&self, upload: &Chunk<Names>) -> bool {
         let new = Summary::new(upload.data, [upload.stamp]);
         let held = self.read(upload.address);
-        self.has_versions
-            && self.contents.is_indexed(upload.address)
+        self.contents.is_indexed(upload.address)
             && held.is_some_and(|held| self.contents.summary(&held).join(new).data != new.data)
     }
 
@@ -84,16 +82,10 @@ impl Store {
 }
 
 impl Cluster {
-    /// Returns whether all IDs that two nodes have sealed of each other were offered with their versions.
-    pub(super) fn compare_versions(&self, node: u8, peer: u8) -> bool {
-        let hosts = [self.host(node), self.host(peer)];
-        (hosts.iter()).all(|host| host.release == Release::Current && !host.was_upgraded)
-    }
-
     /// Returns whether a node can pull a chunk from a peer.
     fn pulls(&self, node: u8, peer: u8, address: u8) -> bool {
         let server = &self.host(peer).store;
-        let depth = self.host(node).topology.depth();
+        let depth = self.host(node).process.depth();
         let link = self.link(peer, node);
         link.is_reachable
             && !link.is_stalled
@@ -104,10 +96,7 @@ impl Cluster {
 
     pub(super) fn versions_converge(&self) -> Result<(), String> {
         for node in self.nodes() {
-            for peer in self
-                .nodes()
-                .filter(|peer| self.compare_versions(node, *peer))
-            {
+            for peer in self.nodes() {
                 let mut addresses = self.host(node).store.contents.places.keys();
                 addresses.try_for_each(|address| self.covers(node, peer, *address))?;
             }

@@ -21,7 +21,7 @@ pub(super) fn read(cluster: &Cluster, nodes: &mut Reader<'_, Pullsync>) {
                 synced.or_default().extend(&sealed.ids);
             }
         }
-        for (_, running) in host.core.exchanges() {
+        for (_, running) in host.core().exchanges() {
             reading.waiting.extend(running.exchange.outstanding());
         }
         *nodes.node(node, Some(host.life.into())) = reading;
@@ -41,7 +41,7 @@ pub(super) fn events(action: Action, events: &mut Events) {
             events.elsewhere(Event::NetworkFault);
         }
         Focus(_) | Idle(_) | Retry(_) | EarlyRetry(_) | Deliver(..) | Flush(..) | Settle(..)
-        | Connect(..) | Dial(..) | Identify(..) | Search(..) | Notice(..) | Join(..) => {}
+        | Connect(..) | Dial(..) | Identify(..) | Notice(..) | Join(..) => {}
     }
 }
 
@@ -65,7 +65,7 @@ fn restart_event(restart: Restart) -> Event {
     use Restart::*;
     match restart {
         Clean | Often | AcceptBatch | SwapBatch | Backup | AcceptLoss => Event::Shutdown,
-        Kill | Upgrade => Event::Crash,
+        Kill => Event::Crash,
         PowerLoss => Event::PowerFailure,
         Restore => Event::Restore,
         LoseStore => Event::DiskLoss,

@@ -3,17 +3,16 @@
 use std::future::pending;
 use std::sync::Arc;
 
-use concord_systems::pullsync::Protocol;
-use concord_systems::pullsync::process::topology::{self, Incarnation};
+use concord_systems::pullsync::message::Protocol;
 use concord_systems::pullsync::wire::{Kind, Message, Reader, frame};
+use concord_systems::pullsync::{Address, Real, process};
 use socket2::SockRef;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::{TcpListener, TcpStream, lookup_host};
 use tokio::select;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::topology::Link;
-use super::{Event, Shared, repair, streams};
+use super::{Event, Shared, streams};
 use crate::net::sockets::{EVICTION_PAUSE, Sockets};
 use crate::net::tls::Peer;
 use crate::pullsync::task::boxed;
@@ -65,8 +64,8 @@ pub(super) async fn accept(shared: Arc<Shared>, listener: TcpListener) {
     }
 }
 
-/// Keeps a connection to a peer open, redialling until the node stops.
-pub(super) async fn dial(shared: Arc<Shared>, peer: String) {
+/// Keeps a connection to a peer open, redialling until the node stops. `configured` is its index in the list of peers.
+pub(super) async fn dial(shared: Arc<Shared>, configured: usize, peer: String) {
     let limits = &shared.limits;
     let mut pause = limits.pause;
     let mut is_lost = false;
@@ -76,14 +75,14 @@ pub(super) async fn dial(shared: Arc<Shared>, peer: String) {
             Some(Ok(connection)) => {
                 pause = limits.pause;
                 is_lost = false;
-                serve(&shared, connection, Some(&peer)).await
+                serve(&shared, connection, Some(configured)).await
             }
             Some(Err(error)) => Err(error),
             None => return,
         };
-        // All nodes may share one list of peers.
         if matches!(ended, Err(TransportError::Itself)) {
-            shared.note_searched(&peer);
+            // Here and below, an error of the shell only means that the node has stopped.
+            let _ = shared.shell.dialled_itself(configured);
         }
         if let Err(error) = &ended
             && !report_refusal(&shared, error)
@@ -144,12 +143,12 @@ async fn establish(
     Connection::establish_as(socket, side, me, bounds).await
 }
 
-/// Serves a connection until it is lost, or the node stops. `dialled` is the peer's configured address, if this node
+/// Serves a connection until it is lost, or the node stops. `configured` is the peer's index, if this node
 /// dialled it.
 async fn serve(
     shared: &Arc<Shared>,
     mut connection: Connection,
-    dialled: Option<&str>,
+    configured: Option<usize>,
 ) -> Result<(), TransportError> {
     let peer = connection.peer();
     (shared.tell)(Event::Connected { peer });
@@ -157,18 +156,15 @@ async fn serve(
     let opener = connection.opener().clone();
     // Streams are accepted meanwhile, because the peer identifies this node too.
     let joining = async move {
-        let (incarnation, cursors) = loop {
-            match identify(&opener).await {
+        let mut identified = loop {
+            match identify(&opener, peer, number).await {
                 Some(identified) => break identified,
                 None => sleep(shared.limits.pause).await,
             }
         };
-        let link = Link(opener.clone());
-        shared.update(|topology| topology.connected(peer, incarnation, number, link));
-        repair::fetch_lost(shared, &opener, cursors).await;
-        if let Some(dialled) = dialled {
-            shared.note_searched(dialled);
-        }
+        identified.configured = configured;
+        locked(&shared.openers).insert(number, opener);
+        let _ = shared.shell.connected(identified);
         pending().await
     };
     let accepting = async {
@@ -190,19 +186,25 @@ async fn serve(
     if ended.is_err() {
         connection.opener().drained(shared.limits.bounds).await;
     }
-    shared.update(|topology| topology.disconnected(peer, number));
+    let _ = shared.shell.disconnected(peer, number);
+    // The close waits until every opener is dropped.
+    locked(&shared.openers).remove(&number);
     connection.close().await;
     ended
 }
 
 /// Asks the process at the other end of a connection for its latest epoch and its cursors. Returns `None` if the
 /// stream fails.
-async fn identify(opener: &Opener) -> Option<(Incarnation, Vec<u64>)> {
+async fn identify(
+    opener: &Opener,
+    peer: Address,
+    number: u64,
+) -> Option<process::Connection<Real>> {
     let mut stream = opener.open(Protocol::Cursors).await.ok()?;
     stream.write_all(&frame(&Message::Syn).ok()?).await.ok()?;
     stream.flush().await.ok()?;
     let answer = receive(&mut stream, &mut Reader::default(), Kind::Ack).await;
     // The answer is valid even if the stream cannot be closed.
     let _ = stream.shutdown().await;
-    topology::identify(answer.ok()?.typed().ok()?)
+    process::Connection::identify(peer, number, answer.ok()?.typed().ok()?)
 }

@@ -1,4 +1,4 @@
-//! A running node: the core and its chunk store behind the shell, with tokio tasks on TCP.
+//! A running node: the core's process and its chunk store behind the shell, with tokio tasks on TCP.
 //!
 //! Guarantee: a transport error ends only one stream or connection, which is retried. A slow or silent peer delays only
 //! the tasks that wait for it. Stored chunks are durable before they are revealed. Assumptions: peers are eventually
@@ -13,11 +13,9 @@
 
 mod links;
 mod pulling;
-mod repair;
 mod streams;
-mod topology;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::io;
 use std::net::{SocketAddr, TcpListener};
@@ -26,11 +24,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use concord_systems::pullsync::process::repair::Unsearched;
-use concord_systems::pullsync::shell::{Shell, Undone};
+use concord_systems::pullsync::process::repair::{LostChunks, Missing};
+use concord_systems::pullsync::process::{self, Listing, Process};
+use concord_systems::pullsync::shell::{self, Shell, Undone};
+use concord_systems::pullsync::store::Placed;
 use concord_systems::pullsync::{
-    Address, Batches, Chunk, Mode, Node as Core, Placed, Real, Settings, StoreError, Strategies,
-    limits,
+    Address, Batches, Chunk, Mode, Real, Settings, StoreError, Strategies, limits,
 };
 use thiserror::Error;
 use tokio::runtime::{Builder, Runtime};
@@ -39,19 +38,18 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::store::{ChunkStore, Unrestored};
-use super::transport::{Bounds, TransportError};
+use super::transport::{Bounds, Opener, TransportError};
 use crate::cluster::{ClusterError, ClusterName};
 use crate::error::Error;
 use crate::integrity::{self, OnDamage};
 use crate::net::dialer::exposed;
 use crate::pullsync::task::boxed;
 use crate::threads::locked;
-use streams::Messages;
-use topology::Topology;
 
 pub use crate::net::tls::Identity;
 
 pub use pulling::{Intervals, Peer, Status, Tally};
+pub use streams::{MessageCounts, Traffic};
 
 /// The number of runtime threads. Some may block on the storage while others do network I/O.
 const THREADS: usize = 4;
@@ -218,18 +216,15 @@ struct Shared {
     cluster: Option<ClusterName>,
     /// The refusals of other clusters that were reported.
     refusals: Mutex<Vec<ClusterError>>,
-    /// The configured peers that a pending repair has yet to search for lost chunks. This lock is taken before the
-    /// shell's.
-    unsearched: Mutex<Unsearched<String>>,
     limits: Limits,
-    /// The depth and the connected peers. This lock is taken before the shell's.
-    topology: Mutex<Topology>,
+    /// The connections that the process knows, by number.
+    openers: Mutex<BTreeMap<u64, Opener>>,
     /// The next unused identifier for a stream or connection.
     numbers: AtomicU64,
     tally: Mutex<Tally>,
     /// The peers that delivered chunks with rejected stamps.
     rejected: Mutex<BTreeSet<Address>>,
-    messages: Messages,
+    traffic: Mutex<Traffic>,
     stop: CancellationToken,
     connections: TaskTracker,
     tell: Arc<EventHandler>,
@@ -241,35 +236,7 @@ impl Node {
     /// Starts a node. `tell` receives its events on any thread; it must return quickly and must not call the node.
     ///
     /// # Errors
-    /// If the store or the listener cannot be used.
-    pub fn start(
-        config: Config,
-        tell: impl Fn(Event<'_>) + Send + Sync + 'static,
-    ) -> Result<Self, NodeError> {
-        Self::start_as(None, config, tell)
-    }
-
-    /// Starts a node like [`Node::start`], with mutual TLS if `identity` is given. Peers then need a certificate from
-    /// the same root.
-    ///
-    /// # Errors
-    /// As [`Node::start`].
-    pub fn start_as(
-        identity: Option<Identity>,
-        config: Config,
-        tell: impl Fn(Event<'_>) + Send + Sync + 'static,
-    ) -> Result<Self, NodeError> {
-        let options = Options {
-            identity,
-            ..Options::default()
-        };
-        Self::start_with(config, options, tell)
-    }
-
-    /// Starts a node like [`Node::start`], with further options.
-    ///
-    /// # Errors
-    /// As [`Node::start`], or if the store belongs to another cluster.
+    /// If the store or the listener cannot be used, or if the store belongs to another cluster.
     pub fn start_with(
         config: Config,
         options: Options,
@@ -303,8 +270,7 @@ impl Node {
             .thread_name("pullsync")
             .enable_all()
             .build()?;
-        let (store, cluster) = open_store(&config, &options, &tell)?;
-        let unsearched = Mutex::new(Unsearched::new(config.peers.clone(), store.is_repairing()));
+        let (mut store, cluster) = open_store(&config, &options, &*tell)?;
         let settings = Settings {
             overlay: config.overlay,
             bins: limits::BINS,
@@ -313,21 +279,34 @@ impl Node {
             verifier: config.batches,
             strategies: Strategies::CORRECT,
         };
-        let core = Core::with_versions(settings);
-        let (shell, driver) = Shell::around(core, store);
+        let start = process::Options {
+            depth: config.depth,
+            peers: config.peers.len(),
+            lost: match options.on_damage {
+                OnDamage::AcceptLoss => LostChunks::GiveUp,
+                _ => LostChunks::Keep,
+            },
+        };
+        let epoch = store.draw_epoch()?;
+        let (process, given_up) = Process::start(&mut store, settings, epoch, start)?;
+        if let Some(missing) = given_up {
+            report_repair(missing, &*tell);
+        }
+        let listener = Arc::clone(&tell);
+        store.on_damage(move |damage| listener(Event::Store(integrity::Event::Stopped(damage))));
+        let (shell, driver) = Shell::new(process, store, shell::Strategies::CORRECT);
         let shared = Arc::new(Shared {
             shell,
             overlay: config.overlay,
             identity: options.identity,
             cluster,
             refusals: Mutex::default(),
-            unsearched,
             limits,
-            topology: Mutex::new(Topology::new(config.overlay, config.depth)),
+            openers: Mutex::default(),
             numbers: AtomicU64::new(0),
             tally: Mutex::default(),
             rejected: Mutex::default(),
-            messages: Messages::default(),
+            traffic: Mutex::default(),
             stop: CancellationToken::new(),
             connections: TaskTracker::new(),
             tell,
@@ -338,8 +317,8 @@ impl Node {
         tokio::spawn(boxed(pulling::retry(Arc::clone(&shared))));
         let accepting = links::accept(Arc::clone(&shared), listener);
         shared.connections.spawn(boxed(accepting));
-        for peer in config.peers {
-            let dialling = links::dial(Arc::clone(&shared), peer);
+        for (index, peer) in config.peers.into_iter().enumerate() {
+            let dialling = links::dial(Arc::clone(&shared), index, peer);
             shared.connections.spawn(boxed(dialling));
         }
         drop(entered);
@@ -376,7 +355,7 @@ impl Node {
         });
         self.runtime.shutdown_timeout(self.shared.limits.shutdown);
         // The epoch ends only when no task is left to serve a peer.
-        Ok(shared.shell.inspect(|_, store| store.end_epoch())?)
+        Ok(shared.shell.stop()?)
     }
 }
 
@@ -384,9 +363,9 @@ impl Node {
 fn open_store(
     config: &Config,
     options: &Options,
-    tell: &Arc<EventHandler>,
+    tell: &EventHandler,
 ) -> Result<(ChunkStore, Option<ClusterName>), NodeError> {
-    let store = ChunkStore::open_or_rebuild(
+    let mut store = ChunkStore::open_or_rebuild(
         &config.store,
         config.overlay,
         config.limits.cache,
@@ -394,14 +373,20 @@ fn open_store(
         &|event| tell(Event::Store(event)),
     )?;
     let cluster = ClusterName::resolve(store.stored_cluster(), options.cluster.as_ref())?;
-    let mut store = store.with_epoch(cluster.as_ref())?;
-    store.accept(&config.batches)?;
-    if options.on_damage == OnDamage::AcceptLoss {
-        repair::end(&store, true, &**tell)?;
-    }
-    let tell = Arc::clone(tell);
-    store.on_damage(move |damage| tell(Event::Store(integrity::Event::Stopped(damage))));
+    store.prepare(cluster.as_ref())?;
     Ok((store, cluster))
+}
+
+/// Reports the end of a repair.
+fn report_repair(missing: Missing, tell: &EventHandler) {
+    let is_exact = missing.listing == Listing::Complete;
+    if missing.chunks > 0 || !is_exact {
+        tell(Event::Unrestored(Unrestored {
+            chunks: missing.chunks,
+            is_exact,
+        }));
+    }
+    tell(Event::Store(integrity::Event::Repaired));
 }
 
 impl Requests {
@@ -432,7 +417,8 @@ impl Requests {
 
     /// Sets the node's depth. Bins below it are not pulled.
     pub fn set_depth(&self, depth: u8) {
-        self.0.update(|topology| vec![topology.set_depth(depth)]);
+        // The error only means that the node has stopped.
+        let _ = self.0.shell.set_depth(depth);
     }
 
     /// Calls `look` with the chunk store. All other work is blocked meanwhile.
@@ -440,10 +426,9 @@ impl Requests {
         self.0.shell.inspect(|_, store| look(store))
     }
 
-    /// Returns the numbers of offers, wants and deliveries since the node started: first those sent, then those
-    /// received.
-    pub fn messages(&self) -> [[u64; 3]; 2] {
-        self.0.messages.counts()
+    /// Returns the numbers of messages since the node started.
+    pub fn traffic(&self) -> Traffic {
+        *locked(&self.0.traffic)
     }
 
     /// Returns a summary of the node's store, peers and exchanges.

@@ -2,19 +2,18 @@
 
 use std::sync::Arc;
 
-use concord_systems::pullsync::process::topology::Incarnation;
-use concord_systems::pullsync::shell::{Driver, Event as Task, Routines};
-use concord_systems::pullsync::{
-    Address, CursorsError, ExchangeError, Exchanged, Failure, Protocol, Purpose, Real, SealError,
-    Storage, StoreError, WorkerState,
-};
+use concord_systems::pullsync::error::{ExchangeError, SealError};
+use concord_systems::pullsync::message::{Exchanged, Failure, Purpose};
+use concord_systems::pullsync::process::{Opener, Opening};
+use concord_systems::pullsync::puller::{CursorsError, WorkerState};
+use concord_systems::pullsync::shell::{Driver, Event as Task};
+use concord_systems::pullsync::{Address, Real, Storage, StoreError};
 use serde::Serialize;
 use tokio::time::{sleep, timeout};
 
-use super::{Event, Shared, streams};
+use super::{Event, Shared, report_repair, streams};
 use crate::pullsync::store::{ChunkStore, Synced};
 use crate::pullsync::task::boxed;
-use crate::pullsync::transport::Stream;
 use crate::threads::locked;
 
 /// Counters of exchanges and chunks since the node started.
@@ -85,9 +84,11 @@ pub struct Intervals {
 pub(super) async fn drive(shared: Arc<Shared>, mut driver: Driver<Real, ChunkStore>) {
     while let Some(task) = driver.event().await {
         match task {
-            Task::Open { peer, purpose } => {
-                tokio::spawn(boxed(open(Arc::clone(&shared), peer, purpose)));
+            Task::Open(opening) => {
+                tokio::spawn(boxed(open(Arc::clone(&shared), opening)));
             }
+            Task::Cloned { peer, alias } => (shared.tell)(Event::Cloned { peer, alias }),
+            Task::Repaired(missing) => report_repair(missing, &*shared.tell),
             Task::Received { .. } => {}
             Task::Exchanged(exchanged) => shared.exchanged(&exchanged),
             Task::Failed(CursorsError::Store(error)) => (shared.tell)(Event::Failed(&error)),
@@ -97,7 +98,7 @@ pub(super) async fn drive(shared: Arc<Shared>, mut driver: Driver<Real, ChunkSto
     }
 }
 
-/// Retries failed workers and cursor fetches, backing off while failures continue.
+/// Retries failed workers, cursor fetches and searches, backing off while failures continue.
 pub(super) async fn retry(shared: Arc<Shared>) {
     let limits = &shared.limits;
     let mut pause = limits.pause;
@@ -107,8 +108,9 @@ pub(super) async fn retry(shared: Arc<Shared>) {
         .await
         .is_some()
     {
-        if shared.shell.inspect(|node, _| node.has_retries()) {
-            shared.update(|topology| vec![topology.change()]);
+        if shared.shell.inspect(|process, _| process.has_retries()) {
+            // Here and below, an error of the shell only means that the node has stopped.
+            let _ = shared.shell.retry();
             pause = (2 * pause).min(limits.longest_pause);
         } else {
             pause = limits.pause;
@@ -117,65 +119,35 @@ pub(super) async fn retry(shared: Arc<Shared>) {
 }
 
 /// Opens a stream and serves it to its end.
-async fn open(shared: Arc<Shared>, peer: Address, purpose: Purpose) {
+async fn open(shared: Arc<Shared>, opening: Opening<Real>) {
     let limits = &shared.limits;
-    // A cancel needs its own deadline, because its exchange's may have passed (spec 7).
-    let (patience, cancel) = match purpose {
-        Purpose::Cancel { .. } => (limits.cancel, Some(limits.cancel)),
-        Purpose::Fetch | Purpose::Pull { .. } => (limits.message, None),
+    let purpose = match opening.opener {
+        Opener::Node(purpose) => Some(purpose),
+        Opener::Repair => None,
     };
-    let opening = timeout(patience, stream_to(&shared, peer, purpose.protocol()));
-    let opened = shared.stop.run_until_cancelled(opening).await;
-    let opened = opened.and_then(Result::ok).flatten();
-    let Some((stream, routines)) = shared.register(peer, purpose, opened) else {
+    // A cancel needs its own deadline, because its exchange's may have passed (spec 7).
+    let cancel = matches!(purpose, Some(Purpose::Cancel { .. })).then_some(limits.cancel);
+    let opener = locked(&shared.openers).get(&opening.connection).cloned();
+    let opened = timeout(cancel.unwrap_or(limits.message), async move {
+        opener?.open(opening.protocol()).await.ok()
+    });
+    let opened = shared.stop.run_until_cancelled(opened).await;
+    // Each exchange gets a random ruid (spec 7).
+    let (Some(Ok(Some(stream))), Ok(ruid)) = (opened, getrandom::u32()) else {
+        let _ = shared.shell.unopened(opening);
         return;
     };
-    let serving = streams::serve(&shared, routines, stream, Some(purpose));
+    let Ok(routines) = shared.shell.opened(opening, shared.next_number(), ruid) else {
+        return;
+    };
+    let serving = streams::serve(&shared, routines, stream, purpose);
     match cancel {
         Some(patience) => drop(timeout(patience, serving).await),
         None => serving.await,
     }
 }
 
-async fn stream_to(
-    shared: &Shared,
-    peer: Address,
-    protocol: Protocol,
-) -> Option<(Incarnation, Stream)> {
-    let (incarnation, opener) = {
-        let topology = shared.topology();
-        let (incarnation, link) = topology.route(&peer)?;
-        (incarnation, link.0.clone())
-    };
-    Some((incarnation, opener.open(protocol).await.ok()?))
-}
-
 impl Shared {
-    /// Gives the core a stream that it asked for, or reports that none could be opened.
-    fn register(
-        &self,
-        peer: Address,
-        purpose: Purpose,
-        opened: Option<(Incarnation, Stream)>,
-    ) -> Option<(Stream, Routines<Real, ChunkStore>)> {
-        // The lock keeps the peer's name from passing to another process until the core has the stream.
-        let topology = self.topology();
-        let opened = opened.filter(|(incarnation, _)| topology.admits(&peer, *incarnation));
-        // Each exchange gets a random ruid (spec 7).
-        let Some(((_, stream), ruid)) = opened.zip(getrandom::u32().ok()) else {
-            // The error only means that the node has stopped.
-            let _ = self.shell.unopened(peer, purpose);
-            return None;
-        };
-        let routines = self.shell.opened(peer, purpose, self.next_number(), ruid);
-        drop(topology);
-        // The core pulls only from a peer that has sent its cursors.
-        if matches!(purpose, Purpose::Pull { .. }) {
-            self.report_clone(peer);
-        }
-        Some((stream, routines.ok()?))
-    }
-
     fn exchanged(&self, exchanged: &Exchanged<Real>) {
         let mut tally = self.tally();
         tally.stored += exchanged.stored.len() as u64;
@@ -204,9 +176,9 @@ impl Shared {
     }
 
     pub(super) fn status(&self) -> Result<Status, StoreError> {
-        let depth = self.topology().depth();
         let exchanges = *self.tally();
-        self.shell.inspect(|node, store| {
+        self.shell.inspect(|process, store| {
+            let node = process.node();
             let peers = node.puller().tracked().map(|(overlay, cursors)| {
                 let in_state = |state| {
                     let workers = node.puller().workers();
@@ -229,7 +201,7 @@ impl Shared {
                 set: set.encode(),
             });
             Ok(Status {
-                depth,
+                depth: process.depth(),
                 chunks: store.held()?,
                 indexed: store.indexed()?,
                 cursors: store.cursors()?,

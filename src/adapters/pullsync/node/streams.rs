@@ -6,37 +6,44 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
+use concord_systems::pullsync::error::Reason;
 use concord_systems::pullsync::limits::{MAX, MAX_MESSAGE};
+use concord_systems::pullsync::message::Purpose;
 use concord_systems::pullsync::shell::{Action, Reader, Routines, Writer};
-use concord_systems::pullsync::wire::{self, Kind, frame_with};
-use concord_systems::pullsync::{Address, Annex, Message, Purpose, Real, Reason};
+use concord_systems::pullsync::wire::{self, Kind, frame};
+use concord_systems::pullsync::{Address, Message, Real};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadHalf, WriteHalf, split};
 use tokio::select;
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::{Limits, Shared};
 use crate::pullsync::store::ChunkStore;
-use crate::pullsync::transport::{Stream, receive_with};
+use crate::pullsync::transport::{Stream, receive};
+use crate::threads::locked;
 
-/// Counters of offers, wants and deliveries since the node started: first those sent, then those received.
-#[derive(Debug, Default)]
-pub(super) struct Messages([[AtomicU64; 3]; 2]);
+/// The messages of all exchanges since the node started.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Traffic {
+    pub sent: MessageCounts,
+    pub received: MessageCounts,
+}
 
-impl Messages {
-    fn note(&self, received: bool, message: &Message<Real>) {
-        let kind = match message {
-            Message::Offer { .. } => 0,
-            Message::Want { .. } => 1,
-            Message::Delivery { .. } => 2,
-            _ => return,
-        };
-        self.0[usize::from(received)][kind].fetch_add(1, Relaxed);
-    }
+/// The numbers of messages in one direction.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct MessageCounts {
+    pub offers: u64,
+    pub wants: u64,
+    pub deliveries: u64,
+}
 
-    /// Returns the numbers of offers, wants and deliveries: first those sent, then those received.
-    pub(super) fn counts(&self) -> [[u64; 3]; 2] {
-        let load = |count: &AtomicU64| count.load(Relaxed);
-        self.0.each_ref().map(|of| of.each_ref().map(load))
+impl MessageCounts {
+    const fn count(&mut self, message: &Message<Real>) {
+        match message {
+            Message::Offer { .. } => self.offers += 1,
+            Message::Want { .. } => self.wants += 1,
+            Message::Delivery(_) => self.deliveries += 1,
+            _ => {}
+        }
     }
 }
 
@@ -60,7 +67,7 @@ pub(super) async fn accepted(shared: Arc<Shared>, peer: Address, mut stream: Str
     }
 }
 
-/// Serves a stream until it ends. `purpose` is given if this node opened it. Dropping the future resets the stream.
+/// Serves a stream until it ends. `purpose` is given if this node's puller opened it. Dropping the future resets the stream.
 pub(super) async fn serve(
     shared: &Shared,
     (reader, writer): Routines<Real, ChunkStore>,
@@ -88,7 +95,7 @@ async fn read(
     Shared {
         shell,
         limits,
-        messages,
+        traffic,
         ..
     }: &Shared,
     mut reader: Reader<Real, ChunkStore>,
@@ -98,7 +105,7 @@ async fn read(
 ) {
     let mut frames = wire::Reader::default();
     let id = reader.stream();
-    let is_deferred = || shell.inspect(|node, _| node.is_deferred(&id));
+    let is_deferred = || shell.inspect(|process, _| process.node().is_deferred(&id));
     let mut follows_offer = false;
     loop {
         let kind = reader.expects();
@@ -126,13 +133,13 @@ async fn read(
             () = reader.stopped() => return,
         };
         match received {
-            Ok((message, annex)) => {
+            Ok(message) => {
                 follows_offer = kind == Some(Kind::Offer);
-                messages.note(true, &message);
+                locked(traffic).received.count(&message);
                 if kind == Some(Kind::Delivery) {
                     deliveries.fetch_add(1, Relaxed);
                 }
-                if reader.message_with(message, annex).await.is_err() {
+                if reader.message(message).await.is_err() {
                     return;
                 }
             }
@@ -156,11 +163,11 @@ async fn next(
     stream: &mut ReadHalf<Stream>,
     frames: &mut wire::Reader,
     kind: Option<Kind>,
-) -> Result<(Message<Real>, Annex<Real>), Reason> {
+) -> Result<Message<Real>, Reason> {
     match kind {
         Some(kind) => {
-            let (message, annex) = receive_with(stream, frames, kind).await?;
-            Ok((message.typed().map_err(|_| Reason::Malformed)?, annex))
+            let message = receive(stream, frames, kind).await?;
+            message.typed().map_err(|_| Reason::Malformed)
         }
         None => Err(end(stream).await),
     }
@@ -183,7 +190,7 @@ async fn end(stream: &mut ReadHalf<Stream>) -> Reason {
 /// Performs the core's actions on the stream, up to the last one.
 async fn write(
     Shared {
-        limits, messages, ..
+        limits, traffic, ..
     }: &Shared,
     mut writer: Writer<Real, ChunkStore>,
     mut stream: WriteHalf<Stream>,
@@ -198,7 +205,7 @@ async fn write(
         };
         let action = select! {
             biased;
-            action = writer.action_with() => action,
+            action = writer.action() => action,
             () = fires => {
                 idle = None;
                 writer.idle();
@@ -206,20 +213,20 @@ async fn write(
             }
         };
         let broken = match action {
-            Some((Action::Send(message), annex)) => {
-                messages.note(false, &message);
-                send(limits, &mut writer, &mut stream, message, &annex).await
+            Some(Action::Send(message)) => {
+                locked(traffic).sent.count(&message);
+                send(limits, &mut writer, &mut stream, message).await
             }
-            Some((Action::Arm, _)) => {
+            Some(Action::Arm) => {
                 idle = Some(Instant::now() + limits.idle);
                 Ok(())
             }
             // The other side may have reset the stream.
-            Some((Action::Finish, _)) => match stream.shutdown().await {
+            Some(Action::Finish) => match stream.shutdown().await {
                 Ok(()) => return WriterExit::Closed,
                 Err(_) => return WriterExit::Reset,
             },
-            Some((Action::Reset, _)) | None => return WriterExit::Reset,
+            Some(Action::Reset) | None => return WriterExit::Reset,
         };
         if let Err(reason) = broken {
             writer.ended(reason);
@@ -234,10 +241,8 @@ async fn send(
     writer: &mut Writer<Real, ChunkStore>,
     stream: &mut WriteHalf<Stream>,
     message: Message<Real>,
-    annex: &Annex<Real>,
 ) -> Result<(), Reason> {
-    let bytes =
-        frame_with(&wire::Message::untyped(message), annex).map_err(|_| Reason::Malformed)?;
+    let bytes = frame(&wire::Message::untyped(message)).map_err(|_| Reason::Malformed)?;
     let writing = timeout(limits.message, async {
         stream.write_all(&bytes).await?;
         stream.flush().await

@@ -6,23 +6,26 @@
 //!
 //! The core's [`store`] decides what each transaction writes, and whether it is synced.
 
+mod migration;
 mod repair;
 mod tables;
 mod verify;
 
 use std::fmt;
 use std::io;
+use std::num::NonZeroU64;
 use std::path::Path;
-use std::sync::OnceLock;
 
 use bytes::Bytes;
+use concord_systems::pullsync::epoch::Epoch;
 use concord_systems::pullsync::limits::{BINS, HASH_SIZE};
+use concord_systems::pullsync::process::repair::{Candidate, LostChunks, Missing, end};
 use concord_systems::pullsync::process::{
-    Commit, Done, LossRecord, Losses as _, Tables as _, store,
+    Commit, Done, LossRecord, Losses as _, Store, Tables as _, store,
 };
-use concord_systems::pullsync::store::interval_key;
+use concord_systems::pullsync::store::{Placed, Scan, interval_key};
 use concord_systems::pullsync::{
-    Address, Batches, Chunk, Epoch, IntervalSet, Mode, Placed, Real, Scan, Storage, StoreError,
+    Address, Batches, Chunk, IntervalSet, Mode, Real, Storage, StoreError,
 };
 use data_encoding::HEXLOWER;
 use redb::{
@@ -54,8 +57,7 @@ type Bins = [u64; BINS as usize];
 /// The data and stamp of all chunks, including cached ones.
 const CHUNKS: TableDefinition<'_, &Hash, (&[u8], &[u8])> = TableDefinition::new("chunks");
 
-/// For each chunk that several batches have paid for, the stamp of its record and its further stamps, concatenated. Stores
-/// of earlier releases lack this table, and get an empty one when they are opened.
+/// For each chunk that several batches have paid for, the stamp of its record and its further stamps, concatenated.
 const STAMPS: TableDefinition<'_, &Hash, (&[u8], &[u8])> = TableDefinition::new("stamps");
 
 /// The pull index, by bin and bin ID.
@@ -88,7 +90,7 @@ const CLOSED_EPOCH: &str = "closed epoch";
 /// The latest epoch of each peer that reported one.
 const MET: TableDefinition<'_, &Hash, u64> = TableDefinition::new("epochs of peers");
 
-/// The stamp batches that the node accepts. Stores of earlier releases lack this table.
+/// The stamp batches that the node accepts. Exists once the node has recorded them.
 const BATCHES: TableDefinition<'_, &Hash, ()> = TableDefinition::new("batches");
 
 /// The addresses of the indexed chunks that are known to be lost. Exists only with a [`LossRecord`].
@@ -112,12 +114,7 @@ pub struct ChunkStore {
     may_have_stamps: bool,
     /// The write failure that stopped the store, if any.
     failure: Option<StoreError>,
-    /// The failure of a commit through a shared reference, which stops the store too.
-    failed_commit: OnceLock<StoreError>,
-    /// Whether a repair was pending when the store was opened.
-    was_repairing: bool,
-    /// Set once that repair has ended.
-    repaired: OnceLock<()>,
+    is_repairing: bool,
 }
 
 /// Counters of all chunks ever synced. They are stored with the chunks, so they are exact even after a crash.
@@ -140,7 +137,7 @@ impl ChunkStore {
     /// If the file is not an intact store of this node, is in use, or has no room for the epoch. Its contents are then
     /// unchanged.
     pub fn open(path: impl AsRef<Path>, overlay: Address, cache: usize) -> Result<Self, Error> {
-        Self::open_file(path.as_ref(), &StoreFormat { overlay, cache })?.with_epoch(None)
+        Self::open_file(path.as_ref(), &StoreFormat { overlay, cache })?.with_epoch()
     }
 
     /// Opens the store in a custom backend, or creates it if the backend is empty. `name` is used in error messages.
@@ -154,7 +151,7 @@ impl ChunkStore {
         cache: usize,
     ) -> Result<Self, Error> {
         let opened = file::with_backend(name, storage, &StoreFormat { overlay, cache })?;
-        Self::new(name.to_owned(), opened, overlay).with_epoch(None)
+        Self::new(name.to_owned(), opened, overlay).with_epoch()
     }
 
     fn open_file(path: &Path, format: &StoreFormat) -> Result<Self, Error> {
@@ -176,41 +173,55 @@ impl ChunkStore {
             entries: Bins::default(),
             may_have_stamps: true,
             failure: None,
-            failed_commit: OnceLock::new(),
-            was_repairing: opened.data.is_repairing,
-            repaired: OnceLock::new(),
+            is_repairing: opened.data.is_repairing,
         }
     }
 
-    /// Begins an epoch, which completes the opening, and stores the cluster's name if there is one.
-    pub(super) fn with_epoch(mut self, cluster: Option<&ClusterName>) -> Result<Self, Error> {
+    /// Completes the opening of a store that no process runs on.
+    fn with_epoch(mut self) -> Result<Self, Error> {
+        self.prepare(None)?;
+        let id = self.draw_epoch()?;
+        let begun = self.transact(|tables| store::begin_epoch(tables, id));
+        begun.map_err(|flaw| self.write_error(flaw))?;
+        Ok(self)
+    }
+
+    /// Migrates the store, gives it the cluster's name if there is one, and counts its entries.
+    pub(super) fn prepare(&mut self, cluster: Option<&ClusterName>) -> Result<(), Error> {
+        let prepared = self.transact(|tables| {
+            let mut has_changed = migration::migrate(tables.to)?;
+            if let Some(cluster) = cluster.filter(|_| self.cluster.is_none()) {
+                write_cluster(tables.to, cluster)?;
+                has_changed = true;
+            }
+            let mut entries = Bins::default();
+            for entry in tables.to.open_table(INDEX)?.iter()? {
+                entries[usize::from(entry?.0.value().0)] += 1;
+            }
+            Ok(Commit::synced_if(has_changed).with((entries, tables.has_stamps()?)))
+        });
+        (self.entries, self.may_have_stamps) = prepared.map_err(|flaw| self.write_error(flaw))?;
+        Ok(())
+    }
+
+    /// Returns a random ID for the store's next epoch.
+    pub(super) fn draw_epoch(&self) -> Result<NonZeroU64, Error> {
         let id = getrandom::u64().map_err(|error| Error::Io {
             file: self.file.clone(),
             task: "given an epoch",
             source: io::Error::other(error.to_string()),
         })?;
-        let begun = self.transact(|tables| {
-            if let Some(cluster) = cluster {
-                write_cluster(tables.to, cluster)?;
-            }
-            // A read transaction cannot create this table.
-            tables.to.open_table(MET)?;
-            let mut entries = Bins::default();
-            for entry in tables.to.open_table(INDEX)?.iter()? {
-                entries[usize::from(entry?.0.value().0)] += 1;
-            }
-            let has_stamps = tables.has_stamps()?;
-            let begun = store::begin_epoch(tables, id.max(1))?;
-            Ok(begun.commit.with((entries, has_stamps)))
-        });
-        (self.entries, self.may_have_stamps) = begun.map_err(|flaw| Error::Write {
+        Ok(NonZeroU64::new(id).unwrap_or(NonZeroU64::MIN))
+    }
+
+    fn write_error(&self, flaw: Flaw) -> Error {
+        Error::Write {
             file: self.file.clone(),
             source: Box::new(match flaw {
                 Flaw::Database(error) => error,
                 Flaw::Record(record) => redb::Error::Corrupted(record),
             }),
-        })?;
-        Ok(self)
+        }
     }
 
     /// Returns the cluster name that the store had when it was opened.
@@ -254,15 +265,6 @@ impl ChunkStore {
         &self.entries
     }
 
-    /// Records the batches whose stamps the node accepts. If any is new, all interval sets are deleted, because they
-    /// may cover chunks that were rejected for their stamps.
-    ///
-    /// # Errors
-    /// If the database fails. The sets are then unchanged.
-    pub fn accept(&mut self, batches: &Batches) -> Result<(), StoreError> {
-        self.write(|tables| store::accept(tables, batches))
-    }
-
     /// Returns the counters of all chunks ever synced.
     ///
     /// # Errors
@@ -299,7 +301,7 @@ impl ChunkStore {
     ///
     /// # Errors
     /// If syncing or closing fails. All puts are still durable.
-    pub fn close(self) -> Result<(), Error> {
+    pub fn close(mut self) -> Result<(), Error> {
         let synced = match self.refuse_if_failed() {
             Err(_) => Ok(()),
             Ok(()) => self.end_epoch().map_err(|error| error.to_string()),
@@ -315,23 +317,8 @@ impl ChunkStore {
     ///
     /// # Errors
     /// If the sync fails. All puts are still durable.
-    pub fn sync(&self) -> Result<(), StoreError> {
-        self.commit(|_| Ok(Commit::Synced.with(())))
-    }
-
-    /// Syncs, and records that the file holds its whole epoch (spec 3.2). No peer may be served afterwards.
-    pub(super) fn end_epoch(&self) -> Result<(), StoreError> {
-        self.commit(|tables| store::end_epoch(tables))
-    }
-
-    /// Runs a transaction that changes no chunk, and stops the store if it fails.
-    fn commit<T>(
-        &self,
-        apply: impl FnOnce(&mut Writing<'_>) -> Result<Done<T>, Flaw>,
-    ) -> Result<T, StoreError> {
-        self.refuse_if_failed()?;
-        let done = self.transact(apply);
-        done.map_err(|flaw| self.failed_commit.get_or_init(|| self.told(flaw)).clone())
+    pub fn sync(&mut self) -> Result<(), StoreError> {
+        self.write(|_| Ok(Commit::Synced.with(())))
     }
 
     fn read<T>(
@@ -383,8 +370,7 @@ impl ChunkStore {
     }
 
     fn refuse_if_failed(&self) -> Result<(), StoreError> {
-        let failure = self.failure.as_ref().or(self.failed_commit.get());
-        self.damage().or(failure.cloned()).map_or(Ok(()), Err)
+        self.damage().or(self.failure.clone()).map_or(Ok(()), Err)
     }
 
     /// Returns the error for the damage that a read has found, if any.
@@ -448,30 +434,17 @@ impl Storage<Real> for ChunkStore {
         })
     }
 
-    fn put(&mut self, mode: Mode, chunks: &[Chunk<Real>]) -> Result<Vec<Placed>, StoreError> {
-        let overlay = self.overlay;
-        let placed = self.write(|tables| store::put(tables, &overlay, mode, chunks))?;
-        self.count_entries(&placed);
-        Ok(placed)
-    }
-
     fn other_stamps(&self, address: &Address) -> Result<Vec<Bytes>, StoreError> {
         if !self.may_have_stamps {
             return self.refuse_if_failed().map(|()| Vec::new());
         }
-        self.read(|from| {
-            read_stamps(
-                &from.open_table(STAMPS)?,
-                &from.open_table(CHUNKS)?,
-                address,
-            )
-        })
+        self.read(|from| read_stamps(&from.open_table(STAMPS)?, address))
     }
 
-    fn merge(&mut self, mode: Mode, chunks: &[Chunk<Real>]) -> Result<Vec<Placed>, StoreError> {
+    fn put(&mut self, mode: Mode, chunks: &[Chunk<Real>]) -> Result<Vec<Placed>, StoreError> {
         let overlay = self.overlay;
         let (placed, has_stamps) = self.write(|tables| {
-            let done = store::merge(tables, &overlay, mode, chunks)?;
+            let done = store::put(tables, &overlay, mode, chunks)?;
             Ok(done.commit.with((done.result, tables.has_stamps()?)))
         })?;
         self.may_have_stamps = has_stamps;
@@ -520,10 +493,6 @@ impl Storage<Real> for ChunkStore {
         self.write(|tables| store::remove_intervals(tables, peer, bin))
     }
 
-    fn keeps_epochs(&self) -> bool {
-        true
-    }
-
     fn epochs(&self) -> Result<Vec<Epoch>, StoreError> {
         self.read(|from| read_epochs(&from.open_table(EPOCHS)?))
     }
@@ -537,6 +506,34 @@ impl Storage<Real> for ChunkStore {
 
     fn meet_epoch(&mut self, peer: &Address, id: Option<u64>) -> Result<(), StoreError> {
         self.write(|tables| store::meet_epoch(tables, peer, id))
+    }
+}
+
+impl Store<Real> for ChunkStore {
+    fn begin_epoch(&mut self, id: NonZeroU64) -> Result<(), StoreError> {
+        self.write(|tables| store::begin_epoch(tables, id))
+    }
+
+    fn end_epoch(&mut self) -> Result<(), StoreError> {
+        self.write(|tables| store::end_epoch(tables))
+    }
+
+    fn accept(&mut self, batches: &Batches) -> Result<(), StoreError> {
+        self.write(|tables| store::accept(tables, batches))
+    }
+
+    fn is_repairing(&self) -> bool {
+        self.is_repairing
+    }
+
+    fn misses(&self, chunk: &Candidate<Real>) -> Result<bool, StoreError> {
+        self.read(|from| chunk.is_missed(&Reading(from)))
+    }
+
+    fn end_repair(&mut self, lost: LostChunks) -> Result<Option<Missing>, StoreError> {
+        let missing = self.write(|tables| end(tables, lost))?;
+        self.is_repairing = false;
+        Ok(missing)
     }
 }
 
@@ -580,6 +577,9 @@ impl Kind for StoreFormat {
         to.open_table(COUNTERS)?;
         to.open_table(INTERVALS)?;
         to.open_table(SYNCED)?;
+        to.open_table(STAMPS)?;
+        to.open_table(EPOCHS)?;
+        to.open_table(MET)?;
         Ok(())
     }
 

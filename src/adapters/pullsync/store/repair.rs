@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use concord_systems::pullsync::process::rebuild::{self, Index, Table, Visit};
-use concord_systems::pullsync::process::repair::{self, Candidate};
+use concord_systems::pullsync::process::repair;
 use concord_systems::pullsync::process::{Listing, LossRecord, Place};
-use concord_systems::pullsync::{Address, Real, Storage as _, StoreError};
+use concord_systems::pullsync::{Address, Real, StoreError};
 use redb::{TableHandle as _, Value};
 
 use super::tables::{Reading, Writing, decode_listing, key_of};
@@ -30,7 +30,7 @@ pub struct Unrestored {
 }
 
 impl ChunkStore {
-    /// Opens a store like [`ChunkStore::open`] but begins no epoch, and rebuilds a damaged one if `on_damage` allows.
+    /// Opens a store like [`ChunkStore::open`] but does not [prepare](Self::prepare) it, and rebuilds a damaged one if `on_damage` allows.
     pub(in crate::pullsync) fn open_or_rebuild(
         path: &Path,
         overlay: Address,
@@ -60,18 +60,8 @@ impl ChunkStore {
 
     /// Returns whether the store has lost chunks to damage, and peers have yet to be asked for them. Until then, an
     /// absent chunk may be one that the store had acknowledged.
-    pub fn is_repairing(&self) -> bool {
-        self.was_repairing && self.repaired.get().is_none()
-    }
-
-    /// Returns whether a repair at this depth should fetch a chunk.
-    pub(in crate::pullsync) fn misses(
-        &self,
-        chunk: &Candidate<Real>,
-        depth: u8,
-    ) -> Result<bool, StoreError> {
-        let is_indexed = self.has(&chunk.address)?;
-        self.read(|from| chunk.is_missed(&Reading(from), is_indexed, depth))
+    pub const fn is_repairing(&self) -> bool {
+        self.is_repairing
     }
 
     /// Returns whether an absent chunk may be one that the store lost to damage, and that no repair restored. That
@@ -81,22 +71,6 @@ impl ChunkStore {
     /// If the database fails.
     pub fn is_lost(&self, address: &Address) -> Result<bool, StoreError> {
         self.read(|from| repair::is_lost(&Reading(from), address))
-    }
-
-    /// Ends a pending repair durably, and returns its result, or `None` if there is nothing to end. Missing chunks stay
-    /// [lost](Self::is_lost), unless `accepts_loss` is set, which also gives up those of an earlier repair.
-    pub(in crate::pullsync) fn end_repair(
-        &self,
-        accepts_loss: bool,
-    ) -> Result<Option<Unrestored>, StoreError> {
-        let Some(missing) = self.commit(|tables| repair::end(tables, accepts_loss))? else {
-            return Ok(None);
-        };
-        self.repaired.get_or_init(|| ());
-        Ok(Some(Unrestored {
-            chunks: missing.chunks,
-            is_exact: missing.listing == Listing::Complete,
-        }))
     }
 }
 

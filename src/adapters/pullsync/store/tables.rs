@@ -5,10 +5,11 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use concord_systems::pullsync::epoch::Epoch;
 use concord_systems::pullsync::limits::STAMP_SIZE;
 use concord_systems::pullsync::process::{Listing, LossRecord, Losses, Place, Tables};
-use concord_systems::pullsync::store::interval_key;
-use concord_systems::pullsync::{Address, Batches, Chunk, Epoch, IntervalSet, Real, Version};
+use concord_systems::pullsync::store::{Version, interval_key};
+use concord_systems::pullsync::{Address, Batches, Chunk, IntervalSet, Real};
 use redb::{
     Key, ReadTransaction, ReadableTable, ReadableTableMetadata as _, Table, TableDefinition,
     TableHandle as _, Value, WriteTransaction,
@@ -54,22 +55,14 @@ pub(super) fn read_epochs(
 }
 
 /// Returns the further stamps of an address.
-pub(super) fn read_stamps<T: ReadableTable<&'static Hash, (&'static [u8], &'static [u8])>>(
-    stamps: &T,
-    chunks: &T,
+pub(super) fn read_stamps(
+    stamps: &impl ReadableTable<&'static Hash, (&'static [u8], &'static [u8])>,
     address: &Address,
 ) -> Result<Vec<Bytes>, Flaw> {
     let Some(record) = stamps.get(&address.0)? else {
         return Ok(Vec::new());
     };
-    let (shown, further) = record.value();
-    // After a downgrade, an earlier release can delete or replace a chunk, and leaves this record behind.
-    if chunks
-        .get(&address.0)?
-        .is_none_or(|chunk| chunk.value().1 != shown)
-    {
-        return Ok(Vec::new());
-    }
+    let (_, further) = record.value();
     Ok(further
         .chunks(STAMP_SIZE)
         .map(Bytes::copy_from_slice)
@@ -122,7 +115,7 @@ impl<'t> Writing<'t> {
         }
     }
 
-    /// Returns whether any chunk has further stamps. Creates their table if the store lacks it.
+    /// Returns whether any chunk has further stamps.
     pub(super) fn has_stamps(&mut self) -> Result<bool, Flaw> {
         Ok(!self.stamps.open()?.is_empty()?)
     }
@@ -164,7 +157,7 @@ impl Tables<Real> for Writing<'_> {
     }
 
     fn version(&mut self, address: &Address) -> Result<Option<Version<Real>>, Flaw> {
-        let stamps = read_stamps(self.stamps.open()?, self.chunks.open()?, address)?;
+        let stamps = read_stamps(self.stamps.open()?, address)?;
         let body = self.chunks.open()?.get(&address.0)?;
         Ok(body.map(|body| {
             let (data, stamp) = body.value();

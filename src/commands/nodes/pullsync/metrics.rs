@@ -1,24 +1,15 @@
 //! The metrics of a pullsync node.
 
-use crate::adapters::pullsync::{Intervals, Peer, Requests};
+use crate::adapters::pullsync::{Intervals, Peer, Requests, Traffic};
 use crate::commands::nodes::metrics::Metric;
 use crate::systems::pullsync::IntervalSet;
-
-/// The metric labels, in the order of [`Requests::messages`].
-const MESSAGES: [&str; 6] = [
-    "offer_sent",
-    "want_sent",
-    "delivery_sent",
-    "offer_received",
-    "want_received",
-    "delivery_received",
-];
 
 /// Returns the node's metrics, or none once it has stopped.
 pub(super) fn gather(requests: &Requests) -> Vec<Metric> {
     let Ok(status) = requests.status() else {
         return Vec::new();
     };
+    let Traffic { sent, received } = requests.traffic();
     let exchanges = &status.exchanges;
     let peers = &status.peers;
     let workers = |of: fn(&Peer) -> usize| peers.iter().map(of).sum::<usize>() as u64;
@@ -56,9 +47,14 @@ pub(super) fn gather(requests: &Requests) -> Vec<Metric> {
             "concord_pullsync_messages_total",
             "Messages of exchanges, by kind and direction.",
             "message",
-            MESSAGES
-                .into_iter()
-                .zip(requests.messages().as_flattened().iter().copied()),
+            [
+                ("offer_sent", sent.offers),
+                ("want_sent", sent.wants),
+                ("delivery_sent", sent.deliveries),
+                ("offer_received", received.offers),
+                ("want_received", received.wants),
+                ("delivery_received", received.deliveries),
+            ],
         ),
         Metric::each(
             "concord_pullsync_peer_lag_chunks",

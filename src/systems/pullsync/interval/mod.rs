@@ -5,7 +5,6 @@
 
 mod bits;
 mod blocks;
-#[doc(hidden)]
 pub mod faulty;
 mod iterators;
 mod list;

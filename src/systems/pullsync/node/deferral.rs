@@ -8,6 +8,7 @@ use serde::Serialize;
 
 use super::Node;
 use crate::space::Space;
+use crate::strategy::Overlap;
 
 /// The number of timer periods without progress after which an exchange fetches the awaited chunks itself.
 const TIMEOUT_PERIODS: usize = 4;
@@ -38,7 +39,6 @@ impl<S: Space> Unanswered<S> {
 
 impl<S: Space> Node<S> {
     /// Returns whether the exchange on a stream waits for other peers. Its own peer is then not late.
-    #[doc(hidden)]
     pub fn is_deferred(&self, stream: &S::Stream) -> bool {
         let running = self.exchanges.get(stream);
         running.is_some_and(|running| running.deferred.is_some())
@@ -52,7 +52,9 @@ impl<S: Space> Node<S> {
         wanted: &[S::Address],
     ) -> bool {
         let others = || self.exchanges.values().filter(|other| other.peer != peer);
-        if !self.has_versions || !others().any(|other| other.exchange.is_delivering()) {
+        if self.how().overlap == Overlap::Fetched
+            || !others().any(|other| other.exchange.is_delivering())
+        {
             return false;
         }
         let mut lacking = SortedSet::new();

@@ -2,7 +2,7 @@
 //! D43).
 
 use super::pull::{Cause, cancel};
-use super::{Defect, Host, Node, Running};
+use super::{Host, Node, Running};
 use crate::error::Reason;
 use crate::exchange::Delivered;
 use crate::interval::IntervalSet;
@@ -13,15 +13,7 @@ use crate::store::Storage;
 use crate::strategy::{CancelDeadline, Fetching, Hook, Partial, Sealing, Unopened};
 
 impl<S: Space> Node<S> {
-    /// Returns the node with a seeded bug, or with none.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_defect(self, defect: Option<Defect>) -> Self {
-        Self { defect, ..self }
-    }
-
     /// Returns whether the node has crashed and ignores all input (D33).
-    #[doc(hidden)]
     pub const fn halted(&self) -> bool {
         self.halted
     }

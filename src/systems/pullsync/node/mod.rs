@@ -1,6 +1,5 @@
 //! A node: a server, a puller and their running exchanges, on top of a storage.
 
-mod defect;
 mod deferral;
 mod faulty;
 mod pull;
@@ -9,7 +8,6 @@ mod serve;
 use std::sync::Arc;
 
 use concord_base::map::{SortedMap, SortedSet};
-pub use defect::Defect;
 use deferral::Unanswered;
 use pull::Cause;
 use serde::Serialize;
@@ -21,13 +19,13 @@ use super::message::{Input, Message, Output, Protocol};
 use super::puller::{Puller, Range, Worker};
 use super::server::{HandlerState, Server};
 use super::space::{Chunk, Space};
-use super::store::{self, Mode, Placed, Storage};
+use super::store::{Mode, Placed, Storage, Timer};
 use super::strategy::{Eviction, SecondClose, Strategies};
-use super::version::Annex;
+use super::version::refuse_superseded;
 use super::wire::Kind;
 
 /// The maximum number of hashes with which an offer and its fingerprints fit into one message.
-const MAX_ANNEXED_PAGE: usize = 3_000;
+const LARGEST_PAGE: usize = 3_000;
 
 /// A node's immutable configuration.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
@@ -36,7 +34,7 @@ pub struct Settings<S: Space> {
     pub overlay: S::Peer,
     /// The number of bins that the puller syncs, from 1 to 32.
     pub bins: u8,
-    /// The maximum number of hashes in an offer.
+    /// The maximum number of hashes in an offer. A node lowers it to 3,000, which fit into one message.
     pub max_page: usize,
     /// The maximum number of cancels per peer that are kept because they arrived before their request.
     pub pending_cancels: usize,
@@ -46,6 +44,8 @@ pub struct Settings<S: Space> {
 }
 
 /// The volatile state of a node. Its durable state is the [`Storage`] passed to each step.
+///
+/// It assumes one process for each peer, and repairs nothing. A [`Process`](crate::Process) adds both.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Node<S: Space> {
@@ -64,11 +64,6 @@ pub struct Node<S: Space> {
     accepted: SortedMap<S::Stream, (S::Peer, Protocol)>,
     /// Whether the node has crashed. Faulty variants only (D33).
     halted: bool,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    defect: Option<Defect>,
-    /// Whether the node merges versions and defers offers (spec 3.4 and 7.1).
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    has_versions: bool,
 }
 
 /// Identifies a worker by peer, bin and kind.
@@ -99,10 +94,6 @@ pub(super) trait Host<S: Space> {
     fn storage(&mut self) -> &mut Self::Storage;
     /// Appends an output, ordered after all earlier writes.
     fn emit(&mut self, output: Output<S>);
-    /// Appends a message with its annex, which only some drivers carry.
-    fn send(&mut self, stream: S::Stream, message: Message<S>, _: Annex<S>) {
-        self.emit(Output::Send { stream, message });
-    }
 }
 
 /// A step environment that collects outputs, but does not report storage writes among them.
@@ -123,34 +114,13 @@ impl<S: Space, T: Storage<S>> Host<S> for PlainHost<'_, S, T> {
     }
 }
 
-/// A step environment like [`PlainHost`] that keeps the annexes of messages.
-struct AnnexingHost<'a, S: Space, T> {
-    storage: &'a mut T,
-    outputs: &'a mut Vec<(Output<S>, Annex<S>)>,
-}
-
-impl<S: Space, T: Storage<S>> Host<S> for AnnexingHost<'_, S, T> {
-    type Storage = T;
-
-    fn storage(&mut self) -> &mut T {
-        self.storage
-    }
-
-    fn emit(&mut self, output: Output<S>) {
-        self.outputs.push((output, Annex::default()));
-    }
-
-    fn send(&mut self, stream: S::Stream, message: Message<S>, annex: Annex<S>) {
-        self.outputs.push((Output::Send { stream, message }, annex));
-    }
-}
-
 impl<S: Space> Node<S> {
-    /// Creates a node without peers or streams, which follows upstream's protocol.
-    ///
-    /// That protocol assumes one payload and one stamp for each address, and may fetch a chunk from several peers at
-    /// once. The nodes of `concord_adapters::pullsync` have neither limit (spec 3.4 and 7.1).
-    pub fn new(settings: Arc<Settings<S>>) -> Self {
+    /// Creates a node without peers or streams.
+    pub fn new(settings: impl Into<Arc<Settings<S>>>) -> Self {
+        let mut settings = settings.into();
+        if settings.max_page > LARGEST_PAGE {
+            Arc::make_mut(&mut settings).max_page = LARGEST_PAGE;
+        }
         let how = settings.strategies;
         Self {
             server: Server::new(settings.max_page, settings.pending_cancels, how),
@@ -162,18 +132,6 @@ impl<S: Space> Node<S> {
             fetches: SortedMap::new(),
             accepted: SortedMap::new(),
             halted: false,
-            defect: None,
-            has_versions: false,
-        }
-    }
-
-    /// Creates the core that nodes run, which merges versions and defers offers. Drive it with [`Node::step_with`].
-    #[doc(hidden)]
-    pub fn with_versions(mut settings: Settings<S>) -> Self {
-        settings.max_page = settings.max_page.min(MAX_ANNEXED_PAGE);
-        Self {
-            has_versions: true,
-            ..Self::new(Arc::new(settings))
         }
     }
 
@@ -190,29 +148,8 @@ impl<S: Space> Node<S> {
         self.take(&mut PlainHost { storage, outputs }, input);
     }
 
-    /// Handles one input like [`Node::step`], with the annexes of the received and the sent messages.
-    #[doc(hidden)]
-    pub fn step_with(
-        &mut self,
-        storage: &mut impl Storage<S>,
-        input: Input<S>,
-        annex: Annex<S>,
-        outputs: &mut Vec<(Output<S>, Annex<S>)>,
-    ) {
-        let annex = if self.has_versions {
-            annex
-        } else {
-            Annex::default()
-        };
-        self.take_with(&mut AnnexingHost { storage, outputs }, input, annex);
-    }
-
     /// Handles one input, using the storage and the output sink of `host`.
     pub(super) fn take(&mut self, host: &mut impl Host<S>, input: Input<S>) {
-        self.take_with(host, input, Annex::default());
-    }
-
-    fn take_with(&mut self, host: &mut impl Host<S>, input: Input<S>, annex: Annex<S>) {
         if self.halted {
             return;
         }
@@ -238,10 +175,10 @@ impl<S: Space> Node<S> {
             } => {
                 self.accepted.insert(stream, (peer, protocol));
             }
-            Input::Message { stream, message } => self.message(host, stream, message, annex),
+            Input::Message { stream, message } => self.message(host, stream, message),
             Input::Ended { stream, reason } => self.ended(host, stream, reason),
             Input::Idle { stream } if self.is_deferred(&stream) => self.resume(host, stream),
-            Input::Idle { stream } => self.look_again(host, stream, true),
+            Input::Idle { stream } => self.look_again(host, stream, Timer::Fired),
             Input::Disconnected { peer } => self.disconnected(host, peer),
             Input::Close => self.close(host),
         }
@@ -314,19 +251,15 @@ impl<S: Space> Node<S> {
 
     /// Stores chunks for a local caller, and wakes waiting handlers.
     fn put(&mut self, host: &mut impl Host<S>, mode: Mode, chunks: &[Chunk<S>]) {
-        let placed = store::write(host.storage(), self.has_versions, mode, chunks);
+        let storage = host.storage();
+        let placed =
+            refuse_superseded(storage, mode, chunks).and_then(|()| storage.put(mode, chunks));
         host.emit(Output::Placed(placed.clone()));
-        self.wake(host, mode, placed.unwrap_or_default());
+        self.wake(host, &placed.unwrap_or_default());
     }
 
     /// Dispatches a message. An unexpected one ends its stream as malformed.
-    fn message(
-        &mut self,
-        host: &mut impl Host<S>,
-        stream: S::Stream,
-        message: Message<S>,
-        annex: Annex<S>,
-    ) {
+    fn message(&mut self, host: &mut impl Host<S>, stream: S::Stream, message: Message<S>) {
         match (self.expects(&stream), message) {
             (Some(Kind::Ruid), Message::Ruid { ruid }) => self.register(host, stream, ruid),
             (Some(Kind::GetRange), Message::GetRange { bin, from, to }) => {
@@ -343,12 +276,19 @@ impl<S: Space> Node<S> {
             (Some(Kind::Ack), Message::AckWithEpochs { cursors, epochs }) => {
                 self.fetched(host, stream, &cursors, &epochs);
             }
-            (Some(Kind::Offer), Message::Offer { topmost, hashes }) => {
-                let offer = Unanswered::new(topmost, hashes, annex.fingerprints);
+            (
+                Some(Kind::Offer),
+                Message::Offer {
+                    topmost,
+                    hashes,
+                    fingerprints,
+                },
+            ) => {
+                let offer = Unanswered::new(topmost, hashes, fingerprints);
                 self.take_offer(host, stream, offer);
             }
             (Some(Kind::Delivery), Message::Delivery(delivery)) => {
-                self.take_delivery(host, stream, delivery, annex.stamps);
+                self.take_delivery(host, stream, delivery);
             }
             _ => self.ended(host, stream, Reason::Malformed),
         }
@@ -397,19 +337,15 @@ impl<S: Space> Node<S> {
     }
 
     /// Polls the handlers that wait on a bin with a new entry (spec 3.1).
-    fn wake(&mut self, host: &mut impl Host<S>, mode: Mode, placed: Vec<Placed>) {
-        // An upload or a merge may have given an existing chunk a new bin ID.
-        let may_move = mode == Mode::Upload || self.has_versions;
-        let entered = placed
-            .into_iter()
-            .filter(|placed| may_move || !placed.exists);
-        let indexed = entered.filter(|placed| placed.bin_id.is_some());
+    fn wake(&mut self, host: &mut impl Host<S>, placed: &[Placed]) {
+        // An existing chunk counts too, because a merge may have given it a new bin ID.
+        let indexed = placed.iter().filter(|placed| placed.bin_id.is_some());
         let bins: SortedSet<u8> = indexed.map(|placed| (placed.bin, ())).collect();
         if bins.is_empty() {
             return;
         }
         for stream in self.waiting_in(&bins) {
-            self.look_again(host, stream, false);
+            self.look_again(host, stream, Timer::Pending);
         }
     }
 

@@ -1,15 +1,15 @@
 //! Outgoing streams: cursor fetches, exchanges and cancels (spec 7 and 9).
 
 use super::deferral::Unanswered;
-use super::{Defect, Host, Node, Running, WorkerKey, failed, faulty, reset_unless_reset};
+use super::{Host, Node, Running, WorkerKey, failed, faulty, reset_unless_reset};
 use crate::epoch::Epoch;
 use crate::error::{ExchangeError, Reason, SealError, StoreError};
 use crate::exchange::{Complete, Exchange};
 use crate::message::{Exchanged, Failure, Message, Output, Purpose};
 use crate::puller::{Neighbour, Outcome, Range, Start, seal, seal_in};
 use crate::space::{Chunk, Delivery, Space};
-use crate::store::{self, Mode, Storage as _};
-use crate::strategy::{Eviction, Hook, PutError};
+use crate::store::{Mode, Storage as _};
+use crate::strategy::{BadPage, Eviction, Hook, PutError};
 use crate::version::has_offered;
 
 /// Why an exchange is aborted.
@@ -308,7 +308,6 @@ impl<S: Space> Node<S> {
         host: &mut impl Host<S>,
         stream: S::Stream,
         delivery: Delivery<S>,
-        stamps: Vec<S::Stamp>,
     ) {
         let Some(running) = self.exchanges.get_mut(&stream) else {
             return;
@@ -316,15 +315,12 @@ impl<S: Space> Node<S> {
         let address = delivery.address;
         let how = &self.settings.strategies;
         let verifier = &self.settings.verifier;
-        let progress = running.exchange.progress();
-        let storage = host.storage();
-        // Nodes that hold an address must agree on its payload, whichever batches have paid for the newer one.
-        let is_paid = |address: &S::Address| Ok(self.has_versions && storage.has(address)?);
-        let exchange = &mut running.exchange;
-        let delivered = exchange.delivery_with(delivery, stamps, &is_paid, verifier, how);
-        let delivered = match (delivered, progress) {
+        let topmost = running.exchange.topmost();
+        let has = |address: &S::Address| host.storage().has(address);
+        let delivered = running.exchange.delivery(delivery, has, verifier, how);
+        let delivered = match (delivered, topmost) {
             (Ok(delivered), _) => delivered,
-            (Err(error @ ExchangeError::InvalidChunk), Some((topmost, _))) => {
+            (Err(error @ ExchangeError::InvalidChunk), Some(topmost)) => {
                 return self.isolate(host, stream, Cause::Error(error), topmost);
             }
             (Err(error), _) => return self.break_off(host, stream, Cause::Error(error)),
@@ -338,10 +334,10 @@ impl<S: Space> Node<S> {
     /// Handles the end of an exchange's input before its page is complete (spec 7, rule 8).
     pub(super) fn end_early(&mut self, host: &mut impl Host<S>, stream: S::Stream, reason: Reason) {
         let running = self.exchanges.get(&stream);
-        match running.and_then(|running| running.exchange.progress()) {
+        match running.and_then(|running| running.exchange.topmost()) {
             // The server offers chunks that it does not deliver, so a plain retry may never make progress. Even kept
             // chunks are no progress if they are lesser versions, which each retry fetches again.
-            Some((topmost, kept)) if reason == Reason::Eof && (kept == 0 || self.has_versions) => {
+            Some(topmost) if reason == Reason::Eof => {
                 self.isolate(host, stream, Cause::Read(reason), topmost);
             }
             _ => self.break_off(host, stream, Cause::Read(reason)),
@@ -356,7 +352,7 @@ impl<S: Space> Node<S> {
         let (peer, bin, worker) = running.place();
         let (from, _) = running.exchange.range();
         self.break_off(host, stream, cause);
-        if self.defect == Some(Defect::BadPageRetried) {
+        if self.how().bad_page == BadPage::Retried {
             return;
         }
         let page = Range { from, to: topmost };
@@ -493,7 +489,7 @@ impl<S: Space> Node<S> {
         if kept.is_empty() {
             return Ok(Vec::new());
         }
-        let placed = store::write(host.storage(), self.has_versions, Mode::Sync, kept)?;
+        let placed = host.storage().put(Mode::Sync, kept)?;
         let fresh = kept
             .iter()
             .zip(&placed)
@@ -502,12 +498,10 @@ impl<S: Space> Node<S> {
         if self.how().hook == Hook::AfterPut && !addresses.is_empty() {
             host.emit(Output::Received { addresses });
         }
-        self.wake(host, Mode::Sync, placed);
+        self.wake(host, &placed);
         let mut stored = Vec::from_iter(kept.iter().map(|chunk| chunk.address));
-        if self.has_versions {
-            // A chunk is kept once for each of its stamps.
-            stored.dedup();
-        }
+        // A chunk is kept once for each of its stamps.
+        stored.dedup();
         Ok(stored)
     }
 

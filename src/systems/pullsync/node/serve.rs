@@ -4,12 +4,12 @@ use bytes::Bytes;
 use concord_base::map::SortedSet;
 
 use super::{Host, Node};
-use crate::error::{HandlerError, Reason, StoreError};
+use crate::error::{HandlerError, Reason};
 use crate::message::{Message, Output};
 use crate::server::{HandlerState, Ranged};
 use crate::space::Space;
-use crate::store::Storage as _;
-use crate::version::Annex;
+use crate::store::{Storage as _, Timer};
+use crate::version::{delivery_of, fingerprints};
 
 impl<S: Space> Node<S> {
     /// Registers the stream's handler (spec 8.1, step 1).
@@ -37,19 +37,21 @@ impl<S: Space> Node<S> {
         stream: S::Stream,
         range: (i32, u64, u64),
     ) {
-        let ranged = self.server.range(host.storage(), stream, range, false);
+        let ranged = self
+            .server
+            .range(host.storage(), stream, range, Timer::Pending);
         self.answer(host, stream, ranged, 0);
     }
 
-    /// Polls a waiting handler's page, and offers it if complete. `idle` is whether its timer fired (spec 3.1).
-    pub(super) fn look_again(&mut self, host: &mut impl Host<S>, stream: S::Stream, idle: bool) {
+    /// Polls a waiting handler's page, and offers it if complete (spec 3.1).
+    pub(super) fn look_again(&mut self, host: &mut impl Host<S>, stream: S::Stream, timer: Timer) {
         let handler = self.server.handler(&stream);
         let Some(HandlerState::Waiting { found, .. }) = handler.map(|handler| &handler.state)
         else {
             return;
         };
         let found = *found;
-        let ranged = self.server.poll(host.storage(), stream, idle);
+        let ranged = self.server.poll(host.storage(), stream, timer);
         self.answer(host, stream, ranged, found);
     }
 
@@ -65,18 +67,26 @@ impl<S: Space> Node<S> {
             Ok(Ranged::Waiting { found }) if found > before => host.emit(Output::Arm { stream }),
             Ok(Ranged::Waiting { .. }) => {}
             Ok(Ranged::Offered { topmost, hashes }) => {
-                let Some(annex) = self.annex(|| Annex::of_offer(host.storage(), &hashes)) else {
+                let Ok(fingerprints) = fingerprints(host.storage(), &hashes) else {
                     return self.fail(host, stream);
                 };
-                host.send(stream, Message::Offer { topmost, hashes }, annex);
+                let message = Message::Offer {
+                    topmost,
+                    hashes,
+                    fingerprints,
+                };
+                host.emit(Output::Send { stream, message });
                 let handler = self.server.handler(&stream);
                 if let Some(early) = handler.and_then(|handler| handler.early.clone()) {
                     self.deliver(host, stream, &early);
                 }
             }
             Ok(Ranged::Empty { topmost }) => {
-                let hashes = Vec::new();
-                let message = Message::Offer { topmost, hashes };
+                let message = Message::Offer {
+                    topmost,
+                    hashes: Vec::new(),
+                    fingerprints: Vec::new(),
+                };
                 host.emit(Output::Send { stream, message });
                 self.finish(host, stream);
             }
@@ -104,11 +114,11 @@ impl<S: Space> Node<S> {
             return self.discard(host, stream);
         };
         for chunk in ending.deliveries {
-            let Some(annex) = self.annex(|| Annex::of_delivery(host.storage(), &chunk.address))
-            else {
+            let Ok(delivery) = delivery_of(host.storage(), chunk) else {
                 return self.fail(host, stream);
             };
-            host.send(stream, Message::Delivery(chunk.into()), annex);
+            let message = Message::Delivery(delivery);
+            host.emit(Output::Send { stream, message });
         }
         self.finish(host, stream);
     }
@@ -166,15 +176,6 @@ impl<S: Space> Node<S> {
     fn finish(&mut self, host: &mut impl Host<S>, stream: S::Stream) {
         self.server.forget(stream);
         host.emit(Output::Finish { stream });
-    }
-
-    /// Returns the annex of a message, or `None` if the storage fails.
-    fn annex(&self, read: impl FnOnce() -> Result<Annex<S>, StoreError>) -> Option<Annex<S>> {
-        if self.has_versions {
-            read().ok()
-        } else {
-            Some(Annex::default())
-        }
     }
 
     /// Ends a handler that may still be running, and resets its stream.

@@ -11,31 +11,28 @@ use crate::error::Reason;
 use crate::message::Message;
 use crate::node::Settings;
 use crate::space::{Chunk, Space};
-use crate::version::{Annex, Version};
+use crate::version::Version;
 use crate::wire::Kind;
 
-/// A chunk that a peer offers to a [`Search`].
+/// A chunk that a peer offers to a repair.
 #[derive(Clone, Copy, Debug)]
 pub struct Candidate<S: Space> {
     pub address: S::Address,
     /// The higher one of the chunk's bins at the two nodes.
     bin: u8,
+    /// The depth of the repairing node.
+    depth: u8,
 }
 
 impl<S: Space> Candidate<S> {
-    /// Returns whether a node at this depth should fetch the chunk.
-    pub fn is_missed<L: Losses<S>>(
-        &self,
-        losses: &L,
-        is_indexed: bool,
-        depth: u8,
-    ) -> Result<bool, L::Error> {
+    /// Returns whether the repair should fetch the chunk, unless the store has indexed it again.
+    pub fn is_missed<L: Losses<S>>(&self, losses: &L) -> Result<bool, L::Error> {
         let Some(listing) = losses.loss_record(LossRecord::Repairing)? else {
             return Ok(false);
         };
         // A lost chunk with an unknown address may be any that either node would pull from the other.
-        let is_plausible = listing == Listing::Partial && self.bin >= depth.max(1);
-        Ok(!is_indexed && (is_plausible || losses.lists_lost(&self.address)?))
+        let is_plausible = listing == Listing::Partial && self.bin >= self.depth.max(1);
+        Ok(is_plausible || losses.lists_lost(&self.address)?)
     }
 }
 
@@ -49,19 +46,29 @@ pub fn is_lost<S: Space, L: Losses<S>>(losses: &L, address: &S::Address) -> Resu
 }
 
 /// The chunks that a repair did not restore.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Missing {
     /// The number of listed chunks that are absent.
     pub chunks: u64,
     pub listing: Listing,
 }
 
-/// Ends a pending repair, and returns its result, or `None` if there is nothing to end. Missing chunks stay
-/// [lost](is_lost), unless `accepts_loss` is set, which also gives up those of an earlier repair.
+/// The fate of the chunks that a repair has not restored.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum LostChunks {
+    /// They stay [lost](is_lost), so clients are never told that they are absent.
+    #[default]
+    Keep,
+    /// They count as absent from now on, as do those of an earlier repair.
+    GiveUp,
+}
+
+/// Ends a pending repair, and returns its result, or `None` if there is nothing to end.
 pub fn end<S: Space, T: Tables<S>>(
     tables: &mut T,
-    accepts_loss: bool,
+    lost: LostChunks,
 ) -> Result<Done<Option<Missing>>, T::Error> {
+    let accepts_loss = lost == LostChunks::GiveUp;
     let pending = tables.loss_record(LossRecord::Repairing)?;
     let earlier = tables.loss_record(LossRecord::Unrestored)?;
     let Some(listing) = pending.or(earlier.filter(|_| accepts_loss)) else {
@@ -83,27 +90,9 @@ pub fn end<S: Space, T: Tables<S>>(
     Ok(Commit::Synced.with(Some(Missing { chunks, listing })))
 }
 
-/// The configured peers that a pending repair has yet to search.
-#[derive(Clone, Default, PartialEq, Eq, Hash, Debug)]
-pub struct Unsearched<P>(Vec<P>);
-
-impl<P: PartialEq> Unsearched<P> {
-    /// Returns the peers to search for a node that has just opened its store.
-    pub fn new(peers: Vec<P>, is_repairing: bool) -> Self {
-        Self(if is_repairing { peers } else { Vec::new() })
-    }
-
-    /// Notes that a peer has no more lost chunks, and returns whether the repair must [`end`] now.
-    pub fn note_searched(&mut self, peer: &P) -> bool {
-        let was_pending = self.0.contains(peer);
-        self.0.retain(|other| other != peer);
-        was_pending && self.0.is_empty()
-    }
-}
-
 /// The search of one peer's index, with one exchange for each page.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub struct Search<S: Space> {
+pub(super) struct Search<S: Space> {
     cursors: Vec<u64>,
     bin: u8,
     /// The ID up to which `bin` has been searched.
@@ -116,15 +105,15 @@ pub struct Search<S: Space> {
 
 /// The effects of a message on the exchange of a [`Search`].
 #[derive(Debug)]
-pub struct Progress<S: Space> {
+pub(super) struct Progress<S: Space> {
     /// The message to send first.
-    pub reply: Option<Message<S>>,
-    pub page: PageState<S>,
+    pub(super) reply: Option<Message<S>>,
+    pub(super) page: PageState<S>,
 }
 
 /// The state of the exchange of a [`Search`].
 #[derive(Debug)]
-pub enum PageState<S: Space> {
+pub(super) enum PageState<S: Space> {
     Running,
     /// The exchange has ended. Store these chunks, and then call [`Search::advance`].
     Complete(Vec<Chunk<S>>),
@@ -134,7 +123,7 @@ pub enum PageState<S: Space> {
 
 impl<S: Space> Search<S> {
     /// Creates the search of a peer that has reported these cursors.
-    pub const fn new(cursors: Vec<u64>) -> Self {
+    pub(super) const fn new(cursors: Vec<u64>) -> Self {
         Self {
             cursors,
             bin: 0,
@@ -146,7 +135,7 @@ impl<S: Space> Search<S> {
     }
 
     /// Begins the next exchange, and returns its request for a range. Returns `None` once every bin has been searched.
-    pub fn next_request(&mut self) -> Option<Message<S>> {
+    pub(super) fn next_request(&mut self) -> Option<Message<S>> {
         while self.searched >= self.cursor()? {
             self.bin += 1;
             self.searched = 0;
@@ -167,7 +156,7 @@ impl<S: Space> Search<S> {
     }
 
     /// Returns the kind of the exchange's next message.
-    pub const fn expects(&self) -> Kind {
+    pub(super) const fn expects(&self) -> Kind {
         match self.topmost {
             None => Kind::Offer,
             Some(_) => Kind::Delivery,
@@ -175,21 +164,27 @@ impl<S: Space> Search<S> {
     }
 
     /// Handles the exchange's next message or the end of its stream. A chunk that the peer omits, or that is not
-    /// admissible, is skipped. `is_missed` must call [`Candidate::is_missed`].
-    pub fn receive<E>(
+    /// admissible, is skipped.
+    pub(super) fn receive<E>(
         &mut self,
         settings: &Settings<S>,
-        received: Result<(Message<S>, Annex<S>), Reason>,
+        depth: u8,
+        received: Result<Message<S>, Reason>,
         is_missed: impl FnMut(Candidate<S>) -> Result<bool, E>,
     ) -> Result<Progress<S>, E> {
         let mut reply = None;
         let is_valid = match (self.topmost, received) {
-            (None, Ok((Message::Offer { topmost, hashes }, _))) => {
+            (
+                None,
+                Ok(Message::Offer {
+                    topmost, hashes, ..
+                }),
+            ) => {
                 self.topmost = Some(topmost);
-                reply = self.want(&settings.overlay, &hashes, is_missed)?;
+                reply = self.want(&settings.overlay, depth, &hashes, is_missed)?;
                 self.searched < topmost && Some(topmost) <= self.cursor()
             }
-            (Some(_), Ok((Message::Delivery(delivery), Annex { stamps, .. }))) => {
+            (Some(_), Ok(Message::Delivery(delivery))) => {
                 let is_delivered = |address: &_| Some(*address) == delivery.address;
                 let index = self.wanted.iter().position(is_delivered);
                 let chunk = index.map(|index| Chunk {
@@ -198,7 +193,10 @@ impl<S: Space> Search<S> {
                     stamp: delivery.stamp,
                 });
                 if let Some(chunk) = chunk {
-                    let mut version = Version { chunk, stamps };
+                    let mut version = Version {
+                        chunk,
+                        stamps: delivery.stamps,
+                    };
                     if version.show_accepted(&settings.verifier)
                         && S::is_valid(&version.chunk.address, &version.chunk.data)
                     {
@@ -225,6 +223,7 @@ impl<S: Space> Search<S> {
     fn want<E>(
         &mut self,
         overlay: &S::Peer,
+        depth: u8,
         hashes: &[S::Address],
         mut is_missed: impl FnMut(Candidate<S>) -> Result<bool, E>,
     ) -> Result<Option<Message<S>>, E> {
@@ -233,7 +232,12 @@ impl<S: Space> Search<S> {
         };
         for (index, &address) in hashes.iter().enumerate() {
             let bin = self.bin.max(S::bin(overlay, &address));
-            if is_missed(Candidate { address, bin })? && !self.wanted.contains(&address) {
+            if is_missed(Candidate {
+                address,
+                bin,
+                depth,
+            })? && !self.wanted.contains(&address)
+            {
                 self.wanted.push(address);
                 bits.set(index).expect("there is a bit for each hash");
             }
@@ -243,7 +247,7 @@ impl<S: Space> Search<S> {
     }
 
     /// Moves past a complete page, whose chunks have been stored.
-    pub fn advance(&mut self) {
+    pub(super) fn advance(&mut self) {
         self.searched = self.topmost.unwrap_or(self.searched);
     }
 }

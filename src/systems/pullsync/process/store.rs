@@ -3,6 +3,8 @@
 //! A step of the node sends its outputs after its writes have returned. So every write that an output may reveal to a
 //! peer or a client is synced, and only a write whose loss merely repeats work is buffered.
 
+use std::num::NonZeroU64;
+
 use super::{Commit, Done, LossRecord, Tables};
 use crate::epoch::Epoch;
 use crate::interval::IntervalSet;
@@ -11,11 +13,14 @@ use crate::space::{Batches, Chunk, Space};
 use crate::store::{Mode, Placed};
 use crate::version::Version;
 
-/// Begins the epoch `id`, which must be random and nonzero. No peer may be served before (spec 3.2).
-pub fn begin_epoch<S: Space, T: Tables<S>>(tables: &mut T, id: u64) -> Result<Done<()>, T::Error> {
+/// Begins the epoch `id`, which must be random. No peer may be served before (spec 3.2).
+pub fn begin_epoch<S: Space, T: Tables<S>>(
+    tables: &mut T,
+    id: NonZeroU64,
+) -> Result<Done<()>, T::Error> {
     let mut epochs = tables.epochs()?;
     let closed = tables.closed_epoch()?;
-    // An earlier release keeps the record of a close, and outdates it by beginning an epoch.
+    // The record of a close stays, and the next epoch outdates it.
     let is_complete = epochs.last().is_none_or(|last| closed == Some(last.id));
     // An incomplete epoch may be in a copy of a running store, which went on to remove chunks. Peers may have sealed
     // their IDs as holes, so the new epoch then vouches for no ID.
@@ -25,7 +30,10 @@ pub fn begin_epoch<S: Space, T: Tables<S>>(tables: &mut T, id: u64) -> Result<Do
             *cursor = tables.counter(bin)?;
         }
     }
-    epochs.push(Epoch { id, cursors });
+    epochs.push(Epoch {
+        id: id.get(),
+        cursors,
+    });
     epochs.drain(..epochs.len().saturating_sub(EPOCHS));
     tables.set_epochs(epochs)?;
     Ok(Commit::Synced.with(()))
@@ -63,40 +71,11 @@ pub fn put<S: Space, T: Tables<S>>(
     mode: Mode,
     chunks: &[Chunk<S>],
 ) -> Result<Done<Vec<Placed>>, T::Error> {
-    let mut versions = chunks.iter().map(|chunk| (chunk.clone().into(), 1));
-    write(tables, overlay, mode, &mut versions, |held, mode, new| {
-        let is_restamped = mode == Mode::Upload && held.chunk.stamp != new.chunk.stamp;
-        is_restamped.then(|| new.clone())
-    })
-}
-
-/// Implements [`Storage::merge`](crate::Storage::merge) for the node with this overlay.
-pub fn merge<S: Space, T: Tables<S>>(
-    tables: &mut T,
-    overlay: &S::Peer,
-    mode: Mode,
-    chunks: &[Chunk<S>],
-) -> Result<Done<Vec<Placed>>, T::Error> {
-    let mut versions = Version::group(mode, chunks);
-    write(tables, overlay, mode, &mut versions, Version::merged)
-}
-
-/// Returns the version that replaces an indexed one when another is put, if there is one.
-type Replacement<S> = fn(&Version<S>, Mode, &Version<S>) -> Option<Version<S>>;
-
-/// Stores versions, each of which stands for some number of chunks.
-fn write<S: Space, T: Tables<S>>(
-    tables: &mut T,
-    overlay: &S::Peer,
-    mode: Mode,
-    versions: &mut dyn Iterator<Item = (Version<S>, usize)>,
-    replacement: Replacement<S>,
-) -> Result<Done<Vec<Placed>>, T::Error> {
     let mut all = Vec::new();
     let mut has_changed = false;
     let mut new = 0;
     let mut again = 0;
-    for (version, count) in versions {
+    for (version, count) in Version::group(mode, chunks) {
         let address = &version.chunk.address;
         let bin = S::bin(overlay, address);
         let place = tables.place(address)?;
@@ -113,7 +92,7 @@ fn write<S: Space, T: Tables<S>>(
             has_changed = true;
         } else if let Some(place) = place
             && let Some(held) = tables.version(address)?
-            && let Some(next) = replacement(&held, mode, &version)
+            && let Some(next) = held.merged(mode, &version)
         {
             // Peers may have sealed the old ID, and then see the change only under a new one.
             tables.remove_entry(place, address)?;

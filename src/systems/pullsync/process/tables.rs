@@ -36,7 +36,8 @@ impl Commit {
         }
     }
 
-    pub(super) const fn synced_if(has_changed: bool) -> Self {
+    /// Returns the end of a transaction that must be durable if it has changed anything.
+    pub const fn synced_if(has_changed: bool) -> Self {
         if has_changed {
             Self::Synced
         } else {

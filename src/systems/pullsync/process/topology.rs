@@ -5,58 +5,38 @@
 
 use concord_base::map::FlatMap;
 
-use crate::message::{Input, Message};
+use crate::message::Input;
 use crate::puller::Neighbour;
 use crate::space::Space;
 
 /// The latest epoch of a peer's store, which identifies its process. `None` if the peer keeps no epochs.
-pub type Incarnation = Option<u64>;
-
-/// A handle of a connection. Its type also defines the arithmetic of overlays.
-pub trait Transport<S: Space> {
-    /// Returns the proximity order of two overlays.
-    fn proximity(own: &S::Peer, peer: &S::Peer) -> u8;
-
-    /// Returns a name for a further process of `overlay`. It has the overlay's proximity, and differs for each rank.
-    fn alias(overlay: &S::Peer, rank: u64) -> S::Peer;
-}
-
-/// Returns the incarnation and the cursors in the answer to the first [`Message::Syn`] of a connection.
-pub fn identify<S: Space>(answer: Message<S>) -> Option<(Incarnation, Vec<u64>)> {
-    match answer {
-        Message::AckWithEpochs { epochs, cursors } => {
-            Some((epochs.last().map(|epoch| epoch.id), cursors))
-        }
-        Message::Ack { cursors } => Some((None, cursors)),
-        _ => None,
-    }
-}
+pub(super) type Incarnation = Option<u64>;
 
 /// A node's depth, and the peer processes that it is connected to.
 ///
 /// Each change returns inputs, which the node must get in order and before those of the next change.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub struct Topology<S: Space, C> {
+pub(super) struct Topology<S: Space> {
     overlay: S::Peer,
     depth: u8,
     /// The processes by the names under which the node knows them.
-    processes: FlatMap<S::Peer, Process<S, C>>,
+    processes: FlatMap<S::Peer, Remote<S>>,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-struct Process<S: Space, C> {
+struct Remote<S: Space> {
     overlay: S::Peer,
     incarnation: Incarnation,
-    /// The connections to the process with their numbers, oldest first. Never empty. Both sides may have dialled, and
+    /// The numbers of the connections to the process, oldest first. Never empty. Both sides may have dialled, and
     /// the loss of an old connection may not have been noticed yet.
-    connections: Vec<(u64, C)>,
+    connections: Vec<u64>,
     /// Whether [`Topology::report_clone`] has returned this process.
     is_reported: bool,
 }
 
-impl<S: Space, C: Transport<S>> Topology<S, C> {
+impl<S: Space> Topology<S> {
     /// Creates the topology of an unconnected node.
-    pub const fn new(overlay: S::Peer, depth: u8) -> Self {
+    pub(super) const fn new(overlay: S::Peer, depth: u8) -> Self {
         Self {
             overlay,
             depth,
@@ -65,23 +45,23 @@ impl<S: Space, C: Transport<S>> Topology<S, C> {
     }
 
     /// Returns the depth, below which bins are not pulled.
-    pub const fn depth(&self) -> u8 {
+    pub(super) const fn depth(&self) -> u8 {
         self.depth
     }
 
     /// Sets the depth.
     #[must_use]
-    pub fn set_depth(&mut self, depth: u8) -> Input<S> {
+    pub(super) fn set_depth(&mut self, depth: u8) -> Input<S> {
         self.depth = depth;
         self.change()
     }
 
     /// Returns the input that reports this topology. Repeating it triggers retries.
     #[must_use]
-    pub fn change(&self) -> Input<S> {
+    pub(super) fn change(&self) -> Input<S> {
         let neighbour = |peer: &S::Peer| Neighbour {
             peer: *peer,
-            order: C::proximity(&self.overlay, peer),
+            order: S::proximity(&self.overlay, peer),
         };
         Input::Change {
             depth: self.depth,
@@ -89,27 +69,26 @@ impl<S: Space, C: Transport<S>> Topology<S, C> {
         }
     }
 
-    /// Adds the connection `number` to a process that has been [identified](identify).
+    /// Adds the connection `number` to a process.
     #[must_use]
-    pub fn connected(
+    pub(super) fn connected(
         &mut self,
         overlay: S::Peer,
         incarnation: Incarnation,
         number: u64,
-        connection: C,
     ) -> Vec<Input<S>> {
         let known = self.processes.iter().find_map(|(name, process)| {
             let is_same = process.overlay == overlay && process.incarnation == incarnation;
             is_same.then_some(*name)
         });
         if let Some(known) = known.and_then(|name| self.processes.get_mut(&name)) {
-            known.connections.push((number, connection));
+            known.connections.push(number);
             return vec![self.change()];
         }
-        let process = Process {
+        let process = Remote {
             overlay,
             incarnation,
-            connections: vec![(number, connection)],
+            connections: vec![number],
             is_reported: false,
         };
         // The newest process keeps the overlay, so a restarted peer finds its interval sets while its old connections
@@ -119,7 +98,7 @@ impl<S: Space, C: Transport<S>> Topology<S, C> {
 
     /// Removes the connection `number`, whether or not the process behind it was identified.
     #[must_use]
-    pub fn disconnected(&mut self, overlay: S::Peer, number: u64) -> Vec<Input<S>> {
+    pub(super) fn disconnected(&mut self, overlay: S::Peer, number: u64) -> Vec<Input<S>> {
         let mut inputs = Vec::new();
         if !self.processes.contains(&overlay) {
             // The connection may have handlers.
@@ -127,7 +106,7 @@ impl<S: Space, C: Transport<S>> Topology<S, C> {
         }
         inputs.extend(self.rename(overlay, |all| {
             all.retain_mut(|process| {
-                process.connections.retain(|(other, _)| *other != number);
+                process.connections.retain(|other| *other != number);
                 !process.connections.is_empty()
             });
         }));
@@ -139,11 +118,11 @@ impl<S: Space, C: Transport<S>> Topology<S, C> {
     fn rename(
         &mut self,
         overlay: S::Peer,
-        edit: impl FnOnce(&mut Vec<Process<S, C>>),
+        edit: impl FnOnce(&mut Vec<Remote<S>>),
     ) -> Vec<Input<S>> {
         let names = (0..).map(|rank| match rank {
             0 => overlay,
-            _ => C::alias(&overlay, rank),
+            _ => S::alias(&overlay, rank),
         });
         let mut inputs = Vec::new();
         let mut processes = Vec::new();
@@ -164,26 +143,25 @@ impl<S: Space, C: Transport<S>> Topology<S, C> {
     }
 
     /// Returns the names of the connected processes.
-    pub fn peers(&self) -> impl Iterator<Item = &S::Peer> {
+    pub(super) fn peers(&self) -> impl Iterator<Item = &S::Peer> {
         self.processes.keys()
     }
 
     /// Returns the incarnation of the process named `peer`, and the connection on which to open a stream to it.
-    pub fn route(&self, peer: &S::Peer) -> Option<(Incarnation, &C)> {
+    pub(super) fn route(&self, peer: &S::Peer) -> Option<(Incarnation, u64)> {
         let process = self.processes.get(peer)?;
-        let (_, newest) = process.connections.last()?;
-        Some((process.incarnation, newest))
+        Some((process.incarnation, *process.connections.last()?))
     }
 
     /// Returns whether the node may use a stream that was opened on a [route](Self::route) with this incarnation. The
     /// name may have passed to another process meanwhile.
-    pub fn admits(&self, peer: &S::Peer, incarnation: Incarnation) -> bool {
+    pub(super) fn admits(&self, peer: &S::Peer, incarnation: Incarnation) -> bool {
         let process = self.processes.get(peer);
         process.is_some_and(|process| process.incarnation == incarnation)
     }
 
     /// Returns the overlay of which `peer` is an alias, once for each process.
-    pub fn report_clone(&mut self, peer: &S::Peer) -> Option<S::Peer> {
+    pub(super) fn report_clone(&mut self, peer: &S::Peer) -> Option<S::Peer> {
         let process = self.processes.get_mut(peer)?;
         let is_new = process.overlay != *peer && !process.is_reported;
         process.is_reported |= is_new;

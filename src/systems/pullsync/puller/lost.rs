@@ -18,7 +18,7 @@ pub(super) fn forget<S: Space>(
     if how.lost_database == LostDatabase::Kept {
         return Ok(Vec::new());
     }
-    let follows = how.epochs == Epochs::Followed && storage.keeps_epochs();
+    let follows = how.epochs == Epochs::Followed;
     let epochs = if follows { epochs } else { &[] };
     let met = storage.epoch_met(peer)?;
     let mut reset = Vec::new();

@@ -2,11 +2,12 @@
 
 use super::strategy::{Registering, Sealing, Waiting};
 use super::{Core, Shared, StreamEntry};
+use crate::process::{Input, Store};
 use crate::sync::{Mutex, MutexGuard, let_in, lock};
-use crate::{Input, Message, Node, Space, Storage};
+use crate::{Message, Space};
 
 /// Releases the lock between a step's check and its action, if a seeded bug applies to `input`.
-pub(super) fn let_in_before<'a, S: Space, D: Storage<S>>(
+pub(super) fn let_in_before<'a, S: Space, D: Store<S>>(
     shared: &'a Shared<S, D>,
     core: MutexGuard<'a, Core<S, D>>,
     input: &Input<S>,
@@ -28,7 +29,7 @@ pub(super) fn let_in_before<'a, S: Space, D: Storage<S>>(
 }
 
 /// Steps the core on a new stream before registering the stream's outbox, so outputs can be lost.
-pub(super) fn enroll_late<S: Space, D: Storage<S>>(
+pub(super) fn enroll_late<S: Space, D: Store<S>>(
     shared: &Shared<S, D>,
     core: MutexGuard<'_, Core<S, D>>,
     stream: S::Stream,
@@ -55,23 +56,23 @@ pub(super) fn check_then_enlist<'a, T>(
 }
 
 /// Lets other tasks run, then overwrites their changes with a stale copy of the node (D26).
-fn check_then_let_in<'a, S: Space, D: Storage<S>>(
+fn check_then_let_in<'a, S: Space, D: Store<S>>(
     shared: &'a Shared<S, D>,
     core: MutexGuard<'a, Core<S, D>>,
 ) -> MutexGuard<'a, Core<S, D>> {
-    let checked: Node<S> = core.node.clone();
+    let checked = core.process.clone();
     let mut core = let_in(&shared.core, core);
-    core.node = checked;
+    core.process = checked;
     core
 }
 
 /// Lets other tasks run, then restores the stale interval set of the stream's exchange (D35).
-fn read_then_let_in<'a, S: Space, D: Storage<S>>(
+fn read_then_let_in<'a, S: Space, D: Store<S>>(
     shared: &'a Shared<S, D>,
     core: MutexGuard<'a, Core<S, D>>,
     stream: &S::Stream,
 ) -> MutexGuard<'a, Core<S, D>> {
-    let mut exchanges = core.node.exchanges();
+    let mut exchanges = core.process.node().exchanges();
     let of_stream = exchanges.find(|(known, _)| *known == stream);
     let key = of_stream.map(|(_, running)| (running.peer, running.bin));
     drop(exchanges);

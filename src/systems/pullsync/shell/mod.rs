@@ -34,17 +34,19 @@ use std::task::{Poll, Waker};
 
 use outbox::{Outbox, Wakers};
 pub use routines::{Driver, Member, Reader, Routines, Writer};
-#[doc(hidden)]
 pub use strategy::{Enrolling, Joining, Registering, Sealing, Stopping, Strategies, Waiting};
 
+use crate::error::StoreError;
+use crate::message::{Exchanged, Output as NodeOutput, Protocol};
+use crate::process::repair::Missing;
+use crate::process::{Connection, Input, Opening, Output, Process, Store};
+use crate::puller::CursorsError;
+use crate::store::Placed;
 use crate::sync::{Arc, Mutex, MutexGuard, lock, on_drop};
-use crate::{
-    Annex, Chunk, CursorsError, Exchanged, Input, Message, Mode, Neighbour, Node, Output, Placed,
-    Protocol, Purpose, Space, Storage, StoreError,
-};
+use crate::{Chunk, Message, Mode, Space};
 
-/// A node's core and storage, shared between tasks. Dropping it closes the node and begins shutdown.
-pub struct Shell<S: Space, D: Storage<S>>(Arc<Shared<S, D>>);
+/// A [`Process`] and its store, shared between tasks. Dropping it closes the node and begins shutdown.
+pub struct Shell<S: Space, D: Store<S>>(Arc<Shared<S, D>>);
 
 /// An action for a stream's writer to perform.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -60,14 +62,11 @@ pub enum Action<S: Space> {
     Reset,
 }
 
-/// An action, with the annex of the message that it sends.
-type Annexed<S> = (Action<S>, Annex<S>);
-
 /// A request or notification for the driver.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Event<S: Space> {
     /// Open a stream, and report the result with [`Shell::opened`] or [`Shell::unopened`].
-    Open { peer: S::Peer, purpose: Purpose },
+    Open(Opening<S>),
     /// Chunks were received and stored (spec 7, rule 7e).
     Received {
         /// The chunks' addresses, in delivery order.
@@ -75,8 +74,12 @@ pub enum Event<S: Space> {
     },
     /// An exchange ended.
     Exchanged(Exchanged<S>),
-    /// Handling a topology change or cursor list failed without effect.
+    /// Handling a topology change, a cursor list or a page of a repair failed without effect.
     Failed(CursorsError),
+    /// Two running processes have the overlay `peer`, and the node pulls from the earlier one as `alias`.
+    Cloned { peer: S::Peer, alias: S::Peer },
+    /// A repair has ended.
+    Repaired(Missing),
 }
 
 /// The error for a request to a node that has begun shutdown.
@@ -108,7 +111,7 @@ struct Shared<S: Space, D> {
 }
 
 struct Core<S: Space, D> {
-    node: Node<S>,
+    process: Process<S>,
     storage: D,
     /// The streams that still have a task.
     lines: BTreeMap<S::Stream, StreamEntry<S>>,
@@ -122,22 +125,16 @@ struct Core<S: Space, D> {
 
 struct StreamEntry<S: Space> {
     peer: S::Peer,
-    outbox: Arc<Outbox<Annexed<S>>>,
+    outbox: Arc<Outbox<Action<S>>>,
     /// The number of the stream's tasks that have not exited.
     halves: usize,
 }
 
-impl<S: Space, D: Storage<S>> Shell<S, D> {
-    /// Creates a shell around a core and its storage, and returns it with the driver task's handle.
-    pub fn around(node: Node<S>, storage: D) -> (Self, Driver<S, D>) {
-        Self::new(node, storage, Strategies::CORRECT)
-    }
-
-    /// Creates a shell like [`Self::around`], with the seeded bugs that `how` selects.
-    #[doc(hidden)]
-    pub fn new(node: Node<S>, storage: D, how: Strategies) -> (Self, Driver<S, D>) {
+impl<S: Space, D: Store<S>> Shell<S, D> {
+    /// Creates a shell around a process and its store, and returns it with the driver task's handle.
+    pub fn new(process: Process<S>, storage: D, how: Strategies) -> (Self, Driver<S, D>) {
         let core = Core {
-            node,
+            process,
             storage,
             lines: BTreeMap::new(),
             members: 1,
@@ -158,7 +155,7 @@ impl<S: Space, D: Storage<S>> Shell<S, D> {
     /// If the storage fails, or the node has ended: nothing was put.
     pub fn put(&self, mode: Mode, chunks: Vec<Chunk<S>>) -> Result<Vec<Placed>, Undone> {
         match self.0.ask(Input::Put { mode, chunks })? {
-            Some(Output::Placed(placed)) => Ok(placed?),
+            Some(NodeOutput::Placed(placed)) => Ok(placed?),
             _ => Err(Refused.into()),
         }
     }
@@ -169,7 +166,7 @@ impl<S: Space, D: Storage<S>> Shell<S, D> {
     /// If the storage fails, or the node has ended: nothing was deleted.
     pub fn delete(&self, address: S::Address) -> Result<bool, Undone> {
         match self.0.ask(Input::Delete { address })? {
-            Some(Output::Deleted(deleted)) => Ok(deleted?),
+            Some(NodeOutput::Deleted(deleted)) => Ok(deleted?),
             _ => Err(Refused.into()),
         }
     }
@@ -180,33 +177,59 @@ impl<S: Space, D: Storage<S>> Shell<S, D> {
     /// If the storage fails, or the node has ended.
     pub fn evict(&self, addresses: Vec<S::Address>) -> Result<(), Undone> {
         match self.0.ask(Input::Evict { addresses })? {
-            Some(Output::Evicted(evicted)) => Ok(evicted?),
+            Some(NodeOutput::Evicted(evicted)) => Ok(evicted?),
             _ => Err(Refused.into()),
         }
     }
 
-    /// Reports a topology change, or triggers a retry (spec 9.1).
+    /// Sets the depth, below which bins are not pulled.
     ///
     /// # Errors
     /// If the node has ended.
-    pub fn change(&self, depth: u8, peers: Vec<Neighbour<S>>) -> Result<(), Refused> {
-        self.0.ask(Input::Change { depth, peers }).map(drop)
+    pub fn set_depth(&self, depth: u8) -> Result<(), Refused> {
+        self.0.ask(Input::SetDepth(depth)).map(drop)
     }
 
-    /// Reports that a peer disconnected, which ends the tasks of its streams (spec 8.4).
+    /// Retries the workers, cursor fetches and searches that have failed.
     ///
     /// # Errors
     /// If the node has ended.
-    pub fn disconnected(&self, peer: S::Peer) -> Result<(), Refused> {
-        self.0.ask(Input::Disconnected { peer }).map(drop)
+    pub fn retry(&self) -> Result<(), Refused> {
+        self.0.ask(Input::Retry).map(drop)
+    }
+
+    /// Reports a connection on which the peer has answered.
+    ///
+    /// # Errors
+    /// If the node has ended.
+    pub fn connected(&self, connection: Connection<S>) -> Result<(), Refused> {
+        self.0.ask(Input::Connected(connection)).map(drop)
+    }
+
+    /// Reports that the configured peer with this index is the node itself.
+    ///
+    /// # Errors
+    /// If the node has ended.
+    pub fn dialled_itself(&self, configured: usize) -> Result<(), Refused> {
+        self.0.ask(Input::DialledItself { configured }).map(drop)
+    }
+
+    /// Reports that a connection has ended, which ends the tasks of the peer's streams (spec 8.4).
+    ///
+    /// # Errors
+    /// If the node has ended.
+    pub fn disconnected(&self, peer: S::Peer, connection: u64) -> Result<(), Refused> {
+        self.0
+            .ask(Input::Disconnected { peer, connection })
+            .map(drop)
     }
 
     /// Reports that a stream requested by [`Event::Open`] could not be opened.
     ///
     /// # Errors
     /// If the node has ended.
-    pub fn unopened(&self, peer: S::Peer, purpose: Purpose) -> Result<(), Refused> {
-        self.0.ask(Input::Unopened { peer, purpose }).map(drop)
+    pub fn unopened(&self, opening: Opening<S>) -> Result<(), Refused> {
+        self.0.ask(Input::Unopened(opening)).map(drop)
     }
 
     /// Reports that a stream requested by [`Event::Open`] was opened, and returns its reader and writer. `ruid` must be
@@ -216,18 +239,16 @@ impl<S: Space, D: Storage<S>> Shell<S, D> {
     /// If shutdown has begun.
     pub fn opened(
         &self,
-        peer: S::Peer,
-        purpose: Purpose,
+        opening: Opening<S>,
         stream: S::Stream,
         ruid: u32,
     ) -> Result<Routines<S, D>, Refused> {
         let input = Input::Opened {
-            peer,
-            purpose,
+            opening,
             stream,
             ruid,
         };
-        self.enroll(peer, stream, input)
+        self.enroll(opening.peer, stream, input)
     }
 
     /// Reports that a peer opened a stream, and returns its reader and writer.
@@ -259,10 +280,10 @@ impl<S: Space, D: Storage<S>> Shell<S, D> {
         Ok(Member::new(Arc::clone(&self.0)))
     }
 
-    /// Calls `look` with the core and its storage. All other tasks are blocked meanwhile.
-    pub fn inspect<T>(&self, look: impl FnOnce(&Node<S>, &D) -> T) -> T {
+    /// Calls `look` with the process and its store. All other tasks are blocked meanwhile.
+    pub fn inspect<T>(&self, look: impl FnOnce(&Process<S>, &D) -> T) -> T {
         let core = lock(&self.0.core);
-        look(&core.node, &core.storage)
+        look(&core.process, &core.storage)
     }
 
     /// Closes the node: cancels handlers and exchanges, and refuses new handlers (spec 8.4). Streams are still
@@ -276,6 +297,17 @@ impl<S: Space, D: Storage<S>> Shell<S, D> {
     pub fn ended(&self) -> impl Future<Output = ()> + Unpin + '_ {
         self.0.end();
         poll_fn(|context| self.0.poll_ended(context.waker()))
+    }
+
+    /// Calls [`Process::stop`]. No task may serve a peer afterwards.
+    ///
+    /// # Errors
+    /// If the store fails.
+    pub fn stop(&self) -> Result<(), StoreError> {
+        let Core {
+            process, storage, ..
+        } = &mut *lock(&self.0.core);
+        process.stop(storage)
     }
 
     /// Registers a stream's reader and writer, and then steps the core with `input`.
@@ -305,9 +337,9 @@ impl<S: Space, D: Storage<S>> Shell<S, D> {
     }
 }
 
-impl<S: Space, D: Storage<S>> Shared<S, D> {
+impl<S: Space, D: Store<S>> Shared<S, D> {
     /// Steps the core and returns its answer, unless shutdown has begun.
-    fn ask(&self, input: Input<S>) -> Result<Option<Output<S>>, Refused> {
+    fn ask(&self, input: Input<S>) -> Result<Option<NodeOutput<S>>, Refused> {
         let core = lock(&self.core);
         if core.ending {
             return Err(Refused);
@@ -321,37 +353,39 @@ impl<S: Space, D: Storage<S>> Shared<S, D> {
     }
 
     /// Steps the core and queues its outputs in one critical section.
-    fn step(&self, core: MutexGuard<'_, Core<S, D>>, input: Input<S>) -> Option<Output<S>> {
-        self.step_with(core, input, Annex::default())
-    }
-
-    fn step_with(
-        &self,
-        core: MutexGuard<'_, Core<S, D>>,
-        input: Input<S>,
-        annex: Annex<S>,
-    ) -> Option<Output<S>> {
-        let (gone, ended) = match input {
-            Input::Disconnected { peer } => (Some(peer), None),
-            Input::Ended { stream, .. } => (None, Some(stream)),
-            _ => (None, None),
+    fn step(&self, core: MutexGuard<'_, Core<S, D>>, input: Input<S>) -> Option<NodeOutput<S>> {
+        let ended = match input {
+            Input::Ended { stream, .. } => Some(stream),
+            _ => None,
         };
         let mut core = faulty::let_in_before(self, core, &input);
         let mut outputs = Vec::new();
-        let Core { node, storage, .. } = &mut *core;
-        node.step_with(storage, input, annex, &mut outputs);
+        let Core {
+            process, storage, ..
+        } = &mut *core;
+        process.step(storage, input, &mut outputs);
         let mut wakers = Wakers::new();
         let mut answer = None;
-        for (output, annex) in outputs {
+        for output in outputs {
             match output {
-                Output::Placed(_) | Output::Deleted(_) | Output::Evicted(_) => {
+                Output::Node(
+                    output @ (NodeOutput::Placed(_)
+                    | NodeOutput::Deleted(_)
+                    | NodeOutput::Evicted(_)),
+                ) => {
                     answer = Some(output);
                 }
-                _ => self.file(&core, output, annex, &mut wakers),
+                Output::Node(output) => self.file(&core, output, &mut wakers),
+                Output::Open(opening) => self.events.file(Event::Open(opening), &mut wakers),
+                Output::Abandon { peer } => core.abandon(&peer, &mut wakers),
+                Output::Cloned { peer, alias } => {
+                    self.events.file(Event::Cloned { peer, alias }, &mut wakers)
+                }
+                Output::Repaired(missing) => {
+                    self.events.file(Event::Repaired(missing), &mut wakers)
+                }
+                Output::Searched { .. } => {}
             }
-        }
-        if let Some(peer) = gone {
-            core.abandon(&peer, &mut wakers);
         }
         if let Some(stream) = ended {
             core.end_stream(&stream, &mut wakers);
@@ -361,44 +395,34 @@ impl<S: Space, D: Storage<S>> Shared<S, D> {
         answer
     }
 
-    fn file(&self, core: &Core<S, D>, output: Output<S>, annex: Annex<S>, wakers: &mut Wakers) {
+    fn file(&self, core: &Core<S, D>, output: NodeOutput<S>, wakers: &mut Wakers) {
         match output {
-            Output::Send { stream, message } => {
-                core.with(&stream, |outbox| {
-                    outbox.file((Action::Send(message), annex), wakers)
-                });
+            NodeOutput::Send { stream, message } => {
+                core.with(&stream, |outbox| outbox.file(Action::Send(message), wakers));
             }
-            Output::Arm { stream } => {
-                core.with(&stream, |outbox| {
-                    outbox.file_once((Action::Arm, annex), wakers)
-                });
+            NodeOutput::Arm { stream } => {
+                core.with(&stream, |outbox| outbox.file_once(Action::Arm, wakers));
             }
-            Output::Finish { stream } => {
-                core.with(&stream, |outbox| {
-                    outbox.finish((Action::Finish, annex), wakers)
-                });
+            NodeOutput::Finish { stream } => {
+                core.with(&stream, |outbox| outbox.finish(Action::Finish, wakers));
             }
-            Output::Reset { stream } => {
-                core.with(&stream, |outbox| {
-                    outbox.reset((Action::Reset, annex), wakers)
-                });
+            NodeOutput::Reset { stream } => {
+                core.with(&stream, |outbox| outbox.reset(Action::Reset, wakers));
             }
-            Output::Open { peer, purpose } => {
-                self.events.file(Event::Open { peer, purpose }, wakers);
-            }
-            Output::Received { addresses } => {
+            NodeOutput::Received { addresses } => {
                 self.events.file(Event::Received { addresses }, wakers);
             }
-            Output::Exchanged(exchanged) => {
+            NodeOutput::Exchanged(exchanged) => {
                 self.events.file(Event::Exchanged(exchanged), wakers);
             }
-            Output::Failed(error) => self.events.file(Event::Failed(error), wakers),
-            // Answers are returned to the caller. Only `State` emits writes.
-            Output::Placed(_)
-            | Output::Deleted(_)
-            | Output::Evicted(_)
-            | Output::Write(_)
-            | Output::Sync => {}
+            NodeOutput::Failed(error) => self.events.file(Event::Failed(error), wakers),
+            // The process routes requests for streams, and answers are returned to the caller. Only `State` emits writes.
+            NodeOutput::Open { .. }
+            | NodeOutput::Placed(_)
+            | NodeOutput::Deleted(_)
+            | NodeOutput::Evicted(_)
+            | NodeOutput::Write(_)
+            | NodeOutput::Sync => {}
         }
     }
 
@@ -411,7 +435,7 @@ impl<S: Space, D: Storage<S>> Shared<S, D> {
 
     fn end(&self) {
         let core = lock(&self.core);
-        if core.node.server().is_closed() {
+        if core.process.node().server().is_closed() {
             drop(core);
         } else {
             self.step(core, Input::Close);
@@ -457,7 +481,7 @@ impl<S: Space, D: Storage<S>> Shared<S, D> {
 
 impl<S: Space, D> Core<S, D> {
     /// Calls `file` with a stream's outbox, unless all tasks of the stream have exited.
-    fn with(&self, stream: &S::Stream, file: impl FnOnce(&Outbox<Annexed<S>>)) {
+    fn with(&self, stream: &S::Stream, file: impl FnOnce(&Outbox<Action<S>>)) {
         if let Some(line) = self.lines.get(stream) {
             file(&line.outbox);
         }
@@ -471,7 +495,7 @@ impl<S: Space, D> Core<S, D> {
 
     /// Closes the outbox of a stream whose input ended, unless its handler can still continue.
     fn end_stream(&self, stream: &S::Stream, wakers: &mut Wakers) {
-        if self.node.server().handler(stream).is_none() {
+        if self.process.node().server().handler(stream).is_none() {
             self.with(stream, |outbox| outbox.end(wakers));
         }
     }
@@ -486,13 +510,13 @@ impl<S: Space, D> Core<S, D> {
     }
 }
 
-impl<S: Space, D: Storage<S>> Drop for Shell<S, D> {
+impl<S: Space, D: Store<S>> Drop for Shell<S, D> {
     fn drop(&mut self) {
         on_drop(|| self.0.end());
     }
 }
 
-impl<S: Space, D: Storage<S>> fmt::Debug for Shell<S, D> {
+impl<S: Space, D: Store<S>> fmt::Debug for Shell<S, D> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Shell").finish_non_exhaustive()
     }

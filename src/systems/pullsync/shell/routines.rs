@@ -5,26 +5,28 @@ use std::future::{Future, poll_fn};
 use std::task::{Context, Poll, ready};
 
 use super::outbox::{Outbox, Wakers};
-use super::{Action, Annexed, Event, Shared, Stopped};
+use super::{Action, Event, Shared, Stopped};
+use crate::error::Reason;
+use crate::process::{Input, Store};
 use crate::sync::{Arc, lock, on_drop};
 use crate::wire::Kind;
-use crate::{Annex, Input, Message, Reason, Space, Storage};
+use crate::{Message, Space};
 
 /// The handle of a stream's reader task. Dropping it before the stream ends cancels the stream.
 #[must_use = "a stream without its reader ends"]
-pub struct Reader<S: Space, D: Storage<S>>(Half<S, D>);
+pub struct Reader<S: Space, D: Store<S>>(Half<S, D>);
 
 /// The handle of a stream's writer task. Dropping it before the last action cancels the stream.
 #[must_use = "a stream without its writer ends"]
-pub struct Writer<S: Space, D: Storage<S>>(Half<S, D>);
+pub struct Writer<S: Space, D: Store<S>>(Half<S, D>);
 
 /// The handle of the driver task. Events are lost once it is dropped.
 #[must_use = "nothing is opened without it"]
-pub struct Driver<S: Space, D: Storage<S>>(Arc<Shared<S, D>>);
+pub struct Driver<S: Space, D: Store<S>>(Arc<Shared<S, D>>);
 
 /// The handle of a task that is not a reader, a writer or the driver. Shutdown waits until it is dropped.
 #[must_use = "a routine has ended once it is dropped"]
-pub struct Member<S: Space, D: Storage<S>>(Arc<Shared<S, D>>);
+pub struct Member<S: Space, D: Store<S>>(Arc<Shared<S, D>>);
 
 /// The reader and writer of a stream.
 pub type Routines<S, D> = (Reader<S, D>, Writer<S, D>);
@@ -32,18 +34,18 @@ pub type Routines<S, D> = (Reader<S, D>, Writer<S, D>);
 pub(super) type StreamParts<S, D> = (
     Arc<Shared<S, D>>,
     <S as Space>::Stream,
-    Arc<Outbox<Annexed<S>>>,
+    Arc<Outbox<Action<S>>>,
 );
 
-struct Half<S: Space, D: Storage<S>> {
+struct Half<S: Space, D: Store<S>> {
     shared: Arc<Shared<S, D>>,
     stream: S::Stream,
-    outbox: Arc<Outbox<Annexed<S>>>,
+    outbox: Arc<Outbox<Action<S>>>,
     /// Whether the task completed normally.
     done: bool,
 }
 
-impl<S: Space, D: Storage<S>> Reader<S, D> {
+impl<S: Space, D: Store<S>> Reader<S, D> {
     pub(super) fn new(of: StreamParts<S, D>) -> Self {
         Self(Half::new(of))
     }
@@ -55,7 +57,7 @@ impl<S: Space, D: Storage<S>> Reader<S, D> {
 
     /// Returns the kind of the next message, for decoding. `None` means that only the end of the stream is expected.
     pub fn expects(&self) -> Option<Kind> {
-        lock(&self.0.shared.core).node.expects(&self.0.stream)
+        lock(&self.0.shared.core).process.expects(&self.0.stream)
     }
 
     /// Waits until the writer has no queued actions, then passes a message to the core. Dropping the future earlier
@@ -64,24 +66,9 @@ impl<S: Space, D: Storage<S>> Reader<S, D> {
     /// # Errors
     /// If the stream was stopped. The task should then exit.
     pub async fn message(&mut self, message: Message<S>) -> Result<(), Stopped> {
-        self.message_with(message, Annex::default()).await
-    }
-
-    /// Passes a message to the core like [`Reader::message`], together with its annex.
-    #[doc(hidden)]
-    pub async fn message_with(
-        &mut self,
-        message: Message<S>,
-        annex: Annex<S>,
-    ) -> Result<(), Stopped> {
         poll_fn(|context| self.0.outbox.poll_room(context)).await?;
         let stream = self.0.stream;
-        let shared = &self.0.shared;
-        shared.step_with(
-            lock(&shared.core),
-            Input::Message { stream, message },
-            annex,
-        );
+        self.0.shared.tell(Input::Message { stream, message });
         Ok(())
     }
 
@@ -96,7 +83,7 @@ impl<S: Space, D: Storage<S>> Reader<S, D> {
     }
 }
 
-impl<S: Space, D: Storage<S>> Writer<S, D> {
+impl<S: Space, D: Store<S>> Writer<S, D> {
     pub(super) fn new(of: StreamParts<S, D>) -> Self {
         Self(Half::new(of))
     }
@@ -108,18 +95,12 @@ impl<S: Space, D: Storage<S>> Writer<S, D> {
 
     /// Waits for the next action. `None` means that there are no more, and the task should exit.
     pub fn action(&mut self) -> impl Future<Output = Option<Action<S>>> + Unpin + '_ {
-        poll_fn(|context| Poll::Ready(ready!(self.poll_action(context)).map(|(action, _)| action)))
-    }
-
-    /// Waits for the next action like [`Writer::action`], and returns it with the annex of its message.
-    #[doc(hidden)]
-    pub fn action_with(&mut self) -> impl Future<Output = Option<Annexed<S>>> + Unpin + '_ {
         poll_fn(|context| self.poll_action(context))
     }
 
-    fn poll_action(&mut self, context: &Context<'_>) -> Poll<Option<Annexed<S>>> {
+    fn poll_action(&mut self, context: &Context<'_>) -> Poll<Option<Action<S>>> {
         let action = ready!(self.0.outbox.poll_next(context));
-        self.0.done |= matches!(action, None | Some((Action::Finish | Action::Reset, _)));
+        self.0.done |= matches!(action, None | Some(Action::Finish | Action::Reset));
         Poll::Ready(action)
     }
 
@@ -141,7 +122,7 @@ impl<S: Space, D: Storage<S>> Writer<S, D> {
     }
 }
 
-impl<S: Space, D: Storage<S>> Driver<S, D> {
+impl<S: Space, D: Store<S>> Driver<S, D> {
     pub(super) const fn new(shared: Arc<Shared<S, D>>) -> Self {
         Self(shared)
     }
@@ -153,13 +134,13 @@ impl<S: Space, D: Storage<S>> Driver<S, D> {
     }
 }
 
-impl<S: Space, D: Storage<S>> Member<S, D> {
+impl<S: Space, D: Store<S>> Member<S, D> {
     pub(super) const fn new(shared: Arc<Shared<S, D>>) -> Self {
         Self(shared)
     }
 }
 
-impl<S: Space, D: Storage<S>> Half<S, D> {
+impl<S: Space, D: Store<S>> Half<S, D> {
     fn new((shared, stream, outbox): StreamParts<S, D>) -> Self {
         Self {
             shared,
@@ -179,7 +160,7 @@ impl<S: Space, D: Storage<S>> Half<S, D> {
     }
 }
 
-impl<S: Space, D: Storage<S>> Drop for Half<S, D> {
+impl<S: Space, D: Store<S>> Drop for Half<S, D> {
     fn drop(&mut self) {
         on_drop(|| {
             if !self.done {
@@ -190,7 +171,7 @@ impl<S: Space, D: Storage<S>> Drop for Half<S, D> {
     }
 }
 
-impl<S: Space, D: Storage<S>> Drop for Driver<S, D> {
+impl<S: Space, D: Store<S>> Drop for Driver<S, D> {
     fn drop(&mut self) {
         on_drop(|| {
             self.0.events.end(&mut Wakers::new());
@@ -199,7 +180,7 @@ impl<S: Space, D: Storage<S>> Drop for Driver<S, D> {
     }
 }
 
-impl<S: Space, D: Storage<S>> Drop for Member<S, D> {
+impl<S: Space, D: Store<S>> Drop for Member<S, D> {
     fn drop(&mut self) {
         on_drop(|| self.0.leave(None));
     }
@@ -207,7 +188,7 @@ impl<S: Space, D: Storage<S>> Drop for Member<S, D> {
 
 macro_rules! opaque {
     ($($name:ident)+) => {
-        $(impl<S: Space, D: Storage<S>> fmt::Debug for $name<S, D> {
+        $(impl<S: Space, D: Store<S>> fmt::Debug for $name<S, D> {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.debug_struct(stringify!($name)).finish_non_exhaustive()
             }

@@ -1,5 +1,7 @@
 //! An in-memory storage.
 
+use std::num::NonZeroU64;
+
 use concord_base::map::SortedMap;
 use serde::Serialize;
 
@@ -8,6 +10,8 @@ use crate::epoch::Epoch;
 use crate::error::StoreError;
 use crate::interval::IntervalSet;
 use crate::limits::EPOCHS;
+use crate::process::Store;
+use crate::process::repair::{Candidate, LostChunks, Missing};
 use crate::space::{Chunk, Space};
 use crate::strategy::{Again, Cursor, KeysOfBins, Numbers, Presence, Restamped, Strategies};
 use crate::version::Version;
@@ -44,7 +48,6 @@ impl<S: Space> Disk<S> {
     }
 
     /// Creates an empty disk like [`Self::of`], with the seeded bugs that `how` selects.
-    #[doc(hidden)]
     pub const fn new(overlay: S::Peer, how: Strategies) -> Self {
         Self {
             overlay,
@@ -126,7 +129,12 @@ impl<S: Space> Disk<S> {
 
     /// Stores chunks. Returns each chunk's bin and bin ID, and whether storing it changed the disk.
     pub(super) fn place_all(&mut self, mode: Mode, chunks: &[Chunk<S>]) -> Vec<(Placed, bool)> {
-        chunks.iter().map(|chunk| self.place(mode, chunk)).collect()
+        let mut all = Vec::new();
+        for (version, count) in Version::group(mode, chunks) {
+            let (placed, has_changed) = self.place(mode, version, Version::merged);
+            all.extend(placed.repeated(count).map(|placed| (placed, has_changed)));
+        }
+        all
     }
 
     pub(super) fn remember_epoch(&mut self, peer: S::Peer, id: Option<u64>) {
@@ -202,77 +210,74 @@ impl<S: Space> Disk<S> {
         self.counters.get(&bin).copied().unwrap_or(0)
     }
 
-    fn place(&mut self, mode: Mode, chunk: &Chunk<S>) -> (Placed, bool) {
-        let bin = S::bin(&self.overlay, &chunk.address);
-        let former = self.places.get(&chunk.address).copied();
+    /// Stores a version, and returns its placement and whether the disk has changed. If its address is indexed, `merge`
+    /// returns the version that replaces the held one.
+    pub(crate) fn place(
+        &mut self,
+        mode: Mode,
+        version: Version<S>,
+        merge: impl FnOnce(&Version<S>, Mode, &Version<S>) -> Option<Version<S>>,
+    ) -> (Placed, bool) {
+        let address = version.chunk.address;
+        let bin = S::bin(&self.overlay, &address);
+        let former = self.places.get(&address).copied();
         let exists = match mode {
             Mode::Upload | Mode::Sync => {
-                self.how.again == Again::LeftAlone && self.is_present(&chunk.address)
+                self.how.again == Again::LeftAlone && self.is_present(&address)
             }
-            Mode::Cache => self.chunks.contains(&chunk.address),
+            Mode::Cache => self.chunks.contains(&address),
         };
+        let mut has_changed = !exists;
         if !exists {
-            let body = (chunk.data.clone(), chunk.stamp.clone());
-            self.chunks.insert(chunk.address, body);
+            self.insert(version);
             if mode != Mode::Cache {
-                self.enter(bin, chunk.address);
+                self.enter(bin, address);
             }
+        } else if let Some(place) = former
+            && self.how.restamped != Restamped::Ignored
+            && let Some(next) = self
+                .version(&address)
+                .and_then(|held| merge(&held, mode, &version))
+        {
+            self.insert(next);
+            // Peers may have sealed the old ID, and then see the change only under a new one.
+            if self.how.restamped == Restamped::Numbered {
+                self.index.remove(&place);
+                self.enter(bin, address);
+            }
+            has_changed = true;
         }
-        let restamps = exists && mode == Mode::Upload && self.restamp(former, chunk);
-        let place = former.or_else(|| self.places.get(&chunk.address).copied());
+        let place = former.or_else(|| self.places.get(&address).copied());
         let placed = Placed {
             bin,
             bin_id: place.map(|(_, id)| id),
             exists,
         };
-        (placed, !exists || restamps)
+        (placed, has_changed)
     }
 
-    /// Replaces an indexed chunk if the stamp differs, and returns whether it did. The chunk gets a new ID, because
-    /// peers may have rejected the old stamp and sealed the old ID.
-    fn restamp(&mut self, place: Option<(u8, u64)>, chunk: &Chunk<S>) -> bool {
-        let Some(place) = place else {
-            return false;
-        };
-        let body = self.chunks.get_mut(&chunk.address);
-        let Some(body) = body.filter(|(_, stamp)| *stamp != chunk.stamp) else {
-            return false;
-        };
-        if self.how.restamped == Restamped::Ignored {
-            return false;
-        }
-        *body = (chunk.data.clone(), chunk.stamp.clone());
-        self.stamps.remove(&chunk.address);
-        if self.how.restamped == Restamped::Numbered {
-            self.index.remove(&place);
-            self.enter(place.0, chunk.address);
-        }
-        true
+    fn version(&self, address: &S::Address) -> Option<Version<S>> {
+        let chunk = self.stored_chunk(address)?;
+        let stamps = self.stamps.get(address).cloned().unwrap_or_default();
+        Some(Version { chunk, stamps })
     }
 
-    fn merge_version(&mut self, mode: Mode, mut version: Version<S>) -> Result<Placed, StoreError> {
-        let address = version.chunk.address;
-        let mut former = None;
-        if let (Some(&(bin, id)), Some(chunk)) = (self.places.get(&address), self.chunk(&address)?)
-        {
-            let placed = Placed {
-                bin,
-                bin_id: Some(id),
-                exists: true,
-            };
-            let stamps = self.other_stamps(&address)?;
-            let Some(merged) = Version { chunk, stamps }.merged(mode, &version) else {
-                return Ok(placed);
-            };
-            self.remove(&address);
-            version = merged;
-            former = Some(placed);
+    fn stored_chunk(&self, address: &S::Address) -> Option<Chunk<S>> {
+        let (data, stamp) = self.chunks.get(address)?.clone();
+        Some(Chunk {
+            address: *address,
+            data,
+            stamp,
+        })
+    }
+
+    fn insert(&mut self, Version { chunk, stamps }: Version<S>) {
+        self.chunks.insert(chunk.address, (chunk.data, chunk.stamp));
+        if stamps.is_empty() {
+            self.stamps.remove(&chunk.address);
+        } else {
+            self.stamps.insert(chunk.address, stamps);
         }
-        let (placed, _) = self.place(mode, &version.chunk);
-        if !version.stamps.is_empty() {
-            self.stamps.insert(address, version.stamps);
-        }
-        Ok(former.unwrap_or(placed))
     }
 
     /// Adds a chunk to the pull index under the next ID of its bin.
@@ -294,12 +299,7 @@ impl<S: Space> Storage<S> for Disk<S> {
     }
 
     fn chunk(&self, address: &S::Address) -> Result<Option<Chunk<S>>, StoreError> {
-        let body = self.chunks.get(address);
-        Ok(body.map(|(data, stamp)| Chunk {
-            address: *address,
-            data: data.clone(),
-            stamp: stamp.clone(),
-        }))
+        Ok(self.stored_chunk(address))
     }
 
     fn scan(&self, bin: u8, from: u64, to: u64, limit: usize) -> Result<Scan<S>, StoreError> {
@@ -324,14 +324,6 @@ impl<S: Space> Storage<S> for Disk<S> {
 
     fn other_stamps(&self, address: &S::Address) -> Result<Vec<S::Stamp>, StoreError> {
         Ok(self.stamps.get(address).cloned().unwrap_or_default())
-    }
-
-    fn merge(&mut self, mode: Mode, chunks: &[Chunk<S>]) -> Result<Vec<Placed>, StoreError> {
-        let mut all = Vec::new();
-        for (version, count) in Version::group(mode, chunks) {
-            all.extend(self.merge_version(mode, version)?.repeated(count));
-        }
-        Ok(all)
     }
 
     fn delete(&mut self, address: &S::Address) -> Result<bool, StoreError> {
@@ -364,10 +356,6 @@ impl<S: Space> Storage<S> for Disk<S> {
         Ok(!self.remove_bin(peer, bin).is_empty())
     }
 
-    fn keeps_epochs(&self) -> bool {
-        true
-    }
-
     fn epochs(&self) -> Result<Vec<Epoch>, StoreError> {
         Ok(self.epochs.clone())
     }
@@ -379,6 +367,35 @@ impl<S: Space> Storage<S> for Disk<S> {
     fn meet_epoch(&mut self, peer: &S::Peer, id: Option<u64>) -> Result<(), StoreError> {
         self.remember_epoch(*peer, id);
         Ok(())
+    }
+}
+
+/// A disk in memory is never damaged, and never ends without a clean close. It does not record its verifier, so it
+/// must always run with the same one.
+impl<S: Space> Store<S> for Disk<S> {
+    fn begin_epoch(&mut self, id: NonZeroU64) -> Result<(), StoreError> {
+        Self::begin_epoch(self, id.get());
+        Ok(())
+    }
+
+    fn end_epoch(&mut self) -> Result<(), StoreError> {
+        Ok(())
+    }
+
+    fn accept(&mut self, _: &S::Verifier) -> Result<(), StoreError> {
+        Ok(())
+    }
+
+    fn is_repairing(&self) -> bool {
+        false
+    }
+
+    fn misses(&self, _: &Candidate<S>) -> Result<bool, StoreError> {
+        Ok(false)
+    }
+
+    fn end_repair(&mut self, _: LostChunks) -> Result<Option<Missing>, StoreError> {
+        Ok(None)
     }
 }
 

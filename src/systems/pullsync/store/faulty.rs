@@ -1,6 +1,6 @@
 //! Seeded bugs: upstream's incorrect store reads (D22, D23, D30, D31, D45).
 
-use super::{Disk, Page, Scan, Storage};
+use super::{Disk, Page, Scan, Storage, Timer};
 use crate::error::{PageError, StoreError};
 use crate::limits::MAX;
 use crate::space::Space;
@@ -26,11 +26,11 @@ pub(super) fn collect<S: Space>(
     storage: &impl Storage<S>,
     (bin, from, to): (u8, u64, u64),
     limit: usize,
-    idle: bool,
+    timer: Timer,
     how: &Strategies,
 ) -> Result<Page<S>, PageError> {
     if to == 0 {
-        return super::collect(storage, (bin.into(), from, MAX), limit, idle, how);
+        return super::collect(storage, (bin.into(), from, MAX), limit, timer, how);
     }
     Ok(Page::Complete {
         topmost: to,

@@ -6,7 +6,7 @@ mod page;
 mod recording;
 
 pub use disk::Disk;
-pub use page::{Page, check, collect};
+pub use page::{Page, Timer, check, collect};
 pub use recording::{Failing, Recording};
 use serde::{Deserialize, Serialize};
 
@@ -14,7 +14,7 @@ use super::epoch::Epoch;
 use super::error::StoreError;
 use super::interval::IntervalSet;
 use super::space::{Chunk, Space};
-use super::version::refuse_superseded;
+pub use super::version::{Version, delivery_of, fingerprints, has_offered};
 
 /// The origin of a chunk being stored, which determines whether it is indexed (spec 3).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -36,7 +36,7 @@ pub struct Placed {
     /// The chunk's ID in the pull index, at least 1, or `None` if it is not indexed.
     pub bin_id: Option<u64>,
     /// For [`Mode::Cache`], whether the data was already stored. Otherwise, whether the chunk was already indexed;
-    /// `bin_id` is then its previous ID. Only an upload with another stamp changes an existing chunk.
+    /// `bin_id` is then its previous ID. An indexed chunk changes only if another version of it is put.
     pub exists: bool,
 }
 
@@ -75,7 +75,8 @@ pub trait Storage<S: Space> {
     fn cursors(&self) -> Result<Vec<u64>, StoreError>;
 
     /// Stores chunks, and returns their placements in order. Except in cache mode, a chunk that is not yet indexed gets
-    /// the next ID of its bin, as does one uploaded with another stamp.
+    /// the next ID of its bin. An indexed one is merged with its stored version, and then gets the next ID if peers must
+    /// see it again (spec 3.4).
     fn put(&mut self, mode: Mode, chunks: &[Chunk<S>]) -> Result<Vec<Placed>, StoreError>;
 
     /// Removes a chunk's data and index entry, and returns whether it existed. Its ID is never reused.
@@ -104,52 +105,17 @@ pub trait Storage<S: Space> {
     fn remove_intervals(&mut self, peer: &S::Peer, bin: u8) -> Result<bool, StoreError>;
 
     /// Returns the stamps of an address besides the one that [`Storage::chunk`] returns (spec 3.4).
-    #[doc(hidden)]
-    fn other_stamps(&self, _address: &S::Address) -> Result<Vec<S::Stamp>, StoreError> {
-        Ok(Vec::new())
-    }
+    fn other_stamps(&self, address: &S::Address) -> Result<Vec<S::Stamp>, StoreError>;
 
-    /// Stores chunks like [`Storage::put`], but merges each one with the indexed version of its address (spec 3.4).
-    #[doc(hidden)]
-    fn merge(&mut self, mode: Mode, chunks: &[Chunk<S>]) -> Result<Vec<Placed>, StoreError> {
-        self.put(mode, chunks)
-    }
-
-    /// Returns whether the storage keeps its own and its peers' epochs. Without them, a lost store is detected by
-    /// cursors alone (spec 9.2).
-    fn keeps_epochs(&self) -> bool {
-        false
-    }
-
-    /// Returns the store's latest epochs, oldest first. Empty if it keeps none.
-    fn epochs(&self) -> Result<Vec<Epoch>, StoreError> {
-        Ok(Vec::new())
-    }
+    /// Returns the store's latest epochs, oldest first (spec 3.2).
+    fn epochs(&self) -> Result<Vec<Epoch>, StoreError>;
 
     /// Returns the latest epoch that a peer reported with its last cursors, if any.
-    fn epoch_met(&self, _peer: &S::Peer) -> Result<Option<u64>, StoreError> {
-        Ok(None)
-    }
+    fn epoch_met(&self, peer: &S::Peer) -> Result<Option<u64>, StoreError>;
 
     /// Saves a peer's latest epoch, or that it reported none. A crash may lose this write, provided that all later
     /// writes are lost too.
-    fn meet_epoch(&mut self, _peer: &S::Peer, _id: Option<u64>) -> Result<(), StoreError> {
-        Ok(())
-    }
-}
-
-/// Stores chunks for a node, which merges them if it `has_versions` (spec 3.4).
-pub(crate) fn write<S: Space>(
-    storage: &mut impl Storage<S>,
-    has_versions: bool,
-    mode: Mode,
-    chunks: &[Chunk<S>],
-) -> Result<Vec<Placed>, StoreError> {
-    if !has_versions {
-        return storage.put(mode, chunks);
-    }
-    refuse_superseded(storage, mode, chunks)?;
-    storage.merge(mode, chunks)
+    fn meet_epoch(&mut self, peer: &S::Peer, id: Option<u64>) -> Result<(), StoreError>;
 }
 
 /// One atomic write to a storage.

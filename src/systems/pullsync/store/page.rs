@@ -26,6 +26,15 @@ pub enum Page<S: Space> {
     },
 }
 
+/// The state of a handler's idle timer when a page is collected.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Timer {
+    /// The handler waits until its page is full, or covers the whole range.
+    Pending,
+    /// No entry has arrived for a while, so the entries found so far complete the page.
+    Fired,
+}
+
 /// Validates a page's bin and then its range, and returns the bin.
 pub fn check(bin: i32, from: u64, to: u64, how: &Strategies) -> Result<u8, ArgumentError> {
     let number = u8::try_from(bin).ok().filter(|bin| *bin < BINS);
@@ -42,18 +51,18 @@ const fn is_no_range(from: u64, to: u64) -> bool {
     to == 0 || from > to
 }
 
-/// Collects at most `limit` current entries of `bin` with `from <= id <= to`. `limit` must be at least 1. If `idle`,
-/// the idle timer fires after they are collected. O(limit) after the search.
+/// Collects at most `limit` current entries of `bin` with `from <= id <= to`. `limit` must be at least 1.
+/// O(limit) after the search.
 pub fn collect<S: Space>(
     storage: &impl Storage<S>,
     (bin, from, to): (i32, u64, u64),
     limit: usize,
-    idle: bool,
+    timer: Timer,
     how: &Strategies,
 ) -> Result<Page<S>, PageError> {
     let bin = check(bin, from, to, how)?;
     if is_no_range(from, to) {
-        return faulty::collect(storage, (bin, from, to), limit, idle, how);
+        return faulty::collect(storage, (bin, from, to), limit, timer, how);
     }
     let limit = limit + usize::from(how.pages == Pages::OneMore);
     let scan = storage.scan(bin, from, to, limit);
@@ -62,7 +71,7 @@ pub fn collect<S: Space>(
     Ok(match scan.entries.last() {
         Some((last, _)) if found >= limit => complete(*last, scan.entries),
         _ if to <= scan.counter => complete(to, scan.entries),
-        Some((last, _)) if idle => complete(*last, scan.entries),
+        Some((last, _)) if timer == Timer::Fired => complete(*last, scan.entries),
         _ => Page::Waiting { found },
     })
 }

@@ -73,9 +73,20 @@ impl<S: Space> Storage<S> for Recording<'_, S> {
     fn put(&mut self, mode: Mode, chunks: &[Chunk<S>]) -> Result<Vec<Placed>, StoreError> {
         self.fail_if(Failing::Put)?;
         let placed = self.disk.place_all(mode, chunks);
-        let changed = chunks.iter().zip(&placed);
-        let changed = changed.filter(|(_, (_, changes))| *changes);
-        let chunks: Vec<_> = changed.map(|(chunk, _)| chunk.clone()).collect();
+        let mut recorded: Vec<Chunk<S>> = Vec::new();
+        for (index, chunk) in chunks.iter().enumerate() {
+            // Without this chunk, two versions of one address could become neighbours, and would count as one.
+            let returns = |last: &Chunk<S>| {
+                chunks[index + 1..]
+                    .iter()
+                    .any(|later| later.address == last.address)
+            };
+            let (_, has_changed) = placed[index];
+            if has_changed || mode == Mode::Sync && recorded.last().is_some_and(returns) {
+                recorded.push(chunk.clone());
+            }
+        }
+        let chunks = recorded;
         if !chunks.is_empty() {
             self.writes.push(Write::Put { mode, chunks });
         }
@@ -129,8 +140,8 @@ impl<S: Space> Storage<S> for Recording<'_, S> {
         Ok(any)
     }
 
-    fn keeps_epochs(&self) -> bool {
-        self.disk.keeps_epochs()
+    fn other_stamps(&self, address: &S::Address) -> Result<Vec<S::Stamp>, StoreError> {
+        self.disk.other_stamps(address)
     }
 
     fn epochs(&self) -> Result<Vec<Epoch>, StoreError> {

@@ -1,6 +1,6 @@
 //! The encoding of an epoch as a field of an ack (spec 6).
 //!
-//! Peers of an earlier release skip the field. Invalid contents are skipped here too, like an unknown field, because an
+//! Upstream's nodes skip the field. Invalid contents are skipped here too, like an unknown field, because an
 //! ack is valid without epochs.
 
 use bytes::Bytes;

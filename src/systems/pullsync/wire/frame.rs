@@ -4,11 +4,8 @@ use bytes::{Buf as _, Bytes, BytesMut};
 use prost::encoding;
 use serde::Serialize;
 
-use super::annex;
 use super::message::{Kind, Malformed, Message};
 use crate::limits::MAX_MESSAGE;
-use crate::space::Real;
-use crate::version::Annex;
 
 /// The maximum length of a length prefix in bytes.
 const MAX_LENGTH: usize = 10;
@@ -57,36 +54,20 @@ impl FrameError {
 /// # Errors
 /// `message_too_large`.
 pub fn frame(message: &Message) -> Result<Bytes, FrameError> {
-    frame_with(message, &Annex::default())
-}
-
-/// Encodes a message and its annex as a frame.
-///
-/// # Errors
-/// `message_too_large`.
-pub fn frame_with(message: &Message, annex: &Annex<Real>) -> Result<Bytes, FrameError> {
-    let annex = annex::encode(annex);
-    let length = message.encoded_len() + annex.len();
+    let length = message.encoded_len();
     if length > MAX_MESSAGE {
         let length = length as u64;
         return Err(FrameError::MessageTooLarge { length });
     }
-    let mut out = begin(message, length);
-    out.extend_from_slice(&annex);
-    Ok(out.into())
+    Ok(of_any_length(message, length))
 }
 
 /// Frames a message whose body has `length` bytes, without checking the size limit.
 pub(super) fn of_any_length(message: &Message, length: usize) -> Bytes {
-    begin(message, length).into()
-}
-
-/// Returns the prefix of a body of `length` bytes, followed by the message's fields.
-fn begin(message: &Message, length: usize) -> Vec<u8> {
     let mut out = Vec::with_capacity(encoding::encoded_len_varint(length as u64) + length);
     encoding::encode_varint(length as u64, &mut out);
     message.encode_into(&mut out);
-    out
+    out.into()
 }
 
 /// An incremental frame decoder. Input may be split anywhere, and bytes after a message are kept (D12).
@@ -113,16 +94,6 @@ impl Reader {
             return Ok(None);
         };
         Ok(Some(Message::decode(kind, body)?))
-    }
-
-    /// Decodes the next message like [`Reader::next`], together with its annex.
-    #[doc(hidden)]
-    pub fn next_with(&mut self, kind: Kind) -> Result<Option<(Message, Annex<Real>)>, FrameError> {
-        let Some(body) = self.next_body()? else {
-            return Ok(None);
-        };
-        let annex = annex::decode(kind, &body);
-        Ok(Some((Message::decode(kind, body)?, annex)))
     }
 
     fn next_body(&mut self) -> Result<Option<Bytes>, FrameError> {

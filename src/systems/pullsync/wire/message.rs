@@ -12,6 +12,10 @@ use crate::limits::HASH_SIZE;
 use crate::message;
 use crate::space::{Address, Delivery, Real};
 
+/// The field of an offer's fingerprints, and of a delivery's further stamps. Its number avoids those that upstream has
+/// since assigned. Upstream's nodes skip it, so invalid contents are skipped here too, like an unknown field.
+const VERSIONS: u32 = 15;
+
 /// The type of a message. It is not encoded, but follows from the stream and the position in it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -71,6 +75,9 @@ pub enum Message {
         topmost: u64,
         /// Field 2: the concatenated addresses. The length is not validated.
         hashes: Bytes,
+        /// Field 15: the fingerprint of each offered version.
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        fingerprints: Vec<u64>,
     },
     /// Selects the offered chunks to deliver.
     Want {
@@ -85,6 +92,9 @@ pub enum Message {
         data: Bytes,
         /// Field 3: the chunk's stamp.
         stamp: Bytes,
+        /// Field 15: the stamps of the other batches.
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        stamps: Vec<Bytes>,
     },
     /// Cancels an exchange.
     Cancel {
@@ -159,7 +169,7 @@ impl Message {
         out.into()
     }
 
-    /// Returns the encoded length of the body. O(1), except for cursors.
+    /// Returns the encoded length of the body. O(1), except for lists.
     pub fn encoded_len(&self) -> usize {
         match self {
             Self::Syn => 0,
@@ -171,13 +181,28 @@ impl Message {
             Self::GetRange { bin, from, to } => {
                 number_len(1, int32(*bin)) + number_len(2, *from) + number_len(3, *to)
             }
-            Self::Offer { topmost, hashes } => number_len(1, *topmost) + bytes_len(2, hashes),
+            Self::Offer {
+                topmost,
+                hashes,
+                fingerprints,
+            } => {
+                number_len(1, *topmost) + bytes_len(2, hashes) + numbers_len(VERSIONS, fingerprints)
+            }
             Self::Want { bit_vector } => bytes_len(1, bit_vector),
             Self::Delivery {
                 address,
                 data,
                 stamp,
-            } => bytes_len(1, address) + bytes_len(2, data) + bytes_len(3, stamp),
+                stamps,
+            } => {
+                let others = stamps
+                    .iter()
+                    .map(|stamp| proto::bytes_len(VERSIONS, stamp.len()));
+                bytes_len(1, address)
+                    + bytes_len(2, data)
+                    + bytes_len(3, stamp)
+                    + others.sum::<usize>()
+            }
         }
     }
 
@@ -188,8 +213,10 @@ impl Message {
     pub fn decode(kind: Kind, body: Bytes) -> Result<Self, Malformed> {
         let mut message = Self::empty(kind);
         let mut epochs = Vec::new();
+        let mut has_valid_fingerprints = true;
         let mut fields = Fields::new(&body);
         while let Some(field) = fields.next()? {
+            let is_versions = field.number == u64::from(VERSIONS);
             match (&mut message, field.number) {
                 (Self::Ack { cursors }, 1) => numbers_into(&field, cursors)?,
                 (Self::Ack { .. }, epoch::FIELD) => epochs.extend(epoch::read(&field)),
@@ -204,6 +231,15 @@ impl Message {
                 (Self::Delivery { address, .. }, 1) => *address = field.bytes()?,
                 (Self::Delivery { data, .. }, 2) => *data = field.bytes()?,
                 (Self::Delivery { stamp, .. }, 3) => *stamp = field.bytes()?,
+                (Self::Offer { fingerprints, .. }, _) if is_versions => {
+                    has_valid_fingerprints &= numbers_into(&field, fingerprints).is_ok();
+                    if !has_valid_fingerprints {
+                        fingerprints.clear();
+                    }
+                }
+                (Self::Delivery { stamps, .. }, _) if is_versions => {
+                    stamps.extend(field.bytes().ok());
+                }
                 _ => {}
             }
         }
@@ -224,10 +260,15 @@ impl Message {
             Self::AckWithEpochs { cursors, epochs } => message::Message::ack(cursors, epochs),
             Self::Ruid { ruid } => message::Message::Ruid { ruid },
             Self::GetRange { bin, from, to } => message::Message::GetRange { bin, from, to },
-            Self::Offer { topmost, hashes } => match hashes.as_chunks() {
+            Self::Offer {
+                topmost,
+                hashes,
+                fingerprints,
+            } => match hashes.as_chunks() {
                 (hashes, []) => message::Message::Offer {
                     topmost,
                     hashes: hashes.iter().copied().map(Address).collect(),
+                    fingerprints,
                 },
                 _ => return Err(InconsistentHashLength(hashes.len())),
             },
@@ -236,10 +277,12 @@ impl Message {
                 address,
                 data,
                 stamp,
+                stamps,
             } => message::Message::Delivery(Delivery {
                 address: <[u8; HASH_SIZE]>::try_from(&address[..]).ok().map(Address),
                 data,
                 stamp,
+                stamps,
             }),
             Self::Cancel { ruid } => message::Message::Cancel { ruid },
         })
@@ -255,9 +298,14 @@ impl Message {
             }
             message::Message::Ruid { ruid } => Self::Ruid { ruid },
             message::Message::GetRange { bin, from, to } => Self::GetRange { bin, from, to },
-            message::Message::Offer { topmost, hashes } => Self::Offer {
+            message::Message::Offer {
+                topmost,
+                hashes,
+                fingerprints,
+            } => Self::Offer {
                 topmost,
                 hashes: hashes.iter().flat_map(|address| address.0).collect(),
+                fingerprints,
             },
             message::Message::Want { bit_vector } => Self::Want { bit_vector },
             message::Message::Delivery(delivery) => Self::Delivery {
@@ -267,6 +315,7 @@ impl Message {
                 },
                 data: delivery.data,
                 stamp: delivery.stamp,
+                stamps: delivery.stamps,
             },
             message::Message::Cancel { ruid } => Self::Cancel { ruid },
         }
@@ -286,19 +335,28 @@ impl Message {
                 put_number(2, *from, out);
                 put_number(3, *to, out);
             }
-            Self::Offer { topmost, hashes } => {
+            Self::Offer {
+                topmost,
+                hashes,
+                fingerprints,
+            } => {
                 put_number(1, *topmost, out);
                 put_bytes(2, hashes, out);
+                put_packed(VERSIONS, fingerprints, out);
             }
             Self::Want { bit_vector } => put_bytes(1, bit_vector, out),
             Self::Delivery {
                 address,
                 data,
                 stamp,
+                stamps,
             } => {
                 put_bytes(1, address, out);
                 put_bytes(2, data, out);
                 put_bytes(3, stamp, out);
+                for stamp in stamps {
+                    proto::put_bytes(VERSIONS, stamp, out);
+                }
             }
         }
     }
@@ -319,6 +377,7 @@ impl Message {
             Kind::Offer => Self::Offer {
                 topmost: 0,
                 hashes: Bytes::new(),
+                fingerprints: Vec::new(),
             },
             Kind::Want => Self::Want {
                 bit_vector: Bytes::new(),
@@ -327,6 +386,7 @@ impl Message {
                 address: Bytes::new(),
                 data: Bytes::new(),
                 stamp: Bytes::new(),
+                stamps: Vec::new(),
             },
             Kind::Cancel => Self::Cancel { ruid: 0 },
         }

@@ -1,23 +1,17 @@
 //! The wire format: protobuf messages and their frames (spec 6).
 
-mod annex;
 mod epoch;
-#[doc(hidden)]
 pub mod faulty;
 mod fields;
 mod frame;
 mod message;
 mod strategy;
 
-#[doc(hidden)]
-pub use frame::frame_with;
 pub use frame::{FrameError, Reader, frame};
 pub use message::{InconsistentHashLength, Kind, Malformed, Message};
 pub use strategy::{Body, FrameEnd, Leftover, Oversized, Strategies};
 
 use super::message::Protocol;
-#[allow(deprecated, reason = "keeps the old path")]
-pub use crate::compat::frame_by;
 
 /// Returns the protocol ID that names a kind of stream (spec 6).
 pub const fn protocol_id(protocol: Protocol) -> &'static str {

@@ -4,7 +4,6 @@ use concord_base::{choices, strategies};
 
 strategies! {
     /// The correct or defective framing behaviors that one side uses.
-    #[doc(hidden)]
     pub struct Strategies {
         /// How a stream cut after a length prefix is reported (D9).
         pub frame_end: FrameEnd,

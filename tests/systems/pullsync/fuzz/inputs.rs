@@ -37,12 +37,23 @@ fn body(kind: Kind) -> BoxedStrategy<Vec<u8>> {
 /// Generates an offer with a whole number of hashes.
 fn offer() -> impl Strategy<Value = Vec<u8>> {
     message(Kind::Offer).prop_map(|message| {
-        let Message::Offer { topmost, hashes } = message else {
+        let Message::Offer {
+            topmost,
+            hashes,
+            fingerprints,
+        } = message
+        else {
             unreachable!("it is an offer");
         };
         let whole = hashes.len() / HASH_SIZE * HASH_SIZE;
         let hashes = hashes.slice(..whole);
-        Message::Offer { topmost, hashes }.encode().into()
+        Message::Offer {
+            topmost,
+            hashes,
+            fingerprints,
+        }
+        .encode()
+        .into()
     })
 }
 

@@ -2,11 +2,12 @@
 
 use bytes::Bytes;
 use common::decoders::{Outcome, Target};
+use concord_systems::pullsync::IntervalSet;
+use concord_systems::pullsync::bits::BitVector;
 use concord_systems::pullsync::chunk::{self, SizeError, Soc, SocError, soc_address};
 use concord_systems::pullsync::interval::{ParseError, faulty};
 use concord_systems::pullsync::strategy::Intervals;
 use concord_systems::pullsync::wire::{FrameError, Kind, Message, Reader, frame};
-use concord_systems::pullsync::{BitVector, IntervalSet};
 
 use super::super::wire::peer;
 
@@ -111,10 +112,7 @@ fn message(kind: Kind, raw: &[u8]) -> Outcome {
         }
     };
     match theirs {
-        Ok(theirs) => match message.clone() {
-            Message::AckWithEpochs { cursors, .. } => assert_eq!(Message::Ack { cursors }, theirs),
-            message => assert_eq!(message, theirs),
-        },
+        Ok(theirs) => assert_eq!(peer::understood(message.clone()), theirs),
         Err(error) => assert!(peer::is_stricter(&error), "{error}"),
     }
     within(raw, &message);
@@ -134,13 +132,18 @@ fn within(raw: &[u8], message: &Message) {
             let of_epochs = epochs.iter().map(|epoch| epoch.cursors.len());
             cursors.len() + of_epochs.sum::<usize>()
         }
-        Message::Offer { hashes, .. } => hashes.len(),
+        Message::Offer {
+            hashes,
+            fingerprints,
+            ..
+        } => hashes.len() + fingerprints.len(),
         Message::Want { bit_vector } => bit_vector.len(),
         Message::Delivery {
             address,
             data,
             stamp,
-        } => address.len() + data.len() + stamp.len(),
+            stamps,
+        } => address.len() + data.len() + stamp.len() + stamps.concat().len(),
         Message::Syn | Message::Ruid { .. } | Message::Cancel { .. } | Message::GetRange { .. } => {
             0
         }

@@ -70,6 +70,7 @@ fn offer(topmost: u64, hashes: &'static [u8]) -> Message {
     Message::Offer {
         topmost,
         hashes: Bytes::from_static(hashes),
+        fingerprints: Vec::new(),
     }
 }
 
@@ -114,6 +115,7 @@ fn bodies_match_golden_bytes() {
                 address: Bytes::from_static(b"a"),
                 data: Bytes::new(),
                 stamp: Bytes::from_static(b"st"),
+                stamps: Vec::new(),
             },
             b"\x0a\x01a\x1a\x02st",
         ),

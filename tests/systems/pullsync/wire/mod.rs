@@ -22,7 +22,11 @@ pub(crate) fn message(kind: Kind) -> BoxedStrategy<Message> {
             .prop_map(|(bin, from, to)| Message::GetRange { bin, from, to })
             .boxed(),
         Kind::Offer => (number(), hashes())
-            .prop_map(|(topmost, hashes)| Message::Offer { topmost, hashes })
+            .prop_map(|(topmost, hashes)| Message::Offer {
+                topmost,
+                hashes,
+                fingerprints: Vec::new(),
+            })
             .boxed(),
         Kind::Want => contents()
             .prop_map(|bit_vector| Message::Want { bit_vector })
@@ -32,6 +36,7 @@ pub(crate) fn message(kind: Kind) -> BoxedStrategy<Message> {
                 address,
                 data,
                 stamp,
+                stamps: Vec::new(),
             })
             .boxed(),
         Kind::Cancel => ruid().prop_map(|ruid| Message::Cancel { ruid }).boxed(),

@@ -76,7 +76,11 @@ pub(crate) fn decode(kind: Kind, body: &[u8]) -> Result<Message, DecodeError> {
         }
         Kind::Offer => {
             let Offer { topmost, hashes } = Offer::decode(body)?;
-            Message::Offer { topmost, hashes }
+            Message::Offer {
+                topmost,
+                hashes,
+                fingerprints: Vec::new(),
+            }
         }
         Kind::Want => Message::Want {
             bit_vector: Want::decode(body)?.bit_vector,
@@ -87,9 +91,25 @@ pub(crate) fn decode(kind: Kind, body: &[u8]) -> Result<Message, DecodeError> {
                 address: delivery.address,
                 data: delivery.data,
                 stamp: delivery.stamp,
+                stamps: Vec::new(),
             }
         }
     })
+}
+
+/// Returns a message without field 15, which these definitions lack, as upstream's do.
+pub(crate) fn understood(mut message: Message) -> Message {
+    match &mut message {
+        Message::AckWithEpochs { cursors, .. } => {
+            return Message::Ack {
+                cursors: cursors.clone(),
+            };
+        }
+        Message::Offer { fingerprints, .. } => fingerprints.clear(),
+        Message::Delivery { stamps, .. } => stamps.clear(),
+        _ => {}
+    }
+    message
 }
 
 /// Encodes a message with prost.
@@ -102,12 +122,15 @@ pub(crate) fn encode(message: Message) -> Vec<u8> {
         }
         Message::Ruid { ruid } | Message::Cancel { ruid } => Ruid { ruid }.encode_to_vec(),
         Message::GetRange { bin, from, to } => GetRange { bin, from, to }.encode_to_vec(),
-        Message::Offer { topmost, hashes } => Offer { topmost, hashes }.encode_to_vec(),
+        Message::Offer {
+            topmost, hashes, ..
+        } => Offer { topmost, hashes }.encode_to_vec(),
         Message::Want { bit_vector } => Want { bit_vector }.encode_to_vec(),
         Message::Delivery {
             address,
             data,
             stamp,
+            ..
         } => Delivery {
             address,
             data,

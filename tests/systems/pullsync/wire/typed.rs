@@ -2,8 +2,10 @@
 
 use bytes::Bytes;
 use common::cases;
+use concord_systems::pullsync::message::Protocol;
+use concord_systems::pullsync::space::Delivery;
 use concord_systems::pullsync::wire::{InconsistentHashLength, Message, protocol_id};
-use concord_systems::pullsync::{self as core, Address, Delivery, Protocol};
+use concord_systems::pullsync::{self as core, Address};
 use proptest::prelude::*;
 
 use super::any_message;
@@ -38,10 +40,15 @@ proptest! {
 #[test]
 fn offer_hashes_split_into_32_byte_addresses() {
     let hashes: Bytes = [[1; 32], [2; 32]].concat().into();
-    let offer = |hashes| Message::Offer { topmost: 2, hashes };
+    let offer = |hashes| Message::Offer {
+        topmost: 2,
+        hashes,
+        fingerprints: vec![7, 8],
+    };
     let typed = core::Message::Offer {
         topmost: 2,
         hashes: vec![Address([1; 32]), Address([2; 32])],
+        fingerprints: vec![7, 8],
     };
     assert_eq!(offer(hashes.clone()).typed(), Ok(typed));
     for length in [1, 31, 33, 63] {
@@ -58,11 +65,13 @@ fn wrong_length_address_becomes_none() {
             address: vec![1; length].into(),
             data: Bytes::new(),
             stamp: Bytes::new(),
+            stamps: Vec::new(),
         };
         let typed = core::Message::Delivery(Delivery {
             address: None,
             data: Bytes::new(),
             stamp: Bytes::new(),
+            stamps: Vec::new(),
         });
         assert_eq!(message.typed(), Ok(typed), "{length} bytes");
     }

@@ -1,4 +1,7 @@
 //! Trace replay for `pullsync` (spec 12).
+//!
+//! Unless a trace's header asks for versions, its nodes follow upstream's design, which has none. Only this module runs
+//! that design.
 
 mod code;
 mod codec;
@@ -11,6 +14,7 @@ mod serve;
 mod session;
 mod store;
 mod sync;
+mod unversioned;
 mod value;
 
 use std::io::{self, BufRead, Seek};
@@ -51,7 +55,7 @@ struct Settings {
     max_page: usize,
     bins: u8,
     pending_cancels: usize,
-    /// Whether the nodes merge versions (spec 3.4). Traces of earlier releases lack the key.
+    /// Whether the nodes merge versions (spec 3.4).
     has_versions: bool,
 }
 

@@ -5,18 +5,17 @@ use std::collections::BTreeMap;
 use concord_trace::{Answer, Args, Flaw};
 use smol_str::SmolStr;
 
-use super::Settings;
-use super::code;
 use super::names::NodeNames;
 use super::serve::Handlers;
+use super::{Settings, code, unversioned};
 use crate::error::{ExchangeError, StoreError};
-use crate::exchange::{Delivered, Exchange};
+use crate::exchange::{Delivered, Exchange, Offered};
 use crate::puller::Puller;
 use crate::server::Server;
 use crate::space::{Address, Batches, Chunk, Delivery, Real};
-use crate::store::{self, Disk, Mode, Placed, Storage};
+use crate::store::{Disk, Mode, Placed, Storage};
 use crate::strategy::Strategies;
-use crate::version::Annex;
+use crate::version::{has_offered, refuse_superseded};
 
 /// The strategies that replay uses as the reference.
 pub(super) const HOW: &Strategies = &Strategies::CORRECT;
@@ -67,8 +66,8 @@ impl Replica {
             has_versions,
             disk: Disk::of(overlay),
             copies: BTreeMap::new(),
-            server: Server::with_limits(max_page, pending_cancels),
-            puller: Puller::with_bins(bins),
+            server: Server::new(max_page, pending_cancels, *HOW),
+            puller: Puller::new(bins, *HOW),
             handlers: Handlers::default(),
             sessions: BTreeMap::new(),
         }
@@ -79,28 +78,37 @@ impl Replica {
         mode: Mode,
         chunks: &[Chunk<Real>],
     ) -> Result<Vec<Placed>, StoreError> {
-        store::write(&mut self.disk, self.has_versions, mode, chunks)
+        if !self.has_versions {
+            return Ok(unversioned::put(&mut self.disk, mode, chunks));
+        }
+        refuse_superseded(&self.disk, mode, chunks)?;
+        self.disk.put(mode, chunks)
     }
 
-    /// Returns a received annex, or an empty one if the node knows no versions.
-    pub(super) fn understood(&self, annex: Annex<Real>) -> Annex<Real> {
-        if self.has_versions {
-            annex
-        } else {
-            Annex::default()
-        }
+    /// Passes an offer to one of this node's exchanges.
+    pub(super) fn take_offer(
+        &self,
+        exchange: &mut Exchange<Real>,
+        topmost: u64,
+        hashes: &[Address],
+        fingerprints: &[u64],
+    ) -> Result<Offered, ExchangeError> {
+        let fingerprints = if self.has_versions { fingerprints } else { &[] };
+        let has = has_offered(&self.disk, hashes, fingerprints);
+        exchange.offer(topmost, hashes, has, HOW)
     }
 
     /// Passes a delivery to one of this node's exchanges.
     pub(super) fn deliver(
         &self,
         exchange: &mut Exchange<Real>,
-        delivery: Delivery<Real>,
-        annex: Annex<Real>,
+        mut delivery: Delivery<Real>,
     ) -> Result<Delivered<Real>, ExchangeError> {
-        let stamps = self.understood(annex).stamps;
-        let is_paid = |address: &Address| Ok(self.has_versions && self.disk.has(address)?);
-        exchange.delivery_with(delivery, stamps, &is_paid, &self.batches, HOW)
+        if !self.has_versions {
+            delivery.stamps.clear();
+        }
+        let has = |address: &Address| Ok(self.has_versions && self.disk.has(address)?);
+        exchange.delivery(delivery, has, &self.batches, HOW)
     }
 
     /// Returns the addresses of an exchange's accepted chunks, which are kept once for each stamp.

@@ -15,11 +15,12 @@ use super::store::{self, Range};
 use crate::error::HandlerError;
 use crate::server::{HandlerState, Opened, Ranged};
 use crate::space::{Address, Real};
+use crate::store::Timer;
 
 /// The next input of a handler.
 enum Step {
     Range(Range),
-    Poll { idle: bool },
+    Poll { timer: Timer },
     Want { bit_vector: Bytes },
 }
 
@@ -56,8 +57,8 @@ pub(super) fn reader(op: &str) -> Option<Read> {
         },
         "serve_poll" => |args, names| {
             let handler = names.handler(args)?;
-            let idle = args.bool("idle")?;
-            call(move |node| node.handle(&handler, Step::Poll { idle }))
+            let timer = json::timer(args)?;
+            call(move |node| node.handle(&handler, Step::Poll { timer }))
         },
         "serve_want" => |args, names| {
             let handler = names.handler(args)?;
@@ -133,10 +134,10 @@ impl Replica {
         let Self { server, disk, .. } = self;
         let state = server.handler(&stream).map(|handler| word(&handler.state));
         let told = match step {
-            Step::Range(Range { bounds, idle }) => {
-                server.range(disk, stream, bounds, idle).map(ranged)
+            Step::Range(Range { bounds, timer }) => {
+                server.range(disk, stream, bounds, timer).map(ranged)
             }
-            Step::Poll { idle } => server.poll(disk, stream, idle).map(ranged),
+            Step::Poll { timer } => server.poll(disk, stream, timer).map(ranged),
             Step::Want { bit_vector } => {
                 let ending = server.want(disk, stream, &bit_vector);
                 ending.map(|ending| store::ending(&ending))

@@ -11,6 +11,7 @@ use crate::limits::BINS;
 use crate::message;
 use crate::puller::{Range, Start, Worker};
 use crate::space::{Address, Chunk, Real};
+use crate::store::Timer;
 use crate::wire::{self, InconsistentHashLength, Kind};
 
 pub(super) const MESSAGES: &[(&str, Kind)] = &[
@@ -100,9 +101,21 @@ pub(super) fn concatenated(addresses: &[Address]) -> Value {
     hex(bytes.as_flattened())
 }
 
+/// Parses the argument `idle`, which says whether a handler's idle timer fires.
+pub(super) fn timer(args: &Args<'_>) -> Result<Timer, Flaw> {
+    Ok(match args.bool("idle")? {
+        true => Timer::Fired,
+        false => Timer::Pending,
+    })
+}
+
 /// Splits an offer's bytes into addresses (spec 7, rule 4a).
 pub(super) fn split(hashes: Bytes) -> Result<Vec<Address>, InconsistentHashLength> {
-    let offer = wire::Message::Offer { topmost: 0, hashes };
+    let offer = wire::Message::Offer {
+        topmost: 0,
+        hashes,
+        fingerprints: Vec::new(),
+    };
     match offer.typed()? {
         message::Message::Offer { hashes, .. } => Ok(hashes),
         _ => Ok(Vec::new()),
@@ -157,6 +170,7 @@ pub(super) fn read_message(args: &Args<'_>) -> Result<wire::Message, Flaw> {
         Kind::Offer => wire::Message::Offer {
             topmost: fields.u64("topmost")?,
             hashes: bytes(fields, "hashes")?,
+            fingerprints: Vec::new(),
         },
         Kind::Want => wire::Message::Want {
             bit_vector: bytes(fields, "bit_vector")?,
@@ -165,6 +179,7 @@ pub(super) fn read_message(args: &Args<'_>) -> Result<wire::Message, Flaw> {
             address: bytes(fields, "address")?,
             data: bytes(fields, "data")?,
             stamp: bytes(fields, "stamp")?,
+            stamps: Vec::new(),
         },
         Kind::Cancel => wire::Message::Cancel {
             ruid: ruid(fields)?,
@@ -182,7 +197,9 @@ pub(super) fn fields(message: &wire::Message) -> Value {
         }
         wire::Message::Ruid { ruid } | wire::Message::Cancel { ruid } => json!({ "ruid": ruid }),
         wire::Message::GetRange { bin, from, to } => json!({"bin": bin, "from": from, "to": to}),
-        wire::Message::Offer { topmost, hashes } => {
+        wire::Message::Offer {
+            topmost, hashes, ..
+        } => {
             json!({"topmost": topmost, "hashes": hex(hashes)})
         }
         wire::Message::Want { bit_vector } => json!({"bit_vector": hex(bit_vector)}),
@@ -190,6 +207,7 @@ pub(super) fn fields(message: &wire::Message) -> Value {
             address,
             data,
             stamp,
+            ..
         } => json!({"address": hex(address), "data": hex(data), "stamp": hex(stamp)}),
     }
 }

@@ -8,12 +8,11 @@ use smol_str::SmolStr;
 use super::code;
 use super::json::{self, address, bytes, hex};
 use super::names::{not_created, out_of_turn};
-use super::node::{HOW, Read, Replica, call};
+use super::node::{Read, Replica, call};
 use crate::error::{ExchangeError, Reason};
 use crate::exchange::{Complete, Delivered, Exchange, Offered};
 use crate::message::Message;
 use crate::space::Real;
-use crate::version::{Annex, has_offered};
 use crate::wire::{self, FrameError, Kind};
 
 const REASONS: &[(&str, Reason)] = &[
@@ -107,41 +106,46 @@ impl Replica {
     }
 
     fn offer(&mut self, exchange: &mut Exchange<Real>, data: &[u8]) -> Result<Answer, Flaw> {
-        let (message, annex) = match read_frame(Kind::Offer, data) {
+        let message = match read_frame(Kind::Offer, data) {
             Ok(read) => read,
             Err(error) => return self.unread(exchange, &error),
         };
-        let Ok(Message::Offer { topmost, hashes }) = message.typed() else {
+        let Ok(Message::Offer {
+            topmost,
+            hashes,
+            fingerprints,
+        }) = message.typed()
+        else {
             exchange.broken();
             return Ok(Answer::Fails(code::INCONSISTENT_HASH_LENGTH));
         };
-        let fingerprints = self.understood(annex).fingerprints;
-        let has = has_offered(&self.disk, &hashes, &fingerprints);
-        Ok(match exchange.offer(topmost, &hashes, has, HOW) {
-            Ok(Offered {
-                want,
-                count,
-                topmost,
-            }) => {
-                let want = want.map(|want| Message::Want {
-                    bit_vector: want.to_bytes(),
-                });
-                let want = want.map(|want| frames([want])).transpose()?;
-                Answer::Returns(json!({"want": want, "count": count, "topmost": topmost}))
-            }
-            Err(error) => code::exchange(error)?,
-        })
+        Ok(
+            match self.take_offer(exchange, topmost, &hashes, &fingerprints) {
+                Ok(Offered {
+                    want,
+                    count,
+                    topmost,
+                }) => {
+                    let want = want.map(|want| Message::Want {
+                        bit_vector: want.to_bytes(),
+                    });
+                    let want = want.map(|want| frames([want])).transpose()?;
+                    Answer::Returns(json!({"want": want, "count": count, "topmost": topmost}))
+                }
+                Err(error) => code::exchange(error)?,
+            },
+        )
     }
 
     fn delivery(&mut self, exchange: &mut Exchange<Real>, data: &[u8]) -> Result<Answer, Flaw> {
-        let (message, annex) = match read_frame(Kind::Delivery, data) {
+        let message = match read_frame(Kind::Delivery, data) {
             Ok(read) => read,
             Err(error) => return self.unread(exchange, &error),
         };
         let Ok(Message::Delivery(delivery)) = message.typed() else {
             return code::exchange(ExchangeError::OutOfTurn);
         };
-        let delivered = match self.deliver(exchange, delivery, annex) {
+        let delivered = match self.deliver(exchange, delivery) {
             Ok(delivered) => delivered,
             Err(error) => return code::exchange(error),
         };
@@ -173,10 +177,10 @@ impl Replica {
     }
 }
 
-fn read_frame(kind: Kind, data: &[u8]) -> Result<(wire::Message, Annex<Real>), FrameError> {
+fn read_frame(kind: Kind, data: &[u8]) -> Result<wire::Message, FrameError> {
     let mut reader = wire::Reader::default();
     reader.push(data);
-    reader.next_with(kind)?.ok_or_else(|| reader.end())
+    reader.next(kind)?.ok_or_else(|| reader.end())
 }
 
 /// Returns the concatenated frames of `messages` in hex.

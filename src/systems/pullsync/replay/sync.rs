@@ -13,7 +13,7 @@ use crate::error::HandlerError;
 use crate::exchange::Exchange;
 use crate::server::{Opened, Ranged, process_want};
 use crate::space::{Address, Chunk, Delivery, Real};
-use crate::version::{Annex, has_offered};
+use crate::version::{delivery_of, fingerprints};
 
 /// The trace operation `sync_interval`: a whole exchange between a puller and a server, which may be one node.
 #[derive(Debug)]
@@ -81,6 +81,7 @@ impl Fault {
                     address: address.ok().map(Address),
                     data: bytes(&by, "data")?,
                     stamp: bytes(&by, "stamp")?,
+                    stamps: Vec::new(),
                 };
                 Self::Replace { index, by }
             }
@@ -92,7 +93,7 @@ impl Fault {
     }
 
     /// Applies the fault to the server's deliveries.
-    fn spoil(self, deliveries: &mut Vec<(Delivery<Real>, Annex<Real>)>) {
+    fn spoil(self, deliveries: &mut Vec<Delivery<Real>>) {
         match self {
             Self::Cut { after } => deliveries.truncate(after),
             Self::Skip { index } if index < deliveries.len() => drop(deliveries.remove(index)),
@@ -100,7 +101,7 @@ impl Fault {
                 deliveries.insert(index, deliveries[index].clone());
             }
             Self::Replace { index, by } if index < deliveries.len() => {
-                deliveries[index] = (by, Annex::default())
+                deliveries[index] = by;
             }
             Self::Skip { .. }
             | Self::Duplicate { .. }
@@ -165,16 +166,15 @@ impl ExchangeCall {
         topmost: u64,
         hashes: &[Address],
     ) -> Result<Answer, Flaw> {
-        let annex = match self.fault {
-            Some(Fault::Offer { .. }) => Annex::default(),
-            _ => Annex::of_offer(&nodes[self.server].disk, hashes).map_err(code::store)?,
+        let fingerprints = match self.fault {
+            Some(Fault::Offer { .. }) => Vec::new(),
+            _ => fingerprints(&nodes[self.server].disk, hashes).map_err(code::store)?,
         };
-        let fingerprints = nodes[self.puller].understood(annex).fingerprints;
-        let has = has_offered(&nodes[self.puller].disk, hashes, &fingerprints);
-        let offered = match exchange.offer(topmost, hashes, has, HOW) {
-            Ok(offered) => offered,
-            Err(error) => return code::exchange(error),
-        };
+        let offered =
+            match nodes[self.puller].take_offer(&mut exchange, topmost, hashes, &fingerprints) {
+                Ok(offered) => offered,
+                Err(error) => return code::exchange(error),
+            };
         let told = |topmost: u64, kept: &[Chunk<Real>], rejected: &[Address]| {
             Answer::Returns(json!({
                 "topmost": topmost,
@@ -200,15 +200,14 @@ impl ExchangeCall {
         }
         let mut sent = Vec::new();
         for chunk in deliveries {
-            let annex = Annex::of_delivery(disk, &chunk.address).map_err(code::store)?;
-            sent.push((chunk.into(), annex));
+            sent.push(delivery_of(disk, chunk).map_err(code::store)?);
         }
         if let Some(fault) = self.fault {
             fault.spoil(&mut sent);
         }
         let puller = &mut nodes[self.puller];
-        for (delivery, annex) in sent {
-            let delivered = match puller.deliver(&mut exchange, delivery, annex) {
+        for delivery in sent {
+            let delivered = match puller.deliver(&mut exchange, delivery) {
                 Ok(delivered) => delivered,
                 Err(error) => return code::exchange(error),
             };
@@ -257,7 +256,7 @@ impl Replica {
         }
         let ranged = self
             .server
-            .range(&self.disk, stream, range.bounds, range.idle);
+            .range(&self.disk, stream, range.bounds, range.timer);
         Ok(match ranged.map_err(unexpected)? {
             Ranged::Offered { topmost, hashes } => ReceivedOffer::Offer { topmost, hashes },
             Ranged::Empty { topmost } => ReceivedOffer::Offer {

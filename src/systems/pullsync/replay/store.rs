@@ -16,7 +16,7 @@ use crate::store::{self, Mode, Page, Placed, Storage};
 pub(super) struct Range {
     /// The bin, and the first and last bin ID.
     pub(super) bounds: (i32, u64, u64),
-    pub(super) idle: bool,
+    pub(super) timer: store::Timer,
 }
 
 const MODES: &[(&str, Mode)] = &[
@@ -29,7 +29,7 @@ impl Range {
     pub(super) fn read(args: &Args<'_>) -> Result<Self, Flaw> {
         Ok(Self {
             bounds: (json::any_bin(args)?, args.u64("from")?, args.u64("to")?),
-            idle: args.bool("idle")?,
+            timer: json::timer(args)?,
         })
     }
 }
@@ -119,7 +119,7 @@ impl Replica {
         limit: usize,
         told: fn(u64, &[Address]) -> Value,
     ) -> Result<Answer, Flaw> {
-        match store::collect(&self.disk, range.bounds, limit, range.idle, HOW) {
+        match store::collect(&self.disk, range.bounds, limit, range.timer, HOW) {
             Ok(Page::Complete { topmost, addresses }) => {
                 Ok(Answer::Returns(told(topmost, &addresses)))
             }

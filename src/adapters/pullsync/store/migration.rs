@@ -1,0 +1,46 @@
+//! Brings the store of an earlier release to the current format.
+//!
+//! No record has ever changed its form, and releases have only added tables. A migration therefore adds the missing
+//! ones, and an earlier release can still open the result.
+
+use redb::{ReadableTable as _, TableHandle as _, WriteTransaction};
+
+use super::{CHUNKS, EPOCHS, MET, STAMPS};
+use crate::database::schema::Flaw;
+
+/// Migrates a store, and returns whether that has changed it.
+///
+/// The table of batches stays missing until the node records them. The interval sets are then kept, as they are in any
+/// store whose batches are unknown.
+pub(super) fn migrate(to: &WriteTransaction) -> Result<bool, Flaw> {
+    let names = Vec::from_iter(to.list_tables()?.map(|table| table.name().to_owned()));
+    let is_missing = |name: &str| !names.iter().any(|other| other == name);
+    let lacks_tables = [EPOCHS.name(), MET.name(), STAMPS.name()]
+        .into_iter()
+        .any(is_missing);
+    // Only a write transaction creates a table when it opens it.
+    to.open_table(EPOCHS)?;
+    to.open_table(MET)?;
+    Ok(remove_stale_stamps(to)? || lacks_tables)
+}
+
+/// Removes the further stamps of the chunks that are gone or have another stamp, and returns whether there were any.
+///
+/// A release before format 6 does not know their table. After a downgrade, it deletes and replaces chunks without them.
+fn remove_stale_stamps(to: &WriteTransaction) -> Result<bool, Flaw> {
+    let chunks = to.open_table(CHUNKS)?;
+    let mut stamps = to.open_table(STAMPS)?;
+    let mut stale = Vec::new();
+    for entry in stamps.iter()? {
+        let (address, record) = entry?;
+        let (shown, _) = record.value();
+        let chunk = chunks.get(address.value())?;
+        if chunk.is_none_or(|chunk| chunk.value().1 != shown) {
+            stale.push(*address.value());
+        }
+    }
+    for address in &stale {
+        stamps.remove(address)?;
+    }
+    Ok(!stale.is_empty())
+}
