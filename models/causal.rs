@@ -4,7 +4,7 @@ use concord_model_definitions::causal::{incarnations, node, reference};
 use concord_model_definitions::replay;
 
 use crate::registry::{NotExpressible, Subject, System};
-use crate::{checking, fixed_upstream};
+use crate::{checking, checking_upstream, fixed_upstream};
 
 #[doc(hidden)]
 pub use concord_model_definitions::causal::{oracle, workload};
@@ -21,13 +21,12 @@ pub const SYSTEM: System = System {
 
 const NODE: &str = "Checks the current core, `causal::replica::Replica`, which nodes run.";
 const CODEC: &str = "Checks the current core's decoder, `causal::framed`, which nodes run.";
-const REFERENCE: &str = "Checks the reference core, `causal::State`, which nodes do not run.";
 const COMPAT: &str =
     "Checks compatibility code, `causal::incarnation`: the handshake of storage format 2.";
 
 fn models() -> Vec<Box<dyn Subject>> {
     let groups = [
-        checking(REFERENCE, [reference::model()]),
+        checking_upstream([reference::model()]),
         checking(COMPAT, [incarnations::model()]),
         checking(CODEC, [node::wire::model()]),
         checking(NODE, node::models()),
@@ -41,6 +40,11 @@ const NOT_EXPRESSIBLE: &[NotExpressible] = &[
     fixed_upstream("D3"),
     fixed_upstream("D4"),
     fixed_upstream("D7"),
+    NotExpressible {
+        id: "D9",
+        reason: "In a framed log, the leftover bytes form a torn tail, which does harm only \
+            together with D8 (keep_torn_tail). Tests of the core reproduce them.",
+    },
     fixed_upstream("D11"),
     NotExpressible {
         id: "D13",

@@ -4,7 +4,7 @@ use concord_model_definitions::counter::{log, node, reference};
 use concord_model_definitions::replay;
 
 use crate::registry::{NotExpressible, Subject, System};
-use crate::{checking, fixed_upstream};
+use crate::{checking, checking_upstream, fixed_upstream};
 
 #[doc(hidden)]
 pub use concord_model_definitions::counter::workload;
@@ -51,12 +51,11 @@ pub const SYSTEM: System = System {
 
 const NODE: &str = "Checks the current core, `counter::transfer::Replica`, which nodes run.";
 const LOG: &str = "Checks the current core's write-ahead log, `counter::wal`, which nodes run.";
-const REFERENCE: &str = "Checks the reference core, `counter::State`, which nodes do not run.";
 
 fn models() -> Vec<Box<dyn Subject>> {
     let groups = [
-        checking(REFERENCE, reference::clusters()),
-        checking(REFERENCE, [reference::reads::model()]),
+        checking_upstream(reference::clusters()),
+        checking_upstream([reference::reads::model()]),
         checking(NODE, node::transfers()),
         checking(NODE, [node::crdt::model()]),
         checking(NODE, [node::network::model()]),

@@ -66,6 +66,17 @@ fn checking<M: checker::Checkable>(
         .collect()
 }
 
+/// Registers models of a reference core, with a caveat that keeps their verdicts from being taken for those of the nodes.
+fn checking_upstream<M: checker::Checkable>(
+    models: impl IntoIterator<Item = Precompiled<M>>,
+) -> Vec<Box<dyn Subject>> {
+    const CAVEAT: &str = "Checks upstream's design, not the code that nodes run.";
+    let named = models.into_iter().map(check::Named::from);
+    named
+        .map(|model| model.with_caveat(CAVEAT).into())
+        .collect()
+}
+
 /// Accounts for a defect that has no variant because upstream has fixed it.
 const fn fixed_upstream(id: &'static str) -> NotExpressible {
     NotExpressible {

@@ -88,7 +88,6 @@ pub(crate) static SPACES: &[Space] = &[
     actors!(ELECTION, election(4, 2)),
     actors!(LOG, replicated_log(2, 3, 3)),
     built_in!("counter/replicated", Cluster),
-    built_in!("causal/text", Cluster),
     built_in!("causal/framed", Cluster),
     built_in!("pullsync/cancels", Cluster),
     built_in!("pullsync/neighbours", Cluster),

@@ -72,7 +72,7 @@ pub(crate) mod registry {
     /// A typed model with its variants, which `build` creates by name.
     #[deprecated(note = "use `model_with`")]
     pub struct Family<M: Checkable> {
-        /// The model's name, as in `concord check counter/replicated`.
+        /// The model's name, as in `concord check counter/relay`.
         pub name: &'static str,
         /// The documentation of every property of the model and its variants.
         pub properties: Vec<Property>,

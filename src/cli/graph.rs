@@ -16,9 +16,9 @@ use crate::{Console, exit};
 
 const EXAMPLES: &str = "\
 Examples:
-  concord graph counter/recovery@node_keyed --max-states 60 --format svg > graph.svg
-  concord graph counter/recovery --components > components.dot
-  concord graph found/counter-replicated-node_keyed-ack_raises.json > sequence.svg
+  concord graph counter/relay@no_relay --max-states 60 --format svg > graph.svg
+  concord graph counter/relay --components > components.dot
+  concord graph found/counter-relay-no_relay-convergence.json > sequence.svg
 
 Each box shows how its state differs from the initial state, and its tooltip shows the whole state.
 Parallel transitions share one arrow.";

@@ -17,7 +17,7 @@ const EXAMPLES: &str = "\
 Examples:
   concord list                       the names of all models
   concord prove --list               the proofs, which this subcommand does not list
-  concord list counter/replicated    its bounds, properties and variants
+  concord list counter/relay         its bounds, properties and variants
   concord list 'catalog/*'           several models";
 
 /// List all models, or describe the properties and variants of the named ones.

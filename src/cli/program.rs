@@ -32,8 +32,8 @@ Exit codes:
 
 Names:
   counter                       a system: all its models with their variants
-  counter/replicated            a model: the correct one and its variants
-  counter/recovery@node_keyed   one variant; `@correct` is the correct model alone";
+  counter/relay                 a model: the correct one and its variants
+  counter/relay@no_relay        one variant; `@correct` is the correct model alone";
 
 /// Parses `arguments`, runs the subcommand and returns the exit code.
 pub fn execute<C: FromArgMatches>(

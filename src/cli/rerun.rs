@@ -115,6 +115,9 @@ impl Rerun {
                 if let Some(doubt) = found.doubt(registry, &reproduction) {
                     console.warning(format_args!("{file}: {doubt}"));
                 }
+                if let Some(caveat) = found.subject.as_ref().and_then(|it| it.caveat()) {
+                    console.note(format_args!("{file}: {caveat}"));
+                }
                 let property = &found.saved.counterexample.property;
                 match rechecks.remove(&index) {
                     Some(Recheck::Violated) => reproduction = Reproduction::OtherPath,

@@ -109,6 +109,8 @@ pub struct RandomWalks {
 /// The result of one model's walks.
 struct Finished {
     outcome: Outcome,
+    /// The model's caveat.
+    caveat: Option<&'static str>,
     coverage: Coverage,
     sampled: Option<Sampling>,
     findings: Vec<Saved>,
@@ -179,6 +181,10 @@ impl RandomWalks {
                 let findings = done.iter().flat_map(|finished| &finished.findings);
                 self.filter
                     .warn_unmatched(findings.filter_map(|it| it.explanation.as_ref()), console);
+                let models = done.iter().map(|it| (&*it.outcome.run.model, it.caveat));
+                for line in summary::caveats(models) {
+                    console.print(summary::caution(&line))?;
+                }
                 console.print(summary::without_comparisons(skipped.as_deref()))?;
                 console.print(summary::text(&report, done.len()))?;
             }
@@ -291,6 +297,7 @@ impl RandomWalks {
         };
         Ok(Finished {
             outcome,
+            caveat: subject.caveat(),
             coverage,
             sampled,
             findings,
@@ -306,6 +313,9 @@ impl RandomWalks {
         let mut document = serde_json::to_value(report)?;
         for (index, finished) in done.iter().enumerate() {
             document["runs"][index]["checked_by"] = serde_json::to_value(&finished.checked_by)?;
+            if let Some(caveat) = finished.caveat {
+                document["runs"][index]["caveat"] = caveat.into();
+            }
             let is_live = finished
                 .sampled
                 .as_ref()

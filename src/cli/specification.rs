@@ -46,6 +46,11 @@ pub(crate) struct ModelArgs {
 }
 
 impl ModelArgs {
+    /// Returns the sentence that qualifies every verdict on the model, if any.
+    pub(crate) fn caveat(&self, registry: &Registry) -> Result<Option<&'static str>> {
+        Ok(registry.select_one(&self.name)?.0.caveat())
+    }
+
     /// Returns the selected model as a specification for logs and test cases, with `--bound` and the bounds in `raised`
     /// applied. Drop the result before calling this again.
     pub(crate) fn specification(

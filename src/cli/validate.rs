@@ -17,8 +17,8 @@ use crate::{Console, exit, files, page};
 
 const EXAMPLES: &str = "\
 Examples:
-  concord validate counter/replicated a.jsonl b.jsonl --mapping counter.toml     one log per node
-  concord validate counter/replicated runs/* --apart --coverage --html logs.html
+  concord validate counter/network a.jsonl b.jsonl --mapping counter.toml     one log per node
+  concord validate counter/network runs/* --apart --coverage --html logs.html
 
 Exit codes: 0 if every run conforms, 1 if one is refused, 2 if a log or the mapping cannot be used,
 3 if a log is truncated, a limit is reached, something was not checked or --strict is not satisfied.";
@@ -105,6 +105,7 @@ impl Validate {
                 .specification(registry, self.symmetry, raised, console)
         };
         let (program, name) = (&registry.program, model(&[], console)?.name());
+        let caveat = self.model.caveat(registry)?;
         let mut inputs = Inputs::new(&self.inputs, &[&self.mapping, &self.html, &self.junit]);
         let logs = self.runs(console, &mut inputs)?;
         self.junit.as_deref().map(junit::begin).transpose()?;
@@ -117,15 +118,17 @@ impl Validate {
             let start = Instant::now();
             let mut run = model(&[], console)?.validate(log)?;
             run.reconsider(log, |bounds| model(bounds, console).ok());
+            let mut text = run.to_string();
+            text.extend(caveat.map(|caveat| format!("{name}: {caveat}\n")));
+            if self.format == Format::Human {
+                console.print(&text)?;
+            }
             cases.push(junit::FileCase {
                 name: run.files.join(", "),
                 code: exit_code(run.verdict),
-                text: run.to_string(),
+                text,
                 time: start.elapsed(),
             });
-            if self.format == Format::Human {
-                console.print(&run)?;
-            }
             self.save(number, &run, console)?;
             runs.push(run);
         }
@@ -136,12 +139,16 @@ impl Validate {
         match self.format {
             Format::Human => console.print(coverage.as_ref().map(table).unwrap_or_default())?,
             Format::Json => console.print_document(&json!({
-                "schema": "concord.validate/1", "model": name, "runs": runs, "coverage": coverage,
+                "schema": "concord.validate/1", "model": name, "caveat": caveat, "runs": runs,
+                "coverage": coverage,
             }))?,
         }
         if let Some(file) = &self.html {
             let title = name.strip_suffix("@correct").unwrap_or(&name);
-            files::write(file, &page::logs(program, title, &runs, coverage.as_ref()))?;
+            files::write(
+                file,
+                &page::logs(program, title, caveat, &runs, coverage.as_ref()),
+            )?;
         }
         if let Some(file) = &self.junit {
             let command = format!("{program} validate");

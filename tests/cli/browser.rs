@@ -156,7 +156,7 @@ fn explorer_compares_replica_views_at_each_step() {
 #[test]
 #[ignore = "needs chromium"]
 fn manual_walk_preserves_64_bit_numbers() {
-    let url = serve(SYSTEMS, "counter/publication@walk_unmarked");
+    let url = serve(SYSTEMS, "counter/replicated@walk_unmarked");
     let mut page = Page::open();
     page.go(&url, false);
     page.wait("document.querySelector('#overview [data-walk]') !== null");

@@ -160,8 +160,8 @@ fn exported_itf_of_each_system_conforms() {
     for variant in [
         "broadcast/steps@losses_unreported",
         "catalog/engine@active_halves",
-        "causal/text_operations@rename_wrong_list",
-        "counter/publication@generation_reused",
+        "causal/writers@fifo_delivery",
+        "counter/replicated@foreign_write",
         "pullsync/wire@partial_body_decoded",
         "stats/failures@nested_ids",
     ] {

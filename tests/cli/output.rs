@@ -33,9 +33,9 @@ PASS  5 runs, 3 hold, 2 caught in 0.0 s
 fn pass_names_the_properties_that_flags_leave() {
     for (flag, line) in [
         ("--safety-only", "--safety-only skips liveness"),
-        ("--property=single_writer", "; checked: single_writer\n"),
+        ("--property=convergence", "; checked: convergence\n"),
     ] {
-        let ran = concord(&["check", "counter/publication@correct", "-q", flag], b"");
+        let ran = concord(&["check", "counter/relay@correct", "-q", flag], b"");
         assert!(ran.output.contains(line), "{ran:?}");
     }
 }
@@ -127,13 +127,56 @@ fn list_text_shows_models_properties_and_variants() {
 
 #[test]
 fn list_prints_the_core_below_the_model_name() {
-    let output = crate::support::concord(&["list", "causal/relay", "causal/text"], b"").output;
+    let output = crate::support::concord(&["list", "causal/relay", "causal/framed"], b"").output;
     for text in [
         "  causal/relay\n    Checks the current core",
-        "  causal/text\n    Checks the reference core",
+        "  causal/framed\n    Checks upstream's design",
     ] {
         assert!(output.contains(text), "no `{text}` in {output}");
     }
+}
+
+#[test]
+fn every_verdict_on_upstreams_design_says_so() {
+    const CAVEAT: &str = "design, not the code that nodes run.";
+    let folder = tempfile::tempdir().unwrap();
+    let [junit, page, out] = ["junit.xml", "page.html", "out"].map(|it| folder.path().join(it));
+    let run = |arguments: &str| {
+        let arguments = Vec::from_iter(arguments.split(' '));
+        concord(&arguments, b"{\"kind\":\"start\"}")
+    };
+    let saved = format!("--junit {} --out {}", junit.display(), out.display());
+    // A pass, a caught variant, an escaped variant and an inconclusive run.
+    for (selection, code) in [
+        ("counter/reads@correct --bound bumps=2", 0),
+        ("counter/reads@torn_read", 0),
+        ("counter/reads@torn_read --bound bumps=0", 1),
+        ("counter/reads@correct --max-states 5", 3),
+    ] {
+        for format in ["--quiet", "--format json"] {
+            let ran = run(&format!("check {selection} {saved} {format}"));
+            assert!(ran.code == code && ran.output.contains(CAVEAT), "{ran:?}");
+            assert!(std::fs::read_to_string(&junit).unwrap().contains(CAVEAT));
+        }
+    }
+    for arguments in [
+        "list counter/reads",
+        "simulate counter/reads --walks 1",
+        "validate counter/replicated -",
+    ] {
+        for format in ["human", "json"] {
+            let ran = run(&format!("{arguments} --format {format}"));
+            assert!(ran.output.contains(CAVEAT), "{ran:?}");
+        }
+    }
+    let rerun = run(&format!("rerun {}", out.display()));
+    assert!(rerun.errors.contains(CAVEAT), "{rerun:?}");
+    let html = page.display();
+    run(&format!("report counter/reads@torn_read --html {html}"));
+    assert!(std::fs::read_to_string(&page).unwrap().contains(CAVEAT));
+
+    let shipped = run("check counter/crdt@state_overwrites");
+    assert!(shipped.code == 0 && !shipped.output.contains(CAVEAT));
 }
 
 #[test]

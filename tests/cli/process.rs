@@ -207,7 +207,7 @@ fn ignored_sighup_does_not_stop_the_run() {
     let mut child = Command::new("sh")
         .args(["-c", "trap '' HUP; exec \"$0\" \"$@\""])
         .arg(env!("CARGO_BIN_EXE_concord"))
-        .args(["check", "counter/restarts", "-v"])
+        .args(["check", "counter/network", "-v"])
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
         .spawn()
@@ -312,12 +312,12 @@ fn failures_are_reported_to_github_actions() {
     for (free, is_written) in [(300, true), (10, false)] {
         let earlier = "x".repeat((1 << 20) - free);
         fs::write(&summary, &earlier).unwrap();
-        let (code, errors) = check(&["check", "counter/replicated", "--max-states", "1"]);
+        let (code, errors) = check(&["check", "stats/documented", "--max-states", "1"]);
         assert_eq!(code, Some(3));
         let warnings = errors.lines().filter(|it| it.starts_with("::warning "));
         let warnings: Vec<_> = warnings.collect();
         assert_eq!(warnings.len(), 10, "{errors}");
-        let more = warnings[9].matches("inconclusive counter/").count();
+        let more = warnings[9].matches("inconclusive stats/").count();
         assert!(
             warnings[9].contains(&format!("={more} more runs::")),
             "{errors}"

@@ -15,12 +15,9 @@ fn check(arguments: &str) -> Ran {
 fn symmetry_reduces_states_and_keeps_verdicts_and_lengths() {
     for selection in [
         "counter/publication@correct --bound replicas=3 --bound calls=1",
-        "counter/grouped@correct --bound replicas=3 --bound calls=1",
-        "counter/deferred@correct --bound replicas=3 --bound calls=1",
-        "counter/fetches@correct --bound replicas=3 --bound calls=1",
-        "counter/publication@walk_unmarked --bound replicas=3",
-        "counter/grouped@generation_reused --bound replicas=4",
-        "counter/deferred@walked_heads_stay --bound replicas=3",
+        "counter/replicated@correct --bound replicas=3 --bound calls=1",
+        "counter/replicated@walk_unmarked --bound replicas=4",
+        "counter/publication@publish_failure_forgets --bound replicas=3",
         "stats/shipped@correct --bound replicas=3 --bound calls=1",
         "stats/documented@correct --bound replicas=4 --bound calls=1 --bound crashes=0",
     ] {
@@ -42,16 +39,16 @@ fn symmetry_reduces_states_and_keeps_verdicts_and_lengths() {
 fn unsupported_symmetry_is_rejected_with_the_reason() {
     for (arguments, why) in [
         (
-            "counter/grouped --bound replicas=3",
+            "counter/publication --bound replicas=3",
             "whether one node is starved",
         ),
         ("counter/replicated --safety-only", "need replicas=4"),
         (
-            "counter/recovery --bound replicas=4 --safety-only",
+            "counter/network --bound replicas=4 --safety-only",
             "declares no interchangeable nodes",
         ),
         (
-            "causal/text --safety-only",
+            "causal/framed --safety-only",
             "declares no interchangeable nodes",
         ),
         (

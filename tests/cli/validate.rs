@@ -217,7 +217,8 @@ fn logs_are_read_in_any_encoding_or_compression() {
         &["validate", "counter/replicated", "-"],
         b"{\"kind\":\"start\"}",
     );
-    assert_eq!(piped.output, "-: conforms, 1 line explained in 2 ways\n");
+    let verdict = piped.output.lines().next();
+    assert_eq!(verdict, Some("-: conforms, 1 line explained in 2 ways"));
 }
 
 #[test]

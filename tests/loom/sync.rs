@@ -1,5 +1,4 @@
-//! A replacement for `concord_base::sync` that uses the primitives of loom or shuttle, as the crate's root
-//! selects.
+//! A replacement for `concord_base::sync` that uses loom's primitives.
 //!
 //! A substitute may not be stronger than the real primitive, nor hide a path that the real one takes.
 //! `docs/internals/loom.md` compares each with its original.

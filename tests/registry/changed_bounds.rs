@@ -197,7 +197,7 @@ fn cores_hold_under_other_faults_of_the_real_network() {
     }
 }
 
-/// A search of more than half a million states finds this counterexample.
+/// A search of more than 400,000 states finds this counterexample.
 #[test]
 fn divergence_after_a_block_is_lost_everywhere_names_that_assumption() {
     let found = serde_json::from_str(include_str!("lost_ancestor.json")).expect("it is JSON");

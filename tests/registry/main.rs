@@ -57,7 +57,7 @@ fn counterexamples() -> impl Iterator<Item = (&'static Checked, &'static Counter
 fn every_model_names_the_core_that_it_checks() {
     let kinds = [
         "the current core",
-        "the reference core",
+        "upstream's design",
         "compatibility code",
     ];
     for model in models() {

@@ -58,7 +58,7 @@ fn added_causal_calls_are_accepted() {
     let walks = walks(&*model("causal/framed", 6));
     let has_all = |step: &Value| {
         let clock = &step["after"]["a"]["clock"];
-        clock["a"] == 4 && clock["b"] == 2
+        clock["a"] == 3 && clock["b"] == 3
     };
     assert!(walks.iter().flatten().any(has_all));
 }

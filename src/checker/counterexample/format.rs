@@ -128,7 +128,7 @@ impl Counterexample {
         properties.position(|known| known.doc.name == self.property)
     }
 
-    /// Returns the counterexample's file name, such as `counter-replicated-node_keyed-no_lost_increment.json`.
+    /// Returns the counterexample's file name, such as `counter-relay-no_relay-convergence.json`.
     ///
     /// A name that is too long, or has characters that a file's name cannot have, is adapted and ends with a hash.
     pub fn file_name(&self) -> String {

@@ -118,7 +118,7 @@ impl Run {
         self.variant == CORRECT
     }
 
-    /// Returns the model's name, with the variant's if there is one: `counter/replicated@node_keyed`.
+    /// Returns the model's name, with the variant's if there is one: `counter/relay@no_relay`.
     pub fn name(&self) -> String {
         run_name(&self.model, &self.variant)
     }

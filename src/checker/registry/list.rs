@@ -31,6 +31,9 @@ pub struct ListedSystem {
 pub struct ListedModel {
     /// The model's name, `system/model`.
     pub name: &'static str,
+    /// The sentence that qualifies every verdict on the model, if any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub caveat: Option<&'static str>,
     /// The model's bounds for each budget.
     pub bounds: BTreeMap<&'static str, Bounds>,
     pub properties: Vec<ListedProperty>,
@@ -92,6 +95,7 @@ fn list(subject: &dyn Subject) -> ListedModel {
     let properties = subject.properties().iter();
     ListedModel {
         name: subject.name(),
+        caveat: subject.caveat(),
         bounds: bounds
             .map(|(name, budget)| (name, subject.bounds(budget)))
             .into(),

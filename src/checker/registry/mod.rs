@@ -145,7 +145,7 @@ pub enum Status {
 /// The documentation of one variant.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct Variant {
-    /// The variant's name, as in `counter/replicated@NAME`.
+    /// The variant's name, as in `counter/network@NAME`.
     pub name: &'static str,
     /// The ids of the specification's defects that the variant reproduces.
     pub ids: &'static [&'static str],
@@ -204,11 +204,15 @@ impl Variant {
 /// A `variant` of `None` selects the correct model. Methods that take a variant panic on a name that
 /// [`Subject::faults`] does not list; [`resolve`] returns only listed names.
 pub trait Subject: Send + Sync {
-    /// Returns the model's name, as in `concord check counter/replicated`.
+    /// Returns the model's name, as in `concord check counter/network`.
     fn name(&self) -> &'static str;
     /// Returns a sentence that describes the model, or an empty string.
     fn summary(&self) -> &'static str {
         ""
+    }
+    /// Returns the summary, if every verdict on the model must repeat it.
+    fn caveat(&self) -> Option<&'static str> {
+        None
     }
     /// Returns the bounds of the correct model.
     fn bounds(&self, budget: Budget) -> Bounds;

@@ -36,6 +36,8 @@ const FULL_SAMPLE_FACTOR: u64 = 20;
 pub struct Named {
     pub(super) name: &'static str,
     pub(super) summary: &'static str,
+    /// Whether the summary qualifies every verdict.
+    pub(super) is_caveat: bool,
     pub(crate) properties: Vec<Property>,
     pub(super) variants: Vec<Variant>,
     quick: Source,
@@ -88,6 +90,7 @@ impl Named {
         Named {
             name,
             summary: "",
+            is_caveat: false,
             properties: quick.documented(),
             variants: Vec::new(),
             quick,
@@ -132,6 +135,16 @@ impl Named {
     #[must_use]
     pub fn with_summary(self, summary: &'static str) -> Self {
         Named { summary, ..self }
+    }
+
+    /// Sets a summary that every verdict on the model or its variants repeats, because it limits what they mean.
+    #[must_use]
+    pub fn with_caveat(self, summary: &'static str) -> Self {
+        Named {
+            summary,
+            is_caveat: true,
+            ..self
+        }
     }
 
     /// Lets `check` take these walks instead of searching, for a model that is too large to search.

@@ -72,6 +72,10 @@ impl<T: Registered> Subject for T {
         self.named().summary
     }
 
+    fn caveat(&self) -> Option<&'static str> {
+        self.named().is_caveat.then(|| self.summary())
+    }
+
     fn properties(&self) -> &[Property] {
         self.documented().1
     }

@@ -29,6 +29,8 @@ struct AssuredRun<'a> {
     assurance: &'a Option<Assurance>,
     #[serde(skip_serializing_if = "Option::is_none")]
     hint: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    caveat: Option<&'a str>,
 }
 
 pub(super) fn of<'a>(
@@ -41,6 +43,7 @@ pub(super) fn of<'a>(
         run: &done.outcome.run,
         assurance: &done.assurance,
         hint: done.hint(),
+        caveat: done.caveat,
     });
     let audits = done.iter().flat_map(Finished::audits);
     Document {

@@ -138,7 +138,7 @@ impl Summary {
     ) -> Result<Self, fmt::Error> {
         let (word, _, details) = summary::verdict_of(report, done.len());
         let mut verdict = format!("## {}: {word}\n\n{details}\n\n", escaped(&check.program));
-        for line in summary::allowed(done).chain(claims::scope(check, done)) {
+        for line in summary::qualifications(done).chain(claims::scope(check, done)) {
             writeln!(verdict, "{}\n", escaped(&cut(line, MAX_MESSAGE)))?;
         }
         let mut table = String::from(

@@ -14,8 +14,7 @@ use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite, X
 
 use super::failures::{stop_reason, unexpected, why};
 use super::{Check, Finished};
-use crate::text::caveats;
-use crate::{exit, files};
+use crate::{exit, files, text};
 
 /// The name of the suite and the case that stand for the command itself.
 const COMMAND: &str = "command";
@@ -209,7 +208,8 @@ fn case(check: &Check, done: &Finished) -> TestCase {
         ),
     };
     let mut case = case_of(run, status);
-    let caveats = caveats(run, done.assurance.as_ref());
+    let mut caveats = Vec::from_iter(done.caveat.map(str::to_owned));
+    caveats.extend(text::caveats(run, done.assurance.as_ref()));
     if !caveats.is_empty() {
         case.set_system_out(xml(&caveats.join("\n")));
     }

@@ -61,9 +61,9 @@ Examples:
   concord check --node \"python3 node.py\" --scenario scenario.toml
   concord check counter --faults                 only one system's variants
   concord check 'counter/*@upstream'             all runs that match a pattern
-  concord check counter/replicated@correct --budget full --threads 8
-  concord check counter/replicated --bound calls=4 --bound crashes=0
-  concord check counter/replicated@correct --budget full --memory 1G --checkpoint run
+  concord check counter/transfer@correct --budget full --threads 8
+  concord check counter/network --bound calls=2 --bound data_losses=0
+  concord check counter/transfer@correct --budget full --memory 1G --checkpoint run
   concord check --format json --junit check.xml --out counterexamples
 
 A variant is a model with a seeded bug. It is caught if it violates every property that it should.
@@ -318,6 +318,8 @@ enum Verbosity {
 struct Finished {
     outcome: Outcome,
     assurance: Option<Assurance>,
+    /// The model's caveat.
+    caveat: Option<&'static str>,
     /// The explanation of each counterexample, by property name.
     explanations: BTreeMap<String, Explanation>,
     /// The notices of the run's diagnosis.
@@ -485,7 +487,7 @@ impl Check {
                 }
                 console.print(claims::text(&self, verbosity, &done, console.width))?;
                 let all = selected.iter().map(|selected| selected.variants.len());
-                for line in summary::allowed(&done) {
+                for line in summary::qualifications(&done) {
                     console.print(summary::caution(&line))?;
                 }
                 console.print(summary::without_comparisons(skipped.as_deref()))?;
@@ -587,6 +589,7 @@ impl Check {
                 all.push(Finished {
                     outcome,
                     assurance,
+                    caveat: selected.subject.caveat(),
                     explanations,
                     notices,
                 });

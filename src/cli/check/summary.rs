@@ -1,6 +1,6 @@
 //! The summary of a check: one line per system, and the verdict.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use concord_checker::checker::{Judgement, Report, Run};
 use concord_checker::readable::{MAX_COLUMNS, wrap_list};
@@ -120,14 +120,31 @@ pub(crate) fn abandoned(report: &Report) -> String {
     format!("{style}{word}{style:#}  finished: {details}\n")
 }
 
-/// Returns a line for each omission of a run that has passed because the user allows it.
-pub(super) fn allowed(done: &[Finished]) -> impl Iterator<Item = String> {
+/// Returns a line for each distinct caveat, with the names of the models that have it.
+pub(crate) fn caveats<'a>(
+    models: impl Iterator<Item = (&'a str, Option<&'static str>)>,
+) -> Vec<String> {
+    let mut names = BTreeMap::<_, BTreeSet<_>>::new();
+    for (name, caveat) in models {
+        if let Some(caveat) = caveat {
+            names.entry(caveat).or_default().insert(name);
+        }
+    }
+    let line = |(caveat, names)| format!("{}: {caveat}", Vec::from_iter(names).join(", "));
+    names.into_iter().map(line).collect()
+}
+
+/// Returns the lines that qualify the verdict: the caveats of the models, and each omission of a run that has passed
+/// because the user allows it.
+pub(super) fn qualifications(done: &[Finished]) -> impl Iterator<Item = String> {
+    let models = done.iter().map(|it| (&*it.outcome.run.model, it.caveat));
     let runs = done.iter().map(|it| &it.outcome.run);
     let passed = runs.filter(|run| run.judgement() == Judgement::Pass);
-    passed.flat_map(|run| {
+    let allowed = passed.flat_map(|run| {
         let omissions = run.omissions.iter();
         omissions.map(|omission| format!("{}: {omission}", run.name()))
-    })
+    });
+    caveats(models).into_iter().chain(allowed)
 }
 
 /// Returns the lines that say that `--no-comparisons` was given, if it was, with the runs that it has skipped.

@@ -28,8 +28,8 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 
 const EXAMPLES: &str = "\
 Examples:
-  concord explore counter/replicated
-  concord explore counter/recovery@node_keyed --addr 127.0.0.1:0
+  concord explore counter/relay
+  concord explore counter/relay@no_relay --addr 127.0.0.1:0
 
 Runs until interrupted.";
 

@@ -14,6 +14,7 @@ const MAX_STEPS: usize = 2_000;
 pub(crate) fn logs(
     program: &str,
     model: &str,
+    caveat: Option<&str>,
     runs: &[Validated],
     coverage: Option<&Coverage>,
 ) -> String {
@@ -35,6 +36,7 @@ pub(crate) fn logs(
         main {
             section #verdicts .view {
                 h2 { "Logs against " (model) }
+                @if let Some(caveat) = caveat { p { (caveat) } }
                 @if let Some(coverage) = coverage { (table(coverage)) }
                 h3 { "Verdicts" }
                 @for run in runs { pre { (run) } }

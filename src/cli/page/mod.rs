@@ -92,6 +92,10 @@ impl<'a> ModelView<'a> {
         }
     }
 
+    fn caveat(&self) -> Markup {
+        html! { @if let Some(caveat) = self.selected.subject.caveat() { div { (caveat) } } }
+    }
+
     pub(crate) fn is_of(&self, selected: &Selected) -> bool {
         std::ptr::eq(self.selected, selected)
     }

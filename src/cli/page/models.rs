@@ -146,6 +146,7 @@ fn model_section(model: &ModelView<'_>) -> Markup {
     html! {
         section .view id=(id(subject.name())) {
             h2 { (subject.name()) }
+            (model.caveat())
             @if let Some(run) = model.correct() {
                 @let found = &run.outcome.run;
                 p {

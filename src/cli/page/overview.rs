@@ -80,6 +80,7 @@ fn model_row(model: &ModelView<'_>, mode: Mode<'_>) -> Markup {
                 @if let Some(run) = model.correct() { (mark(run)) (run.caveats()) }
                 @else if mode.is_running { span .quiet { "pending" } }
                 @else { span .quiet { "not checked" } }
+                (model.caveat())
             }
             td .number { @if let Some(run) = model.correct() { (grouped(run.outcome.run.states as u64)) } }
             td {

@@ -27,7 +27,7 @@ Examples:
   concord report --check    writes nothing; exits with 1 if they are out of date
   cargo bench && concord report
   concord report --html page.html                     all results on one HTML page
-  concord report --html page.html counter/replicated
+  concord report --html page.html counter/relay
 
 Both reports come from checking all models within quick bounds. In benchmarks.md, the rows that have
 results of `cargo bench` get new ratios; if the file is missing, all results are listed. --check ignores it.";

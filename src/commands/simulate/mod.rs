@@ -17,8 +17,8 @@ use figures::{Figures, Run};
 
 const EXAMPLES: &str = "\
 Examples:
-  concord simulate counter/replicated --bound calls=20 --bound crashes=5 --seed 7
-  concord simulate counter/replicated@latest_arrival_wins --bound calls=20 --out found
+  concord simulate causal/relay --bound calls=20 --bound crashes=5 --seed 7
+  concord simulate causal/writers@fifo_delivery --bound calls=20 --out found
   concord simulate counter --replicas 10,100,1000,10000 --plot counter.svg
 
 Exit codes: 1 if a correct model violates a property, 0 if a variant is caught, otherwise 3 (walks prove nothing).

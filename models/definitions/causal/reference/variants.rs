@@ -5,14 +5,14 @@ use std::sync::Arc;
 use concord_systems::causal::Profile;
 use concord_systems::causal::strategy::{
     Absent, ClockSave, DeliveredEntries, DeliveryOrder, Duplicates, Identity, Malformed,
-    Membership, Overflow, Removal, Sending, Strategies, SubmitOrder, TornTail, WaitingEntry,
+    Membership, Overflow, Sending, Strategies, SubmitOrder, TornTail, WaitingEntry,
 };
 
 use crate::cluster::{ClientProgram, Faults, Timers};
 use crate::registry::{Status, VariantOf};
 
 use super::properties::Cluster;
-use super::protocol::{Applies, Call};
+use super::protocol::Call;
 use crate::causal::calls::framed::{append, create, expunge, foreign, garbage, store};
 use crate::causal::group;
 
@@ -116,20 +116,6 @@ pub(super) fn all() -> Vec<Variant> {
                 let first = [create("M", "t1"), expunge("M", "t1", "t2")];
                 let second = [expunge("M", "t1", "t3")];
                 cluster.bounds.clients = ClientProgram::of(&[(0, &first), (1, &second)]);
-            },
-        ),
-        Variant::upstream(
-            "in_place_removal",
-            &["D9"],
-            &["no_poison"],
-            Present,
-            "Log entries are removed in place, so a crash before the file is truncated duplicates \
-             the remaining entries.",
-            |cluster| {
-                choose(cluster, |how| how.removal = Removal::InPlace);
-                cluster.protocol.applies = Applies::Anytime;
-                cluster.bounds.timers = Timers::Anytime;
-                allow_one_crash(cluster);
             },
         ),
         Variant::upstream(

@@ -67,6 +67,7 @@ pub(super) fn replicated() -> Vec<Variant> {
                 cluster.protocol.strategies.store.first_fetch = FirstFetch::Endless;
                 // The fetch only stalls if the block is lost everywhere.
                 cluster.bounds.faults = Faults {
+                    crashes: 1,
                     data_losses: 1,
                     ..Faults::default()
                 };
