@@ -6,7 +6,7 @@ use concord::systems::counter::shell::Live;
 use concord::systems::counter::transfer::{
     Cache, Capacity, Config, Entries, Memtable, Message, Origin, Replica, Version,
 };
-use concord::systems::counter::{DataKey, Direction, Generation, Totals};
+use concord::systems::counter::{DataKey, Direction, Generation};
 
 use crate::allocates_nothing;
 
@@ -35,33 +35,25 @@ fn increment_by_known_key_does_not_allocate() {
 }
 
 #[test]
-fn read_of_many_sub_counters_does_not_allocate() {
+fn read_does_not_allocate() {
     let live = Live::new();
     let handle = live.handle(&key(), Direction::Decr);
     handle.add_one();
-    let others = Totals::from_sorted((0..100_000).map(|id| (id, id.into())));
-    live.merge(&key(), Direction::Incr, &others);
+    live.load(&key(), [100, 0]);
     let (key, reader) = (key(), live.reader(&key()));
     allocates_nothing("reads", || {
         let values = black_box([live.read(&key), reader.value(), handle.value()]);
-        assert_eq!(values, [others.sum() - 1; 3]);
+        assert_eq!(values, [99; 3]);
     });
 }
 
 #[test]
-fn merging_known_sub_counters_does_not_allocate() {
+fn merge_into_a_loaded_counter_does_not_allocate() {
     let key = key();
     let live = Live::new();
-    let mut dense = Totals::from_sorted((0..100).map(|id| (id, id.into())));
-    let others = dense.clone();
-    let mut total = 0;
-    allocates_nothing("merges", || {
-        total += 1;
-        live.merge(&key, Direction::Incr, &others);
-        live.apply(&key, Direction::Incr, 7, total);
-        dense.merge(&others);
-        dense.apply(7, total);
-    });
+    live.load(&key, [0, 0]);
+    allocates_nothing("merges", || live.raise(key.as_str(), Direction::Incr, 1));
+    assert_ne!(live.read(&key), 0);
 }
 
 #[test]

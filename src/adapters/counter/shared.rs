@@ -195,7 +195,7 @@ impl SharedCounter {
                 Flush::Synced,
             )
         });
-        let commit = Arc::new(GroupCommit::new(live, write).always_writing());
+        let commit = Arc::new(GroupCommit::new(live, write));
         let timer = match durability {
             Durability::Every(period) => Some(Timer::start(&commit, period)),
             Durability::EachIncrement | Durability::OnDemand => None,

@@ -24,8 +24,6 @@
 //! [`Strategies::CORRECT`], collision-free addresses, and that a block held by a running replica can eventually be
 //! fetched. Spec: `docs/spec/counter.md`. Models: `counter/*`.
 
-mod compat;
-mod dense;
 #[doc(hidden)]
 pub mod path;
 mod pn_counters;
@@ -43,7 +41,6 @@ pub mod wal;
 // The shell imports `crate::sync`, so that loom can compile it with its own primitives.
 use concord_base::sync;
 
-pub use dense::Totals;
 pub use pn_counters::{CounterDelta, EntryError, OverflowError, PnCounters};
 pub use reference::message::{CallId, Failure, Input, Output, QueryEnd};
 pub use reference::state::State;

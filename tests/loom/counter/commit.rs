@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use loom::thread;
 
-use super::shell::{Counted, GroupCommit, Join, Live};
+use super::shell::{Counted, GroupCommit, Live};
 use super::{Direction, key, total_in};
 use crate::explore::{explore, fails, reach};
 use crate::process::own_process;
@@ -19,13 +19,15 @@ struct Disk {
 }
 
 impl Disk {
-    /// Writes the total, unless this is write number `fails`.
+    /// Writes the total, if it has changed, unless this is write number `fails`.
     fn write(&self, counted: &[Counted], fails: u64) -> Result<(), u64> {
+        let Some(total) = total_in(counted) else {
+            return Ok(());
+        };
         let write = 1 + self.writes.fetch_add(1, Ordering::Relaxed);
         if write == fails {
             return Err(write);
         }
-        let total = total_in(counted).expect("nothing else is counted");
         let before = self.total.swap(total, Ordering::Relaxed);
         assert!(before < total, "durable totals fell");
         Ok(())
@@ -38,8 +40,16 @@ struct Met {
     failed: usize,
 }
 
+/// When a caller waits for a commit after its increment.
+#[derive(Clone, Copy)]
+enum Waits {
+    Always,
+    /// The caller relies on a write that has ended since its call began, which may lack its increment. A seeded bug.
+    UnlessWritten,
+}
+
 /// Lets this thread and `others` more each increment once and wait for durability.
-fn callers(others: usize, join: Join, failing_write: u64) -> Met {
+fn callers(others: usize, waits: Waits, failing_write: u64) -> Met {
     let disk = Arc::new(Disk::default());
     let live = Live::new();
     let written = Arc::clone(&disk);
@@ -49,8 +59,13 @@ fn callers(others: usize, join: Join, failing_write: u64) -> Met {
     let call = |commit: loom::sync::Arc<GroupCommit<_, _>>| {
         let (handle, disk) = (handle.clone(), Arc::clone(&disk));
         move || {
+            let writes_before = disk.writes.load(Ordering::Relaxed);
             handle.add_one();
-            let result = commit.wait_for(join);
+            let is_written = disk.writes.load(Ordering::Relaxed) > writes_before;
+            let result = match waits {
+                Waits::UnlessWritten if is_written => Ok(()),
+                Waits::Always | Waits::UnlessWritten => commit.wait(),
+            };
             let durable = disk.total.load(Ordering::Relaxed);
             (result, durable)
         }
@@ -89,7 +104,7 @@ fn returned_increments_are_durable() {
     let grouped = Arc::new(AtomicU64::new(0));
     let seen = Arc::clone(&grouped);
     explore("counter: two callers", 9000, None, move || {
-        let met = callers(1, Join::Next, 0);
+        let met = callers(1, Waits::Always, 0);
         assert_eq!(met.failed, 0);
         seen.fetch_or(1 << met.writes, Ordering::Relaxed);
     });
@@ -99,13 +114,13 @@ fn returned_increments_are_durable() {
 #[test]
 fn spurious_wake_up_acknowledges_nothing() {
     explore("counter: spurious wake-ups", 75, Some(2), || {
-        waking_spuriously(|| assert_eq!(callers(1, Join::Next, 0).failed, 0));
+        waking_spuriously(|| assert_eq!(callers(1, Waits::Always, 0).failed, 0));
     });
 }
 
 #[test]
 fn joining_a_running_commit_acknowledges_too_early() {
-    let message = fails(|| _ = callers(1, Join::Running, 0));
+    let message = fails(|| _ = callers(1, Waits::UnlessWritten, 0));
     assert!(message.contains("acknowledged"), "{message}");
 }
 
@@ -114,7 +129,7 @@ fn joining_a_running_commit_acknowledges_too_early() {
 fn write_error_reaches_only_the_affected_caller() {
     own_process!();
     reach("counter: a failing write of two", 9_000, None, || {
-        let met = callers(1, Join::Next, 1);
+        let met = callers(1, Waits::Always, 1);
         assert!(met.writes == 2 && met.failed <= 1);
         met.failed == 1
     });
@@ -130,7 +145,7 @@ fn write_error_reaches_the_callers_in_its_commit() {
         15_000,
         Some(3),
         move || {
-            let met = callers(2, Join::Next, 2);
+            let met = callers(2, Waits::Always, 2);
             assert!(met.writes >= 2 || met.failed == 0);
             seen.fetch_or(1 << met.failed, Ordering::Relaxed);
         },

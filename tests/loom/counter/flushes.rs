@@ -36,8 +36,8 @@ impl Case {
     }
 
     fn unguarded(&self) {
-        let mut counted = Vec::new();
-        self.live.totals(&mut counted);
+        let total = self.live.reader(&key()).sum(Direction::Incr);
+        let counted = [((Direction::Incr, key()), total)];
         self.log(&counted, self.begun.load(Ordering::Relaxed));
     }
 
@@ -109,7 +109,7 @@ fn all_at_once() -> bool {
     let others = [
         thread::spawn(move || counts.count(&handle)),
         thread::spawn(move || flushes.guarded()),
-        thread::spawn(move || merges.live.merged(&key(), Direction::Incr, MERGED)),
+        thread::spawn(move || merges.live.load(&key(), [MERGED.into(), 0])),
     ];
     let read = reader.value();
     assert!(

@@ -3,7 +3,7 @@
 use loom::thread;
 
 use super::reads::{add_then_read, down_and_up, two_readers, up_or_down};
-use super::shell::{Collect, Handle, Live, LocalHandle};
+use super::shell::{Handle, Live, LocalHandle, Reader};
 use super::{Direction, key, total_in};
 use crate::explore::{both_ways, explore, fails, reach};
 use crate::process::own_process;
@@ -37,7 +37,7 @@ fn local_handles_without_a_fence_miss_each_other() {
 fn local_decrements_see_each_other() {
     both_ways("counter: alone, down", 33, None, || {
         let live = Live::new();
-        live.merged(&key(), Incr, 2);
+        live.load(&key(), [2, 0]);
         let [mine, theirs] = [(); 2].map(|()| {
             let mut handle = live.local_handle(&key(), Decr);
             move || {
@@ -55,7 +55,7 @@ fn local_decrements_see_each_other() {
 #[test]
 fn local_counts_are_seen_in_their_order() {
     reach("counter: alone, down and up", 95, None, || {
-        down_and_up::<LocalHandle>(Collect::Double)
+        down_and_up::<LocalHandle>(Reader::value)
     });
 }
 

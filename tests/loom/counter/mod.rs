@@ -6,7 +6,7 @@ mod local;
 mod reads;
 mod requests;
 
-use concord_counter::{DataKey, Direction, Totals};
+use concord_counter::{DataKey, Direction};
 
 #[path = "../../../src/systems/counter/process/mod.rs"]
 #[allow(dead_code, unused_imports, reason = "each case takes what it needs")]

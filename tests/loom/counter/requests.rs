@@ -154,7 +154,7 @@ fn acknowledged_request_is_in_the_log_exactly_once() {
         let node = Node::new();
         let writing = node.clone();
         let write = move |totals: &[Counted]| writing.commit(totals).then_some(()).ok_or(());
-        let group = Arc::new(GroupCommit::new(node.live.clone(), write).always_writing());
+        let group = Arc::new(GroupCommit::new(node.live.clone(), write));
         let request = {
             let node = node.clone();
             move || {

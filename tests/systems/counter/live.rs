@@ -1,24 +1,21 @@
-//! Live counts against the deterministic core, and under real threads.
+//! Live counts against the plain type, and under real threads.
 
+use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::thread;
 
 use common::soak;
 use concord_systems::counter::shell::{Counted, GroupCommit, Live};
-use concord_systems::counter::{DataKey, Direction, Generation, Input, Space, State, Text};
-use concord_systems::machine::Machine as _;
-use concord_systems::merkle::{self, Disk};
+use concord_systems::counter::{DataKey, Direction, Generation, PnCounters};
 use proptest::prelude::*;
 
-type Ids = Text<u32>;
-
-/// An operation on both the live counts and the core.
+/// An operation on both the live counts and the plain type.
 #[derive(Clone, Debug)]
 enum Op {
     /// Bumps a key. The flag selects an alternative spelling of the key.
     Bump(usize, Direction, bool),
-    /// Merges a peer's sub-counter.
-    Merge(usize, Direction, u8, u64),
+    /// Lets a peer count an amount, and merges its sub-counter.
+    Merge(usize, Direction, usize, u64),
     Read(usize),
     /// Flushes; the flag selects success or failure.
     Flush(bool),
@@ -30,123 +27,73 @@ fn op() -> impl proptest::strategy::Strategy<Value = Op> {
     let key = || 0..KEYS.len();
     let direction = || prop_oneof![Just(Direction::Incr), Just(Direction::Decr)];
     let bump = (key(), direction(), any::<bool>());
-    let total = prop_oneof![0..6_u64, Just(u64::MAX)];
-    let merge = (key(), direction(), 0..3_u8, total);
+    let amount = prop_oneof![0..6_u64, Just(u64::MAX)];
+    let merge = (key(), direction(), 0..3_usize, amount);
     prop_oneof![
         4 => bump.prop_map(|(key, direction, other)| Op::Bump(key, direction, other)),
-        2 => merge.prop_map(|(key, direction, peer, total)| Op::Merge(key, direction, peer, total)),
+        2 => merge.prop_map(|(key, direction, peer, amount)| Op::Merge(key, direction, peer, amount)),
         2 => key().prop_map(Op::Read),
         1 => any::<bool>().prop_map(Op::Flush),
     ]
 }
 
-/// The core, with an environment that responds immediately.
-struct Core {
-    state: State<Ids>,
-    calls: u32,
-}
-
-impl Core {
-    fn new() -> Self {
-        let (node, generation) = ("own".into(), Generation([0; 16]));
-        let state = State::new(node, generation, Disk::default());
-        Self { state, calls: 0 }
-    }
-
-    fn write(&mut self, input: impl FnOnce(u32) -> Input<Ids>) {
-        self.calls += 1;
-        let call = self.calls;
-        let stored = Input::Store(merkle::Input::Stored(Some(call)));
-        for input in [input(call), stored, Input::Published { call, ok: true }] {
-            self.state.step(input, &mut Vec::new());
-        }
-    }
-
-    fn bump(&mut self, direction: Direction, key: DataKey) {
-        self.write(|call| Input::Bump {
-            call,
-            direction,
-            key,
-            unreadable: false,
-        });
-    }
-
-    /// Writes a peer's sub-counter as if its block were merged. A peer's totals never decrease.
-    fn merge(&mut self, direction: Direction, key: &DataKey, peer: u8, total: u64) {
-        let node = format!("peer{peer}").into();
-        let key = Ids::full(direction, key, &node, &Generation([1; 16]));
-        let entries = &self.state.store().disk().entries;
-        if entries
-            .get(&key)
-            .is_none_or(|entry| Ids::decode(&entry.value) < total)
-        {
-            let value = Ids::encode(total);
-            self.write(|call| Input::RawPut { call, key, value });
-        }
-    }
-
-    fn totals(&self) -> Vec<Counted> {
-        let directions = [Direction::Incr, Direction::Decr];
-        let all = directions.iter().flat_map(|direction| {
-            KEYS.map(|[key, _]| {
-                let key = DataKey::new(key);
-                let total = self.state.total(*direction, &key);
-                ((*direction, key), total)
-            })
-        });
-        let mut all: Vec<Counted> = all.filter(|(_, total)| *total != 0).collect();
-        all.sort();
-        all
-    }
+fn count(counters: &mut PnCounters, direction: Direction, key: &str, amount: u64) {
+    // A count that would overflow changes nothing.
+    let _ = match direction {
+        Direction::Incr => counters.increment(key, amount),
+        Direction::Decr => counters.decrement(key, amount),
+    };
 }
 
 proptest! {
     #![proptest_config(common::cases(200))]
 
     #[test]
-    fn live_counts_agree_with_the_core(ops in prop::collection::vec(op(), 0..60)) {
-        let (live, mut core) = (Live::new(), Core::new());
+    fn live_counts_agree_with_the_plain_type(ops in prop::collection::vec(op(), 0..60)) {
+        let live = Live::new();
         let mut writer = live.writer();
-        let mut durable = Vec::new();
-        for op in ops {
+        for [key, _] in KEYS {
+            live.load(&DataKey::new(key), [0, 0]);
+        }
+        let [mut own, mut merged] = ["own", "merged"].map(|node| PnCounters::new(node, Generation([0; 16])));
+        let mut peers = ["a", "b", "c"].map(|node| PnCounters::new(node, Generation([1; 16])));
+        let mut unflushed = BTreeMap::new();
+        let reads = (0..KEYS.len()).map(Op::Read);
+        for op in ops.into_iter().chain(reads).chain([Op::Flush(true)]) {
             match op {
                 Op::Bump(key, direction, other) => {
                     let name = KEYS[key][usize::from(other)];
-                    core.bump(direction, DataKey::new(name));
                     match direction {
                         Direction::Incr => writer.increment(name),
                         Direction::Decr => writer.decrement(name),
                     }
+                    count(&mut own, direction, name, 1);
+                    merged.merge(&own.take_changes());
+                    unflushed.insert((direction, DataKey::new(name)), own.sum(name, direction) as u64);
                 }
-                Op::Merge(key, direction, peer, total) => {
-                    let key = DataKey::new(KEYS[key][0]);
-                    core.merge(direction, &key, peer, total);
-                    live.apply(&key, direction, peer.into(), total);
+                Op::Merge(key, direction, peer, amount) => {
+                    let name = KEYS[key][peer % 2];
+                    let before = merged.sum(name, direction);
+                    count(&mut peers[peer], direction, name, amount);
+                    merged.merge(&peers[peer].take_changes());
+                    live.raise(name, direction, (merged.sum(name, direction) - before) as u64);
                 }
                 Op::Read(key) => {
                     let key = DataKey::new(KEYS[key][0]);
-                    prop_assert_eq!(live.read(&key), core.state.exact_value(&key));
+                    prop_assert_eq!(live.read(&key), merged.value(key.as_str()));
+                    prop_assert_eq!(live.reader(&key).value(), merged.value(key.as_str()));
                 }
-                Op::Flush(well) => {
+                Op::Flush(succeeds) => {
                     let mut counted = Vec::new();
                     let mut flush = live.flush();
                     flush.counted(&mut counted);
-                    let mut changed = core.totals();
-                    changed.retain(|total| !durable.contains(total));
-                    prop_assert_eq!(&counted, &changed);
-                    if well {
+                    prop_assert_eq!(counted, Vec::from_iter(unflushed.clone()));
+                    if succeeds {
                         flush.done();
-                        durable = core.totals();
+                        unflushed.clear();
                     }
                 }
             }
-        }
-        let mut all = Vec::new();
-        live.totals(&mut all);
-        prop_assert_eq!(all, core.totals());
-        for [key, _] in KEYS {
-            let key = DataKey::new(key);
-            prop_assert_eq!(live.reader(&key).value(), core.state.exact_value(&key));
         }
     }
 }
@@ -162,7 +109,7 @@ fn concurrent_increments_are_not_lost() {
         durable
             .lock()
             .expect("a panic ends the case")
-            .push(counted[0].1);
+            .extend(counted.iter().map(|(_, total)| *total));
         Ok::<_, ()>(())
     };
     let commit = GroupCommit::new(live.clone(), write);

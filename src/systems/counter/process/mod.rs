@@ -225,7 +225,7 @@ impl<S: Store> Process<S> {
             let sum = &mut sums[direction as usize];
             *sum = sum.saturating_sub(committed.copied().unwrap_or(0).into());
         }
-        self.staging.live().load_exact(key, sums);
+        self.staging.live().load(key, sums);
         Ok(())
     }
 

@@ -178,7 +178,7 @@ impl<S: Store> Process<S> {
             }
             // An increase is modulo 2^64, so it is exact only if all totals are small and none fell.
             if increase < LARGE_TOTAL && !self.staging.alerts.has_any() {
-                live.raise_named(path, direction, increase);
+                live.raise(path, direction, increase);
             } else if live.loaded(path).is_some() {
                 outdated.push(DataKey::new(path));
             }

@@ -171,7 +171,7 @@ impl Staging {
     ) {
         self.alerts.note_total(cached.add(direction, amount));
         if let Some(live) = self.used_live() {
-            live.raise_named(key, direction, amount);
+            live.raise(key, direction, amount);
         }
     }
 }

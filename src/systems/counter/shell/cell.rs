@@ -5,21 +5,10 @@ use crossbeam_utils::CachePadded;
 use super::counts::{Counts, Owner};
 use super::single::{Arena, Node, Single, Singles};
 use crate::sync::{Arc, OnceLock, SeqCstU64, SmallMutex, fence, lock_small};
-use crate::{DataKey, Direction, Totals, saturate};
+use crate::{DataKey, Direction, saturate};
 
 /// The maximum number of per-handle slots for a counter's increments or decrements. Further handles share them.
 const STRIPES: u64 = 16;
-
-/// How a read sums counts that change concurrently.
-#[doc(hidden)]
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Collect {
-    /// The read sums the counts repeatedly until two passes agree, so it returns the value at some instant during the
-    /// call (CTR-S9).
-    Double,
-    /// The read sums the counts only once, which can return a value that never occurred (C-3). A seeded bug.
-    Once,
-}
 
 /// The in-memory increment and decrement counts of one counter.
 #[derive(Debug)]
@@ -126,7 +115,7 @@ const CAP: u64 = 1 << 63;
 #[derive(Debug)]
 pub(super) struct Side {
     /// The sum of all sub-counters except this generation's, or [`CAP`] if that is less.
-    pub(super) others: SeqCstU64,
+    others: SeqCstU64,
     /// The number of slots that a read must sum, packed with the number of single-writer counts from bit [`SINGLES`]
     /// up. Each number is raised before a new slot or count is used.
     visited: SeqCstU64,
@@ -142,8 +131,6 @@ const SINGLES: u32 = 8;
 /// The lock-protected part of a `Side`, which only merges and the creation of handles use.
 #[derive(Debug, Default)]
 struct SideState {
-    /// The sub-counters of other generations that `Side::others` sums, if they were merged individually.
-    totals: Option<Box<Totals>>,
     /// The exact sum of the other generations' sub-counters, from which `Side::others` is derived.
     sum: u128,
     /// The index of the slot that the next handle shares, once all slots are taken.
@@ -290,24 +277,6 @@ impl Side {
     pub(super) fn raise(&self, amount: u64) {
         let mut admin = lock_small(&self.admin);
         let sum = admin.sum + u128::from(amount);
-        self.tell(&mut admin, sum);
-    }
-
-    /// Merges sub-counters of other generations.
-    pub(super) fn merge(&self, totals: &Totals) {
-        let mut admin = lock_small(&self.admin);
-        let known = admin.totals.get_or_insert_default();
-        known.merge(totals);
-        let sum = known.exact_sum();
-        self.tell(&mut admin, sum);
-    }
-
-    /// Merges one sub-counter of another generation.
-    pub(super) fn apply(&self, id: u32, total: u64) {
-        let mut admin = lock_small(&self.admin);
-        let known = admin.totals.get_or_insert_default();
-        let raised = known.apply(id, total);
-        let sum = admin.sum + u128::from(raised);
         self.tell(&mut admin, sum);
     }
 

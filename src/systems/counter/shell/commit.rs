@@ -4,26 +4,30 @@ use super::flush::Counted;
 use super::live::Live;
 use crate::sync::{Condvar, Mutex, MutexGuard, lock};
 
-/// The round of group commit that a caller waits for.
-#[doc(hidden)]
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Join {
-    /// The caller waits for the next round to begin, which includes all of its increments.
-    Next,
-    /// The caller waits for the round in progress, if any, which may lack its increments. A seeded bug.
-    Running,
-}
-
 /// Makes the counts of a [`Live`] durable in rounds. One caller writes, and callers that arrive meanwhile wait for the
 /// next round, which covers them all.
 ///
 /// Call [`Self::wait`] after every increment (a returned increment survives a crash), from a timer (a crash loses at
 /// most the counts since the last round), or on demand, for example on closing.
+///
+/// ```
+/// use std::cell::Cell;
+///
+/// use concord_counter::shell::{Counted, GroupCommit, Live};
+///
+/// let live = Live::new();
+/// let durable = Cell::new(0);
+/// let commit = GroupCommit::new(live.clone(), |totals: &[Counted]| {
+///     totals.iter().for_each(|(_, total)| durable.set(*total));
+///     Ok::<_, ()>(())
+/// });
+/// live.writer().increment("likes");
+/// assert_eq!(commit.wait(), Ok(()));
+/// assert_eq!(durable.get(), 1);
+/// ```
 pub struct GroupCommit<E, W> {
     live: Live,
     write: W,
-    /// Whether a round calls `write` even if no count changed.
-    always_writes: bool,
     rounds: Mutex<Rounds<E>>,
     ended: Condvar,
 }
@@ -44,8 +48,8 @@ struct Rounds<E> {
 
 impl<E: Clone, W: Fn(&[Counted]) -> Result<(), E>> GroupCommit<E, W> {
     /// Creates a group commit for `live`. `write` must return once the given totals are durable. They are absolute,
-    /// sorted by direction and key, and each is larger than the last one written for its key. `write` is not called if
-    /// nothing changed.
+    /// sorted by direction and key, and each is larger than the last one written for its key. `write` is called even if
+    /// no total changed, because a driver commits changes of its own in the same round.
     pub fn new(live: Live, write: W) -> Self {
         let rounds = Rounds {
             begun: 0,
@@ -57,19 +61,8 @@ impl<E: Clone, W: Fn(&[Counted]) -> Result<(), E>> GroupCommit<E, W> {
         Self {
             live,
             write,
-            always_writes: false,
             rounds: Mutex::new(rounds),
             ended: Condvar::new(),
-        }
-    }
-
-    /// Makes every round call `write`, for a driver that commits changes of its own with the counts.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn always_writing(self) -> Self {
-        Self {
-            always_writes: true,
-            ..self
         }
     }
 
@@ -79,20 +72,9 @@ impl<E: Clone, W: Fn(&[Counted]) -> Result<(), E>> GroupCommit<E, W> {
     /// The error of the covering write, unless a later write has since succeeded. The counts are unchanged, and the
     /// next round writes them again.
     pub fn wait(&self) -> Result<(), E> {
-        self.wait_for(Join::Next)
-    }
-
-    /// Like [`Self::wait`], but `join` selects which write round to wait for.
-    ///
-    /// # Errors
-    /// As [`Self::wait`].
-    #[doc(hidden)]
-    pub fn wait_for(&self, join: Join) -> Result<(), E> {
         let mut rounds = lock(&self.rounds);
-        let mine = match join {
-            Join::Running if rounds.running => rounds.begun,
-            _ => rounds.begun + 1,
-        };
+        // A running round may have collected the totals before this thread counted, so only the next one covers it.
+        let mine = rounds.begun + 1;
         loop {
             if rounds.durable >= mine {
                 return Ok(());
@@ -127,10 +109,8 @@ impl<E: Clone, W: Fn(&[Counted]) -> Result<(), E>> GroupCommit<E, W> {
         let mut flush = self.live.flush();
         let mut counted = Vec::new();
         flush.counted(&mut counted);
-        if self.always_writes || !counted.is_empty() {
-            (self.write)(&counted)?;
-            flush.done();
-        }
+        (self.write)(&counted)?;
+        flush.done();
         Ok(())
     }
 }

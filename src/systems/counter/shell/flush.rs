@@ -85,11 +85,3 @@ impl<'a> Flush<'a> {
         self.flushed.changed.clear();
     }
 }
-
-/// Returns this process's increment and decrement totals of every counter, as (cell index, direction, total).
-pub(super) fn totals(cells: &[Arc<Cell>]) -> impl Iterator<Item = (usize, Direction, u64)> {
-    cells.iter().enumerate().flat_map(|(at, cell)| {
-        let directions = [Direction::Incr, Direction::Decr];
-        directions.map(|direction| (at, direction, cell.side(direction).own()))
-    })
-}

@@ -31,11 +31,6 @@ impl Handle {
         self.slot.count.add_one();
     }
 
-    /// Sets the handle's count to `total`, the durable total of an earlier process.
-    pub(super) fn resume(&self, total: u64) {
-        self.slot.count.store(total);
-    }
-
     /// Returns the value of the counter; see [`Reader::value`].
     #[inline]
     pub fn value(&self) -> u64 {
@@ -88,7 +83,7 @@ impl Drop for LocalHandle {
 /// A handle that reads the value of one counter.
 #[derive(Clone, Debug)]
 pub struct Reader {
-    pub(super) cell: Arc<Cell>,
+    cell: Arc<Cell>,
 }
 
 impl Reader {

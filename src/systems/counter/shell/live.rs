@@ -4,13 +4,25 @@ use hashbrown::HashTable;
 
 use super::cell::Cell;
 use super::counts::Counts;
-use super::flush::{Counted, Flush, Flushed, totals};
+use super::flush::{Flush, Flushed};
 use super::handle::{Handle, LocalHandle, Reader};
 use super::writer::{Lane, Writer, hash};
 use crate::sync::{Arc, Mutex, lock};
-use crate::{DataKey, Direction, Totals, path};
+use crate::{DataKey, Direction, path};
 
 /// The in-memory counts of all counters in one run of a process. Clones share them.
+///
+/// ```
+/// use concord_counter::shell::Live;
+/// use concord_counter::{DataKey, Direction};
+///
+/// let live = Live::new();
+/// let key = DataKey::new("likes");
+/// // The store has 5 increments and 1 decrement of other generations.
+/// live.load(&key, [5, 1]);
+/// live.handle(&key, Direction::Incr).add_one();
+/// assert_eq!(live.read(&key), 5);
+/// ```
 ///
 /// Nothing is ever removed: memory grows with the number of different data keys in normal form.
 #[derive(Clone, Debug)]
@@ -82,41 +94,14 @@ impl Live {
     }
 
     /// Returns whether `key` was counted or read through this table.
-    #[doc(hidden)]
-    pub fn contains(&self, key: &str) -> bool {
+    pub(crate) fn contains(&self, key: &str) -> bool {
         self.find(key).is_some()
     }
 
-    /// Initializes this generation's totals with the durable, non-zero totals of an earlier process. Call it before
-    /// counting.
-    pub fn resume(&self, totals: impl IntoIterator<Item = Counted>) {
-        for ((direction, key), total) in totals {
-            self.handle(&key, direction).resume(total);
-        }
-        let mut flush = self.flush();
-        flush.counted(&mut Vec::new());
-        flush.done();
-    }
-
-    /// Returns this generation's total for one direction of `key`.
-    pub fn total(&self, key: &DataKey, direction: Direction) -> u64 {
-        self.cell(key).side(direction).own()
-    }
-
-    /// Sets the sum of all other sub-counters of `key`, including this node's former generations. For callers that keep
-    /// the entries themselves: call it under the lock that guards them, so that sums arrive in order.
-    pub fn merged(&self, key: &DataKey, direction: Direction, sum_of_others: u64) {
-        self.cell(key).side(direction).merged(sum_of_others.into());
-    }
-
-    /// Sets the other generations' increment and decrement sums of `key`, like [`Self::merged`], and marks the key as
-    /// loaded. For callers that load keys on demand.
-    pub fn load(&self, key: &DataKey, sums_of_others: [u64; 2]) {
-        self.load_exact(key, sums_of_others.map(u128::from));
-    }
-
-    /// Like [`Self::load`], for sums that may exceed 64 bits (CTR-30).
-    pub fn load_exact(&self, key: &DataKey, sums_of_others: [u128; 2]) {
+    /// Sets the increment and decrement sums of all other sub-counters of `key`, including this node's former
+    /// generations, and marks the key as loaded. Call it under the lock that guards the entries, so that sums arrive in
+    /// order.
+    pub fn load(&self, key: &DataKey, sums_of_others: [u128; 2]) {
         let cell = self.cell(key);
         for direction in [Direction::Incr, Direction::Decr] {
             let sum = sums_of_others[direction as usize];
@@ -126,14 +111,9 @@ impl Live {
         let _ = cell.loaded.set(());
     }
 
-    /// Atomically adds `amount` to the other generations' sum for `key`, if the key was [loaded](Self::load). Call it
+    /// Atomically adds `amount` to the other generations' sum for the key `name`, if it was [loaded](Self::load). Call it
     /// under the lock that guards loading.
-    pub fn raise(&self, key: &DataKey, direction: Direction, amount: u64) {
-        self.raise_named(key.as_str(), direction, amount);
-    }
-
-    /// Like [`Self::raise`], for a key in any spelling.
-    pub(crate) fn raise_named(&self, name: &str, direction: Direction, amount: u64) {
+    pub fn raise(&self, name: &str, direction: Direction, amount: u64) {
         if let Some(cell) = self.find(name).filter(|cell| cell.loaded.get().is_some()) {
             cell.side(direction).raise(amount);
         }
@@ -145,32 +125,9 @@ impl Live {
         cell.loaded.get().is_some().then(|| Reader::new(cell))
     }
 
-    /// Merges sub-counters of `key`, which must not include this generation's. Do not mix it with [`Self::merged`] on
-    /// one key. O(sub-counters).
-    pub fn merge(&self, key: &DataKey, direction: Direction, others: &Totals) {
-        self.cell(key).side(direction).merge(others);
-    }
-
-    /// Like [`Self::merge`], for one sub-counter. O(log sub-counters) if it is already known.
-    pub fn apply(&self, key: &DataKey, direction: Direction, id: u32, total: u64) {
-        self.cell(key).side(direction).apply(id, total);
-    }
-
     /// Begins a flush, after waiting for any other to end.
     pub fn flush(&self) -> Flush<'_> {
         Flush::new(self, lock(&self.shared.flushed))
-    }
-
-    /// Appends to `out` all non-zero totals that this process has counted, sorted. They are not synchronized with
-    /// flushes or with each other.
-    pub fn totals(&self, out: &mut Vec<Counted>) {
-        let cells = lock(&self.shared.table).cells.clone();
-        let from = out.len();
-        let counted = totals(&cells).filter(|(.., total)| *total != 0);
-        out.extend(
-            counted.map(|(at, direction, total)| ((direction, cells[at].key.clone()), total)),
-        );
-        out[from..].sort_unstable();
     }
 
     pub(super) fn counts(&self) -> &Counts {

@@ -20,15 +20,13 @@
 mod cell;
 mod commit;
 mod counts;
-mod faulty;
 mod flush;
 mod handle;
 mod live;
 mod single;
 mod writer;
 
-pub use cell::Collect;
-pub use commit::{GroupCommit, Join};
+pub use commit::GroupCommit;
 pub use flush::{Counted, Flush};
 pub use handle::{Handle, LocalHandle, Reader};
 pub use live::Live;

@@ -1,27 +1,22 @@
-//! Replays traces of running nodes (spec section 11, profile `node`), in which counts are committed in groups and
-//! remote blocks appear as the entries that they write.
+//! Replays traces of running nodes (spec section 11, profile `node`) on a map of entries, which is independent of the
+//! code that wrote them.
 //!
 //! The trace records a store's contents at each start. The replay checks that they include everything that was durable,
 //! and no more of the node's own counts than it made.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::io::{self, BufRead, Seek};
 use std::sync::Arc;
 
 use concord_base::map::from_insertions;
-use concord_merkle::driver::{drive, exchange};
 use concord_merkle::trace::{read_node, read_nodes};
 use concord_merkle::value::{Bytes, decode};
-use concord_merkle::{self as merkle, Block, Disk, Entry};
 use concord_trace::{Answer, Args, Flaw, Interpreter, Replayed, Vocabulary};
 use serde_json::{Value, json};
 
 use super::{Ids, generation};
-use crate::{
-    Acknowledged, DataKey, Direction, Generation, Input, MAX_AMOUNT, Output, Space as _, State,
-    Strategies, Text,
-};
+use crate::space::{counter_of, place};
+use crate::{DataKey, Direction, Generation, MAX_AMOUNT, Place, Space as _, saturate};
 
 pub(super) fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
     concord_trace::replay(source, |words: &TraceConfig| {
@@ -144,17 +139,26 @@ struct Node {
 
 /// The replayed state of one run of a node, from its start to its stop.
 struct Incarnation {
-    core: State<Ids>,
+    node: Arc<str>,
+    generation: Generation,
+    /// Whether a count is durable once its request returns.
     durable: bool,
-    /// A counter that gives each new block a unique address. Block contents do not matter here.
-    next: u32,
+    /// The entries that were found at the start or merged since.
+    entries: Entries,
+    /// The totals of the sub-counters that this run has committed. They supersede those in `entries`.
+    committed: BTreeMap<Arc<str>, u64>,
+    /// The totals that have grown since the last commit.
+    uncommitted: BTreeMap<Arc<str>, u64>,
 }
+
+/// The priority and the value of each store key. Of two such pairs, a merge keeps the greater one (CTR-16).
+type Entries = BTreeMap<Arc<str>, (u64, Bytes)>;
 
 /// The constraints that a stopped node's disk must satisfy at its next start.
 #[derive(Default)]
 struct ExpectedDisk {
-    /// The durable entries by key, with their priorities.
-    entries: BTreeMap<Arc<str>, (u64, Bytes)>,
+    /// The entries that the last incarnation found or merged.
+    entries: Entries,
     /// The minimum and maximum total of each sub-counter that the last incarnation wrote.
     own: BTreeMap<Arc<str>, (u64, u64)>,
     generation: Option<Generation>,
@@ -171,13 +175,13 @@ impl Interpreter for Replay {
     fn perform(&mut self, Step { node, op }: Step) -> Result<Answer, Flaw> {
         let node = &mut self.nodes[node];
         let returned = Answer::Returns(Value::Null);
-        let Some(life) = &mut node.running else {
+        let Some(incarnation) = &mut node.running else {
             return Ok(match op {
                 Op::Start {
                     generation,
                     durable,
                     entries,
-                } => match node.left.judge(&node.name, &entries) {
+                } => match node.left.check(&node.name, &entries) {
                     Ok(()) => {
                         node.running =
                             Some(Incarnation::new(&node.name, generation, durable, entries));
@@ -202,26 +206,26 @@ impl Interpreter for Replay {
                 is_deferred,
                 crashes,
             } => {
-                life.count(direction, key, amount);
-                if life.durable && !is_deferred && !crashes {
-                    life.commit();
+                incarnation.count(direction, &key, amount);
+                if incarnation.durable && !is_deferred && !crashes {
+                    incarnation.commit();
                 }
                 crashes
             }
             Op::Commit { crashes: true } => true,
             Op::Commit { crashes: false } => {
-                life.commit();
+                incarnation.commit();
                 false
             }
             Op::Read(key) => {
-                return Ok(Answer::Returns(json!(life.core.exact_value(&key))));
+                return Ok(Answer::Returns(json!(incarnation.value(&key))));
             }
             Op::Merge(written) => {
-                life.merge(written);
+                incarnation.merge(written);
                 false
             }
             Op::Close => {
-                life.commit();
+                incarnation.commit();
                 node.stop();
                 false
             }
@@ -248,23 +252,21 @@ impl Node {
     }
 
     fn stop(&mut self) {
-        let Some(Incarnation { core, .. }) = self.running.take() else {
+        let Some(incarnation) = self.running.take() else {
             return;
         };
-        let entries = core.store.disk().entries.iter();
-        let entries = entries.map(|(key, entry)| {
-            let written = (entry.priority, entry.value.clone());
-            (Arc::clone(key), written)
-        });
-        let counted = core.totals.keys().chain(core.counted.keys());
-        let own = counted.map(|(direction, key)| {
-            let bounds = (core.flushed(*direction, key), core.counted(*direction, key));
-            (core.own_key(*direction, key), bounds)
+        let counted = incarnation
+            .committed
+            .keys()
+            .chain(incarnation.uncommitted.keys());
+        let own = counted.map(|full| {
+            let bounds = (incarnation.durable_total(full), incarnation.total(full));
+            (Arc::clone(full), bounds)
         });
         self.left = ExpectedDisk {
             own: from_insertions(own),
-            entries: from_insertions(entries),
-            generation: Some(core.generation()),
+            entries: incarnation.entries,
+            generation: Some(incarnation.generation),
         };
     }
 }
@@ -272,7 +274,7 @@ impl Node {
 impl ExpectedDisk {
     /// Checks that the entries `found` at a restart neither lose durable counts nor invent any. The error is the trace
     /// error code.
-    fn judge(&self, node: &Arc<str>, found: &[TracedEntry]) -> Result<(), &'static str> {
+    fn check(&self, node: &Arc<str>, found: &[TracedEntry]) -> Result<(), &'static str> {
         let found: BTreeMap<&Arc<str>, &TracedEntry> =
             from_insertions(found.iter().map(|entry| (&entry.key, entry)));
         for (key, (least, _)) in &self.own {
@@ -302,9 +304,7 @@ impl ExpectedDisk {
 
     /// Returns whether the store key `full` belongs to the generation of the node's last run.
     fn wrote(&self, node: &Arc<str>, full: &str) -> bool {
-        let (Some(generation), Some((direction, key))) =
-            (self.generation, Text::<u32>::counter_of(full))
-        else {
+        let (Some(generation), Some((direction, key))) = (self.generation, counter_of(full)) else {
             return false;
         };
         let own = Ids::full(direction, &key, node, &generation);
@@ -319,75 +319,71 @@ impl Incarnation {
         durable: bool,
         found: Vec<TracedEntry>,
     ) -> Self {
-        let mut disk = Disk::default();
-        let top = found.iter().map(|entry| entry.priority).max();
-        // The node's new blocks must be higher than all stored entries.
-        if let Some(top) = top {
-            disk.heads.insert(0, top);
-        }
-        for TracedEntry {
-            key,
-            value,
-            priority,
-        } in found
-        {
-            disk.entries.insert(key, Entry { priority, value });
-        }
-        let strategies = Strategies::grouped(Acknowledged::Counted).resuming();
+        let entries = found
+            .into_iter()
+            .map(|entry| (entry.key, (entry.priority, entry.value)));
         Self {
-            core: State::open(Arc::clone(node), generation, disk, strategies),
+            node: Arc::clone(node),
+            generation,
             durable,
-            next: 1,
+            entries: from_insertions(entries),
+            committed: BTreeMap::new(),
+            uncommitted: BTreeMap::new(),
         }
     }
 
-    fn count(&mut self, direction: Direction, key: DataKey, amount: u64) {
-        let total = self.core.counted(direction, &key).saturating_add(amount);
-        self.call(Input::Count {
-            direction,
-            key,
-            total,
-        });
+    /// Returns the total of an own sub-counter that survives a crash. A resumed generation starts from its entry.
+    fn durable_total(&self, full: &str) -> u64 {
+        let stored = || self.entries.get(full).map_or(0, |(_, value)| decode(value));
+        self.committed.get(full).copied().unwrap_or_else(stored)
+    }
+
+    /// Returns the total of an own sub-counter, including its uncommitted counts.
+    fn total(&self, full: &str) -> u64 {
+        let uncommitted = self.uncommitted.get(full).copied();
+        uncommitted.unwrap_or_else(|| self.durable_total(full))
+    }
+
+    fn count(&mut self, direction: Direction, key: &DataKey, amount: u64) {
+        let own = Ids::full(direction, key, &self.node, &self.generation);
+        let before = self.total(&own);
+        let total = before.saturating_add(amount);
+        if total > before {
+            self.uncommitted.insert(own, total);
+        }
     }
 
     fn commit(&mut self) {
-        self.call(Input::Flush { call: 0 });
-        self.core.release();
+        self.committed.extend(std::mem::take(&mut self.uncommitted));
     }
 
-    fn call(&mut self, input: Input<Ids>) {
-        let next = &mut self.next;
-        let address = |_: &Arc<Block<Ids>>| {
-            *next += 1;
-            Some(*next)
-        };
-        let carry = |output: Output<Ids>| Ok::<_, Infallible>(output.answer(true));
-        let Ok(()) = drive(&mut self.core, input, address, carry);
-    }
-
-    /// Merges the entries as a chain of blocks, so that one announcement covers them all.
     fn merge(&mut self, written: Vec<TracedEntry>) {
-        let mut blocks: BTreeMap<u32, Arc<Block<Ids>>> = BTreeMap::new();
-        for written in written {
-            let below = blocks.keys().next_back().copied();
-            self.next += 1;
-            let block = Block {
-                height: written.priority,
-                parents: below.into_iter().collect(),
-                key: written.key,
-                value: written.value,
-            };
-            blocks.insert(self.next, Arc::new(block));
+        for entry in written {
+            let version = (entry.priority, entry.value);
+            if self
+                .entries
+                .get(&entry.key)
+                .is_none_or(|known| *known < version)
+            {
+                self.entries.insert(entry.key, version);
+            }
         }
-        let last = blocks.keys().next_back().copied();
-        let announced = merkle::Input::Announced(last.into_iter().collect());
-        let fetch = |address: &u32| blocks.get(address).cloned();
-        let Ok(_) = exchange(
-            &mut self.core,
-            announced,
-            fetch,
-            |_| Ok::<_, Infallible>(()),
-        );
-        self.core.release();
+    }
+
+    /// Returns the clamped difference of a counter's exact sums (CTR-30).
+    fn value(&self, key: &DataKey) -> u64 {
+        let increments = self.sum(Direction::Incr, key);
+        saturate(increments.saturating_sub(self.sum(Direction::Decr, key)))
+    }
+
+    fn sum(&self, direction: Direction, key: &DataKey) -> u128 {
+        let prefix = Ids::view(direction, key);
+        let own = Ids::full(direction, key, &self.node, &self.generation);
+        let from_prefix = self.entries.range(Arc::clone(&prefix)..);
+        let others = from_prefix
+            .take_while(|(full, _)| full.starts_with(&*prefix))
+            .filter(|(full, _)| **full != own && place(&prefix, full) == Place::Own)
+            .map(|(_, (_, value))| decode(value));
+        others.chain([self.total(&own)]).map(u128::from).sum()
     }
 }
