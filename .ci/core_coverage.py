@@ -24,7 +24,7 @@ EXCLUDED = {
     *("reference", "clock_file", "compat", "trace", "replay", "tests"),
     *("defect", "faulty", "strategy"),
     # Loom checks the shells and their helpers.
-    *("shell", "dense", "index"),
+    *("shell", "index"),
 }
 MIN_PERCENT = 90
 CRATES = " | ".join(f"concord_{system}" for system in SYSTEMS)

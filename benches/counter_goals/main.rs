@@ -6,7 +6,7 @@ mod goals;
 use std::io::Cursor;
 
 use concord::models::counter::workload::trace;
-use concord::systems::counter::trace::replay;
+use concord::systems::counter::replay::replay;
 use concord::systems::replay::Outcome;
 use criterion::{Throughput, criterion_group};
 use serde_json::Value;

@@ -19,8 +19,9 @@ use std::time::{Duration, Instant};
 use concord::adapters::{Durability, Offline, SharedCounter};
 use concord::goals::Bound::{self, AtLeast, AtMost};
 use concord::goals::{self, Comparison, Run, median};
+use concord::systems::counter::keys;
 use concord::systems::counter::transfer::{Entries, Version};
-use concord::systems::counter::{DataKey, Direction, Generation, Space as _, Text};
+use concord::systems::counter::{DataKey, Direction, Generation};
 use crdts::{CmRDT as _, CvRDT as _, GCounter};
 use mimalloc::MiMalloc;
 use serde_json::json;
@@ -134,8 +135,8 @@ fn entries(total: u64) -> Entries {
                 .wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835)
                 .to_be_bytes(),
         );
-        let node = format!("node{}", number % 10).into();
-        let key = Text::<()>::full(Direction::Incr, &DataKey::new(KEY), &node, &generation);
+        let node = format!("node{}", number % 10);
+        let key = keys::full(Direction::Incr, &DataKey::new(KEY), &node, &generation);
         (
             key,
             Version {

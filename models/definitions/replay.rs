@@ -8,7 +8,7 @@ use concord_systems::replay::{Reference, Replayed};
 
 /// Replays a trace of `counter`.
 pub fn counter(source: &mut dyn Source, reference: Reference) -> io::Result<Replayed> {
-    concord_systems::counter::trace::replay_against(source, reference)
+    concord_systems::counter::replay::replay_against(source, reference)
 }
 
 /// Replays a trace of `stats`.

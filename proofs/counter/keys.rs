@@ -27,7 +27,7 @@ concord_systems::counter_keys!(counter_writer;
         }
 
         #[derive(Clone, PartialEq)]
-        enum Place {
+        pub enum Place {
             Outside,
             Own,
             Nested,

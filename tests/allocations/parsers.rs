@@ -11,7 +11,8 @@ use concord::systems::causal::replica::{Replica, Store, Update};
 use concord::systems::causal::{
     Clock, FramedRequest, Group, Name, Node, Profile, Settings, Strategies, framed,
 };
-use concord::systems::counter::{DataKey, Generation, Text};
+use concord::systems::counter::keys::counter_of;
+use concord::systems::counter::{DataKey, Generation};
 use concord::systems::replay::{Outcome, Reference};
 use fuzzer::Fuzzer;
 
@@ -49,7 +50,7 @@ fn fuzz_counter_keys() {
             .is_some()
     });
     fuzzer([format!("/STATS/incr/a/../é/./b/node/{generation}")]).run_text(|text| {
-        Text::<u32>::counter_of(text)
+        counter_of(text)
             .map(|(_, key)| assert_eq!(DataKey::new(key.as_str()), key))
             .is_some()
     });

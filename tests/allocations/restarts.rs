@@ -136,7 +136,7 @@ fn replay_memory_is_linear_in_restarts() {
     let rows: [(&str, Log, Replay); 4] = [
         ("causal", causal, causal::trace::replay),
         ("causal, interrupted", interrupted, causal::trace::replay),
-        ("counter", counter, counter::trace::replay),
+        ("counter", counter, counter::replay::replay),
         ("stats", stats, stats::replay::replay),
     ];
     for (name, log, replay) in rows {

@@ -4,8 +4,9 @@ use concord_proofs::counter::converging::{Counter, Version as Proved};
 use concord_proofs::counter::strings::{Char, slashes};
 use concord_proofs::counter::{merging, naming};
 use concord_prove::prelude::StateBased as _;
+use concord_systems::counter::Direction;
+use concord_systems::counter::keys::{self, Place};
 use concord_systems::counter::transfer::{Entries, Version};
-use concord_systems::counter::{Direction, Place, Space as _, Text};
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
@@ -132,7 +133,7 @@ fn vectorized_count_of_slashes_agrees_with_the_proved_text() {
             "/".repeat(count),
             padding(random)
         );
-        let place = Text::<()>::place(&"k/".into(), &format!("k/{rest}").into());
+        let place = keys::place("k/", &format!("k/{rest}"));
         assert_eq!(
             place == Place::Own,
             slashes(&letters(&rest)) == 1,

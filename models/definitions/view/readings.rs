@@ -7,7 +7,7 @@ use std::sync::Arc;
 use concord_systems::catalog::Engine;
 use concord_systems::catalog::engine::EngineRoute;
 use concord_systems::causal::replica::{MessageId, Store};
-use concord_systems::counter::saturate;
+use concord_systems::counter::keys::saturate;
 
 use super::Reader;
 use crate::catalog::display::view;

@@ -3,7 +3,7 @@
 //! Formats 1 and 2 kept a block for every change beside the entries. Later formats did so on request, or for a peer of
 //! format 2. The migration removes the blocks in one transaction, so a crash leaves the old store or the new one.
 
-use concord_systems::counter::Text;
+use concord_systems::counter::keys::Text;
 use concord_systems::counter::transfer::{Entries, Version};
 use concord_systems::merkle::driver::Backend as _;
 use concord_systems::merkle::value;

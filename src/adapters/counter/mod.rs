@@ -32,4 +32,4 @@ pub use tables::CounterTables;
 pub use writer::SharedWriter;
 
 /// The identifier types of the statistics of posts. Their replicated store is not used, so its addresses do not matter.
-type PostIds = concord_systems::counter::Text<u32>;
+type PostIds = concord_systems::counter::keys::Text<u32>;

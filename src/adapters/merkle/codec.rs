@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use concord_systems::counter::Text;
+use concord_systems::counter::keys::Text;
 use concord_systems::merkle::value;
 use concord_systems::merkle::{Block, Entry, Ids};
 use sha2::{Digest, Sha256};

@@ -9,54 +9,32 @@ use std::hash::Hash;
 /// an output. The model checker, the property tests, the adapters and the trace interpreters all drive this trait.
 ///
 /// The current cores of `counter` and `causal` do not implement this trait: their methods return the writes to make
-/// durable. This example drives the counter's reference core:
+/// durable.
 ///
 /// ```
-/// # mod concord { pub use concord_systems as systems; }
-/// use concord::systems::counter::{DataKey, Direction, Generation, Input, Output, State, Text};
-/// use concord::systems::machine::Machine;
-/// use concord::systems::merkle::{self, Disk};
+/// use concord_base::machine::Machine;
 ///
-/// let generation = Generation([7; 16]);
-/// let mut counter = State::<Text<u32>>::new("a".into(), generation, Disk::default());
-/// let key = DataKey::new("/LIKES/t1");
-/// let mut outputs = Vec::new();
+/// /// Outputs each input that is greater than all earlier ones.
+/// #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+/// struct Maximum(Option<u64>);
 ///
-/// // An increment first asks the driver to store a block.
-/// let increment = Input::Bump {
-///     call: 1,
-///     direction: Direction::Incr,
-///     key: key.clone(),
-///     unreadable: false,
-/// };
-/// counter.step(increment, &mut outputs);
-/// assert!(matches!(
-///     outputs[..],
-///     [Output::Store(merkle::Output::Store(_))]
-/// ));
+/// impl Machine for Maximum {
+///     type Input = u64;
+///     type Output = u64;
 ///
-/// // Given the block's address, the core writes, syncs, and only then announces the block.
-/// outputs.clear();
-/// counter.step(Input::Store(merkle::Input::Stored(Some(70))), &mut outputs);
-/// assert!(matches!(
-///     outputs[..],
-///     [
-///         Output::Store(merkle::Output::Write(_)),
-///         Output::Store(merkle::Output::Sync),
-///         Output::Publish { call: 1, block: 70 },
-///     ]
-/// ));
+///     fn step(&mut self, input: u64, outputs: &mut Vec<u64>) {
+///         if Some(input) > self.0 {
+///             self.0 = Some(input);
+///             outputs.push(input);
+///         }
+///     }
+/// }
 ///
-/// outputs.clear();
-/// counter.step(Input::Published { call: 1, ok: true }, &mut outputs);
-/// assert!(matches!(
-///     outputs[..],
-///     [Output::Returned {
-///         call: 1,
-///         result: Ok(None)
-///     }]
-/// ));
-/// assert_eq!(counter.value(&key), Ok(1));
+/// let (mut maximum, mut outputs) = (Maximum::default(), Vec::new());
+/// for input in [2, 1, 3] {
+///     maximum.step(input, &mut outputs);
+/// }
+/// assert_eq!(outputs, [2, 3]);
 /// ```
 pub trait Machine: Clone + Eq + Hash + Debug {
     /// An event: a call, a message, or the outcome of an earlier output.

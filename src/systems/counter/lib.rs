@@ -12,43 +12,32 @@
 //! # Ok::<(), concord_counter::OverflowError>(())
 //! ```
 //!
-//! Each process writes its own sub-counters, under a unique id called its *generation*. [`PnCounters`] is this algorithm
-//! as a plain value, and specifies what a node reads.
+//! Each process writes its own sub-counters, under a unique id called its [`Generation`]. With honest writers, replicas
+//! converge, and an acknowledged increment or decrement is lost only with the last disk that holds it. This assumes
+//! that no generation is ever reused.
 //!
-//! **Nodes run [`transfer::Replica`]**, behind the thread-safe counts of [`shell`]. [`State`] is the reference core: it
-//! stores the same entries with one Merkle-CRDT block per change, as upstream does.
+//! - [`PnCounters`] is this algorithm as a plain value, and specifies what a node reads.
+//! - [`Process`] is what nodes run. It replicates by [`transfer`], commits to the log of [`wal`], and shares its counts
+//!   with other threads through [`shell`].
+//! - `replay`, behind the feature `trace`, checks recorded traces. It also has upstream's design with its defects.
 //!
-//! With honest writers, replicas converge, and an acknowledged bump (increment or decrement) is lost only with the last
-//! disk that holds it (CTR-S1 to S15, CTR-L1 to L4). With grouped commits, this holds for bumps that a completed flush
-//! covers. Both cores assume that generations are never reused. The reference core also needs
-//! [`Strategies::CORRECT`], collision-free addresses, and that a block held by a running replica can eventually be
-//! fetched. Spec: `docs/spec/counter.md`. Models: `counter/*`.
+//! Spec: `docs/spec/counter.md`. Models: `counter/*`.
 
-#[doc(hidden)]
-pub mod path;
+pub mod keys;
+mod path;
 mod pn_counters;
-#[doc(hidden)]
 pub mod process;
-mod reference;
-pub mod shell;
-mod space;
 #[cfg(feature = "trace")]
-pub mod trace;
+pub mod replay;
+pub mod shell;
 pub mod transfer;
-#[doc(hidden)]
 pub mod wal;
 
 // The shell imports `crate::sync`, so that loom can compile it with its own primitives.
 use concord_base::sync;
 
+#[doc(inline)]
+pub use keys::{DataKey, Direction, Generation, MAX_AMOUNT};
 pub use pn_counters::{CounterDelta, EntryError, OverflowError, PnCounters};
-pub use reference::message::{CallId, Failure, Input, Output, QueryEnd};
-pub use reference::state::State;
-pub use reference::strategy::{
-    Acknowledged, ClosedReads, Commit, Difference, EmptyRead, FlushedTotal, Fold, Isolation, Lock,
-    PublishFailure, Snapshot, Strategies, TotalSource,
-};
-pub use space::{
-    DataKey, Direction, Generation, MAX_AMOUNT, Place, Small, SmallAddress, SmallKey, Space, Text,
-    saturate,
-};
+#[doc(inline)]
+pub use process::Process;

@@ -8,24 +8,24 @@ use foldhash::fast::FixedState;
 
 /// Removes the leading slash of a key, if it has one. For the usual spellings, the result is the path.
 #[inline(always)]
-pub fn strip(key: &str) -> &str {
+pub(crate) fn strip(key: &str) -> &str {
     key.strip_prefix('/').unwrap_or(key)
 }
 
 /// Returns whether `text` is a path.
-pub fn is_normal(text: &str) -> bool {
+pub(crate) fn is_normal(text: &str) -> bool {
     let mut segments = text.as_bytes().split(|byte| *byte == b'/');
     text.is_empty() || segments.all(|segment| !matches!(segment, b"" | b"." | b".."))
 }
 
 /// Returns the path of a key in any spelling.
-pub fn of(key: &str) -> Cow<'_, str> {
+pub(crate) fn of(key: &str) -> Cow<'_, str> {
     respelled(key).map_or(strip(key).into(), Cow::Owned)
 }
 
 /// Returns the path of a key, unless [`strip`] returns it.
 #[cold]
-pub fn respelled(key: &str) -> Option<String> {
+pub(crate) fn respelled(key: &str) -> Option<String> {
     if is_normal(strip(key)) {
         return None;
     }
@@ -36,7 +36,7 @@ pub fn respelled(key: &str) -> Option<String> {
 
 /// Hashes a path. Unlike `Hash` for `str`, this appends no terminator.
 #[inline(always)]
-pub fn hash(hasher: &FixedState, path: &[u8]) -> u64 {
+pub(crate) fn hash(hasher: &FixedState, path: &[u8]) -> u64 {
     let mut hasher = hasher.build_hasher();
     hasher.write(path);
     hasher.finish()
@@ -44,7 +44,7 @@ pub fn hash(hasher: &FixedState, path: &[u8]) -> u64 {
 
 /// Compares two paths like `==`, but without calling `memcmp` for common lengths.
 #[inline(always)]
-pub fn is_same(one: &[u8], other: &[u8]) -> bool {
+pub(crate) fn is_same(one: &[u8], other: &[u8]) -> bool {
     #[inline(always)]
     fn ends_agree<const N: usize>(one: &[u8], other: &[u8]) -> bool {
         one.first_chunk::<N>() == other.first_chunk() && one.last_chunk::<N>() == other.last_chunk()
@@ -57,34 +57,6 @@ pub fn is_same(one: &[u8], other: &[u8]) -> bool {
         _ => {
             std::hint::cold_path();
             one == other
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use proptest::prelude::*;
-
-    use super::*;
-
-    #[test]
-    fn comparison_detects_any_byte_or_length_difference() {
-        let is_same = |one: &str, other: &str| is_same(one.as_bytes(), other.as_bytes());
-        for length in 0..40 {
-            let key = "a".repeat(length);
-            assert!(is_same(&key, &key) && !is_same(&key, &format!("{key}a")));
-            for at in 0..length {
-                let other = format!("{}b{}", &key[..at], &key[at + 1..]);
-                assert!(!is_same(&key, &other), "{other}");
-            }
-        }
-    }
-
-    proptest! {
-        #[test]
-        fn path_is_the_normal_form_without_its_slash(key in "[ké./]{0,8}") {
-            prop_assert_eq!(format!("/{}", of(&key)), norm(&key));
-            prop_assert_eq!(is_normal(&key), of(&key) == key);
         }
     }
 }

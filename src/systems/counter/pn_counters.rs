@@ -17,8 +17,9 @@ use foldhash::fast::FixedState;
 use hashbrown::HashMap;
 use key_map::{KeyId, KeyMap, Row};
 
+use crate::keys::saturate;
 use crate::transfer::Version;
-use crate::{Direction, Generation, saturate};
+use crate::{Direction, Generation};
 
 /// A map of generation-keyed PN-counters, which replicas change independently and then merge.
 ///

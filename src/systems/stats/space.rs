@@ -5,7 +5,7 @@ use std::fmt::{self, Debug};
 use std::hash::Hash;
 use std::sync::Arc;
 
-pub use concord_counter::Text;
+pub use concord_counter::keys::Text;
 use concord_merkle::driver::mixed;
 use concord_merkle::key::{below, escape, floor, norm};
 use concord_merkle::value::{Bytes, decode, encode};

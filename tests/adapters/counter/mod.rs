@@ -18,7 +18,6 @@ mod resuming;
 mod runs;
 mod shared;
 mod stopping;
-mod storage;
 mod storage_errors;
 mod traffic;
 mod transfer;

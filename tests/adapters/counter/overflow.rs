@@ -9,7 +9,7 @@ use std::path::Path;
 use concord_adapters::counter::{Node, Options, PostError, RequestError};
 use concord_adapters::{CallError, CounterTables, Database, Durability, Offline, SharedCounter};
 use concord_systems::counter::Direction::{self, Decr, Incr};
-use concord_systems::counter::trace::replay;
+use concord_systems::counter::replay::replay;
 use concord_systems::counter::transfer::{Entries, Version};
 use concord_systems::counter::{Generation, MAX_AMOUNT};
 use concord_systems::merkle::driver::Backend;

@@ -14,7 +14,7 @@ use concord_adapters::counter::{
 };
 use concord_adapters::integrity::{self, OnDamage};
 use concord_adapters::{Database, Durability, Offline, SharedCounter};
-use concord_systems::counter::{Direction, Generation, trace, transfer};
+use concord_systems::counter::{Direction, Generation, replay, transfer};
 use concord_systems::replay::Outcome;
 use concord_systems::stats::{Op, Returns};
 use tempfile::TempDir;
@@ -180,7 +180,7 @@ fn lost_ranges_accumulate_and_are_refused_until_a_peer_supplies_them() {
     a.shutdown().unwrap();
     b.shutdown().unwrap();
     SharedCounter::open(&store, "a", Offline, Durability::OnDemand).unwrap();
-    let replayed = trace::replay(BufReader::new(File::open(trace).unwrap())).unwrap();
+    let replayed = replay::replay(BufReader::new(File::open(trace).unwrap())).unwrap();
     assert!(matches!(replayed.outcome, Outcome::Conforms));
 }
 

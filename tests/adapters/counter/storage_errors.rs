@@ -7,7 +7,7 @@ use common::{seed, sized};
 use concord_adapters::{
     CounterTables, Database, Durability, Error, MerkleTables, Offline, SharedCounter,
 };
-use concord_systems::counter::trace;
+use concord_systems::counter::replay;
 use concord_systems::counter::transfer::Entries;
 use concord_systems::merkle::driver::Backend;
 use rand::{RngExt, SeedableRng};

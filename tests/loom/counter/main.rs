@@ -6,6 +6,8 @@
 #[path = "mod.rs"]
 mod counter;
 mod orders;
+#[path = "../../../src/systems/counter/path.rs"]
+mod path;
 
 use concord_counter::*;
 use loom_support::{explore, process, sync};

@@ -19,7 +19,7 @@ use common::proxy::Link;
 use common::served::{Node, until};
 use common::{seed, soak};
 use concord::history::{self, Eventual, History, Limits, Model, Operation};
-use concord::systems::counter::trace::replay;
+use concord::systems::counter::replay::replay;
 use concord::systems::replay::Outcome;
 use rand::seq::SliceRandom as _;
 use rand::{RngExt, SeedableRng};

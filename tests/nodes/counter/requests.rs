@@ -8,7 +8,7 @@ use std::process::Command;
 
 use common::served::{Node, scrape, until};
 use concord::adapters::{Durability, Offline, SharedCounter};
-use concord::systems::counter::trace::replay;
+use concord::systems::counter::replay::replay;
 use concord::systems::counter::transfer::Version;
 use concord::systems::counter::{Generation, MAX_AMOUNT};
 use concord::systems::replay::Outcome;

@@ -15,7 +15,7 @@ use common::resp::{Client, encode};
 use common::served::{Node, scrape, until};
 use concord::adapters::{Durability, Offline, SharedCounter};
 use concord::systems::counter::Generation;
-use concord::systems::counter::trace::replay;
+use concord::systems::counter::replay::replay;
 use concord::systems::counter::transfer::Version;
 use concord::systems::replay::Outcome;
 use serde_json::{Value, json};

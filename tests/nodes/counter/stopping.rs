@@ -12,7 +12,7 @@ use std::{iter, thread};
 
 use common::process::next_line;
 use concord::adapters::{Durability, Offline, SharedCounter};
-use concord::systems::counter::trace::replay;
+use concord::systems::counter::replay::replay;
 use concord::systems::replay::Outcome;
 
 const INCREMENT: &str = "{\"op\":\"increment\",\"args\":{\"key\":\"k\"}}\n";

@@ -1,7 +1,7 @@
 //! Black-box tests of the counter.
 
 mod cache;
-mod laws;
+mod keys;
 mod live;
 mod log;
 mod mesh;

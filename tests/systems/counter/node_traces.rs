@@ -2,7 +2,7 @@
 
 use std::io::Cursor;
 
-use concord_systems::counter::trace::replay;
+use concord_systems::counter::replay::replay;
 use concord_systems::replay::Outcome;
 
 const A: &str = "00000000000000000000000000000001";

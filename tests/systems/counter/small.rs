@@ -1,8 +1,9 @@
-//! The small ids and values with which models run the counter.
+//! The small ids and values with which models run the reference core.
 
 use std::sync::Arc;
 
-use concord_systems::counter::{Direction, Small, SmallAddress, SmallKey};
+use concord_systems::counter::Direction;
+use concord_systems::counter::replay::{Small, SmallAddress, SmallKey};
 use concord_systems::merkle::{Block, Disk, Entry};
 
 fn block(key: SmallKey, value: u64, height: u64, parents: Vec<SmallAddress>) -> Block<Small> {
@@ -66,32 +67,4 @@ fn disks_that_differ_in_one_part_have_different_hashes() {
         .blocks
         .insert(SmallAddress::of(&other), Arc::new(other));
     common::assert_distinct(&disks);
-}
-
-/// Saved counterexamples and traces contain these names.
-#[test]
-fn event_names_are_stable_and_keys_identify_their_node() {
-    use concord_systems::counter::{Generation, Space, Text};
-
-    assert_eq!(
-        [(0, 0), (2, 3)].map(|(life, nth)| Small::event(&life, nth)),
-        [0x80, 0xa3]
-    );
-    let mut expected = [7; 16];
-    expected[14..].copy_from_slice(&[6, 4]);
-    assert_eq!(
-        Text::<u32>::event(&Generation([7; 16]), 0x0103),
-        Generation(expected)
-    );
-    let key = SmallKey {
-        direction: Direction::Incr,
-        key: 0,
-        node: 1,
-        generation: 0,
-    };
-    assert_eq!([0, 1].map(|node| Small::is_of(&key, &node)), [false, true]);
-    assert!(!Text::<u32>::is_of(
-        &"/STATS/incr/k/b/00".into(),
-        &"a".into()
-    ));
 }

@@ -1,11 +1,12 @@
-//! Tests the core one input at a time, in cases that the models do not distinguish.
+//! Tests the reference core one input at a time, in cases that the models do not distinguish.
 
 use std::convert::Infallible;
 
 use common::assert_distinct;
-use concord_systems::counter::{
-    CallId, ClosedReads, Direction, EmptyRead, Failure, Input, Lock, Output, QueryEnd, Small,
-    SmallAddress, Space as _, State, Strategies, TotalSource,
+use concord_systems::counter::Direction;
+use concord_systems::counter::replay::{
+    CallId, ClosedReads, Failure, Input, Lock, Output, QueryEnd, Small, SmallAddress, State,
+    Strategies,
 };
 use concord_systems::merkle::Disk;
 use concord_systems::merkle::driver::drive;
@@ -33,18 +34,7 @@ fn increment(call: CallId) -> Input<Small> {
         call,
         direction: Direction::Incr,
         key: 0,
-        unreadable: false,
     }
-}
-
-#[test]
-fn live_value_equals_stored_value_if_every_increment_commits() {
-    let mut state = open(CORRECT);
-    step(&mut state, increment(0));
-    assert_eq!((state.live_value(&0), state.value(&0)), (Ok(1), Ok(1)));
-    // A later incarnation that reuses the generation has no total in memory, but still has the entry.
-    let state = State::open(0, 0, state.store().disk().clone(), CORRECT);
-    assert_eq!(state.live_value(&0), Ok(1));
 }
 
 #[test]
@@ -73,20 +63,6 @@ fn mutex_held_across_a_publication_is_handed_to_the_next_call() {
 }
 
 #[test]
-fn empty_read_error_variant_fails_only_for_absent_keys() {
-    let empty_read = EmptyRead::Error;
-    let mut state = open(Strategies {
-        empty_read,
-        ..CORRECT
-    });
-    step(&mut state, increment(0));
-    assert_eq!(
-        [0, 1].map(|key| state.value(&key)),
-        [Ok(1), Err(Failure::NotFound)]
-    );
-}
-
-#[test]
 fn interrupted_query_fails_unless_reads_are_truncated() {
     for (closed_reads, result) in [
         (ClosedReads::Refused, Err(Failure::Closed)),
@@ -104,18 +80,4 @@ fn interrupted_query_fails_unless_reads_are_truncated() {
             [Output::Returned { call, result }]
         );
     }
-}
-
-#[test]
-fn events_are_numbered_from_zero() {
-    let total = TotalSource::Events;
-    let mut state = open(Strategies { total, ..CORRECT });
-    for call in [0, 1] {
-        step(&mut state, increment(call));
-    }
-    let keys = state.store().disk().entries.keys();
-    assert_eq!(
-        Vec::from_iter(keys.map(|key| key.generation)),
-        [0, 1].map(|nth| Small::event(&0, nth))
-    );
 }

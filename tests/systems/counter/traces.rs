@@ -4,8 +4,14 @@
 use std::io::Cursor;
 
 use common::notation;
-use concord_systems::counter::trace::{replay, replay_against};
+use concord_systems::counter::replay::{replay, replay_against};
 use concord_systems::replay::{Missing, Outcome, Reference, Replayed};
+use proptest::prelude::*;
+
+// Shared with a bench, and included by path so that these tests do not build `concord-models`.
+#[path = "../../../models/definitions/counter/workload.rs"]
+#[allow(unreachable_pub, reason = "it is a module of a library")]
+mod workload;
 
 const SAMPLE: &str = include_str!("../../counter/traces/counter-sample.jsonl");
 
@@ -72,6 +78,17 @@ fn the_sample_conforms() {
     let replayed = run(SAMPLE);
     assert_eq!(replayed.outcome, Outcome::Conforms);
     assert_eq!(replayed.steps, 23);
+}
+
+proptest! {
+    #![proptest_config(common::cases(64))]
+
+    #[test]
+    fn generated_trace_conforms(seed: u64, steps in 1usize..200) {
+        let trace = workload::trace(seed, 3, 4, steps);
+        let replayed = replay(Cursor::new(&trace)).expect("memory can be read");
+        prop_assert_eq!(replayed.outcome, Outcome::Conforms, "{}", trace);
+    }
 }
 
 #[test]

@@ -233,7 +233,7 @@ fn unreadable_parent_is_a_hole_unless_it_stays_reserved() {
 
 #[test]
 fn interner_numbers_blocks_by_content() {
-    use concord_systems::counter::Text;
+    use concord_systems::counter::keys::Text;
 
     let mut interner = Interner::<Text<u32>>::new();
     let numbers = [7, 8, 7].map(|height| {

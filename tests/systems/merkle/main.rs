@@ -10,7 +10,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use common::cases;
-use concord_systems::counter::{Direction, Small, SmallAddress, SmallKey};
+use concord_systems::counter::Direction;
+use concord_systems::counter::replay::{Small, SmallAddress, SmallKey};
 use concord_systems::machine::Machine as _;
 use concord_systems::merkle::{Block, Disk, Fetched, Input, Output, Store};
 use proptest::prelude::*;

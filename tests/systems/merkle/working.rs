@@ -5,7 +5,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use common::cases;
-use concord_systems::counter::{Small, SmallAddress};
+use concord_systems::counter::replay::{Small, SmallAddress};
 use concord_systems::machine::Machine as _;
 use concord_systems::merkle::{Disk, Fetched, Input, Lookups, Output, Records, Store};
 use proptest::prelude::*;

@@ -4,16 +4,17 @@ use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
+use concord_systems::counter::keys;
 use concord_systems::counter::transfer::{
     self, Cache, Capacity, Config, Defect, Entries, Memtable, Message, Origin, Published, Record,
     Replay, Replica, Sweep, Version,
 };
-use concord_systems::counter::{DataKey, Direction, Space as _};
+use concord_systems::counter::{DataKey, Direction};
 use concord_systems::map::SortedMap;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::Value;
 
-use super::host::{Ids, generation, summary};
+use super::host::{generation, summary};
 use crate::checker::Checkable;
 use crate::comparisons::comparison;
 use crate::lockstep::{Comparison, Pair, SeededBug, compare};
@@ -117,7 +118,7 @@ fn counter(index: usize) -> (Direction, DataKey) {
 
 fn store_key(index: usize, node: &str) -> Arc<str> {
     let (direction, key) = counter(index);
-    Ids::full(direction, &key, &node.into(), &generation(1))
+    keys::full(direction, &key, node, &generation(1)).into()
 }
 
 impl Node {

@@ -6,7 +6,7 @@ use concord_systems::counter::transfer::{
     Cache, Capacity, Config, Defect, Entries, Incarnation, KeyRange, Record, Replica, Summary,
     Ticket, Update, Version,
 };
-use concord_systems::counter::{DataKey, Direction, Generation, Text};
+use concord_systems::counter::{DataKey, Direction, Generation};
 use concord_systems::map::FlatSet;
 use concord_systems::map::SortedMap;
 use serde::Serialize;
@@ -14,8 +14,6 @@ use serde::Serialize;
 use super::damage::FLIPPED_BIT;
 use super::{DriverBug, Transfer};
 use crate::predicates::MAX_REPLICAS;
-
-pub(super) type Ids = Text<u64>;
 
 pub(super) const NAMES: [&str; MAX_REPLICAS] = ["a", "b", "c", "d", "e"];
 

@@ -1,6 +1,6 @@
 //! Explains counter violations. The state records only a flag, so the values are recomputed from the counterexample.
 
-use concord_systems::counter::{Small, SmallAddress, SmallKey, State};
+use concord_systems::counter::replay::{Small, SmallAddress, SmallKey, State};
 use concord_systems::merkle::Block;
 
 use crate::cluster::{Action, letter};

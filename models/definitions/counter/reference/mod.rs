@@ -1,4 +1,4 @@
-//! Models that show upstream's open defects on the reference core, `counter::State`, which nodes do not run: clusters
+//! Models that show upstream's open defects on the reference core, `counter::replay::State`, which nodes do not run: clusters
 //! of replicas, and reads within one process.
 
 mod causes;
@@ -8,7 +8,7 @@ mod protocol;
 pub mod reads;
 mod variants;
 
-use concord_systems::counter::Strategies;
+use concord_systems::counter::replay::Strategies;
 
 use crate::checker::{Checkable, claims};
 use crate::cluster::{ClientProgram, ClusterBounds, Publications};

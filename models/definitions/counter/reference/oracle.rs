@@ -1,6 +1,7 @@
 //! The oracle for reads: recomputes sums from the entries, independently of the counter's own queries.
 
-use concord_systems::counter::{Direction, Small};
+use concord_systems::counter::Direction;
+use concord_systems::counter::replay::Small;
 use concord_systems::merkle::Disk;
 
 /// Returns the sum of a counter's increments or decrements.

@@ -1,6 +1,7 @@
 //! The properties of a cluster of counters.
 
-use concord_systems::counter::{Direction, Small, SmallAddress, State};
+use concord_systems::counter::Direction;
+use concord_systems::counter::replay::{Small, SmallAddress, State};
 use concord_systems::merkle::Disk;
 
 use crate::assumptions::no_cut_link;

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use concord_systems::counter::{
-    CallId, Direction, Failure, Input, Output, QueryEnd, Small, SmallAddress, SmallKey, State,
-    Strategies,
+use concord_systems::counter::Direction;
+use concord_systems::counter::replay::{
+    CallId, Failure, Input, Output, QueryEnd, Small, SmallAddress, SmallKey, State, Strategies,
 };
 use concord_systems::machine::Machine as _;
 use concord_systems::map::FlatSet;
@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::cluster::{Cause, Effect, Event, Faults, Protocol, Seen, call_of, changing};
-use crate::merkle::{count_text, fallen_entries};
+use crate::merkle::fallen_entries;
 use crate::predicates::writes;
 use crate::readable;
 use crate::violation::joined;
@@ -156,7 +156,6 @@ impl Protocol for Counter {
                         call: token,
                         direction,
                         key,
-                        unreadable: false,
                     }
                 }
                 Call::Forge(key, value) => Input::RawPut {
@@ -352,7 +351,7 @@ impl Protocol for Counter {
         let reads = KEYS.iter().filter_map(|key| {
             let mut entries = machine.store().disk().entries.keys();
             let is_used = *key == KEYS[0] || entries.any(|entry| entry.key == *key);
-            is_used.then(|| format!("k{key}={}", count_text(machine.value(key))))
+            is_used.then(|| format!("k{key}={}", machine.value(key)))
         });
         Some(joined(reads, " "))
     }

@@ -4,9 +4,9 @@
 use std::convert::Infallible;
 use std::sync::Arc;
 
-use concord_systems::counter::{
-    DataKey, Direction, Failure, Generation, Input, Output, QueryEnd, State, Strategies, Text,
-};
+use concord_systems::counter::keys::Text;
+use concord_systems::counter::replay::{Failure, Input, Output, QueryEnd, State, Strategies};
+use concord_systems::counter::{DataKey, Direction, Generation};
 use concord_systems::merkle::Disk;
 use concord_systems::merkle::driver::drive;
 use serde::{Deserialize, Serialize};
@@ -126,7 +126,6 @@ impl Reads {
             call: CALL + 1,
             direction,
             key: Self::key(key),
-            unreadable: false,
         };
         let returned = Self::drive(Arc::make_mut(&mut process.machine), bump);
         process.bumps -= 1;

@@ -1,6 +1,6 @@
 //! The open defects of upstream's counter, as variants. Each removes a remedy, or allows another fault.
 
-use concord_systems::counter::{Lock, PublishFailure, Strategies};
+use concord_systems::counter::replay::{Lock, PublishFailure, Strategies};
 use concord_systems::merkle::{FirstFetch, Interruption, LocalWrite, Unreadable, WalkRoot};
 
 use crate::cluster::{ClientProgram, Faults};

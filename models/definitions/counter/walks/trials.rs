@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use concord_systems::counter::keys::saturate;
 use concord_systems::counter::process::{self, Cursor, Flush, Incoming};
 use concord_systems::counter::transfer::{Incarnation, Message, Origin, Version};
-use concord_systems::counter::{DataKey, Direction, saturate};
+use concord_systems::counter::{DataKey, Direction};
 
 use super::deployment::path;
 use super::node::{Node, delta};

@@ -318,7 +318,7 @@ fn stored_since(start: &[u8], entries: &Entries) -> Option<u128> {
 
 #[cfg(test)]
 mod tests {
-    use concord_systems::counter::trace::replay;
+    use concord_systems::counter::replay::replay;
     use concord_systems::counter::transfer::Version;
     use concord_systems::replay::Outcome;
 

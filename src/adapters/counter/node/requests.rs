@@ -3,8 +3,9 @@
 use std::io;
 use std::sync::{Arc, MutexGuard};
 
+use concord_systems::counter::keys::saturate;
 use concord_systems::counter::process::{self, Cursor, Page, Staging, Sum};
-use concord_systems::counter::{DataKey, Direction, MAX_AMOUNT, saturate};
+use concord_systems::counter::{DataKey, Direction, MAX_AMOUNT};
 use concord_systems::stats::{Op, Returns};
 use serde_json::{Value, json};
 use thiserror::Error;

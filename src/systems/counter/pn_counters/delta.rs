@@ -7,8 +7,8 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use smol_str::SmolStr;
 
+use crate::keys::{parse_prefix, prefix_of, push_prefix, push_writer};
 use crate::path::is_normal;
-use crate::space::{parse_prefix, prefix_of, push_prefix, push_writer};
 use crate::transfer::{Entries, Version};
 use crate::{Direction, Generation};
 

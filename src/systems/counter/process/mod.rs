@@ -33,9 +33,10 @@ pub use store::{Action, Append, Fold, Store};
 
 // Loom compiles this module beside its own copy of the shell.
 use super::shell::{Counted, Live};
+use crate::keys::saturate;
 use crate::sync::Arc;
 use crate::transfer::{Cache, Config, Entries, Record, Replica, Summary, Table, Ticket, Version};
-use crate::{DataKey, Direction, saturate};
+use crate::{DataKey, Direction};
 
 /// One of the two sums of a counter.
 pub type Sum = (Direction, DataKey);

@@ -4,8 +4,9 @@ use crossbeam_utils::CachePadded;
 
 use super::counts::{Counts, Owner};
 use super::single::{Arena, Node, Single, Singles};
+use crate::keys::saturate;
 use crate::sync::{Arc, OnceLock, SeqCstU64, SmallMutex, fence, lock_small};
-use crate::{DataKey, Direction, saturate};
+use crate::{DataKey, Direction};
 
 /// The maximum number of per-handle slots for a counter's increments or decrements. Further handles share them.
 const STRIPES: u64 = 16;

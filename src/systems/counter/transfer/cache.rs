@@ -28,8 +28,8 @@ use super::slot::Slot;
 use super::slots::{SLOT_BYTES, Slots};
 use super::summary::Summary;
 use super::table::Table;
-use crate::space::{place, prefix_of, push_prefix, split_prefix};
-use crate::{DataKey, Direction, Place, path};
+use crate::keys::{Place, place, prefix_of, push_prefix, split_prefix};
+use crate::{DataKey, Direction, path};
 
 const DIRECTIONS: [Direction; 2] = [Direction::Incr, Direction::Decr];
 

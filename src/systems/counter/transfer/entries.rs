@@ -6,7 +6,7 @@ use std::fmt;
 use concord_base::provable;
 use serde::Serialize;
 
-use crate::space::{counter_of, prefix_of};
+use crate::keys::{counter_of, prefix_of};
 use crate::{DataKey, Direction};
 
 provable!(

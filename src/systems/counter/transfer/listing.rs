@@ -4,7 +4,7 @@ use std::ops::ControlFlow;
 
 use super::table::Table;
 use crate::Direction;
-use crate::space::{prefix_of, push_prefix};
+use crate::keys::{prefix_of, push_prefix};
 
 /// The total length of the keys at which a page is full, in bytes.
 pub(super) const MAX_BYTES: usize = 1 << 16;

@@ -7,7 +7,7 @@ use prost::encoding::decode_varint;
 
 use super::entries::{Entries, Version, sorted};
 use crate::Direction;
-use crate::space::push_prefix;
+use crate::keys::push_prefix;
 
 /// A key and a version, where the key is a counter's path and the entry belongs to the last [`WRITER`].
 const INCR: u8 = 0;

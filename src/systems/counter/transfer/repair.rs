@@ -8,7 +8,8 @@ use serde::Serialize;
 use super::defect::Defect;
 use super::faulty;
 use super::replica::Replica;
-use crate::{DataKey, Direction, Space as _, Text};
+use crate::keys;
+use crate::{DataKey, Direction};
 
 /// The keys strictly between two keys. `None` is no bound, so the default range has all keys.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize)]
@@ -79,7 +80,7 @@ impl Replica {
             return false;
         }
         let is_lost = |direction| {
-            let prefix = Text::<u32>::view(direction, key);
+            let prefix = keys::prefix(direction, key);
             let mut ranges = self.lost.iter();
             ranges.any(|range| range.overlaps(prefix.as_bytes()))
         };

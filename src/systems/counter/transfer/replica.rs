@@ -22,8 +22,8 @@ use super::repair::KeyRange;
 use super::sender::{Context, Sender, Suspension};
 use super::summary::Summary;
 use super::table::{self, Table};
-use crate::space::{place, push_writer};
-use crate::{DataKey, Direction, Generation, Place, Space, Text, saturate};
+use crate::keys::{self, Place, place, push_writer, saturate};
+use crate::{DataKey, Direction, Generation};
 
 /// Identifies one run of a peer's process. Unlike its generation, it is new after every start.
 pub type Incarnation = u64;
@@ -237,7 +237,7 @@ impl Replica {
         direction: Direction,
         key: &DataKey,
     ) -> Result<u128, T::Error> {
-        let prefix = Text::<u32>::view(direction, key);
+        let prefix = keys::prefix(direction, key);
         let mut sum = 0;
         table.scan(&prefix, &mut |full, version| {
             match place(&prefix, full) {
@@ -267,7 +267,7 @@ impl Replica {
             node, generation, ..
         } = &self.config;
         // Each key ends with the node and its generation, so no other process writes it.
-        let full = |(direction, key): &_| Text::<u32>::full(*direction, key, node, generation);
+        let full = |(direction, key): &_| keys::full(*direction, key, node, generation).into();
         let keys: Vec<Arc<str>> = increases.iter().map(|(counter, _)| full(counter)).collect();
         // A resumed generation must continue its stored totals, so each is read before its first commit.
         if self.config.is_resumed {

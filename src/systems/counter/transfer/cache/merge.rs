@@ -12,7 +12,7 @@ use super::super::record::Record;
 use super::super::replica::{Merged, Origin, Replica};
 use super::super::table::Table;
 use super::{Cache, Writer};
-use crate::space::{PATH_OFFSET, prefix_of, split_prefix};
+use crate::keys::{PATH_OFFSET, prefix_of, split_prefix};
 use crate::{Direction, path};
 
 /// The parsed store keys of some entries. They apply only to the cache that has returned them.

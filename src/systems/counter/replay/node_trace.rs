@@ -6,7 +6,6 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, Seek};
-use std::sync::Arc;
 
 use concord_base::map::from_insertions;
 use concord_merkle::trace::{read_node, read_nodes};
@@ -14,9 +13,9 @@ use concord_merkle::value::{Bytes, decode};
 use concord_trace::{Answer, Args, Flaw, Interpreter, Replayed, Vocabulary};
 use serde_json::{Value, json};
 
-use super::{Ids, generation};
-use crate::space::{counter_of, place};
-use crate::{DataKey, Direction, Generation, MAX_AMOUNT, Place, Space as _, saturate};
+use super::generation;
+use crate::keys::{self, Place, counter_of, place, saturate};
+use crate::{DataKey, Direction, Generation, MAX_AMOUNT};
 
 pub(super) fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
     concord_trace::replay(source, |words: &TraceConfig| {
@@ -63,7 +62,7 @@ enum Op {
 
 /// A store entry as a trace records it: either found at start-up, or merged from a peer.
 struct TracedEntry {
-    key: Arc<str>,
+    key: String,
     value: Bytes,
     priority: u64,
 }
@@ -132,27 +131,27 @@ struct Replay {
 }
 
 struct Node {
-    name: Arc<str>,
+    name: String,
     running: Option<Incarnation>,
     left: ExpectedDisk,
 }
 
 /// The replayed state of one run of a node, from its start to its stop.
 struct Incarnation {
-    node: Arc<str>,
+    node: String,
     generation: Generation,
     /// Whether a count is durable once its request returns.
     durable: bool,
     /// The entries that were found at the start or merged since.
     entries: Entries,
     /// The totals of the sub-counters that this run has committed. They supersede those in `entries`.
-    committed: BTreeMap<Arc<str>, u64>,
+    committed: BTreeMap<String, u64>,
     /// The totals that have grown since the last commit.
-    uncommitted: BTreeMap<Arc<str>, u64>,
+    uncommitted: BTreeMap<String, u64>,
 }
 
 /// The priority and the value of each store key. Of two such pairs, a merge keeps the greater one (CTR-16).
-type Entries = BTreeMap<Arc<str>, (u64, Bytes)>;
+type Entries = BTreeMap<String, (u64, Bytes)>;
 
 /// The constraints that a stopped node's disk must satisfy at its next start.
 #[derive(Default)]
@@ -160,7 +159,7 @@ struct ExpectedDisk {
     /// The entries that the last incarnation found or merged.
     entries: Entries,
     /// The minimum and maximum total of each sub-counter that the last incarnation wrote.
-    own: BTreeMap<Arc<str>, (u64, u64)>,
+    own: BTreeMap<String, (u64, u64)>,
     generation: Option<Generation>,
 }
 
@@ -261,7 +260,7 @@ impl Node {
             .chain(incarnation.uncommitted.keys());
         let own = counted.map(|full| {
             let bounds = (incarnation.durable_total(full), incarnation.total(full));
-            (Arc::clone(full), bounds)
+            (full.clone(), bounds)
         });
         self.left = ExpectedDisk {
             own: from_insertions(own),
@@ -274,8 +273,8 @@ impl Node {
 impl ExpectedDisk {
     /// Checks that the entries `found` at a restart neither lose durable counts nor invent any. The error is the trace
     /// error code.
-    fn check(&self, node: &Arc<str>, found: &[TracedEntry]) -> Result<(), &'static str> {
-        let found: BTreeMap<&Arc<str>, &TracedEntry> =
+    fn check(&self, node: &str, found: &[TracedEntry]) -> Result<(), &'static str> {
+        let found: BTreeMap<&String, &TracedEntry> =
             from_insertions(found.iter().map(|entry| (&entry.key, entry)));
         for (key, (least, _)) in &self.own {
             let total = found.get(key).map_or(0, |entry| decode(&entry.value));
@@ -303,27 +302,22 @@ impl ExpectedDisk {
     }
 
     /// Returns whether the store key `full` belongs to the generation of the node's last run.
-    fn wrote(&self, node: &Arc<str>, full: &str) -> bool {
+    fn wrote(&self, node: &str, full: &str) -> bool {
         let (Some(generation), Some((direction, key))) = (self.generation, counter_of(full)) else {
             return false;
         };
-        let own = Ids::full(direction, &key, node, &generation);
-        own.as_ref() == full
+        let own = keys::full(direction, &key, node, &generation);
+        own == full
     }
 }
 
 impl Incarnation {
-    fn new(
-        node: &Arc<str>,
-        generation: Generation,
-        durable: bool,
-        found: Vec<TracedEntry>,
-    ) -> Self {
+    fn new(node: &str, generation: Generation, durable: bool, found: Vec<TracedEntry>) -> Self {
         let entries = found
             .into_iter()
             .map(|entry| (entry.key, (entry.priority, entry.value)));
         Self {
-            node: Arc::clone(node),
+            node: node.to_owned(),
             generation,
             durable,
             entries: from_insertions(entries),
@@ -345,7 +339,7 @@ impl Incarnation {
     }
 
     fn count(&mut self, direction: Direction, key: &DataKey, amount: u64) {
-        let own = Ids::full(direction, key, &self.node, &self.generation);
+        let own = keys::full(direction, key, &self.node, &self.generation);
         let before = self.total(&own);
         let total = before.saturating_add(amount);
         if total > before {
@@ -377,11 +371,11 @@ impl Incarnation {
     }
 
     fn sum(&self, direction: Direction, key: &DataKey) -> u128 {
-        let prefix = Ids::view(direction, key);
-        let own = Ids::full(direction, key, &self.node, &self.generation);
-        let from_prefix = self.entries.range(Arc::clone(&prefix)..);
+        let prefix = keys::prefix(direction, key);
+        let own = keys::full(direction, key, &self.node, &self.generation);
+        let from_prefix = self.entries.range(prefix.clone()..);
         let others = from_prefix
-            .take_while(|(full, _)| full.starts_with(&*prefix))
+            .take_while(|(full, _)| full.starts_with(&prefix))
             .filter(|(full, _)| **full != own && place(&prefix, full) == Place::Own)
             .map(|(_, (_, value))| decode(value));
         others.chain([self.total(&own)]).map(u128::from).sum()

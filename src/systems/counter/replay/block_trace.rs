@@ -1,8 +1,7 @@
-//! Replays counter traces (spec section 11).
-
-mod node;
+//! Replays traces that name blocks on the reference core (spec section 11).
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::io::{self, BufRead, Seek};
 use std::sync::Arc;
 
@@ -16,13 +15,12 @@ use concord_merkle::{
 use concord_trace::{Answer, Args, Flaw, Interpreter, Reference, References, Replayed, Vocabulary};
 use serde_json::{Value, json};
 
-use super::{
-    DataKey, Direction, Failure, Generation, Input, Isolation, Output, PublishFailure, State,
-    Strategies, Text,
-};
+use super::{Failure, Input, Isolation, Output, PublishFailure, State, Strategies, generation};
+use crate::keys::Text;
+use crate::{DataKey, Direction, Generation};
 
 /// The identifier types of a replay: text keys, and blocks numbered in order of first appearance.
-pub type Ids = Text<u32>;
+type Ids = Text<u32>;
 
 /// The behaviour of the nodes of a replay.
 #[derive(Clone, Copy, Debug)]
@@ -61,53 +59,20 @@ const REFERENCES: References<Settings> = References {
     ],
 };
 
-/// Replays a trace on the correct implementation.
-///
-/// # Errors
-/// If reading `source` fails.
-pub fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
-    replay_against(source, Reference::Correct)
-}
-
-/// Replays a trace with in-memory disks. A trace of the profile `node` has only the correct reference.
-///
-/// # Errors
-/// If reading `source` fails.
-pub fn replay_against(
-    mut source: impl BufRead + Seek,
-    reference: Reference,
-) -> io::Result<Replayed> {
-    if concord_trace::configured(&mut source, "profile")? == Some("node".into()) {
-        return node::replay(source);
-    }
-    REFERENCES.replay(source, reference, |words, settings| {
-        Replay::new(words, settings, |_| Ok(Memory::<Disk<Ids>>::default()))
-    })
-}
-
-/// Replays a trace on the disks that `disk` creates, one for each node. A divergence names no defects.
-///
-/// # Errors
-/// If reading `source` fails.
-pub fn replay_on<B: Backend<Disk<Ids>, Write<Ids>>>(
-    source: impl BufRead + Seek,
-    reference: Reference,
-    disk: impl FnMut(&str) -> Result<B, B::Error>,
-) -> io::Result<Replayed> {
-    let settings = REFERENCES.settings(reference);
-    concord_trace::replay(source, |words| Replay::new(words, settings, disk))
+pub(super) fn replay(source: impl BufRead + Seek, reference: Reference) -> io::Result<Replayed> {
+    REFERENCES.replay(source, reference, Replay::new)
 }
 
 /// The parser state of a trace: its node names, and the block names seen so far.
 #[derive(Debug)]
-pub struct Words {
+struct Words {
     nodes: Vec<String>,
     blocks: BTreeMap<String, usize>,
 }
 
 /// One step of a trace.
 #[derive(Debug)]
-pub struct Step {
+struct Step {
     node: usize,
     op: Op,
 }
@@ -209,14 +174,6 @@ impl Vocabulary for Words {
     }
 }
 
-fn generation(args: &Args<'_>) -> Result<Generation, Flaw> {
-    let text = args.string("generation")?;
-    Generation::parse(text).ok_or_else(|| {
-        let wanted = "32 lower-case hex digits";
-        args.flaw("generation", format!("\"{text}\", expected {wanted}"))
-    })
-}
-
 impl Words {
     fn bump(&mut self, direction: Direction, args: &Args<'_>) -> Result<Op, Flaw> {
         let key = DataKey::new(args.string("key")?);
@@ -276,9 +233,9 @@ impl Words {
 
 /// The state of a replay on the reference implementation.
 #[derive(Debug)]
-struct Replay<B> {
+struct Replay {
     settings: Settings,
-    nodes: Vec<Replica<State<Ids>, B>>,
+    nodes: Vec<Replica<State<Ids>, Memory<Disk<Ids>>>>,
     blocks: Interner<Ids>,
     /// The address of each named block, by the name's index; absent until a step stores that block.
     addresses: BTreeMap<usize, u32>,
@@ -286,7 +243,7 @@ struct Replay<B> {
     names: Vec<String>,
 }
 
-impl<B: Backend<Disk<Ids>, Write<Ids>>> Interpreter for Replay<B> {
+impl Interpreter for Replay {
     type Vocabulary = Words;
 
     fn perform(&mut self, Step { node, op }: Step) -> Result<Answer, Flaw> {
@@ -300,7 +257,6 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Interpreter for Replay<B> {
                     call: 0,
                     direction,
                     key,
-                    unreadable: false,
                 };
                 self.call(node, input, Some(&put))
             }
@@ -347,15 +303,11 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Interpreter for Replay<B> {
     }
 }
 
-impl<B: Backend<Disk<Ids>, Write<Ids>>> Replay<B> {
-    fn new(
-        words: &Words,
-        settings: Settings,
-        disk: impl FnMut(&str) -> Result<B, B::Error>,
-    ) -> Result<Self, Flaw> {
+impl Replay {
+    fn new(words: &Words, settings: Settings) -> Result<Self, Flaw> {
         Ok(Self {
             settings,
-            nodes: Replica::all(&words.nodes, disk)?,
+            nodes: Replica::all(&words.nodes, |_| Ok::<_, Infallible>(Memory::default()))?,
             blocks: Interner::new(),
             addresses: BTreeMap::new(),
             names: Vec::new(),
@@ -527,11 +479,9 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Replay<B> {
 /// Returns the trace error code of a failure.
 fn code(failure: Failure) -> &'static str {
     match failure {
-        // Traces replay on the reference, which commits each bump.
-        Failure::WriteFailed | Failure::FlushFailed => "write_failed",
+        Failure::WriteFailed => "write_failed",
         Failure::PublishFailed => "publish_failed",
         Failure::QueryFailed => "query_failed",
         Failure::Closed => "not_running",
-        Failure::NotFound => "not_found",
     }
 }

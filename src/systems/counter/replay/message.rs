@@ -4,7 +4,8 @@ use concord_merkle as merkle;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::{Direction, Space};
+use super::Space;
+use crate::Direction;
 
 /// The id of a call in progress. The caller chooses it, unique until the replica restarts.
 pub type CallId = u32;
@@ -13,29 +14,13 @@ pub type CallId = u32;
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub enum Input<S: Space> {
-    /// A caller increments or decrements a counter by one (CTR-8). With grouped commits it is counted in memory, and
-    /// [`crate::Acknowledged`] determines when the call returns.
+    /// A caller increments or decrements a counter by one (CTR-8).
     Bump {
         call: CallId,
         /// Whether to increment or decrement.
         direction: Direction,
         key: S::DataKey,
-        /// Whether reading this generation's stored total fails during this call. Used only by
-        /// [`crate::TotalSource::ReadBack`].
-        unreadable: bool,
     },
-    /// A caller that keeps the counts itself reports this generation's total of a counter. Ignored after closing, or if
-    /// it is not ahead of the known total, since reports may arrive late. For grouped commits only.
-    Count {
-        /// Whether the total counts increments or decrements.
-        direction: Direction,
-        key: S::DataKey,
-        /// This generation's total, modulo 2^64 (CTR-7). It is ahead if it exceeds the known total by at most 2^63 - 1.
-        total: u64,
-    },
-    /// A caller asks to make all counts so far durable. The call returns once they are, whichever flush wrote them.
-    /// Flushes that wait for the mutex together are coalesced.
-    Flush { call: CallId },
     /// A caller writes an arbitrary value under an arbitrary store key, as a foreign writer could (C-12).
     RawPut {
         call: CallId,
@@ -59,8 +44,7 @@ pub enum Input<S: Space> {
     },
     /// An input that is forwarded to the underlying Merkle-CRDT store.
     Store(merkle::Input<S>),
-    /// The replica shuts down gracefully (CTR-15). A flush in progress continues. Counts that it does not cover are
-    /// never written, and their calls fail; flush first to keep them.
+    /// The replica shuts down gracefully (CTR-15).
     Close,
 }
 
@@ -84,9 +68,9 @@ pub enum Output<S: Space> {
     Store(merkle::Output<S>),
     /// A request to announce a block to the peers, and to answer with [`Input::Published`].
     Publish {
-        /// The call that waits for the announcement; for a flush, the call that requested the flush.
+        /// The call that waits for the announcement.
         call: CallId,
-        /// The block to announce; for a flush, the last one, which descends from the others.
+        /// The block to announce.
         block: S::Address,
     },
     /// A request to run a read's store query now, and to answer with [`Input::Queried`].
@@ -136,18 +120,10 @@ pub enum Failure {
     /// The block could not be announced (CTR-17 step 6).
     #[error("applied here but not announced; peers learn of it by re-announcement, do not repeat")]
     PublishFailed,
-    /// A block of the flush that this call waited for could not be stored (CTR-17 step 2).
-    #[error(
-        "counted but not stored: a block of the flush could not be stored; the count is kept and the next flush writes it, do not repeat"
-    )]
-    FlushFailed,
     /// The query of a read failed.
     #[error("the store could not be queried; nothing was changed")]
     QueryFailed,
     /// The store was closed before the call was done.
     #[error("the store is closed; nothing was applied")]
     Closed,
-    /// The counter that was read has no entries. Occurs only with [`crate::EmptyRead::Error`].
-    #[error("the key has no entries; nothing was changed")]
-    NotFound,
 }

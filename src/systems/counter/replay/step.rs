@@ -5,9 +5,9 @@ use concord_merkle as merkle;
 
 use super::faulty;
 use super::message::{CallId, Failure, Input, Output, QueryEnd};
+use super::space::Space;
 use super::state::{Pending, Publication, Read, State, Writer};
-use super::strategy::{ClosedReads, Commit, PublishFailure, Snapshot, TotalSource};
-use crate::{Direction, Space};
+use super::strategy::{ClosedReads, PublishFailure, Snapshot};
 
 impl<S: Space> Machine for State<S> {
     type Input = Input<S>;
@@ -19,25 +19,14 @@ impl<S: Space> Machine for State<S> {
                 call,
                 direction,
                 key,
-                unreadable,
             } => {
-                if let Commit::Grouped(acknowledged) = self.strategies.commit {
-                    return self.count_bump(call, (direction, key), acknowledged, outputs);
-                }
                 let write = Pending::Bump {
                     direction,
                     key,
-                    unreadable,
                     total: 0,
                 };
                 self.enqueue(Writer { call, write }, outputs);
             }
-            Input::Count {
-                direction,
-                key,
-                total,
-            } => self.count((direction, key), total),
-            Input::Flush { call } => self.flush(call, outputs),
             Input::RawPut { call, key, value } => {
                 let write = Pending::Raw { key, value };
                 self.enqueue(Writer { call, write }, outputs);
@@ -55,10 +44,7 @@ impl<S: Space> Machine for State<S> {
             Input::Close => {
                 self.closed = true;
                 for writer in std::mem::take(&mut self.waiting) {
-                    writer.write.end(writer.call, Err(Failure::Closed), outputs);
-                }
-                for call in std::mem::take(&mut self.callers) {
-                    outputs.push(returned(call, Err(Failure::Closed)));
+                    outputs.push(returned(writer.call, Err(Failure::Closed)));
                 }
             }
         }
@@ -70,7 +56,7 @@ pub(super) fn returned<S: Space>(call: CallId, result: Result<Option<u64>, Failu
 }
 
 impl<S: Space> State<S> {
-    pub(super) fn enqueue(&mut self, writer: Writer<S>, outputs: &mut Vec<Output<S>>) {
+    fn enqueue(&mut self, writer: Writer<S>, outputs: &mut Vec<Output<S>>) {
         if self.closed {
             return outputs.push(returned(writer.call, Err(Failure::Closed)));
         }
@@ -94,43 +80,17 @@ impl<S: Space> State<S> {
             Pending::Bump {
                 direction,
                 key,
-                unreadable,
                 total,
             } => {
-                let full = self.own_key(*direction, key);
-                let base = match self.strategies.total {
-                    TotalSource::Remembered | TotalSource::Seeded => self.total(*direction, key),
-                    _ => faulty::base(self, (*direction, key), *unreadable),
-                };
-                *total = base.wrapping_add(1);
-                self.events += 1;
-                match self.strategies.total {
-                    TotalSource::Folded(fold) => {
-                        faulty::fold(self, fold, (*direction, key), full, total)
-                    }
-                    _ => merkle::Input::Put {
-                        key: full,
-                        value: S::encode(*total),
-                    },
+                *total = self.total(*direction, key).wrapping_add(1);
+                merkle::Input::Put {
+                    key: S::full(*direction, key, &self.node, &self.generation),
+                    value: S::encode(*total),
                 }
             }
-            Pending::Flush(flush) => match self.begin(flush) {
-                Some(writes) => merkle::Input::PutAll(writes),
-                None => {
-                    writer.write.end(writer.call, Ok(None), outputs);
-                    return self.grant(outputs);
-                }
-            },
         };
         self.holder = Some(writer);
         self.store_step(input, outputs);
-    }
-
-    pub(crate) fn own_key(&self, direction: Direction, key: &S::DataKey) -> S::Key {
-        if self.strategies.total == TotalSource::Events {
-            return faulty::event_key(self, direction, key);
-        }
-        S::full(direction, key, &self.node, &self.generation)
     }
 
     /// Steps the store with an input, and handles its outputs.
@@ -150,16 +110,10 @@ impl<S: Space> State<S> {
         let holder = self.holder.take();
         let Writer { call, write } = holder.expect("a put is made by the holder of the mutex");
         let Some(block) = block else {
-            let failure = match write {
-                Pending::Flush(_) => Failure::FlushFailed,
-                Pending::Bump { .. } | Pending::Raw { .. } => Failure::WriteFailed,
-            };
-            write.end(call, Err(failure), outputs);
+            outputs.push(returned(call, Err(Failure::WriteFailed)));
             return self.grant(outputs);
         };
-        if let Pending::Flush(flush) = &write {
-            self.flushed_now(flush);
-        } else if self.strategies.publish_failure == PublishFailure::KeepsTotal {
+        if self.strategies.publish_failure == PublishFailure::KeepsTotal {
             self.remember(&write);
         }
         faulty::keep_mutex(self, call, &write);
@@ -181,14 +135,14 @@ impl<S: Space> State<S> {
         }
     }
 
-    /// Ends the calls that waited for a block's announcement. Ignores a call that has no announcement in progress.
+    /// Ends the call that waited for a block's announcement. Ignores a call that has no announcement in progress.
     fn published(&mut self, call: CallId, ok: bool, outputs: &mut Vec<Output<S>>) {
         let Some(publication) = self.publishing.remove(&call) else {
             return;
         };
         faulty::published(self, &publication.write, ok);
         let result = ok.then_some(None).ok_or(Failure::PublishFailed);
-        publication.write.end(call, result, outputs);
+        outputs.push(returned(call, result));
         self.grant(outputs);
     }
 
@@ -199,7 +153,7 @@ impl<S: Space> State<S> {
         };
         let how = self.strategies;
         let result = match end {
-            QueryEnd::Complete if how.snapshot == Snapshot::Shared => self.value(&read.key),
+            QueryEnd::Complete if how.snapshot == Snapshot::Shared => Ok(self.value(&read.key)),
             QueryEnd::Cut(_) if how.closed_reads == ClosedReads::Refused => Err(Failure::Closed),
             QueryEnd::Failed => Err(Failure::QueryFailed),
             _ => return faulty::queried(self, call, read, end, outputs),

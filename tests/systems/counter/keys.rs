@@ -1,13 +1,11 @@
 //! CTR-1 to CTR-4 and CTR-6: keys as paths, and values as bytes.
 
-use concord_systems::counter::{DataKey, Direction, Generation, Place, Space, Text};
+use common::cases;
+use concord_systems::counter::keys::{self, Place};
+use concord_systems::counter::{DataKey, Direction, Generation};
 use concord_systems::merkle::key::{below, escape, floor, norm};
 use concord_systems::merkle::value::{decode, encode};
 use proptest::prelude::*;
-
-use super::cases;
-
-type Ids = Text<u32>;
 
 /// Generates paths rich in the special cases of CTR-1, and arbitrary strings.
 fn path() -> impl Strategy<Value = String> {
@@ -62,15 +60,14 @@ proptest! {
         path in path(), direction in direction(), node in segment(), generation: [u8; 16],
     ) {
         let (key, generation) = (DataKey::new(&path), Generation(generation));
-        let node = node.as_str().into();
-        let full = Ids::full(direction, &key, &node, &generation);
+        let full = keys::full(direction, &key, &node, &generation);
         let namespace = format!("/STATS/{}", direction.segment());
         let joined = format!("{namespace}/{}/{node}/{generation}", norm(&path));
-        prop_assert_eq!(norm(&joined), full.as_ref());
+        prop_assert_eq!(&norm(&joined), &full);
         prop_assert!(below(&namespace, &full).is_some());
         let prefix = norm(&format!("{namespace}/{}", key.as_str()));
-        let least = Ids::floor(&Ids::view(direction, &key));
-        prop_assert_eq!(least.as_ref(), floor(&prefix));
+        let least = keys::prefix(direction, &key);
+        prop_assert_eq!(least, floor(&prefix));
     }
 
     #[test]
@@ -78,7 +75,7 @@ proptest! {
         path in path(), direction in direction(), node in segment(), generation: [u8; 16],
     ) {
         let (key, generation) = (DataKey::new(&path), Generation(generation));
-        let full = Ids::full(direction, &key, &node.as_str().into(), &generation);
+        let full = keys::full(direction, &key, &node, &generation);
         let mut parts = full.rsplitn(3, '/');
         prop_assert_eq!(parts.next().and_then(Generation::parse), Some(generation));
         prop_assert_eq!(parts.next(), Some(node.as_str()));
@@ -124,10 +121,10 @@ proptest! {
     ) {
         let below = DataKey::new(&format!("{one}/{nested}"));
         let (one, other) = (DataKey::new(&one), DataKey::new(&other));
-        let view = Ids::view(direction, &one);
+        let view = keys::prefix(direction, &one);
         for key in [&one, &other, &below] {
-            let full = Ids::full(direction, key, &node.as_str().into(), &Generation(generation));
-            let place = Ids::place(&view, &full);
+            let full = keys::full(direction, key, &node, &Generation(generation));
+            let place = keys::place(&view, &full);
             prop_assert_eq!(place == Place::Own, *key == one, "{:?} {:?}", one, key);
         }
     }
@@ -156,10 +153,10 @@ proptest! {
 
 #[test]
 fn key_with_many_segments_is_classified_as_nested() {
-    let view = Ids::view(Direction::Incr, &DataKey::new("/k"));
+    let view = keys::prefix(Direction::Incr, &DataKey::new("/k"));
     for (segments, expected) in [(1, Place::Nested), (2, Place::Own), (258, Place::Nested)] {
         let full = format!("/STATS/incr/k{}", "/x".repeat(segments));
-        assert_eq!(Ids::place(&view, &full.into()), expected, "{segments}");
+        assert_eq!(keys::place(&view, &full), expected, "{segments}");
     }
 }
 
