@@ -8,7 +8,6 @@ use concord_model_definitions::replay;
 use crate::checking;
 use crate::registry::{NotExpressible, Subject, System};
 
-#[doc(hidden)]
 pub use concord_model_definitions::pullsync::chain;
 
 /// Pullsync's entry in the registry.

@@ -229,7 +229,7 @@ fn following_epoch_determines_whether_intervals_reset() {
     );
     assert!(
         !resets(None, &[]),
-        "an earlier release tells its cursors only"
+        "upstream tells its cursors only"
     );
     assert!(
         !resets(Some(9), &[]),
@@ -251,7 +251,7 @@ fn a_store_keeps_its_latest_epochs() {
     assert!(kept.into_iter().eq(4..=most + 3));
 }
 
-/// Checks the exact bytes that an earlier release sends and reads.
+/// Checks the exact bytes that upstream sends and reads.
 #[test]
 fn ack_with_epochs_is_compatible_with_the_earlier_release() {
     let cursors = vec![3, 0, 300];
