@@ -3,9 +3,12 @@
 #![allow(clippy::unwrap_used, reason = "a test may fail there")]
 
 use std::fs;
+use std::io::Write as _;
+use std::net::TcpStream;
 use std::path::Path;
 use std::process::Command;
 
+use common::peer::framed;
 use common::served::{Node, scrape, until};
 use concord::adapters::{Durability, Offline, SharedCounter};
 use concord::systems::counter::replay::replay;
@@ -170,6 +173,20 @@ fn store_of_another_cluster_is_refused() {
         folder.path().join("errors"),
     );
     node.ends_with(2, "the store belongs to cluster \"x\"");
+}
+
+#[test]
+fn peer_that_needs_blocks_is_refused_with_the_remedy() {
+    let folder = TempDir::new().unwrap();
+    let (node, ready) = start(folder.path(), &[]);
+    let mut old = TcpStream::connect(ready["listen"].as_str().unwrap()).unwrap();
+    let subscription = framed(b"concord-peers/1 listen /warpnet/stats/1.0.0");
+    old.write_all(&subscription).unwrap();
+    until(|| match node.complaints() {
+        said if said.contains("storage format 2") && said.contains("upgrade that node") => Ok(()),
+        said => Err(said),
+    });
+    node.close();
 }
 
 #[test]

@@ -10,6 +10,11 @@
 //!
 //! Assumed: a write that a crash interrupts changes no bytes outside its range.
 
+#![allow(
+    clippy::missing_errors_doc,
+    reason = "each failure is one of the file or the host"
+)]
+
 mod anchor;
 mod defect;
 mod faulty;
