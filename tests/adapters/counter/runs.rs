@@ -7,8 +7,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use common::{full, seed, sized, soak};
 use concord_adapters::{CounterTables, Database, Durability, Offline, SharedCounter};
-use concord_systems::counter::transfer::Config;
+use concord_systems::counter::transfer::{Config, Version};
 use concord_systems::counter::{Direction, Generation};
+use concord_systems::merkle::driver::Backend as _;
 use rand::seq::index::sample;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -136,18 +137,34 @@ impl StorageBackend for Metered {
 
 #[test]
 #[ignore = "long"]
-fn commit_write_volume_is_independent_of_stored_keys() {
+fn write_volume_of_a_fold_is_independent_of_stored_keys() {
     let [few, many] = [300, soak(30_000, 1_000_000) as usize].map(|keys| {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed());
         let disk = Metered::default();
         let written = Arc::clone(&disk.1);
-        let counter = on(
-            Store::with_backend("metered", disk).expect("it is new"),
-            rng,
-        );
-        assert!(commit(&counter, 0..keys));
+        let mut store = Store::with_backend("metered", disk).expect("it is new");
+        let mut fold = |total, keys: Vec<usize>| {
+            let version = Version {
+                priority: total,
+                total,
+            };
+            let entry = |key| {
+                (
+                    format!("/STATS/incr{}/{NODE}/{:032}", name(key), 0),
+                    version,
+                )
+            };
+            let entries = keys.into_iter().map(entry).collect();
+            store
+                .write_last(&entries)
+                .and_then(|()| store.sync())
+                .expect("memory takes it");
+        };
+        fold(1, (0..keys).collect());
         written.store(0, Ordering::Relaxed);
-        assert!((0..10).all(|_| commit(&counter, sample(rng, keys, 200))));
+        for total in 2..12 {
+            fold(total, sample(rng, keys, 200).into_vec());
+        }
         written.load(Ordering::Relaxed)
     });
     assert!(
