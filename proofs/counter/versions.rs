@@ -39,9 +39,12 @@ concord_systems::counter_version!(counter_writer;
             pub generation: u64,
         }
 
+        /// A commit, after as many commits of 0 as raise the priority to `floor`. So a short run reaches the
+        /// greatest priority.
         #[derive(Clone, PartialEq)]
         pub struct Commit {
             pub amount: u64,
+            pub floor: u64,
         }
 
         /// Returns the letters of a writer's store key.
@@ -67,7 +70,11 @@ concord_systems::counter_version!(counter_writer;
 
             fn update(&mut self, me: Writer, commit: &Commit) {
                 self.0.update(key(me), |version| {
-                    *version = version.after_commit(commit.amount)
+                    let raised = Version {
+                        priority: version.priority.max(commit.floor),
+                        total: version.total,
+                    };
+                    *version = raised.after_commit(commit.amount);
                 });
             }
 
@@ -101,7 +108,7 @@ concord_systems::counter_version!(counter_writer;
                     "counted_exactly_once",
                     after.value() == before.value() + i128::from(commit.amount),
                 );
-                let exceeded = self.0.get(key(me)).priority;
+                let exceeded = self.0.get(key(me)).priority.max(commit.floor);
                 ensure(
                     "priority_rises",
                     exceeded == u64::MAX || after.0.get(key(me)).priority > exceeded,
