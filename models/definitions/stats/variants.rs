@@ -1,7 +1,7 @@
 //! The variants (seeded bugs) of the statistics on a cluster. Each removes a fix, replaces a step, or allows another
 //! fault.
 
-use concord_systems::merkle::{LocalWrite, Merge};
+use concord_systems::merkle::strategy::{LocalWrite, Merge};
 use concord_systems::stats::Op;
 use concord_systems::stats::space::Layout;
 use concord_systems::stats::strategy::{

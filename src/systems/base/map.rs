@@ -95,7 +95,6 @@ impl<K: Ord, V, const IS_BOUNDED: bool> Map<K, V, IS_BOUNDED> {
     }
 
     /// Like [`Map::get`], but O(1) if the map is a vector and `key` is its entry at `position`.
-    #[doc(hidden)]
     #[inline]
     pub fn get_expected(&self, key: &K, position: usize) -> Option<&V> {
         if let Form::Flat(entries) = &self.0
@@ -241,7 +240,6 @@ impl<K: Ord, V, const IS_BOUNDED: bool> Map<K, V, IS_BOUNDED> {
 
 /// Collects items into a B-tree or a JSON object. `collect` would compile a sort for each call, at about 10 kB of
 /// machine code.
-#[doc(hidden)]
 pub fn from_insertions<T, C: Default + Extend<T>>(items: impl IntoIterator<Item = T>) -> C {
     let mut collection = C::default();
     collection.extend(items);

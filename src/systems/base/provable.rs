@@ -4,7 +4,6 @@
 ///
 /// The exported macro inserts the text into a module of the caller, under the attribute `provable`. That module
 /// supplies every other name that the text uses. `a!(b; module)` inserts the texts of both `a` and `b`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! provable {
     (mod $name:ident { $($text:tt)* }) => {

@@ -36,4 +36,5 @@ use concord_base::sync;
 
 pub use channel::Channel;
 pub use message::{CAPACITY, Counts, Dequeued, Receipt, Stop, TOPIC};
+#[doc(inline)]
 pub use shell::{Broadcaster, Inbox, PubSub};

@@ -47,11 +47,17 @@ pub mod task;
 // The shell imports `crate::sync`, so that loom can compile it with its own primitives.
 use concord_base::sync;
 
+#[doc(inline)]
 pub use durable::{SavePlan, SplitPlan};
+#[doc(inline)]
 pub use engine::{Engine, EngineOptions};
 pub use error::Error;
+#[doc(inline)]
 pub use route::Route;
 pub use route_table::{RouteTable, TableError};
+#[doc(inline)]
 pub use store::Store;
+#[doc(inline)]
 pub use strategy::{Admission, Level, Settings};
+#[doc(inline)]
 pub use task::{Call, Task};

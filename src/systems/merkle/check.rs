@@ -13,8 +13,7 @@ impl<I: Ids> Disk<I> {
     }
 
     /// Returns the addresses of the heads and of their ancestors. O(blocks).
-    #[doc(hidden)]
-    pub fn ancestry(&self) -> SortedSet<I::Address> {
+    fn ancestry(&self) -> SortedSet<I::Address> {
         let mut covered = SortedSet::new();
         let mut todo: Vec<I::Address> = self.heads.keys().copied().collect();
         while let Some(address) = todo.pop() {

@@ -44,7 +44,6 @@ pub(super) fn keep_reserved<I: Ids>(
 
 impl<I: Ids> Store<I> {
     /// Returns whether the outstanding fetch can time out. It always can, except with `FirstFetch::Endless`.
-    #[doc(hidden)]
     pub fn patience(&self) -> Patience {
         let exchange = self.exchange.as_ref();
         exchange.map_or(Patience::Limited, |exchange| patience(self, exchange))

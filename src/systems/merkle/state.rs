@@ -6,7 +6,7 @@ use std::sync::Arc;
 use concord_base::map::SortedSet;
 use serde::Serialize;
 
-use super::block::{Block, Disk, Ids, Write};
+use super::block::{Block, Disk, Ids};
 use super::strategy::Strategies;
 
 /// One replica of the Merkle-CRDT store: its disk image and its operations in progress.
@@ -132,12 +132,6 @@ impl<I: Ids> Store<I> {
         self.disk
     }
 
-    /// Applies writes that were made outside [`step`](concord_base::machine::Machine::step) to the image.
-    #[doc(hidden)]
-    pub fn record(&mut self, writes: &[Write<I>]) {
-        writes.iter().for_each(|write| self.disk.apply(write));
-    }
-
     /// Returns the block that is being stored, if any.
     pub fn storing(&self) -> Option<&Arc<Block<I>>> {
         self.put.as_ref().map(|put| &put.block)
@@ -168,28 +162,6 @@ impl<I: Ids> Store<I> {
             .filter(|head| !self.seen.contains(head))
             .copied()
             .collect()
-    }
-
-    /// Drops the contents of merged blocks other than heads from memory, for drivers that serve blocks from their disk.
-    /// Does nothing while blocks are missing or an operation is in progress. O(blocks in memory).
-    pub fn release(&mut self) {
-        if !self.may_release() {
-            return;
-        }
-        // Nothing is missing, so all ancestors of a merged block are merged, and no walk or repair reads them.
-        let Disk {
-            blocks,
-            heads,
-            processed,
-            ..
-        } = &mut self.disk;
-        blocks.retain(|block, _| heads.contains(block) || !processed.contains(block));
-    }
-
-    /// Returns whether no block is missing and no operation is in progress.
-    pub(super) fn may_release(&self) -> bool {
-        let is_busy = self.exchange.is_some() || self.put.is_some() || !self.queue.is_empty();
-        !is_busy && !self.disk.dirty
     }
 
     /// Returns whether any peer has announced a block since the last re-announcement.

@@ -43,7 +43,7 @@ strategies! {
         /// Whether a local counter stops at 0 (STA-8).
         pub subtraction: Subtraction,
         /// The strategies of the replicated store.
-        pub store: merkle::Strategies,
+        pub store: merkle::strategy::Strategies,
     }
 }
 
@@ -188,7 +188,7 @@ impl Strategies {
         isolation: Isolation::OwnEntries,
         listing: Listing::Exact,
         subtraction: Subtraction::StopsAtZero,
-        store: merkle::Strategies::CORRECT,
+        store: merkle::strategy::Strategies::CORRECT,
     };
 
     /// The behaviour of upstream v0.5.158, with retweets corrected (T-6).
@@ -209,7 +209,7 @@ impl Strategies {
         isolation: Isolation::AnyDepth,
         listing: Listing::StringPrefix,
         subtraction: Subtraction::StopsAtZero,
-        store: merkle::Strategies::UPSTREAM,
+        store: merkle::strategy::Strategies::UPSTREAM,
     };
 }
 

@@ -1,6 +1,5 @@
 //! Tests disk images that a complete exchange never leaves: after a crash, during a write, or damaged.
 
-use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::hash::{BuildHasher as _, RandomState};
@@ -8,9 +7,9 @@ use std::sync::Arc;
 
 use concord_systems::machine::Machine as _;
 use concord_systems::merkle::driver::{Backend, Interner, mixed};
+use concord_systems::merkle::strategy::{Strategies, Unreadable};
 use concord_systems::merkle::{
-    Block, Disk, Entry, Fetched, Ids, Input, Memory, Output, Records, Store, Strategies,
-    Unreadable, Write, key,
+    Block, Disk, Entry, Fetched, Ids, Input, Memory, Output, Store, Write, key,
 };
 use serde::Serialize;
 
@@ -61,50 +60,6 @@ fn image(writes: &[Write<Bytes>]) -> Disk<Bytes> {
 
 fn open(writes: &[Write<Bytes>]) -> Store<Bytes> {
     Store::open(image(writes), Strategies::default())
-}
-
-#[test]
-fn release_keeps_the_records_that_an_unmerged_block_needs() {
-    let kept = [
-        merged(2),
-        head(2),
-        Write::Processed(1),
-        block(3),
-        Write::Entry(3, ENTRY),
-    ];
-    let mut store = open(&[&kept[..], &[block(1), Write::Entry(2, ENTRY)]].concat());
-    assert!(store.release_records());
-    assert_eq!(*store.disk(), image(&kept));
-
-    let (mut loaded, keys) = (
-        image(&[block(2), head(2), block(3)]),
-        RefCell::new(Vec::<u8>::new()),
-    );
-    let Ok(()) = loaded.supply_working(|lookups| {
-        keys.borrow_mut().extend(&lookups.keys);
-        Ok::<_, Infallible>(Records {
-            entries: lookups.keys.iter().map(|key| (*key, ENTRY)).collect(),
-            processed: lookups
-                .blocks
-                .iter()
-                .copied()
-                .filter(|block| *block < 3)
-                .collect(),
-        })
-    });
-    assert_eq!((loaded, keys.take()), (image(&kept), vec![3]));
-}
-
-#[test]
-fn busy_store_releases_nothing() {
-    for input in [Input::Put { key: 0, value: 0 }, Input::Announced(vec![3])] {
-        let mut store = open(&[merged(1), merged(2), head(2)]);
-        store.step(input, &mut Vec::new());
-        let before = store.clone();
-        store.release();
-        assert!(!store.release_records());
-        assert_eq!(store, before);
-    }
 }
 
 #[test]

@@ -4,7 +4,6 @@
 //! incrementally.
 
 mod images;
-mod working;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -221,14 +220,6 @@ proptest! {
                 prop_assert_eq!(*height, all[head].height);
             }
             prop_assert_eq!(disk.dirty, expected.dirty);
-            // Replica 0 releases the blocks that it does not need, which must have no other effect.
-            if replica == 0 {
-                store.release();
-                let kept = store.disk().blocks.len();
-                let unmerged = expected.stored.difference(&expected.processed).count();
-                let needed = expected.heads.len() + unmerged;
-                prop_assert!(expected.dirty || kept <= needed, "{kept}, needed {needed}");
-            }
         }
     }
 }

@@ -56,11 +56,10 @@ pub(crate) const SYSTEMS: &[System] = &[
 
 /// The files and directories in a system's crate that are not part of its core.
 const BESIDE: &[&str] = &[
-    // Shells and their helpers `index` and `dense` are tested by loom, which does not run on mutants.
+    // Shells and their helper `index` are tested by loom, which does not run on mutants.
     // `strategy` and `faulty` select known defects, for which the models have variants.
     "shell",
     "index",
-    "dense",
     "trace",
     "replay",
     "strategy",
@@ -72,9 +71,6 @@ const BESIDE: &[&str] = &[
     "route_table",
     "iterators",
 ];
-
-/// The file of a crate's deprecated aliases. A folder `compat` holds code that nodes run, and is part of the core.
-const ALIASES: &str = "compat.rs";
 
 /// Returns the source files of a core, relative to `root` and sorted by name.
 pub(crate) fn files(root: &Path, system: &System) -> Result<Vec<PathBuf>> {
@@ -110,7 +106,7 @@ pub(crate) fn collect(root: &Path, folder: &Path, files: &mut Vec<PathBuf>) -> R
             let mut beside = BESIDE.iter();
             beside.any(|name| stem == *name)
         });
-        if is_beside || entry.file_name() == ALIASES {
+        if is_beside {
             continue;
         }
         if entry.file_type()?.is_dir() {
@@ -128,14 +124,13 @@ mod tests {
     use crate::build::workspace;
 
     #[test]
-    fn every_core_has_files_but_no_deprecated_aliases() -> Result<()> {
+    fn every_core_has_files() -> Result<()> {
         let root = workspace(Path::new(env!("CARGO_MANIFEST_DIR")))?;
         for system in SYSTEMS {
             let files = files(&root, system)?;
             assert!(!files.is_empty(), "{}", system.name);
             for file in files {
                 assert!(root.join(&file).is_file(), "{}", file.display());
-                assert!(!file.ends_with(ALIASES), "{}", file.display());
             }
         }
         Ok(())

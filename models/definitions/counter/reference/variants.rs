@@ -1,7 +1,9 @@
 //! The open defects of upstream's counter, as variants. Each removes a remedy, or allows another fault.
 
 use concord_systems::counter::replay::{Lock, PublishFailure, Strategies};
-use concord_systems::merkle::{FirstFetch, Interruption, LocalWrite, Unreadable, WalkRoot};
+use concord_systems::merkle::strategy::{
+    FirstFetch, Interruption, LocalWrite, Unreadable, WalkRoot,
+};
 
 use crate::cluster::{ClientProgram, Faults};
 use crate::registry::Status::Present;

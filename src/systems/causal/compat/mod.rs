@@ -4,9 +4,3 @@
 
 pub(super) mod bridge;
 pub mod incarnation;
-
-use concord_base::alias;
-
-use crate::{Strategies, shell};
-
-alias!(REFERENCE = CORRECT, "use `CORRECT`", for Strategies, shell::Strategies);

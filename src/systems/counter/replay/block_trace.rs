@@ -7,11 +7,10 @@ use std::sync::Arc;
 
 use concord_merkle::driver::{Backend, Interner, drive};
 use concord_merkle::key::norm;
-use concord_merkle::trace::{Replica, Told, broken, entries, read_node, read_nodes, run_exchange};
+use concord_merkle::replay::{Replica, Told, broken, entries, read_node, read_nodes, run_exchange};
+use concord_merkle::strategy::{Interruption, LocalWrite, WalkRoot};
 use concord_merkle::value::Bytes;
-use concord_merkle::{
-    self as merkle, Block, Disk, Exchanged, Interruption, LocalWrite, Memory, WalkRoot, Write,
-};
+use concord_merkle::{self as merkle, Block, Disk, Exchanged, Memory, Write};
 use concord_trace::{Answer, Args, Flaw, Interpreter, Reference, References, Replayed, Vocabulary};
 use serde_json::{Value, json};
 

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::io::{self, BufRead, Seek};
 
 use concord_base::map::from_insertions;
-use concord_merkle::trace::{read_node, read_nodes};
+use concord_merkle::replay::{read_node, read_nodes};
 use concord_merkle::value::{Bytes, decode};
 use concord_trace::{Answer, Args, Flaw, Interpreter, Replayed, Vocabulary};
 use serde_json::{Value, json};

@@ -18,7 +18,7 @@ strategies! {
         /// Whether a write holds the mutex while its block is announced to peers (C-9).
         pub lock: Lock,
         /// The strategies of the replicated store.
-        pub store: merkle::Strategies,
+        pub store: merkle::strategy::Strategies,
     }
 }
 
@@ -68,7 +68,7 @@ impl Strategies {
         isolation: Isolation::OwnSubCounters,
         closed_reads: ClosedReads::Refused,
         lock: Lock::LocalWrite,
-        store: merkle::Strategies::CORRECT,
+        store: merkle::strategy::Strategies::CORRECT,
     };
 
     /// Upstream's behaviour, with its known defects.
@@ -78,7 +78,7 @@ impl Strategies {
         isolation: Isolation::AnyDepth,
         closed_reads: ClosedReads::Truncated,
         lock: Lock::AcrossPublication,
-        store: merkle::Strategies::UPSTREAM,
+        store: merkle::strategy::Strategies::UPSTREAM,
     };
 }
 

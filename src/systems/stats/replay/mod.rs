@@ -5,7 +5,7 @@ use std::io::{self, BufRead, Seek};
 use std::sync::Arc;
 
 use concord_merkle::driver::{Backend, Interner, drive};
-use concord_merkle::trace::{Replica, Told, broken, entries, read_node, read_nodes, run_exchange};
+use concord_merkle::replay::{Replica, Told, broken, entries, read_node, read_nodes, run_exchange};
 use concord_merkle::{self as merkle, Memory, Store};
 use concord_trace::{Answer, Args, Flaw, Interpreter, Reference, References, Replayed, Vocabulary};
 use serde_json::{Value, json};
