@@ -91,7 +91,7 @@ fn a_file_in_use_is_refused() {
 fn format_mismatch_error_names_both_formats() {
     let (_folder, file, ..) = sample(true);
     let before = fs::read(&file).expect("the file is there");
-    let error = Database::<MerkleTables<trace::Ids>>::open(&file).expect_err("other addresses");
+    let error = Database::<MerkleTables<replay::Ids>>::open(&file).expect_err("other addresses");
     let error = error.to_string();
     assert!(
         error.contains("text/sha-256") && error.contains("text/numbered"),

@@ -227,10 +227,7 @@ fn following_epoch_determines_whether_intervals_reset() {
         resets(None, &all),
         "nobody knows in which epoch it was sealed"
     );
-    assert!(
-        !resets(None, &[]),
-        "upstream tells its cursors only"
-    );
+    assert!(!resets(None, &[]), "upstream tells its cursors only");
     assert!(
         !resets(Some(9), &[]),
         "likewise, and the epoch is forgotten"
