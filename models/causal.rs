@@ -1,13 +1,13 @@
 //! The registry entry of causal broadcast.
 
-use concord_model_definitions::causal::{incarnations, node, reference};
+use concord_model_definitions::causal::{node, reference};
 use concord_model_definitions::replay;
 
 use crate::registry::{NotExpressible, Subject, System};
 use crate::{checking, checking_upstream, fixed_upstream};
 
-#[doc(hidden)]
-pub use concord_model_definitions::causal::{oracle, workload};
+/// The OR-set that a history of messages must yield, with which the tests of nodes compare theirs.
+pub use concord_model_definitions::causal::oracle;
 
 /// Causal's entry in the registry.
 pub const SYSTEM: System = System {
@@ -21,13 +21,10 @@ pub const SYSTEM: System = System {
 
 const NODE: &str = "Checks the current core, `causal::replica::Replica`, which nodes run.";
 const CODEC: &str = "Checks the current core's decoder, `causal::framed`, which nodes run.";
-const COMPAT: &str =
-    "Checks compatibility code, `causal::incarnation`: the handshake of storage format 2.";
 
 fn models() -> Vec<Box<dyn Subject>> {
     let groups = [
         checking_upstream([reference::model()]),
-        checking(COMPAT, [incarnations::model()]),
         checking(CODEC, [node::wire::model()]),
         checking(NODE, node::models()),
         checking(NODE, [node::damage::model()]),
@@ -49,17 +46,17 @@ const NOT_EXPRESSIBLE: &[NotExpressible] = &[
     NotExpressible {
         id: "D13",
         reason: "A race between threads of one process, which the core's atomic steps cannot \
-            express. loom finds the deadlock (self_signal).",
+            express. Nodes have no applier thread, and loom checks that no wake-up blocks.",
     },
     NotExpressible {
         id: "D14",
-        reason: "A lock cycle between threads of one process. loom finds the deadlock \
-            (lock_cycle).",
+        reason: "A lock cycle between threads of one process. Callers of a node hold no \
+            lock, and loom checks that their requests end.",
     },
     NotExpressible {
         id: "D15",
         reason: "A client stalls while its call holds a lock, but calls are atomic in a model. \
-            loom finds the deadlock (silent_client).",
+            loom checks that a slow client blocks no other.",
     },
     fixed_upstream("D19"),
     fixed_upstream("D20"),
@@ -81,8 +78,8 @@ const NOT_EXPRESSIBLE: &[NotExpressible] = &[
     },
     NotExpressible {
         id: "D24",
-        reason: "Closing a node while threads wait or write. loom finds the thread that waits \
-            forever (silent_close).",
+        reason: "Closing a node while threads wait or write. loom checks that a close ends \
+            every wait.",
     },
     fixed_upstream("D25"),
     fixed_upstream("D26"),

@@ -3,9 +3,7 @@
 use std::sync::Arc;
 
 use concord_causal::replica::{Replica, Store, Update};
-use concord_causal::{
-    CausalBuffer, Clock, FramedRequest, Group, Node, Profile, Settings, Stamped, Strategies,
-};
+use concord_causal::{CausalBuffer, FramedRequest, Group, Node, Settings, Stamped};
 use rand::seq::SliceRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
@@ -78,13 +76,7 @@ fn shuffle<T>(messages: &mut [T], window: usize) {
 }
 
 fn replica(group: &Group, me: Node) -> Replica {
-    let settings = Settings {
-        profile: Profile::Framed,
-        group: group.clone(),
-        me,
-        initial: Clock::zero(group.size()),
-        strategies: Strategies::CORRECT,
-    };
+    let settings = Settings::new(group.clone(), me);
     let store = Store::new(&settings);
     Replica::new(Arc::new(settings), store, 1)
 }

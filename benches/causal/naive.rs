@@ -1,5 +1,6 @@
 //! The specification's naive delivery algorithm on the vector clocks of `crdts`.
 
+use concord_causal::replica::PlainMessage;
 use crdts::{CmRDT as _, Dot, VClock};
 
 use super::histories::Arrivals;
@@ -11,7 +12,7 @@ pub(crate) type Message = (u16, VClock<u16>);
 pub(crate) fn decoded(arrivals: &Arrivals) -> impl Iterator<Item = Message> {
     arrivals.updates.iter().map(|update| {
         let settings = arrivals.receiver.settings();
-        let message = settings.message_of(&update.messages()[0]);
+        let message = PlainMessage::decode(&settings.group, &update.messages()[0]);
         let message = message.expect("a member sent it");
         let entries = (0..).zip(message.stamp.entries());
         let dots = entries.map(|(actor, count)| Dot::new(actor, *count));

@@ -23,7 +23,7 @@ pub fn broadcast(source: &mut dyn Source, reference: Reference) -> io::Result<Re
 
 /// Replays a trace of `causal`, which has only the correct reference.
 pub fn causal(source: &mut dyn Source, _: Reference) -> io::Result<Replayed> {
-    concord_systems::causal::trace::replay(source)
+    concord_systems::causal::replay::replay(source)
 }
 
 /// Replays a trace of `pullsync`, which has only the correct reference.

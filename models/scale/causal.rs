@@ -6,8 +6,8 @@
 
 use std::sync::Arc;
 
+use concord_systems::causal::Settings;
 use concord_systems::causal::replica::{Replica, Store, Update};
-use concord_systems::causal::{Settings, Strategies};
 use rand::RngExt as _;
 use rand_chacha::ChaCha8Rng;
 
@@ -42,7 +42,7 @@ impl Driver for Causal {
             Replica::new(Arc::new(settings), store, 1)
         };
         Self {
-            replicas: members(replicas, Strategies::CORRECT).map(open).collect(),
+            replicas: members(replicas).map(open).collect(),
             oracle: Mailboxes::new(replicas),
         }
     }

@@ -2,9 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use concord_systems::causal::{
-    Clock, FramedRequest, Group, Name, Node, Profile, Settings, Strategies,
-};
+use concord_systems::causal::{Clock, FramedRequest, Group, Name, Node, Settings};
 
 pub(super) const USER: Name = Name::new_inline("user");
 
@@ -13,16 +11,12 @@ pub(super) fn node(at: usize) -> Node {
 }
 
 /// Returns the settings of each member of a group in the framed profile.
-pub(super) fn members(count: usize, strategies: Strategies) -> impl Iterator<Item = Settings> {
+pub(super) fn members(count: usize) -> impl Iterator<Item = Settings> {
     let group = Group::new((0..count).map(|at| format!("{at:04}").into()));
     let group = group.expect("a valid scenario fits into a group");
-    group.nodes().map(move |me| Settings {
-        profile: Profile::Framed,
-        group: group.clone(),
-        me,
-        initial: Clock::zero(count),
-        strategies,
-    })
+    group
+        .nodes()
+        .map(move |me| Settings::new(group.clone(), me))
 }
 
 pub(super) struct Mailboxes {

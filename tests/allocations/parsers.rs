@@ -6,11 +6,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use concord::models::SYSTEMS;
-use concord::systems::causal::incarnation::{Element, Greeting, Holdings, Welcome};
 use concord::systems::causal::replica::{Replica, Store, Update};
-use concord::systems::causal::{
-    Clock, FramedRequest, Group, Name, Node, Profile, Settings, Strategies, framed,
-};
+use concord::systems::causal::{FramedRequest, Group, Name, Node, Settings, framed};
 use concord::systems::counter::keys::counter_of;
 use concord::systems::counter::{DataKey, Generation};
 use concord::systems::replay::{Outcome, Reference};
@@ -57,13 +54,10 @@ fn fuzz_counter_keys() {
 }
 
 fn replica(member: u16, incarnation: u64) -> Replica {
-    let settings = Arc::new(Settings {
-        profile: Profile::Framed,
-        me: Node(member),
-        initial: Clock::zero(2),
-        group: Group::new(["a", "b"].map(Name::new)).unwrap(),
-        strategies: Strategies::CORRECT,
-    });
+    let settings = Arc::new(Settings::new(
+        Group::new(["a", "b"].map(Name::new)).unwrap(),
+        Node(member),
+    ));
     Replica::new(settings.clone(), Store::new(&settings), incarnation)
 }
 
@@ -143,65 +137,21 @@ fn fuzz_causal_stores() {
     });
 }
 
-fn holdings() -> Holdings {
-    let element = Element {
-        user: "u".to_owned(),
-        value: "inbox".to_owned(),
-        tag: "t".to_owned(),
-        node: "b".to_owned(),
-        seq: 1,
-        ..Element::default()
-    };
-    Holdings {
-        clock: [("b".to_owned(), 1)].into(),
-        elements: vec![element],
-        log: Vec::new(),
-    }
-}
-
 #[test]
-fn fuzz_causal_greetings() {
-    let greeting = Greeting {
-        node: "b".to_owned(),
-        incarnations: vec![1, 2],
-        holdings: Some(holdings()),
-        ..Greeting::default()
+fn fuzz_causal_fragments() {
+    let bytes = Bytes::from_static(b"part");
+    let fragment = |is_last| framed::Fragment {
+        bytes: bytes.clone(),
+        is_last,
     };
-    fuzzer([framed::encode_greeting(&greeting.to_bytes())]).run(|bytes| {
-        let body = framed::decode_greeting(&Bytes::copy_from_slice(bytes));
-        let Some(Ok(greeting)) = body.ok().flatten().as_ref().map(Greeting::from_bytes) else {
+    fuzzer([false, true].map(|is_last| fragment(is_last).encode())).run(|bytes| {
+        let Ok(Some(fragment)) = framed::Fragment::decode(&Bytes::copy_from_slice(bytes)) else {
             return false;
         };
         assert_eq!(
-            Greeting::from_bytes(&greeting.to_bytes()).as_ref(),
-            Ok(&greeting)
+            framed::Fragment::decode(&fragment.encode()),
+            Ok(Some(fragment))
         );
-        let mut receiver = replica(0, 1);
-        let is_accepted = receiver.greeted(&greeting).is_ok();
-        assert_usable(receiver);
-        is_accepted
-    });
-}
-
-#[test]
-fn fuzz_causal_welcomes_and_fragments() {
-    let welcome = Welcome {
-        incarnation: 1,
-        holdings: Some(holdings()),
-        ..Welcome::default()
-    };
-    fuzzer([welcome.to_bytes()]).run(|bytes| {
-        Welcome::from_bytes(&Bytes::copy_from_slice(bytes))
-            .map(|it| assert_eq!(Welcome::from_bytes(&it.to_bytes()), Ok(it)))
-            .is_ok()
-    });
-    fuzzer([false, true].map(|is_last| framed::encode_fragment(b"part", is_last))).run(|bytes| {
-        let Ok(Some((part, is_last))) = framed::decode_fragment(&Bytes::copy_from_slice(bytes))
-        else {
-            return false;
-        };
-        let encoded = framed::encode_fragment(&part, is_last);
-        assert_eq!(framed::decode_fragment(&encoded), Ok(Some((part, is_last))));
         true
     });
 }

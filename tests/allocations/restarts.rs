@@ -134,8 +134,8 @@ fn replay_memory_is_linear_in_restarts() {
         measured.bytes_total
     };
     let rows: [(&str, Log, Replay); 4] = [
-        ("causal", causal, causal::trace::replay),
-        ("causal, interrupted", interrupted, causal::trace::replay),
+        ("causal", causal, causal::replay::replay),
+        ("causal, interrupted", interrupted, causal::replay::replay),
         ("counter", counter, counter::replay::replay),
         ("stats", stats, stats::replay::replay),
     ];

@@ -13,7 +13,6 @@ const SMALLER_BOUNDS: &[(&str, &str, u64)] = &[
     ("catalog/store", "changes", 2),
     ("causal/backups", "calls", 2),
     ("causal/framed", "calls", 1),
-    ("causal/incarnations", "crashes", 1),
     ("causal/writers", "calls", 2),
     ("counter/backups", "closes", 0),
     ("counter/log", "crashes", 1),

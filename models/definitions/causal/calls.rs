@@ -1,6 +1,7 @@
 //! Constructors of the client calls in the causal models' workloads.
 
-use concord_systems::causal::{FramedRequest, Name, Request, TextRequest};
+use concord_systems::causal::replay::{Request, TextRequest};
+use concord_systems::causal::{FramedRequest, Name};
 
 use super::{Call, Wire};
 
@@ -52,7 +53,8 @@ macro_rules! request {
 
 /// Constructors of calls in the framed profile.
 pub(super) mod framed {
-    use concord_systems::causal::{FramedRequest, Request, framed};
+    use concord_systems::causal::replay::Request;
+    use concord_systems::causal::{FramedRequest, framed};
 
     use super::{Call, USER, Wire};
 

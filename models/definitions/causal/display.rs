@@ -1,10 +1,11 @@
 //! Formats the states of the causal models for counterexamples.
 
 use bytes::Bytes;
-use concord_systems::causal::text::{Action, Operation as Text, parse_op};
-use concord_systems::causal::{
-    Change, Clock, Disk, Log, Message, Name, Node, Operation, Record, Sets, Settings, Write, framed,
+use concord_systems::causal::replay::text::{Action, Operation as Text, parse_op};
+use concord_systems::causal::replay::{
+    Change, Disk, Log, Message, Operation, Record, Sets, Settings, Write,
 };
+use concord_systems::causal::{Clock, Name, Node, framed};
 use serde_json::Value;
 
 use super::calls::USER;

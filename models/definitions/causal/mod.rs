@@ -1,25 +1,30 @@
 //! Models of causal broadcast: a group of nodes on a simulated cluster.
 //!
-//! The models in `node` and `walks` check the current core, which nodes run. Those in `reference` check the reference
-//! core, and `incarnations` checks compatibility code.
+//! The models in `node` and `walks` check the current core, which nodes run. The one in `reference` checks upstream's
+//! design.
 
 mod calls;
 mod display;
-pub mod incarnations;
 pub mod node;
 pub mod oracle;
 mod records;
 pub mod reference;
 mod text;
 pub mod walks;
-pub mod workload;
 
 use std::sync::Arc;
 
-use concord_systems::causal::{Clock, Group, Profile, Settings, Strategies};
+use concord_systems::causal::replay::{Profile, Settings, Strategies};
+use concord_systems::causal::{Clock, Group};
 
 pub use reference::protocol::{Applies, Causal, Tick, Wire};
 pub use reference::protocol::{Call, Packet};
+
+/// Returns the settings of each replica in a group of `members`.
+fn replica_settings(members: usize) -> Vec<Arc<concord_systems::causal::Settings>> {
+    let settings = group(Profile::Framed, members, 0).settings;
+    settings.iter().map(|it| it.of_replica().into()).collect()
+}
 
 /// Returns a correct group of `members` nodes whose clock entries all start at `preset`.
 fn group(profile: Profile, members: usize, preset: u64) -> Causal {

@@ -1,7 +1,8 @@
 //! Decodes log records and transfers with the system's own codecs.
 
 use bytes::Bytes;
-use concord_systems::causal::{Message, Profile, Settings, framed, text};
+use concord_systems::causal::framed;
+use concord_systems::causal::replay::{Message, Profile, Settings, text};
 
 /// Decodes a record, or returns `None` if it is not a message.
 pub(super) fn decoded(settings: &Settings, record: &Bytes) -> Option<Message> {

@@ -1,10 +1,8 @@
 //! Formats the messages and calls of the causal models for step labels.
 
 use bytes::Bytes;
-use concord_systems::causal::incarnation::{Greeting, Holdings, Welcome};
-use concord_systems::causal::{
-    FramedRequest, Name, Node, Operation, Request, Settings, TextRequest, framed,
-};
+use concord_systems::causal::replay::{Operation, Request, Settings, TextRequest};
+use concord_systems::causal::{FramedRequest, Node, framed};
 
 use crate::cluster::letter;
 use crate::violation::joined;
@@ -40,37 +38,6 @@ pub(super) fn transfer(settings: &Settings, wire: &Bytes) -> String {
             }
         });
     joined(messages, ", ")
-}
-
-pub(super) fn greeting(greeting: &Greeting) -> String {
-    let incarnations = joined(&greeting.incarnations, " ");
-    let asks = if greeting.asks { ", asks" } else { "" };
-    let state = held(greeting.holdings.as_ref());
-    format!("greeting of {incarnations}{asks}{state}")
-}
-
-pub(super) fn welcome(welcome: &Welcome) -> String {
-    let text = if welcome.behind {
-        "you are behind"
-    } else {
-        "welcome"
-    };
-    format!("{text}{}", held(welcome.holdings.as_ref()))
-}
-
-fn held(holdings: Option<&Holdings>) -> String {
-    let clock = holdings.map(|holdings| joined(holdings.clock.values(), " "));
-    clock.map_or(String::new(), |clock| format!(", state [{clock}]"))
-}
-
-/// Returns the user and mailbox that a call creates.
-pub(super) fn mailbox_of(call: &Call) -> Option<(&Name, &Name)> {
-    match call {
-        Call::Submit(Request::Framed(FramedRequest::Create { user, mailbox, .. })) => {
-            Some((user, mailbox))
-        }
-        _ => None,
-    }
 }
 
 fn operation(operation: Option<&Operation>) -> &'static str {

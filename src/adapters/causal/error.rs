@@ -2,9 +2,8 @@
 
 use std::io;
 
-use concord_systems::causal::RecoverError;
-use concord_systems::causal::incarnation::TakeOverError;
 use concord_systems::causal::process;
+use concord_systems::causal::replica::UpdateError;
 use thiserror::Error;
 
 use crate::ClusterError;
@@ -36,7 +35,7 @@ pub enum StoreError {
         /// A description of the expected contents.
         expected: String,
     },
-    /// The directory belongs to another node, group or profile.
+    /// The directory belongs to another node or group.
     #[error("{file}: belongs to {found}, expected {expected}; nothing was changed")]
     OtherNode {
         file: String,
@@ -45,36 +44,11 @@ pub enum StoreError {
         /// A description of the expected node.
         expected: String,
     },
-    /// The saved state is older than the clock file, so it must have been replaced with an old copy (defect D10).
-    #[error(
-        "{file}: the clock of {node:?} had reached {reached}, but the saved state only has {found}, \
-         so it is an older copy; nothing was changed"
-    )]
-    RolledBack {
-        /// The path of the clock file.
-        file: String,
-        /// The member whose clock entry went backwards.
-        node: String,
-        /// The entry in the clock file.
-        reached: u64,
-        /// The entry in the recovered state.
-        found: u64,
-    },
-    /// Crash recovery rejected the files' contents.
-    #[error("{directory}: {source}; nothing was changed")]
-    Unrecoverable {
+    /// The initial clock of the settings does not fit their group, or has an entry beyond 32 bits.
+    #[error("{directory}: the initial clock is invalid: {source}; nothing was changed")]
+    InitialClock {
         directory: String,
-        source: RecoverError,
-    },
-    /// The directory was lost or restored from a backup, and the node cannot adopt its peers' state.
-    #[error(
-        "{directory}: was lost or restored from a backup, and the node cannot adopt its peers' state: \
-         {source}; to recover, stop the group, keep one member's directory and start the others with \
-         empty directories"
-    )]
-    SetBack {
-        directory: String,
-        source: TakeOverError,
+        source: UpdateError,
     },
     /// A write or sync failed, which counts as a crash of the node (spec 6.1).
     #[error(
@@ -92,13 +66,6 @@ pub enum StoreError {
     /// The operation was refused, because an earlier write or sync failed.
     #[error("{directory}: stopped by an earlier failure; nothing was changed; open it again")]
     Stopped { directory: String },
-    /// The node requested a kind of write that only seeded bugs make, and that these files do not support.
-    #[error("{directory}: unsupported write: {found}; nothing was changed")]
-    Unsupported {
-        directory: String,
-        /// A description of the requested write.
-        found: &'static str,
-    },
     /// The directory is damaged, and the peers cannot supply the lost messages.
     #[error(
         "{}; cannot repair: {reason}; nothing was changed; start the peers or restore a backup, or pass \
@@ -130,7 +97,6 @@ impl StoreError {
     }
 }
 
-#[doc(hidden)]
 impl From<process::Error> for StoreError {
     fn from(error: process::Error) -> Self {
         use process::Error as E;
@@ -156,7 +122,7 @@ impl From<process::Error> for StoreError {
                 found,
                 expected,
             },
-            E::Unrecoverable { directory, source } => Self::Unrecoverable { directory, source },
+            E::InitialClock { directory, source } => Self::InitialClock { directory, source },
             E::Write {
                 file,
                 task,

@@ -5,21 +5,16 @@ use std::sync::Arc;
 use concord_systems::causal::process::checkpoint;
 use concord_systems::causal::replica::journal::{Format, seal};
 use concord_systems::causal::replica::{Replica, Store};
-use concord_systems::causal::{
-    Change, Clock, Dot, FramedRequest, Group, Message, Name, Node, Pair, Profile, Record, Settings,
-    Strategies, UserSets,
-};
-
-use super::journal::{self, Item};
+use concord_systems::causal::{Clock, FramedRequest, Group, Name, Node, Settings};
 
 fn settings() -> Settings {
-    Settings {
-        profile: Profile::Framed,
-        me: Node(0),
-        initial: Clock::zero(2),
-        group: Group::new(["a", "b"].map(Name::new)).unwrap(),
-        strategies: Strategies::CORRECT,
-    }
+    Settings::new(Group::new(["a", "b"].map(Name::new)).unwrap(), Node(0))
+}
+
+/// Returns a journal entry of storage formats 1 to 3.
+fn plain_entry(body: &[u8]) -> Vec<u8> {
+    let len = (body.len() as u64).to_be_bytes();
+    [&len[..], &crc32fast::hash(body).to_be_bytes(), body].concat()
 }
 
 fn without_checksum(file: &[u8]) -> &[u8] {
@@ -32,7 +27,7 @@ fn with_checksum(body: &[u8]) -> Vec<u8> {
 
 #[test]
 fn fuzz_journal_entries() {
-    let plain = [journal::seal(b"one"), journal::seal(b"two")].concat();
+    let plain = [plain_entry(b"one"), plain_entry(b"two")].concat();
     let mut sealed = seal(7, 0, 0, b"label");
     sealed.pop();
     let end = sealed.len() as u64;
@@ -42,77 +37,12 @@ fn fuzz_journal_entries() {
         let contents = format.scan(bytes);
         for body in contents.bodies {
             if format == Format::Plain {
-                assert!(bytes[..body.end].ends_with(&journal::seal(&bytes[body])));
+                assert!(bytes[..body.end].ends_with(&plain_entry(&bytes[body])));
             } else {
                 assert_eq!(&bytes[body], b"one");
             }
         }
         contents.gaps.is_empty()
-    });
-}
-
-#[test]
-fn fuzz_journal_items() {
-    let group = settings().group;
-    let encode = |items: &[Item]| {
-        let mut body = Vec::new();
-        for item in items {
-            journal::encode(item, &group, &mut body).ok()?;
-        }
-        Some(body)
-    };
-    let message = Message {
-        sender: Node(1),
-        stamp: Clock::from_entries([1, 2]),
-        operation: None,
-    };
-    let sample = encode(&[
-        Item::Purged(vec![(0, 5), (9, 20)]),
-        Item::Truncated(7),
-        Item::Change(Change::Cursor {
-            peer: Node(1),
-            seq: 3,
-        }),
-        Item::Change(Change::Delivered(message.into())),
-    ]);
-    crate::fuzzer([sample.unwrap()]).run(|bytes| {
-        let Ok(items) = journal::decode(bytes, &group) else {
-            return false;
-        };
-        // Encoding sorts ranges and refuses overlapping ones.
-        if let Some(encoded) = encode(&items) {
-            assert_eq!(
-                encode(&journal::decode(&encoded, &group).unwrap()),
-                Some(encoded)
-            );
-        }
-        true
-    });
-}
-
-#[test]
-fn fuzz_checkpoints_of_version_1() {
-    let settings = settings();
-    let mut sets = UserSets::default();
-    let pair = Pair {
-        value: "inbox".into(),
-        tag: "t".into(),
-    };
-    let dot = Dot {
-        node: Node(1),
-        seq: 1,
-    };
-    sets.structure.add(pair, dot, Some("mail".into()));
-    let mut record = Record::new(Clock::from_entries([0, 1]), Node(0));
-    record.payload = Arc::new([(Name::new("user"), sets)].into_iter().collect());
-    let sample = checkpoint::encode(1, &record, &settings);
-    crate::fuzzer([without_checksum(&sample)]).run(|body| {
-        let Ok(found) = checkpoint::decode(&with_checksum(body), &settings) else {
-            return false;
-        };
-        let encoded = checkpoint::encode(found.generation, &found.record, &settings);
-        assert_eq!(checkpoint::decode(&encoded, &settings).unwrap(), found);
-        true
     });
 }
 

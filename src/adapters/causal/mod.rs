@@ -1,20 +1,16 @@
-//! Nodes of the framed profile of `causal` on real files and sockets.
+//! Causal nodes on real files and sockets.
 //!
-//! [`DurableReplica`] is the current core with its files and its trace. [`Node`] serves it to peers and callers, over
-//! TLS connections authenticated by an [`Identity`]. Every result is durable before it is returned.
+//! [`DurableReplica`] is a replica with its files and its trace. It opens the directories of all earlier releases.
+//! [`Node`] serves it to peers and callers, over TLS connections authenticated by an [`Identity`]. Every result is
+//! durable before it is returned.
 //!
-//! [`Files`] and [`Durable`] are compatibility code: they run the reference core on storage formats 1 and 2, which
-//! [`DurableReplica`] migrates.
-//!
-//! Specification: `docs/spec/causal.md`, sections 5, 6.5, 6.9, 6.11, 6.12, 10 and 11.
+//! Specification: `docs/spec/causal.md`, sections 6.9 to 6.12, 10 and 11.
 
 mod certificates;
-mod compat;
 mod directory;
 mod error;
 #[cfg(test)]
 mod fuzz;
-mod journal;
 mod node;
 mod recorder;
 mod replica;
@@ -22,8 +18,6 @@ mod tls;
 mod verify;
 
 pub use certificates::{Authority, CertificateError, Certified, write_certificates};
-pub use compat::durable::{Durable, Relief};
-pub use compat::files::{Files, Opened};
 #[doc(inline)]
 pub use concord_systems::causal::process::Directory;
 pub use directory::Folder;
@@ -31,7 +25,7 @@ pub use error::StoreError;
 pub use node::{
     Config, Event, Limits, Node, NodeError, Peer, PeerStatus, RequestError, Requests, Status,
 };
-pub use recorder::{Found, Mark, Past, Recorder, Since};
 pub use replica::{DurableReplica, Options};
-pub use tls::{ConnectionError, Identity, IdentityError, Incoming, MAX_BODY, Outgoing, Timeouts};
 pub(crate) use verify::verify;
+
+pub use crate::net::tls::{ConnectionError, Identity, IdentityError, Timeouts};

@@ -1,4 +1,4 @@
-//! Runs the core's process on the files of a directory, migrates earlier formats, and records the trace (spec 6.9).
+//! Runs the core's process on the files of a directory, and records the trace (spec 6.9).
 
 use std::collections::BTreeSet;
 use std::mem;
@@ -6,20 +6,19 @@ use std::path::Path;
 use std::sync::Arc;
 
 use concord_systems::causal::process::recovery::{self, Recovered, Source};
-use concord_systems::causal::process::{Append, Directory, Environment, Position, Stepped, Writer};
+use concord_systems::causal::process::{
+    Append, Directory, Environment, Parameters, Position, Stepped,
+};
 use concord_systems::causal::replica::transfer::{Connection, Packet, Transfers};
 use concord_systems::causal::replica::{Commit, Replica, UpdateError};
-use concord_systems::causal::trace::live::{self, Look};
-use concord_systems::causal::{
-    FramedRequest, Node, Output, Process, Profile, Settings, SubmitError, Submitted,
-};
+use concord_systems::causal::trace::{self, Call, Look};
+use concord_systems::causal::{FramedRequest, Node, Process, Settings, SubmitError, Submitted};
 use concord_systems::replay::Answer;
 use data_encoding::HEXLOWER;
 use serde_json::{Value, json};
 
-use super::compat::{self, durable::Durable};
 use super::error::{StoreError, described};
-use super::recorder::{Found, Mark, Recorder, Since};
+use super::recorder::{Found, Recorder};
 use crate::ClusterName;
 use crate::integrity::{Event, OnDamage};
 
@@ -40,12 +39,7 @@ impl Options {
         directory: &mut impl Directory,
         settings: &Arc<Settings>,
     ) -> Result<Recovered, StoreError> {
-        assert_eq!(
-            settings.profile,
-            Profile::Framed,
-            "only the framed profile can be stored"
-        );
-        let mut found = compat::recover(directory, settings)?;
+        let mut found = recovery::recover(directory, settings, Parameters::NODE)?;
         let stored = found.header.cluster.as_deref().map(str::parse).transpose();
         let cluster = stored.and_then(|stored| ClusterName::resolve(stored, self.cluster.as_ref()));
         let cluster = cluster.map_err(|source| StoreError::Cluster {
@@ -70,6 +64,19 @@ impl Options {
 /// A [`Replica`] that persists each step, and optionally traces it, before returning its result.
 ///
 /// A failed write counts as a crash: every later step fails until the directory is opened again.
+///
+/// ```
+/// use concord_adapters::causal::{DurableReplica, Folder};
+/// use concord_systems::causal::{FramedRequest, Group, Node, Settings};
+///
+/// # let home = tempfile::tempdir()?;
+/// let settings = Settings::new(Group::new(["a".into(), "b".into()])?, Node(0));
+/// let mut replica = DurableReplica::open(Folder::open(home.path())?, settings.into(), None)?;
+/// let request = FramedRequest::Create { user: "u".into(), mailbox: "inbox".into(), tag: "t".into() };
+/// assert_eq!(replica.submit(&request)??.seq, 1);
+/// replica.close()?;
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Debug)]
 pub struct DurableReplica<D> {
     process: Process<D>,
@@ -85,9 +92,6 @@ impl<D: Directory> DurableReplica<D> {
     ///
     /// # Errors
     /// If the files are damaged or cannot be used.
-    ///
-    /// # Panics
-    /// If the profile is not the framed one.
     pub fn open(
         directory: D,
         settings: Arc<Settings>,
@@ -103,9 +107,6 @@ impl<D: Directory> DurableReplica<D> {
     ///
     /// # Errors
     /// If the files cannot be used, or belong to another cluster.
-    ///
-    /// # Panics
-    /// If the profile is not the framed one.
     pub fn open_with(
         mut directory: D,
         settings: Arc<Settings>,
@@ -115,64 +116,50 @@ impl<D: Directory> DurableReplica<D> {
     ) -> Result<Self, StoreError> {
         let found = options.recover(&mut directory, &settings)?;
         let ends_repair = options.on_damage == OnDamage::AcceptLoss;
-        Self::start(directory, settings, trace, found, ends_repair, &mut report)
+        Self::start(directory, trace, found, ends_repair, &mut report)
     }
 
     /// Starts a new incarnation from the contents of a directory, and replaces its files unless they are clean.
     pub(super) fn start(
         directory: D,
-        settings: Arc<Settings>,
         trace: Option<&Path>,
         mut found: Recovered,
         ends_repair: bool,
         report: &mut dyn FnMut(Event<'_>),
     ) -> Result<Self, StoreError> {
         let incarnation = fresh_incarnation()?;
-        let mut writer = Writer::new(directory);
         for damage in &found.damages {
             report(Event::Found(&described(damage)));
         }
-        let evidence = found.preserve(&mut writer)?;
-        for tail in &found.torn {
-            report(Event::TornTail(&described(&tail.location)));
-        }
-        let mut recorder = None;
-        if found.source == Source::Legacy {
-            let (member, files, old_recorder) =
-                Durable::open(writer.directory, Arc::clone(&settings), trace)?.into_parts();
-            found.header.generation = files.mark().generation;
-            writer = Writer::new(files.into_directory());
-            let met = &member.incarnations().met;
-            found.store = recovery::migrated(&mut writer.directory, member.state(), met)?;
-            recorder = old_recorder;
-        }
-        let source = found.source;
-        let has_loss = found.has_loss;
+        let torn = Vec::from_iter(found.torn.iter().map(|tail| described(&tail.location)));
         let was_repairing = found.header.repair.is_some();
+        if ends_repair {
+            found.end_repair();
+        }
+        let state = match found.source {
+            Source::Unused => Found::Unused,
+            Source::Files if !found.has_loss => Found::Intact,
+            Source::Files | Source::Migrated => Found::Rebuilt,
+        };
+        let cluster = cluster_of(&found);
+        let process = Process::new(directory, found, incarnation);
+        let resume =
+            |path| Recorder::resume(path, process.replica(), process.position(), state, report);
         let mut opened = Self {
-            cluster: cluster_of(&found),
-            process: Process::new(writer, settings, found, incarnation, ends_repair),
-            recorder,
+            recorder: trace.map(resume).transpose()?,
+            process,
+            cluster,
             late: BTreeSet::new(),
         };
-        if let Some(path) = trace.filter(|_| source != Source::Legacy) {
-            let is_intact = source == Source::Files && !has_loss;
-            let now = is_intact.then_some(opened.mark());
-            Recorder::set_aside_if_cut(path, opened.replica().settings(), now, report)?;
-        }
-        match (source, trace) {
-            (Source::Unused, Some(path)) => opened.recorder = Some(opened.begin_trace(path)?),
-            (Source::Files, Some(path)) => {
-                opened.recorder = Some(opened.resume_trace(path, has_loss)?);
-            }
-            _ => {}
-        }
         let digits = HEXLOWER.encode(&incarnation.to_be_bytes());
-        opened.begin(|| ("start", json!({ "incarnation": digits })))?;
-        opened
+        opened.begin("start", json!({ "incarnation": digits }))?;
+        let evidence = opened
             .process
             .start(&mut Tracer::new(&mut opened.recorder))?;
-        opened.end(live::started)?;
+        opened.end(trace::started)?;
+        for tail in &torn {
+            report(Event::TornTail(tail));
+        }
         if let Some(evidence) = &evidence {
             report(Event::Rebuilt { evidence });
         }
@@ -180,42 +167,6 @@ impl<D: Directory> DurableReplica<D> {
             report(Event::Repaired);
         }
         Ok(opened)
-    }
-
-    /// Opens the trace of a replica whose directory is new.
-    fn begin_trace(&self, path: &Path) -> Result<Recorder, StoreError> {
-        let (mut recorder, past) = Recorder::open(path, self.replica().settings())?;
-        let recovery = recorder.begin_recovery(&past, Found::New, self.mark())?;
-        if recovery.is_some() {
-            recorder.end(&live::started(self.replica()))?;
-        }
-        Ok(recorder)
-    }
-
-    /// Reopens the trace, and records how the previous run ended and that the node has recovered.
-    fn resume_trace(&self, path: &Path, has_loss: bool) -> Result<Recorder, StoreError> {
-        let (settings, now) = (self.replica().settings(), self.mark());
-        let (mut recorder, mut past) = Recorder::open(path, settings)?;
-        let began = past.mark().filter(|it| it.generation == now.generation);
-        let since = began.map(|began| {
-            let written = now.journal.saturating_sub(began.journal);
-            Since {
-                sent: written,
-                delivered: written,
-                received: written,
-                ..Since::default()
-            }
-        });
-        let found = Found::Used { since, tails: 0 };
-        if has_loss || !past.leads_to(now) {
-            let checkpoint = self.replica().store().to_bytes(settings);
-            recorder.restore(&mut past, &HEXLOWER.encode(&checkpoint))?;
-        } else if past.replaced_all(found) {
-            recorder.finish(&mut past, &live::started(self.replica()))?;
-        }
-        recorder.begin_recovery(&past, found, now)?;
-        recorder.end(&live::started(self.replica()))?;
-        Ok(recorder)
     }
 
     /// Returns the replica.
@@ -260,9 +211,6 @@ impl<D: Directory> DurableReplica<D> {
         &mut self,
         request: &FramedRequest,
     ) -> Result<Result<Submitted, SubmitError>, StoreError> {
-        let answer = |replica: &Replica, result| {
-            live::answer(&replica.settings().group, &[Output::Submitted(result)])
-        };
         let mut tracer = Tracer {
             recorder: self.recorder.as_mut(),
             request: Some(request),
@@ -271,13 +219,13 @@ impl<D: Directory> DurableReplica<D> {
             Ok((commit, submitted)) => {
                 self.late
                     .extend(commit.iter().flat_map(|commit| &commit.late));
-                self.end(|replica| answer(replica, Ok(submitted.clone())))?;
+                self.end(|replica| trace::submitted(&replica.settings().group, &submitted))?;
                 Ok(Ok(submitted))
             }
             Err(error) => {
-                self.record(|recorder, replica| {
-                    let (op, args) = live::submit(request);
-                    recorder.note(op, args, &answer(replica, Err(error.clone())))
+                self.record(|recorder, _| {
+                    let Call { op, args } = Call::submit(request);
+                    recorder.note(op, args, &Answer::Fails(error.code()))
                 })?;
                 Ok(Err(error))
             }
@@ -326,7 +274,7 @@ impl<D: Directory> DurableReplica<D> {
             return Ok(());
         };
         self.late.extend(&commit.late);
-        self.end(|replica| live::updated(replica, Some(commit)))
+        self.end(|replica| trace::updated(replica, Some(commit)))
     }
 
     /// Returns the peers whose backlog of messages overflowed since the last call.
@@ -339,10 +287,10 @@ impl<D: Directory> DurableReplica<D> {
     /// # Errors
     /// If the trace cannot be written.
     pub fn look(&mut self, look: &Look) -> Result<Answer, StoreError> {
-        self.process.writer.check_running()?;
-        let answer = look.answer_of(self.replica());
+        self.process.check_running()?;
+        let answer = look.answer(self.replica());
         self.record(|recorder, _| {
-            let (op, args) = live::look(look);
+            let Call { op, args } = Call::look(look);
             recorder.note(op, args, &answer)
         })?;
         Ok(answer)
@@ -362,21 +310,14 @@ impl<D: Directory> DurableReplica<D> {
     /// If a write fails. No acknowledged message is lost.
     pub fn close(mut self) -> Result<(), StoreError> {
         self.process.close(&mut Tracer::new(&mut self.recorder))?;
-        self.begin(|| ("shutdown", json!({})))?;
-        self.end(live::stopped)
+        self.begin("shutdown", json!({}))?;
+        self.end(trace::stopped)
     }
 
-    const fn mark(&self) -> Mark {
-        mark(self.process.position())
-    }
-
-    fn begin(&mut self, step: impl FnOnce() -> (&'static str, Value)) -> Result<(), StoreError> {
-        self.process.writer.check_running()?;
-        let mark = self.mark();
-        self.record(|recorder, _| {
-            let (op, args) = step();
-            recorder.begin(op, args, mark)
-        })
+    fn begin(&mut self, op: &str, args: Value) -> Result<(), StoreError> {
+        self.process.check_running()?;
+        let position = self.process.position();
+        self.record(|recorder, _| recorder.begin(op, args, position))
     }
 
     fn end(&mut self, answer: impl FnOnce(&Replica) -> Answer) -> Result<(), StoreError> {
@@ -389,7 +330,7 @@ impl<D: Directory> DurableReplica<D> {
     ) -> Result<(), StoreError> {
         let recorder = self.recorder.as_mut();
         let written = recorder.map_or(Ok(()), |recorder| write(recorder, self.process.replica()));
-        written.inspect_err(|_| self.process.writer.stop())
+        written.inspect_err(|_| self.process.stop())
     }
 }
 
@@ -420,28 +361,20 @@ impl Environment for Tracer<'_> {
         let Some(recorder) = &mut self.recorder else {
             return Ok(());
         };
-        let (op, args) = match self.request {
-            Some(request) => live::submit(request),
-            None => ("update", json!({"wire": HEXLOWER.encode(append.body)})),
+        let Call { op, args } = match self.request {
+            Some(request) => Call::submit(request),
+            None => Call {
+                op: "update",
+                args: json!({"wire": HEXLOWER.encode(append.body)}),
+            },
         };
-        recorder.begin(op, args, mark(append.start))?;
-        recorder.raise_limit(append.end.generation, append.end.bytes)
+        recorder.begin(op, args, append.start)?;
+        recorder.raise_limit(append.end)
     }
 
     fn before_checkpoint(&mut self, end: Position) -> Result<(), StoreError> {
         let recorder = self.recorder.as_mut();
-        recorder.map_or(Ok(()), |recorder| {
-            recorder.raise_limit(end.generation, end.bytes)
-        })
-    }
-}
-
-const fn mark(position: Position) -> Mark {
-    Mark {
-        generation: position.generation,
-        send: 0,
-        receive: 0,
-        journal: position.bytes,
+        recorder.map_or(Ok(()), |recorder| recorder.raise_limit(end))
     }
 }
 

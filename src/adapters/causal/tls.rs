@@ -1,69 +1,41 @@
-//! Transfers between nodes of the framed profile over TLS (spec 10).
+//! Exchanges between nodes over TLS (spec 10).
 
 use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
 use std::net::TcpStream;
 
 use bytes::Bytes;
-use concord_systems::causal::incarnation::{Greeting, Welcome};
+use concord_systems::causal::Group;
+use concord_systems::causal::framed::{self, Fragment};
+use concord_systems::causal::replica::UpdateError;
 use concord_systems::causal::replica::transfer::Packet;
-use concord_systems::causal::{Group, framed};
 use rustls::{ClientConnection, ServerConnection, StreamOwned};
 
 use crate::ClusterName;
-use crate::net::tls::{failed, names_of_peer, part};
-
-pub use crate::net::tls::{ConnectionError, Identity, IdentityError, Timeouts};
+use crate::net::tls::{ConnectionError, Identity, Peer, Timeouts, failed, names_of_peer, part};
 
 /// The maximum size of a frame's body on a connection, in bytes. It matches upstream's limit.
-pub const MAX_BODY: usize = 268_437_504;
+pub(super) const MAX_BODY: usize = 268_437_504;
 
 /// The maximum overhead of a frame's header and the `BinMsgs` envelope, in bytes.
 pub(super) const MAX_HEAD: usize = 32;
 
-impl Identity {
-    /// Connects to the peer at `address`, whose certificate must be for `name`. `admit` is called with the socket
-    /// before the handshake, so that another thread can shut it down. Its result is returned with the connection.
-    ///
-    /// # Errors
-    /// If the connection fails, or the peer's certificate is not valid for `name`.
-    pub fn dial<P>(
-        &self,
-        address: &str,
-        name: &str,
-        timeouts: Timeouts,
-        admit: impl FnOnce(&TcpStream) -> io::Result<P>,
-    ) -> Result<(Outgoing, P), ConnectionError> {
-        let (stream, permit) = self.connect(address, name, timeouts, admit)?;
-        Ok((Outgoing(stream), permit))
-    }
-
-    /// Performs the TLS handshake on an accepted connection.
-    ///
-    /// # Errors
-    /// If the peer has no certificate signed by the root, or the handshake times out.
-    pub fn welcome(
-        &self,
-        socket: TcpStream,
-        timeouts: Timeouts,
-    ) -> Result<Incoming, ConnectionError> {
-        let stream = self.accept(socket, timeouts)?;
-        Ok(Incoming { stream, timeouts })
-    }
-}
-
 /// An outgoing connection to a peer.
 #[derive(Debug)]
-pub struct Outgoing(StreamOwned<ClientConnection, TcpStream>);
+pub(super) struct Outgoing(StreamOwned<ClientConnection, TcpStream>);
 
 impl Outgoing {
-    /// Sends one batch of framed messages, and waits until the peer has stored it durably.
-    ///
-    /// # Errors
-    /// If the peer did not confirm the batch. Send it again, on a new connection unless the peer refused it.
-    pub fn transfer(&mut self, bulk: &[u8]) -> Result<(), ConnectionError> {
-        self.ask(&framed::encode_bulk(bulk), "sending a bulk")
-            .map(drop)
+    /// Connects to a peer. `admit` is called with the socket before the handshake, so that another thread can shut it
+    /// down. Its result is returned with the connection.
+    pub(super) fn dial<P>(
+        identity: &Identity,
+        peer: &Peer,
+        timeouts: Timeouts,
+        admit: impl FnOnce(&TcpStream) -> io::Result<P>,
+    ) -> Result<(Self, P), ConnectionError> {
+        let (stream, permit) =
+            identity.connect(&peer.address, &peer.server_name, timeouts, admit)?;
+        Ok((Self(stream), permit))
     }
 
     /// Returns the names in the peer's certificate.
@@ -71,26 +43,14 @@ impl Outgoing {
         names_of_peer(&self.0.conn)
     }
 
-    /// Sends a handshake request (spec 6.8). Returns the reply, or `None` if the peer does not support the handshake.
-    ///
-    /// # Errors
-    /// If the peer does not answer, or refuses.
-    pub fn greet(&mut self, greeting: &Greeting) -> Result<Option<Welcome>, ConnectionError> {
-        let answer = self.ask(&framed::encode_greeting(&greeting.to_bytes()), "greeting")?;
-        let welcome = framed::decode_welcome(&answer).map_err(|error| malformed(&error))?;
-        let welcome = welcome.as_ref().map(Welcome::from_bytes);
-        welcome.transpose().map_err(|error| malformed(&error))
-    }
-
-    /// Sends this node's cluster name, and returns the peer's. That is empty if the peer has none, or runs an earlier
-    /// release, which reads the request as an empty bulk.
+    /// Sends this node's cluster name, and returns the peer's, which is empty if it has none. Returns `None` if the peer
+    /// runs an earlier release, which reads the request as an empty batch of messages.
     pub(super) fn introduce(
         &mut self,
         cluster: Option<&ClusterName>,
-    ) -> Result<Bytes, ConnectionError> {
-        let answer = self.ask(&encode_cluster(cluster), INTRODUCING)?;
-        let theirs = framed::decode_cluster(&answer).map_err(|error| malformed(&error))?;
-        Ok(theirs.unwrap_or_default())
+    ) -> Result<Option<Bytes>, ConnectionError> {
+        write_frame(&mut self.0, &encode_cluster(cluster), INTRODUCING)?;
+        framed::decode_cluster(&self.read_answer()?).map_err(|error| malformed(&error))
     }
 
     /// Sends a request in fragments of at most `max_bytes`. Returns the reply, or `None` if the peer runs an earlier
@@ -106,16 +66,11 @@ impl Outgoing {
     }
 
     /// Closes the connection gracefully.
-    pub fn close(self) {
+    pub(super) fn close(self) {
         part(self.0);
     }
 
-    /// Sends one frame and returns the reply. A refusal is an error.
-    fn ask(&mut self, body: &[u8], task: &'static str) -> Result<Bytes, ConnectionError> {
-        write_frame(&mut self.0, body, task)?;
-        self.read_answer()
-    }
-
+    /// Reads the first frame of an answer. A refusal is an error.
     fn read_answer(&mut self) -> Result<Bytes, ConnectionError> {
         let answer = read_frame(&mut self.0)?.ok_or_else(|| ConnectionError::Malformed {
             found: String::from("no answer"),
@@ -159,33 +114,41 @@ fn write_update(
     max_bytes: usize,
 ) -> Result<(), ConnectionError> {
     let bytes = update.to_bytes();
-    let mut fragments = bytes.chunks(max_bytes.clamp(1, MAX_BODY - MAX_HEAD));
-    while let Some(fragment) = fragments.next() {
-        let body = framed::encode_fragment(fragment, fragments.len() == 0);
+    let mut chunks = bytes.chunks(max_bytes.clamp(1, MAX_BODY - MAX_HEAD));
+    while let Some(chunk) = chunks.next() {
+        let fragment = Fragment {
+            bytes: bytes.slice_ref(chunk),
+            is_last: chunks.len() == 0,
+        };
+        let body = fragment.encode();
         write_frame(stream, &body, "sending an update")?;
     }
     Ok(())
 }
 
-/// Reads the rest of the update that begins in the frame `first`. Returns `None` if the frame has no fragment.
+/// Reads the rest of the update that begins in the frame `first`. Returns `None` if the frame has no fragment, or if
+/// the update comes from an earlier release.
 fn read_update(stream: &mut impl Read, first: &Bytes) -> Result<Option<Packet>, ConnectionError> {
     let invalid = |found: &dyn ToString| ConnectionError::Malformed {
         found: found.to_string(),
         expected: "an update",
     };
-    let decode = |body: &Bytes| framed::decode_fragment(body).map_err(|error| invalid(&error));
-    let Some((fragment, mut is_last)) = decode(first)? else {
+    let decode = |body: &Bytes| Fragment::decode(body).map_err(|error| invalid(&error));
+    let Some(Fragment { bytes, mut is_last }) = decode(first)? else {
         return Ok(None);
     };
-    let mut bytes = Vec::from(fragment);
+    let mut bytes = Vec::from(bytes);
     while !is_last {
         let body = read_frame(stream)?.ok_or_else(|| invalid(&"the end of the stream"))?;
-        let fragment;
-        (fragment, is_last) = decode(&body)?.ok_or_else(|| invalid(&"no fragment"))?;
-        bytes.extend_from_slice(&fragment);
+        let fragment = decode(&body)?.ok_or_else(|| invalid(&"no fragment"))?;
+        bytes.extend_from_slice(&fragment.bytes);
+        is_last = fragment.is_last;
     }
-    let update = Packet::from_bytes(&bytes.into());
-    update.map(Some).map_err(|error| invalid(&error))
+    match Packet::from_bytes(&bytes.into()) {
+        Ok(packet) => Ok(Some(packet)),
+        Err(UpdateError::EarlierRelease) => Ok(None),
+        Err(error) => Err(invalid(&error)),
+    }
 }
 
 /// Returns true if a certificate with these names is for the member `expected`, and false if it names no member.
@@ -230,71 +193,56 @@ pub(super) enum PeerRequest {
     /// The cluster name with which a peer starts a connection. It is empty if the peer has none.
     Cluster(Bytes),
     /// An update from a replica.
-    Update(Packet),
-    /// The handshake request with which a peer of an earlier release starts a connection.
-    Greeting(Greeting),
-    /// A batch of framed messages from a peer of an earlier release.
-    Bulk(Bytes),
+    Update(Box<Packet>),
+    /// A request in the protocol of an earlier release (spec 6.10).
+    Outdated,
 }
 
 /// An incoming connection from a peer.
 #[derive(Debug)]
-pub struct Incoming {
+pub(super) struct Incoming {
     stream: StreamOwned<ServerConnection, TcpStream>,
     timeouts: Timeouts,
 }
 
 impl Incoming {
-    /// Returns the next batch of framed messages, or `None` once the peer closes the connection or the idle timeout
-    /// expires.
-    ///
-    /// # Errors
-    /// If the connection fails, or the frame is malformed.
-    pub fn receive(&mut self) -> Result<Option<Bytes>, ConnectionError> {
-        match self.hear()? {
-            None => Ok(None),
-            Some(PeerRequest::Bulk(bulk)) => Ok(Some(bulk)),
-            // Treat these as an empty bulk, as an earlier release does.
-            Some(_) => Ok(Some(Bytes::new())),
-        }
+    /// Performs the TLS handshake on an accepted connection.
+    pub(super) fn accept(
+        identity: &Identity,
+        socket: TcpStream,
+        timeouts: Timeouts,
+    ) -> Result<Self, ConnectionError> {
+        let stream = identity.accept(socket, timeouts)?;
+        Ok(Self { stream, timeouts })
     }
 
     /// Returns the next request, or `None` once the peer closes the connection or the idle timeout expires.
     pub(super) fn hear(&mut self) -> Result<Option<PeerRequest>, ConnectionError> {
         let socket = &self.stream.sock;
         let limited = socket.set_read_timeout(Some(self.timeouts.idle));
-        limited.map_err(failed("waiting for a bulk"))?;
+        limited.map_err(failed("waiting for a request"))?;
         let mut first = [0];
         match self.stream.read(&mut first) {
             Ok(0) => return Ok(None),
             Ok(_) => {}
             Err(error) if is_end(error.kind()) => return Ok(None),
-            Err(error) => return Err(failed("waiting for a bulk")(error)),
+            Err(error) => return Err(failed("waiting for a request")(error)),
         }
         let limited = self
             .stream
             .sock
             .set_read_timeout(Some(self.timeouts.progress));
-        limited.map_err(failed("reading a bulk"))?;
+        limited.map_err(failed("reading a request"))?;
         let Some(body) = read_frame(&mut (&first[..]).chain(&mut self.stream))? else {
             return Ok(None);
         };
         if let Some(update) = read_update(&mut self.stream, &body)? {
-            return Ok(Some(PeerRequest::Update(update)));
+            return Ok(Some(PeerRequest::Update(update.into())));
         }
-        let malformed = |error: &dyn std::error::Error| ConnectionError::Malformed {
-            found: error.to_string(),
-            expected: "a bulk",
-        };
-        if let Some(greeting) = framed::decode_greeting(&body).map_err(|error| malformed(&error))? {
-            let greeting = Greeting::from_bytes(&greeting).map_err(|error| malformed(&error))?;
-            return Ok(Some(PeerRequest::Greeting(greeting)));
-        }
-        if let Some(name) = framed::decode_cluster(&body).map_err(|error| malformed(&error))? {
-            return Ok(Some(PeerRequest::Cluster(name)));
-        }
-        let bulk = framed::decode_bulk(&body).map_err(|error| malformed(&error))?;
-        Ok(Some(PeerRequest::Bulk(bulk)))
+        let name = framed::decode_cluster(&body).map_err(|error| malformed(&error))?;
+        Ok(Some(
+            name.map_or(PeerRequest::Outdated, PeerRequest::Cluster),
+        ))
     }
 
     /// Returns the names in the peer's certificate.
@@ -319,23 +267,14 @@ impl Incoming {
         write_frame(&mut self.stream, &encode_cluster(cluster), INTRODUCING)
     }
 
-    /// Sends the reply to a peer's handshake request.
-    pub(super) fn welcome(&mut self, welcome: &Welcome) -> Result<(), ConnectionError> {
-        let body = framed::encode_welcome(&welcome.to_bytes());
-        write_frame(&mut self.stream, &body, "answering a greeting")
-    }
-
-    /// Replies to the last batch of messages received. Status 0 confirms that the batch is stored durably.
-    ///
-    /// # Errors
-    /// If the connection fails.
-    pub fn confirm(&mut self, status: u32) -> Result<(), ConnectionError> {
-        let body = framed::encode_confirmation(status);
-        write_frame(&mut self.stream, &body, "confirming a bulk")
+    /// Answers that a request was refused, and that nothing of it was stored.
+    pub(super) fn refuse(&mut self) -> Result<(), ConnectionError> {
+        let body = framed::encode_confirmation(1);
+        write_frame(&mut self.stream, &body, "refusing a request")
     }
 
     /// Closes the connection gracefully.
-    pub fn close(self) {
+    pub(super) fn close(self) {
         part(self.stream);
     }
 }

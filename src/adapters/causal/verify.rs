@@ -4,11 +4,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use concord_systems::causal::process::layout::{self, CHECKPOINT};
-use concord_systems::causal::process::reader::path;
 use concord_systems::causal::process::recovery::{self, CHECKPOINT_RECORDS};
-use concord_systems::causal::process::{Directory, checkpoint};
+use concord_systems::causal::process::{Directory, Parameters, checkpoint};
 
-use super::compat;
 use super::directory::Folder;
 use super::error::{StoreError, described};
 use crate::integrity::{Damage, Verification};
@@ -29,21 +27,21 @@ pub(crate) fn verify(directory: &Path) -> Result<Verification, StoreError> {
         let mut journals = journals.iter().map(|name| read(name));
         journals.find_map(|journal| checkpoint::settings_in(recovery::label(&journal)?))
     });
+    let path = format!("{}/{CHECKPOINT}", folder.name());
     let mut verification = Verification {
         kind: "causal".to_owned(),
         ..Verification::default()
     };
     if let Some(settings) = settings {
-        let found = compat::recover(&mut folder, &Arc::new(settings))?;
+        let found = recovery::recover(&mut folder, &Arc::new(settings), Parameters::NODE)?;
         verification.records = found.records;
         verification.damages = found.damages.iter().map(described).collect();
         verification.torn_tail = found.torn.first().map(|tail| described(&tail.location));
     } else if checkpoint::is_later_version(&file) {
-        let file = path(&folder, CHECKPOINT);
-        return Err(StoreError::LaterRelease { file });
+        return Err(StoreError::LaterRelease { file: path });
     } else if !journals.is_empty() || checkpoint::has_magic(&file) {
         verification.damages.push(Damage {
-            file: path(&folder, CHECKPOINT),
+            file: path,
             bytes: 0..file.len() as u64,
             cause: "no valid checkpoint".to_owned(),
             records: CHECKPOINT_RECORDS.to_owned(),

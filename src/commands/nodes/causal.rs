@@ -19,10 +19,9 @@ use crate::adapters::causal::{
     Config, Event, Identity, Limits, Node, Options, Peer, PeerStatus, RequestError, Requests,
     write_certificates,
 };
-use crate::systems::causal::trace::Words;
-use crate::systems::causal::trace::live::{self, Asked, Look};
-use crate::systems::causal::{Clock, Group, Name, Output, Profile, Request, Settings, Strategies};
-use crate::systems::replay::{Answer, Flaw};
+use crate::systems::causal::trace::{self, Asked, Look};
+use crate::systems::causal::{Group, Name, Settings};
+use crate::systems::replay::Answer;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -164,7 +163,6 @@ impl NodeArguments {
         health: &Arc<Health>,
     ) -> Result<Running<impl Handler + use<>>> {
         let config = self.config(listener, max_links)?;
-        let words = Words::new(Profile::Framed, config.settings.group.clone());
         let health = Arc::clone(health);
         let mut options = Options::default();
         options.cluster.clone_from(&self.store_options.cluster);
@@ -174,7 +172,7 @@ impl NodeArguments {
         let gathering = node.requests();
         Ok(Running {
             ready: json!({"name": self.name, "listen": node.address().to_string()}),
-            handler: move |op: &str, args: &_| perform(&words, &requests, op, args),
+            handler: move |op: &str, args: &_| perform(&requests, op, args),
             gather: Box::new(move || gather(&gathering)),
             shutdown: Box::new(|| Ok(node.shutdown()?)),
         })
@@ -195,15 +193,8 @@ impl NodeArguments {
         let me = group
             .node(&name)
             .context("the node is not a member of its group")?;
-        let settings = Settings {
-            profile: Profile::Framed,
-            me,
-            initial: Clock::zero(group.size()),
-            group,
-            strategies: Strategies::CORRECT,
-        };
         Ok(Config {
-            settings: Arc::new(settings),
+            settings: Arc::new(Settings::new(group, me)),
             directory: self.dir.clone(),
             listener,
             peers,
@@ -235,10 +226,11 @@ fn tell(event: &Event<'_>, health: &Health) {
         Event::Behind => diagnose!(
             "note: the directory was lost, damaged, restored or cloned; fetching the missing messages"
         ),
-        Event::CaughtUp { .. } => diagnose!("note: recovered the missing messages from a peer"),
-        Event::Incompatible { peer, reason } => {
-            diagnose!("warning: peer {peer} gets no messages until it is upgraded: {reason}");
-        }
+        Event::CaughtUp => diagnose!("note: recovered the missing messages from a peer"),
+        Event::Incompatible { peer } => diagnose!(
+            "warning: peer {peer} runs an earlier release, and exchanges no messages with this node; restart it \
+             with this release, which migrates its directory and loses none of its messages"
+        ),
         Event::Store(event) => health.note(event),
         Event::Unrepairable { messages } => diagnose!(
             "warning: the directory was damaged: at least {messages} messages are lost or depend on lost \
@@ -264,34 +256,19 @@ impl From<RequestError> for Failure {
     }
 }
 
-fn perform(
-    words: &Words,
-    requests: &Requests,
-    op: &str,
-    args: &Map<String, Value>,
-) -> Result<Value, Failure> {
+fn perform(requests: &Requests, op: &str, args: &Map<String, Value>) -> Result<Value, Failure> {
     if op == "status" {
         return status(requests);
     }
-    match Asked::read(words, op, args)? {
+    match Asked::read(op, args)? {
         Asked::Look(look) => Ok(response(requests.look(look)?)),
-        Asked::Submit(Request::Framed(request)) => {
-            let result = requests.submit(request)?;
-            let message = result.as_ref().err().map(ToString::to_string);
-            let group = &requests.settings().group;
-            let mut answer = response(live::answer(group, &[Output::Submitted(result)]));
-            if let Some(message) = message {
-                answer["message"] = message.into();
-            }
-            Ok(answer)
-        }
-        Asked::Submit(Request::Text(_)) => {
-            let flaw = Flaw::of(
-                "op",
-                "of the text profile, expected one of the framed profile",
-            );
-            Err(flaw.into())
-        }
+        Asked::Submit(request) => match requests.submit(request)? {
+            Ok(submitted) => Ok(response(trace::submitted(
+                &requests.settings().group,
+                &submitted,
+            ))),
+            Err(error) => Err(Failure::new(error.code(), error)),
+        },
     }
 }
 

@@ -13,7 +13,7 @@ use super::spool::SpoolError;
 use super::{Basis, Rank, ReplayResult, omission_lines, open};
 use crate::models::readable::visible;
 use crate::models::registry::System;
-use crate::systems::causal::trace::together::{self, Finding, History, Place, Rule};
+use crate::systems::causal::replay::together::{self, Finding, History, Place, Rule};
 
 const ONE_LOG: &str = "fewer than two logs have a step of a node, so none is compared with another; \
     add the log of another node";

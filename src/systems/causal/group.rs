@@ -1,31 +1,18 @@
-//! Fixed groups of nodes, and their profiles (spec 1).
+//! Fixed groups of nodes, and the settings of one member (spec 1).
 
 use std::sync::Arc;
 
-use super::Name;
-use super::clock::Node;
-
-/// A group's protocol variant. It sets the wire format, clock range, scan order and payload language.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, serde::Serialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Profile {
-    /// Messages are lines of text.
-    Text,
-    /// Messages are length-prefixed protobuf.
-    Framed,
-}
-
-impl Profile {
-    /// Returns the maximum value of a clock entry.
-    pub const fn largest(self) -> u64 {
-        match self {
-            Self::Text => i64::MAX as u64,
-            Self::Framed => u32::MAX as u64,
-        }
-    }
-}
+use crate::{Clock, Name, Node};
 
 /// A fixed group of two or more members with valid, distinct names, sorted bytewise.
+///
+/// ```
+/// use concord_causal::{Group, Node};
+///
+/// let group = Group::new(["b".into(), "a".into()])?;
+/// assert_eq!(group.node("b"), Some(Node(1)));
+/// # Ok::<(), concord_causal::GroupError>(())
+/// ```
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 pub struct Group {
     names: Arc<[Name]>,
@@ -106,5 +93,34 @@ impl Group {
     /// Returns all members except `me`.
     pub fn peers(&self, me: Node) -> impl Iterator<Item = Node> + use<> {
         self.nodes().filter(move |node| *node != me)
+    }
+}
+
+/// A node's immutable configuration.
+///
+/// ```
+/// use concord_causal::{Group, Settings};
+///
+/// let group = Group::new(["a".into(), "b".into()])?;
+/// let me = group.node("b").expect("b is a member");
+/// let settings = Settings::new(group, me);
+/// assert_eq!(settings.initial.entries(), [0, 0]);
+/// # Ok::<(), concord_causal::GroupError>(())
+/// ```
+#[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]
+pub struct Settings {
+    pub group: Group,
+    /// This node's identity in the group.
+    pub me: Node,
+    /// The clock that the group started with: one entry for each member. A directory opens only with the clock with
+    /// which it was created.
+    pub initial: Clock,
+}
+
+impl Settings {
+    /// Returns the settings of the member `me` of a group whose clock starts at zero.
+    pub fn new(group: Group, me: Node) -> Self {
+        let initial = Clock::zero(group.size());
+        Self { group, me, initial }
     }
 }

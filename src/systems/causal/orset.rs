@@ -1,40 +1,20 @@
 //! An observed-remove set (OR-set) in which each add is identified by its message (spec 7.2).
 
-mod effect;
-mod faulty;
-
-use std::sync::Arc;
+use std::slice;
 
 use bytes::Bytes;
 use concord_base::map::SortedMap;
 use concord_base::provable;
-pub(super) use effect::Edit;
 
-use super::Name;
-use super::clock::{Clock, Node};
-use super::message::{Message, Operation};
-use super::strategy::Strategies;
+use crate::{Name, Node, framed};
 
 /// The contents of an element, if it has any.
 pub type Contents = Option<Bytes>;
-
-/// The identity of the message that added an element. Ordered by `(node, seq)`.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, serde::Serialize)]
-pub struct Dot {
-    pub node: Node,
-    pub seq: u64,
-}
 
 /// Identifies the message that added an element to a [`Set`].
 pub trait AnyDot: Copy + Ord {
     /// Returns the message's sequence number and sender. The dot with the greatest rank decides a pair's contents.
     fn rank(&self) -> (u64, Node);
-}
-
-impl AnyDot for Dot {
-    fn rank(&self) -> (u64, Node) {
-        (self.seq, self.node)
-    }
 }
 
 /// An OR-set element. Ordered by value, then by tag.
@@ -45,24 +25,21 @@ pub struct Pair {
 }
 
 /// An OR-set, which maps each element to its dots: the identities of the messages that added it. Every element has at
-/// least one dot.
+/// least one dot. A replica changes its sets when it delivers a message.
+///
+/// ```
+/// use concord_causal::replica::{Replica, Store};
+/// use concord_causal::{FramedRequest, Group, Node, Settings};
+///
+/// let settings = Settings::new(Group::new(["a".into(), "b".into()])?, Node(0));
+/// let mut replica = Replica::new(settings.clone().into(), Store::new(&settings), 1);
+/// replica.submit(&FramedRequest::Create { user: "u".into(), mailbox: "inbox".into(), tag: "t".into() })?;
+/// assert!(replica.store().set(&"u".into()).has_value("inbox"));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]
-pub struct Set<D: AnyDot = Dot> {
-    pairs: SortedMap<Pair, SortedMap<D, Contents>>,
-}
-
-/// A user's OR-sets. A set in `mails` can exist while its mailbox is invisible. Empty sets are dropped.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, serde::Serialize)]
-pub struct UserSets {
-    pub structure: Set,
-    /// The set of mail file names of each mailbox. Used only by the text profile.
-    pub mails: SortedMap<Name, Set>,
-}
-
-/// The OR-sets of all users. Users without elements are dropped.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, serde::Serialize)]
-pub struct Sets {
-    users: SortedMap<Name, UserSets>,
+pub struct Set<D: AnyDot> {
+    pub(crate) pairs: SortedMap<Pair, SortedMap<D, Contents>>,
 }
 
 impl Pair {
@@ -72,31 +49,6 @@ impl Pair {
             value: value.clone(),
             tag: tag.clone(),
         }
-    }
-}
-
-// Not generic, so that `Set::default()` needs no type annotation.
-impl Default for Set {
-    fn default() -> Self {
-        Self::new()
-    }
-}
-
-impl Set {
-    /// The empty set.
-    pub const EMPTY: &Self = &Self::new();
-
-    /// Removes the adds of `pair` that happened before the message with vector clock `stamp`. O(log n) per add.
-    pub fn remove(&mut self, pair: &Pair, stamp: &Clock) {
-        self.remove_where(pair, |dot| has_seen(stamp, dot));
-    }
-
-    /// Removes all adds, of any element, that happened before the message with vector clock `stamp`. O(n).
-    pub fn remove_seen(&mut self, stamp: &Clock) {
-        self.pairs.retain(|_, dots| {
-            dots.retain(|dot, _| !has_seen(stamp, dot));
-            !dots.is_empty()
-        });
     }
 }
 
@@ -214,105 +166,48 @@ impl<D: AnyDot> Set<D> {
     }
 }
 
-impl UserSets {
-    /// Returns the mails of a mailbox, if there are any. O(log n).
-    pub fn mails_of(&self, mailbox: &Name) -> Option<&Set> {
-        self.mails.get(mailbox)
-    }
+/// An operation of the framed profile as removals from one mailbox, followed by at most one addition (spec 7.2).
+pub(crate) struct Edit<'a> {
+    pub(crate) user: &'a Name,
+    pub(crate) mailbox: &'a Name,
+    /// The tags to remove.
+    pub(crate) removed: &'a [Name],
+    /// The tag to add, with its contents.
+    pub(crate) added: Option<(&'a Name, Option<&'a Bytes>)>,
+}
 
-    /// Returns whether a mailbox is visible: its name is present in `structure`. O(log n).
-    pub fn is_visible(&self, mailbox: &str) -> bool {
-        self.structure.has_value(mailbox)
-    }
-
-    /// Returns whether the user has no elements.
-    pub fn is_empty(&self) -> bool {
-        self.structure.is_empty() && self.mails.is_empty()
-    }
-
-    fn joined(&self, clock: &Clock, other: &Self, reached: &Clock) -> Self {
-        let (ours, theirs) = (&|dot: &Dot| has_seen(clock, dot), &|dot: &Dot| {
-            has_seen(reached, dot)
-        });
-        let mut mails = SortedMap::new();
-        let others = other.mails.keys();
-        let others = others.filter(|mailbox| !self.mails.contains(mailbox));
-        for mailbox in self.mails.keys().chain(others) {
-            let mine = self.mails.get(mailbox).unwrap_or(Set::EMPTY);
-            let another = other.mails.get(mailbox).unwrap_or(Set::EMPTY);
-            let set = mine.joined(ours, another, theirs);
-            if !set.is_empty() {
-                mails.insert(mailbox.clone(), set);
+impl<'a> Edit<'a> {
+    #[inline]
+    pub(crate) fn of(operation: &'a framed::Operation) -> Self {
+        use framed::Operation::{Append, Create, Delete, Expunge, Store};
+        let edit = |user, mailbox, removed, added| Self {
+            user,
+            mailbox,
+            removed,
+            added,
+        };
+        match operation {
+            Create(it) => edit(&it.user, &it.mailbox, &[], Some((&it.add_tag, None))),
+            Delete(it) => edit(&it.user, &it.mailbox, &it.rmv_tags, None),
+            Append(it) => {
+                let added = (&it.add_tag, Some(&it.add_content));
+                edit(&it.user, &it.mailbox, &[], Some(added))
+            }
+            Expunge(it) => {
+                let removed = slice::from_ref(&it.rmv_tag);
+                edit(&it.user, &it.mailbox, removed, Some((&it.add_tag, None)))
+            }
+            Store(it) => {
+                let added = (&it.add_tag, Some(&it.add_content));
+                edit(
+                    &it.user,
+                    &it.mailbox,
+                    slice::from_ref(&it.rmv_tag),
+                    Some(added),
+                )
             }
         }
-        Self {
-            structure: self.structure.joined(ours, &other.structure, theirs),
-            mails,
-        }
     }
-}
-
-impl FromIterator<(Name, UserSets)> for Sets {
-    /// Collects the sets of distinct users, dropping users without elements.
-    fn from_iter<T: IntoIterator<Item = (Name, UserSets)>>(users: T) -> Self {
-        let users = users.into_iter().filter(|(_, sets)| !sets.is_empty());
-        Self {
-            users: users.collect(),
-        }
-    }
-}
-
-impl Sets {
-    /// Returns a user's sets, or `None` if the user has no elements. O(log n).
-    pub fn user(&self, user: &Name) -> Option<&UserSets> {
-        self.users.get(user)
-    }
-
-    /// Returns the users that have elements, in byte order.
-    pub fn users(&self) -> impl Iterator<Item = (&Name, &UserSets)> {
-        self.users.iter()
-    }
-
-    /// Merges these sets, whose replica is at `clock`, with `other`, whose replica is at `reached`. An element counts
-    /// as removed if one replica lacks it despite having delivered the message that added it.
-    pub fn joined(&self, clock: &Clock, other: &Self, reached: &Clock) -> Self {
-        let nothing = UserSets::default();
-        let others = other.users.keys().filter(|user| !self.users.contains(user));
-        let users = self.users.keys().chain(others).map(|user| {
-            let mine = self.users.get(user).unwrap_or(&nothing);
-            let theirs = other.users.get(user).unwrap_or(&nothing);
-            (user.clone(), mine.joined(clock, theirs, reached))
-        });
-        users.collect()
-    }
-
-    /// Applies a delivered or submitted message (spec 7.2). Opaque messages have no effect. Returns false, and changes
-    /// nothing, if a faulty strategy makes the message fatal.
-    ///
-    /// Clones the sets first if they are shared.
-    pub fn apply(self: &mut Arc<Self>, message: &Message, strategies: &Strategies) -> bool {
-        let Some(operation) = &message.operation else {
-            return true;
-        };
-        let user = match operation {
-            Operation::Text(operation) => &operation.user,
-            Operation::Framed(operation) => Edit::of(operation).user,
-        };
-        if faulty::is_fatal(self.user(user), operation, strategies) {
-            return false;
-        }
-        let sets = Arc::make_mut(self);
-        let of_user = sets.users.or_default(user.clone());
-        effect::apply(of_user, message, operation, strategies);
-        if of_user.is_empty() {
-            sets.users.remove(user);
-        }
-        true
-    }
-}
-
-fn has_seen(stamp: &Clock, dot: &Dot) -> bool {
-    dot.seq <= stamp.get(dot.node)
 }
 
 /// Returns an element's contents from its add with the greatest rank. The greater dot breaks ties.

@@ -1,14 +1,24 @@
 //! Causal nodes with their files and connections.
+#![allow(clippy::unwrap_used, reason = "a test may panic")]
 
-mod files;
-mod incarnations;
+mod migration;
 mod replica;
+mod sim;
 mod tls;
-mod together;
 
-#[path = "../../systems/causal/driver.rs"]
-#[allow(dead_code, reason = "the tests use only a part")]
-mod driver;
-#[path = "../../systems/causal/members.rs"]
-#[allow(dead_code, reason = "the tests use only a part")]
-mod members;
+#[path = "../../systems/causal/replica/group.rs"]
+mod group;
+
+use std::fs;
+use std::io::Cursor;
+use std::path::Path;
+
+use concord_systems::causal::replay::replay;
+use concord_systems::replay::Outcome;
+
+fn assert_conforms(path: &Path, what: &str) {
+    let trace = fs::read(path).expect("it was recorded");
+    let replayed = replay(&mut Cursor::new(&trace)).expect("memory does not fail");
+    let text = String::from_utf8_lossy(&trace);
+    assert_eq!(replayed.outcome, Outcome::Conforms, "{what}:\n{text}");
+}

@@ -1,32 +1,31 @@
 //! Tests nodes over TLS: which peers are accepted or rejected, and how a failing peer affects the others.
 
+mod client;
 mod weak_links;
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{BufReader, Read, Write};
+use std::io::{self, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, mpsc};
+use std::sync::{Mutex, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use client::Client;
 use concord_adapters::causal::{
-    Authority, Config, ConnectionError, Event, Identity, Limits, Node, Outgoing, Peer, PeerStatus,
-    Requests, Timeouts, write_certificates,
+    Authority, Config, Event, Identity, Limits, Node, Peer, PeerStatus, Requests, Timeouts,
+    write_certificates,
 };
-use concord_systems::causal::incarnation::{Greeting, Holdings};
-use concord_systems::causal::trace::live::Look;
-use concord_systems::causal::{
-    Disk, FramedRequest, Input, Name, Output, Request, State, framed, trace,
-};
-use concord_systems::machine::Machine;
+use concord_systems::causal::replica::transfer::{Connection, MIN_WINDOW, Transfers};
+use concord_systems::causal::trace::Look;
+use concord_systems::causal::{FramedRequest, Name, Node as Member, framed, replay};
 use concord_systems::replay::{Answer, Outcome};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::members::settings;
+use super::group::{self, settings};
 
 /// A timeout that only a hang reaches.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -39,12 +38,12 @@ struct Bench {
     limits: Limits,
 }
 
-/// A running node with its reports of lost connections and lost data.
+/// A running node with its reports of lost connections, and of lost data or incompatible peers.
 struct Running {
     node: Node,
     requests: Requests,
     lost: mpsc::Receiver<String>,
-    recovery: mpsc::Receiver<String>,
+    reports: mpsc::Receiver<String>,
 }
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
@@ -114,14 +113,14 @@ impl Bench {
     }
 
     /// Connects as `as_name` to the node `to`.
-    fn dial(&self, as_name: &str, to: &str) -> Result<Outgoing, ConnectionError> {
-        dial(&self.identity(as_name), self.addresses[to], to)
+    fn dial(&self, as_name: &str, to: &str) -> Client {
+        Client::dial(self.folder.path(), Some(as_name), self.addresses[to], to)
     }
 
     /// Asserts that a node's recorded trace conforms.
     fn assert_conforms(&self, name: &str) {
         let trace = File::open(self.path(&format!("{name}.jsonl"))).expect("it was recorded");
-        let replayed = trace::replay(&mut BufReader::new(trace)).expect("it can be read");
+        let replayed = replay::replay(&mut BufReader::new(trace)).expect("it can be read");
         assert_eq!(replayed.outcome, Outcome::Conforms, "{name}");
         assert!(replayed.steps > 0, "{name}");
     }
@@ -132,18 +131,15 @@ fn identity(folder: &Path, name: &str) -> Identity {
     Identity::load(&folder.join("root.pem"), &file("pem"), &file("key")).expect("an identity")
 }
 
-fn dial(identity: &Identity, address: SocketAddr, name: &str) -> Result<Outgoing, ConnectionError> {
-    let timeouts = Timeouts::default();
-    let (outgoing, ()) = identity.dial(&address.to_string(), name, timeouts, |_| Ok(()))?;
-    Ok(outgoing)
-}
-
 fn start(config: Config) -> Running {
     let (tell, lost) = mpsc::channel();
     let tell = Mutex::new(tell);
-    let (report, recovery) = mpsc::channel();
+    let (report, reports) = mpsc::channel();
     let node = Node::start(config, move |event| {
-        if matches!(event, Event::Behind | Event::CaughtUp { .. }) {
+        if matches!(
+            event,
+            Event::Behind | Event::CaughtUp | Event::Incompatible { .. }
+        ) {
             let _ = report.send(format!("{event:?}"));
         }
         if let Event::Lost { peer, error } = event {
@@ -160,7 +156,7 @@ fn start(config: Config) -> Running {
         node,
         requests,
         lost,
-        recovery,
+        reports,
     }
 }
 
@@ -211,18 +207,26 @@ fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
     }
 }
 
-/// Returns the frame of the first message of an in-memory member.
-fn frame_of(name: &str, mailbox: &str) -> Bytes {
-    let settings = settings(name);
-    let disk = Disk::new(&settings);
-    let (mut state, _) = State::recover(settings, disk, &mut Vec::new()).expect("it is empty");
-    let mut outputs = Vec::new();
-    let request = Request::Framed(create(mailbox));
-    state.step(Input::Submit(request), &mut outputs);
-    match outputs.pop() {
-        Some(Output::Submitted(Ok(submitted))) => submitted.wire,
-        other => panic!("{other:?} is no submit"),
-    }
+fn last_fragment(bytes: Bytes) -> Bytes {
+    let is_last = true;
+    framed::Fragment { bytes, is_last }.encode()
+}
+
+/// Returns the envelope of a request that carries the first message of an in-memory member.
+fn request_of(name: &str) -> Bytes {
+    let mut replica = group::start(name, None, 1);
+    let (_, commit) = replica.submit(&create("M")).expect("it is in order");
+    let request = Transfers::default().request(&replica, &Connection::new(Member(0), MIN_WINDOW));
+    // Protobuf merges concatenated messages.
+    last_fragment(
+        [request.to_bytes(), commit.update.to_bytes()]
+            .concat()
+            .into(),
+    )
+}
+
+fn status(answer: io::Result<Bytes>) -> u32 {
+    framed::decode_confirmation(&answer.expect("the node answers")).expect("a confirmation")
 }
 
 /// Reads from a connection until the peer closes it.
@@ -261,7 +265,7 @@ fn client_without_a_group_certificate_is_rejected() {
     bench.limits.timeouts.handshake = Duration::from_secs(2);
     let b = bench.start("b");
     let address = bench.addresses["b"];
-    let frame = frame_of("c", "M");
+    let frame = request_of("c");
 
     // A silent connection stays open until the node closes it.
     let silent = TcpStream::connect(address).expect("it listens");
@@ -276,59 +280,34 @@ fn client_without_a_group_certificate_is_rejected() {
     // This client trusts the group's root, but presents a certificate from another root.
     let root = bench.path("root.pem");
     std::fs::copy(root, elsewhere.path().join("root.pem")).expect("it is there");
-    let stranger = identity(elsewhere.path(), "c");
-    let refused = dial(&stranger, address, "b").and_then(|mut link| link.transfer(&frame));
-    assert!(refused.is_err(), "another root");
+    let mut stranger = Client::dial(elsewhere.path(), Some("c"), address, "b");
+    assert!(stranger.ask(&frame).is_err(), "another root");
+    let mut nobody = Client::dial(elsewhere.path(), None, address, "b");
+    assert!(nobody.ask(&frame).is_err(), "no certificate");
+    assert_eq!(b.clock(), json!({"a": 0, "b": 0, "c": 0}));
 
-    assert!(nobody(&bench, address).is_err(), "no certificate");
-
-    let mut good = bench.dial("c", "b").expect("c is a peer");
-    good.transfer(&frame).expect("it is stored");
+    let mut good = bench.dial("c", "b");
+    assert_eq!(status(good.ask(&frame)), 0);
     b.wait_for_clock(&json!({"a": 0, "b": 0, "c": 1}));
     assert!(rest(silent).is_empty());
-    good.transfer(&frame).expect("a duplicate is stored, too");
+    assert_eq!(status(good.ask(&frame)), 0, "a duplicate is no error");
     b.shutdown();
     bench.assert_conforms("b");
 }
 
-/// Connects as a client that trusts the root but presents no certificate.
-fn nobody(bench: &Bench, address: SocketAddr) -> std::io::Result<()> {
-    use rustls::pki_types::pem::PemObject;
-    use rustls::pki_types::{CertificateDer, ServerName};
-    let root = CertificateDer::from_pem_file(bench.path("root.pem")).expect("the root");
-    let mut roots = rustls::RootCertStore::empty();
-    roots.add(root).expect("a root");
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let config = rustls::ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .expect("versions")
-        .with_root_certificates(roots)
-        .with_no_client_auth();
-    let name = ServerName::try_from("b").expect("a name");
-    let connection = rustls::ClientConnection::new(Arc::new(config), name).expect("a client");
-    let socket = TcpStream::connect(address)?;
-    socket.set_read_timeout(Some(PATIENCE))?;
-    let mut stream = rustls::StreamOwned::new(connection, socket);
-    stream.write_all(b"0;")?;
-    stream.flush()?;
-    let mut answer = [0];
-    stream.read_exact(&mut answer)
-}
-
 #[test]
-fn invalid_bulk_is_rejected_without_closing_the_connection() {
+fn invalid_update_is_rejected_without_closing_the_connection() {
     let mut bench = Bench::new();
     let b = bench.start("b");
-    let mut link = bench.dial("c", "b").expect("c is a peer");
-    for bulk in [&b"no frame"[..], b"3;abc", &frame_of("b", "M")] {
-        let refused = link.transfer(bulk);
-        assert!(
-            matches!(refused, Err(ConnectionError::Refused(1))),
-            "{refused:?}"
-        );
+    let mut link = bench.dial("c", "b");
+    // The first packet has only a window, and the second comes from the node itself.
+    for request in [
+        last_fragment(Bytes::from_static(b"\x28\x01")),
+        request_of("b"),
+    ] {
+        assert_eq!(status(link.ask(&request)), 1);
     }
-    link.transfer(&frame_of("c", "M")).expect("it is stored");
-    link.transfer(b"").expect("nothing is stored");
+    assert_eq!(status(link.ask(&request_of("c"))), 0);
     link.close();
     b.wait_for_clock(&json!({"a": 0, "b": 0, "c": 1}));
     b.shutdown();
@@ -397,7 +376,7 @@ fn restarted_node_catches_up() {
         .for_each(|name| bench.assert_conforms(name));
 }
 
-const RECOVERY: [&str; 2] = ["Behind", "CaughtUp { submitted: 0 }"];
+const RECOVERY: [&str; 2] = ["Behind", "CaughtUp"];
 
 #[test]
 fn only_a_lost_directory_is_reported_as_behind_and_caught_up() {
@@ -415,7 +394,7 @@ fn only_a_lost_directory_is_reported_as_behind_and_caught_up() {
         // Only `a` is known to have dropped the confirmed message.
         c.shutdown();
         for is_lost in [false, true] {
-            assert_eq!(b.recovery.try_recv().ok(), None);
+            assert_eq!(b.reports.try_recv().ok(), None);
             b.shutdown();
             let mut config = bench.config("b");
             config.trace = None;
@@ -429,29 +408,57 @@ fn only_a_lost_directory_is_reported_as_behind_and_caught_up() {
             });
             b.wait_for_clock(&clock);
         }
-        assert_eq!(Vec::from_iter(b.recovery.try_iter()), RECOVERY, "{written}");
+        assert_eq!(Vec::from_iter(b.reports.try_iter()), RECOVERY, "{written}");
         a.shutdown();
         b.shutdown();
     }
 }
 
+const INCOMPATIBLE: &str = r#"Incompatible { peer: "c" }"#;
+
 #[test]
-fn recovery_from_a_peer_of_storage_format_2_is_reported() {
+fn request_of_an_earlier_release_is_refused_and_reported_once() {
     let mut bench = Bench::new();
     let b = bench.start("b");
-    let greeting = Greeting {
-        node: "a".into(),
-        incarnations: vec![1],
-        holdings: Some(Holdings {
-            clock: [("b".into(), 1)].into(),
-            ..Holdings::default()
-        }),
-        ..Greeting::default()
-    };
-    let mut outgoing = bench.dial("a", "b").expect("a connection");
-    outgoing.greet(&greeting).expect("a welcome");
-    assert_eq!(Vec::from_iter(b.recovery.try_iter()), RECOVERY);
+    let mut c = group::start("c", None, 1);
+    let (submitted, _) = c.submit(&create("M")).expect("it is in order");
+    // Storage format 1 sends batches of messages, 2 begins with a greeting, and 3 to 5 send updates without a window.
+    let batch = [&[0x0a, submitted.wire.len() as u8][..], &submitted.wire].concat();
+    let greeting = b"\x12\x03\x0a\x01c";
+    let update = last_fragment(c.offer(Member(1)).to_bytes());
+    for request in [&batch[..], greeting, &update] {
+        assert_eq!(status(bench.dial("c", "b").ask(request)), 1);
+    }
+    assert_eq!(Vec::from_iter(b.reports.try_iter()), [INCOMPATIBLE]);
+    assert_eq!(b.clock(), json!({"a": 0, "b": 0, "c": 0}));
     b.shutdown();
+}
+
+#[test]
+fn peer_of_an_earlier_release_is_incompatible_until_its_upgrade() {
+    let without_window = last_fragment(group::start("c", None, 1).probe(Member(1)).to_bytes());
+    // Storage formats 1 to 3 confirm a cluster name as an empty batch. Formats 4 and 5 reply without a window.
+    for answers in [
+        vec![Bytes::new()],
+        vec![framed::encode_cluster(b""), without_window],
+    ] {
+        let mut bench = Bench::new();
+        let b = bench.start("b");
+        b.submit(create("M"));
+        let (socket, _) = bench.listeners["c"].accept().expect("b dials c");
+        client::answer(bench.folder.path(), "c", socket, &answers);
+        assert_eq!(
+            b.reports.recv_timeout(PATIENCE).as_deref(),
+            Ok(INCOMPATIBLE)
+        );
+        let status_of_c = || b.requests.status().expect("the node is up").peers["c"];
+        assert_eq!((status_of_c(), b.acked("c")), (PeerStatus::Incompatible, 0));
+        let c = bench.start("c");
+        c.wait_for_clock(&json!({"a": 0, "b": 1, "c": 0}));
+        wait_until("the status of c", || status_of_c() == PeerStatus::Current);
+        b.shutdown();
+        c.shutdown();
+    }
 }
 
 #[test]
@@ -468,34 +475,6 @@ fn large_updates_are_split_into_fragments() {
     a.shutdown();
     b.shutdown();
     bench.assert_conforms("b");
-}
-
-/// The peer confirms everything and knows no greetings, like the first release.
-#[test]
-fn large_bulks_are_split_at_frame_boundaries() {
-    let mut bench = Bench::new();
-    bench.limits.bulk = 400;
-    let listener = bench.listeners.remove("b").expect("a listener");
-    let a = bench.start("a");
-    for number in 0..40 {
-        a.submit(create(&format!("mailbox {number}")));
-    }
-    let (socket, _) = listener.accept().expect("a dials b");
-    let incoming = bench.identity("b").welcome(socket, Timeouts::default());
-    let mut incoming = incoming.expect("a is a member");
-    let mut seqs = Vec::new();
-    while seqs.len() < 40 {
-        let bulk = incoming.receive().expect("a bulk").expect("a goes on");
-        assert!(bulk.len() <= 400);
-        for body in framed::unframe(&bulk).expect("whole frames") {
-            let msg = framed::Msg::decode(&body).expect("a message");
-            seqs.extend(msg.create.map(|_| msg.vclock["a"]));
-        }
-        incoming.confirm(0).expect("a listens");
-    }
-    assert_eq!(seqs, Vec::from_iter(1..=40));
-    wait_until("ack of b", || a.acked("b") == 40);
-    a.shutdown();
 }
 
 /// Counts the open sockets of this process.
@@ -522,7 +501,7 @@ fn closed_connections_leak_no_file_descriptors() {
     let mut bench = Bench::new();
     let b = bench.start("b");
     let address = bench.addresses["b"];
-    let frame = frame_of("c", "M");
+    let frame = request_of("c");
     let idle = sockets();
     for round in 0..60 {
         let mut plain = TcpStream::connect(address).expect("it listens");
@@ -530,8 +509,8 @@ fn closed_connections_leak_no_file_descriptors() {
             .write_all(b"GET / HTTP/1.1\r\n\r\n")
             .expect("it is accepted");
         drop(TcpStream::connect(address).expect("it listens"));
-        let mut link = bench.dial("c", "b").expect("c is a peer");
-        link.transfer(&frame).expect("it is stored");
+        let mut link = bench.dial("c", "b");
+        assert_eq!(status(link.ask(&frame)), 0);
         if round % 2 == 0 {
             link.close();
         }
@@ -591,19 +570,25 @@ fn every_root_of_a_bundle_is_trusted() {
     let other = Authority::new().expect("a root").certificate();
     let trusts_itself = |bundle: &[u8]| {
         std::fs::write(&root, bundle).expect("it is written");
-        let identity = Identity::load(&root, &certificate, &key).expect("an identity");
-        let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
-        let address = listener.local_addr().expect("it is bound").to_string();
-        let timeouts = Timeouts {
-            handshake: Duration::from_secs(60),
-            ..Timeouts::default()
+        let identity = || Identity::load(&root, &certificate, &key).expect("an identity");
+        // The node dials itself in place of `b`. After both handshakes, it notices that the certificate is its own.
+        let mut bench = Bench::new();
+        let mut config = bench.config("a");
+        config.identity = identity();
+        let itself = Peer {
+            address: bench.addresses["a"].to_string(),
+            server_name: String::from("a"),
         };
-        std::thread::scope(|scope| {
-            let dialer = scope.spawn(|| identity.dial(&address, "a", timeouts, |_| Ok(())));
-            let (socket, _) = listener.accept().expect("it dials");
-            let welcomed = identity.welcome(socket, timeouts);
-            dialer.join().expect("no panic").is_ok() && welcomed.is_ok()
-        })
+        config.peers.insert(Name::new("b"), itself);
+        bench.listeners.clear();
+        let a = start(config);
+        let lost = a
+            .lost
+            .iter()
+            .find(|lost| lost.starts_with("b:"))
+            .expect("b is not reached");
+        a.shutdown();
+        !lost.starts_with("b: handshake")
     };
     for bundle in [
         format!("{own}{other}{own}"),

@@ -7,9 +7,7 @@ use std::sync::Arc;
 use concord_checker::history::Model as DataType;
 use concord_node::{Context, Node, Nodes, Scenario};
 use concord_systems::causal::replica::{Commit, Defect, Replica, Store, Update};
-use concord_systems::causal::{
-    self, Clock, FramedRequest, Group, Name, Profile, Settings, Strategies,
-};
+use concord_systems::causal::{self, FramedRequest, Group, Name, Settings};
 use data_encoding::BASE64;
 use serde_json::{Value, json};
 
@@ -30,13 +28,10 @@ struct Member {
 }
 
 fn settings(node: usize) -> Arc<Settings> {
-    Arc::new(Settings {
-        profile: Profile::Framed,
-        group: Group::new(NAMES.map(Name::new)).unwrap(),
-        me: causal::Node(node as u16),
-        initial: Clock::zero(NAMES.len()),
-        strategies: Strategies::CORRECT,
-    })
+    Arc::new(Settings::new(
+        Group::new(NAMES.map(Name::new)).unwrap(),
+        causal::Node(node as u16),
+    ))
 }
 
 /// Returns the name and the tag of each mailbox.

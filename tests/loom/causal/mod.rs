@@ -18,15 +18,15 @@ use loom::thread::{self, JoinHandle};
 
 use crate::sync::Arc;
 
-use shell::{Owner, Shell, Strategies};
+use shell::{Owner, Shell};
 use small_node::Request;
 
 const DEADLOCK: &str = "deadlock";
 
-/// Returns a node with one sender and a queue for `limit` requests.
-fn node(limit: usize, strategies: Strategies) -> (Arc<Shell<Request>>, Owner<Request>) {
+/// Returns a node with two senders and a queue for `limit` requests.
+fn node(limit: usize) -> (Arc<Shell<Request>>, Owner<Request>) {
     let limit = NonZeroUsize::new(limit).expect("the queue has room");
-    let (shell, owner) = Shell::new(limit, 1, strategies);
+    let (shell, owner) = Shell::new(limit, 2);
     (Arc::new(shell), owner)
 }
 

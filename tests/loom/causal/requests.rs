@@ -5,17 +5,15 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::explore::{explore, reach};
 
-use super::shell::{Strategies, Unanswered};
+use super::shell::Unanswered;
 use super::small_node::{Core, Request, own};
 use super::{joined, node, routine};
-
-const CORRECT: Strategies = Strategies::CORRECT;
 
 #[test]
 fn two_callers_each_get_their_own_answer() {
     reach("causal: two callers", 5_500, Some(2), || {
-        let (shell, owner) = node(1, CORRECT);
-        let callers = [(); 2].map(|()| routine(&shell, |shell| shell.submit(Request::Submit)));
+        let (shell, owner) = node(1);
+        let callers = [(); 2].map(|()| routine(&shell, |shell| shell.ask(Request::Submit)));
         drop(shell);
         let core = own(owner);
         assert_eq!(core.submitted, 2);
@@ -29,7 +27,7 @@ fn two_callers_each_get_their_own_answer() {
 #[test]
 fn requests_of_one_caller_stay_in_order() {
     explore("causal: one caller", 920, Some(3), || {
-        let (shell, owner) = node(1, CORRECT);
+        let (shell, owner) = node(1);
         let caller = routine(&shell, |shell| {
             let tickets = [(); 2].map(|()| {
                 let (answer, ticket) = super::shell::answer();
@@ -53,8 +51,8 @@ fn request_racing_with_close_is_rejected_or_answered() {
         5_000,
         Some(3),
         move || {
-            let (shell, owner) = node(1, CORRECT);
-            let caller = routine(&shell, |shell| shell.submit(Request::Submit));
+            let (shell, owner) = node(1);
+            let caller = routine(&shell, |shell| shell.ask(Request::Submit));
             let closer = routine(&shell, |shell| shell.close());
             let core = own(owner);
             joined(closer);
@@ -76,10 +74,10 @@ fn request_racing_with_close_is_rejected_or_answered() {
 #[test]
 fn close_rejects_a_caller_blocked_on_a_full_queue() {
     explore("causal: a full queue and the close", 190, Some(3), || {
-        let (shell, owner) = node(1, CORRECT);
+        let (shell, owner) = node(1);
         let (answer, first) = super::shell::answer();
         shell.post(Request::Submit(answer)).expect("it is open");
-        let caller = routine(&shell, |shell| shell.submit(Request::Submit));
+        let caller = routine(&shell, |shell| shell.ask(Request::Submit));
         let closer = routine(&shell, |shell| shell.close());
         joined(closer);
         let core = own(owner);
@@ -93,10 +91,10 @@ fn close_rejects_a_caller_blocked_on_a_full_queue() {
 #[test]
 fn owner_failure_unblocks_all_callers() {
     reach("causal: the owner's end", 9_900, Some(3), || {
-        let (shell, owner) = node(1, CORRECT);
-        let callers = [(); 2].map(|()| routine(&shell, |shell| shell.submit(Request::Submit)));
+        let (shell, owner) = node(1);
+        let callers = [(); 2].map(|()| routine(&shell, |shell| shell.ask(Request::Submit)));
         assert_eq!(
-            owner.serve(|_, _| Err("a failed write")),
+            owner.serve(|_| Err("a failed write")),
             Err("a failed write")
         );
         let answers = callers.map(joined);
@@ -109,7 +107,7 @@ fn owner_failure_unblocks_all_callers() {
 #[test]
 fn request_with_a_dropped_ticket_is_still_served() {
     explore("causal: a dropped ticket", 6_000, None, || {
-        let (shell, owner) = node(1, CORRECT);
+        let (shell, owner) = node(1);
         let caller = routine(&shell, |shell| {
             let (answer, ticket) = super::shell::answer();
             shell.post(Request::Submit(answer)).expect("it is open");

@@ -19,8 +19,10 @@ use common::served::scrape;
 use common::{seed, soak};
 use concord::adapters::integrity::verify;
 use concord::models::causal::oracle::{Element, Elements, Place, expected};
-use concord::systems::causal::strategy::Strategies;
-use concord::systems::causal::{Clock, Group, Message, Name, Pair, Profile, Settings, framed};
+use concord::systems::causal::orset::Pair;
+use concord::systems::causal::replay::strategy::Strategies;
+use concord::systems::causal::replay::{Message, Profile, Settings};
+use concord::systems::causal::{Clock, Group, Name, framed};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
@@ -284,7 +286,7 @@ fn node_recovers_a_lost_directory_from_its_peers() {
     check_together(&home);
 }
 
-/// The nodes first run `CONCORD_PREVIOUS`, a binary of storage format 2, if it is set.
+/// The nodes first run `CONCORD_PREVIOUS`, a binary of the previous release, if it is set.
 #[test]
 fn a_rolling_upgrade_under_load_converges() {
     let home = Home::new();

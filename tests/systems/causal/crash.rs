@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use common::cases;
-use concord_systems::causal::{
-    Change, Clock, CrashPoint, Disk, Input, Node, Output, Profile, Record, RecoverError, Settings,
-    State, Write,
+use concord_systems::causal::replay::{
+    Change, CrashPoint, Disk, Input, Output, Profile, Record, RecoverError, Settings, State, Write,
 };
+use concord_systems::causal::{Clock, Node};
 use proptest::prelude::*;
 
 use crate::driver::{PROFILES, Replica, abc, append, create, delete, opaque, settings, transfer};

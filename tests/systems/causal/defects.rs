@@ -1,18 +1,19 @@
-//! Tests that each defective strategy of the node shows its defect on real bytes (spec 9).
+//! Tests upstream's defects that only the text profile has, or in which it differs (spec 9). The variants of the model
+//! `causal/framed` show the others.
 
 use bytes::Bytes;
-use concord_systems::causal::strategy::{
-    ClockSave, Confirmation, DeliveredEntries, DeliveryOrder, Malformed, Membership, Overflow,
-    Receivers, Removal, RenameContents, Representable, Sending, Stamping, SubmitOrder, TornTail,
-    WaitingEntry,
+use concord_systems::causal::replay::strategy::{
+    ClockSave, Confirmation, Malformed, Receivers, Removal, RenameContents, Representable,
+    Stamping, TornTail,
 };
-use concord_systems::causal::{
-    Applied, Clock, CrashPoint, Dependencies, Duplicates, Halt, Input, LogName, Name, Output,
-    Profile, Request, Settings, Strategies, TextRequest, Write,
+use concord_systems::causal::replay::{
+    Applied, CrashPoint, Halt, Input, LogName, Output, Profile, Request, Settings, Strategies,
+    TextRequest, Write,
 };
+use concord_systems::causal::{Clock, Name};
 
 use crate::driver::{
-    PROFILES, Replica, append, bulk, create, group, msg, opaque, settings, text_send, transfer,
+    PROFILES, Replica, append, create, group, opaque, settings, text_send, transfer,
 };
 
 const CORRECT: Strategies = Strategies::CORRECT;
@@ -47,80 +48,6 @@ fn wires(node: &mut Replica, peer: u16) -> Vec<Bytes> {
 }
 
 const APPLY: Input = Input::Apply { limit: None };
-
-/// Covers defect D1 of the specification.
-#[test]
-fn duplicate_below_the_clock_is_never_purged() {
-    for profile in PROFILES {
-        let strategies = Strategies {
-            duplicates: Duplicates::EqualOnly,
-            ..CORRECT
-        };
-        let mut nodes = nodes(profile, strategies);
-        submit(&mut nodes[0], "M");
-        let first = wires(&mut nodes[0], 1).swap_remove(0);
-        submit(&mut nodes[0], "N");
-        transfer(&mut nodes, 0, 1);
-        nodes[1].apply();
-        nodes[1].receive(&first).expect("it is well formed");
-        let run = nodes[1].apply();
-        assert_eq!((run.purged, run.log), (0, 1));
-    }
-}
-
-#[test]
-fn a_plain_fifo_check_delivers_an_effect_before_its_cause() {
-    for profile in PROFILES {
-        let strategies = Strategies {
-            dependencies: Dependencies::OwnOnly,
-            ..CORRECT
-        };
-        let mut nodes = nodes(profile, strategies);
-        submit(&mut nodes[0], "M");
-        transfer(&mut nodes, 0, 1);
-        nodes[1].apply();
-        submit(&mut nodes[1], "N");
-        transfer(&mut nodes, 1, 2);
-        assert_eq!(numbers(&nodes[2].apply()), [(1, 1)]);
-    }
-}
-
-/// Covers defect D2 of the specification.
-#[test]
-fn crash_after_the_clock_update_skips_a_sequence_number() {
-    for profile in PROFILES {
-        let strategies = Strategies {
-            submit_order: SubmitOrder::ClockFirst,
-            ..CORRECT
-        };
-        let mut nodes = nodes(profile, strategies);
-        let recovered = nodes[0].crash_after(1, Input::Submit(create(profile, "M", "t")));
-        assert_eq!(recovered.send_log, 0);
-        assert_eq!(nodes[0].clock(), [1, 0, 0]);
-        assert_eq!(submit(&mut nodes[0], "M"), 2);
-        transfer(&mut nodes, 0, 1);
-        assert_eq!(
-            nodes[1].apply().log,
-            1,
-            "it waits for the first one for ever"
-        );
-    }
-}
-
-/// Covers defect D31 of the specification.
-#[test]
-fn crash_after_the_effect_leaves_it_unreplicated() {
-    for profile in PROFILES {
-        let strategies = Strategies {
-            submit_order: SubmitOrder::StateFirst,
-            ..CORRECT
-        };
-        let mut node = nodes(profile, strategies).swap_remove(0);
-        let recovered = node.crash_after(1, Input::Submit(create(profile, "M", "t")));
-        assert!(node.has("M"));
-        assert_eq!(recovered.send_log, 0);
-    }
-}
 
 /// Covers defect D3 of the specification.
 #[test]
@@ -183,45 +110,6 @@ fn confirming_on_write_loses_messages() {
         assert!(nodes[0].disk.send_log.is_empty(), "nobody has stored it");
         nodes[0].restart();
         assert!(wires(&mut nodes[0], 1).is_empty());
-    }
-}
-
-#[test]
-fn an_early_confirmation_comes_before_the_sync() {
-    for profile in PROFILES {
-        let strategies = Strategies {
-            confirmation: Confirmation::BeforeSync,
-            ..CORRECT
-        };
-        let mut nodes = nodes(profile, strategies);
-        submit(&mut nodes[0], "M");
-        let wire = wires(&mut nodes[0], 1).swap_remove(0);
-        let outputs = nodes[1].step(Input::Receive { wire });
-        assert!(
-            matches!(
-                outputs[..],
-                [Output::Write(_), Output::Received(Ok(_)), Output::Sync]
-            ),
-            "{outputs:?}"
-        );
-    }
-}
-
-/// Covers defect D5 of the specification.
-#[test]
-fn a_crash_between_effect_and_clock_repeats_the_delivery() {
-    for profile in PROFILES {
-        let strategies = Strategies {
-            delivery_order: DeliveryOrder::EffectFirst,
-            ..CORRECT
-        };
-        let mut nodes = nodes(profile, strategies);
-        submit(&mut nodes[0], "M");
-        transfer(&mut nodes, 0, 1);
-        nodes[1].crash_after(1, APPLY);
-        assert!(nodes[1].has("M"));
-        assert_eq!(nodes[1].clock(), [0, 0, 0]);
-        assert_eq!(numbers(&nodes[1].apply()), [(0, 1)]);
     }
 }
 
@@ -331,26 +219,6 @@ fn torn_submit_is_sent_concatenated_with_the_next() {
     assert_eq!(wires(&mut nodes[0], 1), [wire], "for ever");
 }
 
-/// Covers defect D8 of the specification.
-#[test]
-fn torn_frame_consumes_the_next_frame() {
-    let strategies = Strategies {
-        torn_tail: TornTail::Kept,
-        ..CORRECT
-    };
-    let mut nodes = nodes(Profile::Framed, strategies);
-    submit(&mut nodes[0], "M");
-    let wire = wires(&mut nodes[0], 1).swap_remove(0);
-    let torn = CrashPoint::ReceiveTorn { bytes: 9 };
-    nodes[1].crash(torn, Input::Receive { wire: wire.clone() });
-    nodes[1].receive(&wire).expect("it is well formed");
-    for _ in 0..2 {
-        assert_eq!(nodes[1].apply_up_to(0), None);
-        assert_eq!(nodes[1].state.halted(), Some(Halt::Died));
-        nodes[1].restart();
-    }
-}
-
 /// Covers defect D9 of the specification.
 #[test]
 fn crash_before_truncation_duplicates_the_log_tail() {
@@ -450,94 +318,6 @@ fn receivers_sharing_a_socket_miss_messages() {
     assert_eq!(nodes[2].state.received().count(), 1, "a2 waits for ever");
 }
 
-/// Covers defect D12 of the specification.
-#[test]
-fn unresponsive_peer_blocks_later_peers() {
-    for profile in PROFILES {
-        let strategies = Strategies {
-            sending: Sending::InTurn,
-            ..CORRECT
-        };
-        let mut node = nodes(profile, strategies).swap_remove(0);
-        submit(&mut node, "M");
-        assert_eq!(wires(&mut node, 1).len(), 1);
-        let flushed = node.flush(2).expect("c is a peer");
-        assert_eq!((flushed.upto, flushed.wire.len()), (0, 0));
-        node.ack(1, 1).expect("it was sent");
-        assert_eq!(wires(&mut node, 2).len(), 1);
-    }
-}
-
-/// Covers defect D16 of the specification.
-#[test]
-fn first_waiting_entry_causes_a_livelock() {
-    let strategies = Strategies {
-        waiting_entry: WaitingEntry::LookedAtForever,
-        ..CORRECT
-    };
-    let mut node = nodes(Profile::Framed, strategies).swap_remove(1);
-    node.receive(&bulk(&[msg("a", &[("a", 2)])]))
-        .expect("it is well formed");
-    let mut early = node.clone();
-    assert_eq!(early.apply_up_to(0), None);
-    node.receive(&bulk(&[msg("a", &[("a", 1)])]))
-        .expect("it is well formed");
-    for _ in 0..2 {
-        assert_eq!(node.apply_up_to(0), None);
-        assert_eq!(node.state.halted(), Some(Halt::Spins));
-        node.restart();
-    }
-    assert_eq!(node.clock(), [0, 0, 0]);
-}
-
-/// Covers defect D17 of the specification.
-#[test]
-fn the_receive_log_is_never_shortened() {
-    for profile in PROFILES {
-        let strategies = Strategies {
-            delivered_entries: DeliveredEntries::Kept,
-            ..CORRECT
-        };
-        let mut nodes = nodes(profile, strategies);
-        submit(&mut nodes[0], "M");
-        transfer(&mut nodes, 0, 1);
-        let run = nodes[1].apply();
-        assert_eq!((run.applied.len(), run.log), (1, 1));
-        nodes[1].restart();
-        let run = nodes[1].apply();
-        assert_eq!((run.applied.len(), run.purged, run.log), (0, 0, 1));
-    }
-}
-
-/// Covers defect D18 of the specification.
-#[test]
-fn sequence_number_wraps_to_0_and_is_redelivered() {
-    for profile in PROFILES {
-        let strategies = Strategies {
-            overflow: Overflow::Wraps,
-            ..CORRECT
-        };
-        let largest = profile.largest();
-        let [mut a, mut b] = started(profile, strategies, [largest, 0]);
-        assert_eq!(submit(&mut a, "M"), 0);
-        let wire = wires(&mut a, 1).swap_remove(0);
-        for _ in 0..2 {
-            b.receive(&wire).expect("it is well formed");
-            assert_eq!(numbers(&b.apply()), [(0, 0)]);
-        }
-        assert_eq!(b.clock(), [largest, 0]);
-        assert_eq!(submit(&mut a, "N"), 1);
-        for wire in wires(&mut a, 1)
-            .iter()
-            .skip(usize::from(profile == Profile::Text))
-        {
-            b.receive(wire).expect("it is well formed");
-        }
-        let delivered = numbers(&b.apply());
-        assert!(!delivered.contains(&(0, 1)), "the next one never comes");
-    }
-}
-
 /// Covers defect D19 of the specification.
 #[test]
 fn valid_rename_halts_its_receiver() {
@@ -587,37 +367,6 @@ fn a_payload_with_a_line_feed_becomes_two_entries() {
     );
     nodes[0].restart();
     assert_eq!(nodes[0].state.unconfirmed().count(), 2);
-}
-
-/// Covers defect D33 of the specification.
-#[test]
-fn unchecked_membership_accepts_unknown_senders() {
-    let strategies = Strategies {
-        membership: Membership::Unchecked,
-        ..CORRECT
-    };
-    let mut text = nodes(Profile::Text, strategies).swap_remove(0);
-    for wire in [
-        &b"x|x:1|y\r\n"[..],
-        b"b|b:1;x:1|y\r\n",
-        b"b|c:0|y\r\n",
-        b"b|b:1;x:0|y\r\n",
-    ] {
-        text.receive(wire).expect("nothing is checked");
-    }
-    let run = text.apply();
-    assert_eq!(numbers(&run), [(1, 1)]);
-    assert_eq!(
-        (run.purged, run.log),
-        (1, 2),
-        "the strangers' wait for ever"
-    );
-    text.receive(b"a|a:1|y\r\n").expect("nothing is checked");
-    assert_eq!(
-        numbers(&text.apply()),
-        [(0, 1)],
-        "its own number, given by somebody else"
-    );
 }
 
 #[test]

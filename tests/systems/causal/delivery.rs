@@ -5,9 +5,8 @@ use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use common::{cases, sized};
-use concord_systems::causal::{
-    Clock, Deliverability, Dependencies, Duplicates, Found, Message, Node, Pending, Scan,
-};
+use concord_systems::causal::replay::{Deliverability, Duplicates, Found, Message, Pending, Scan};
+use concord_systems::causal::{Clock, Node};
 use proptest::prelude::*;
 use proptest::sample::select;
 use quickcheck::{Arbitrary, Gen, TestResult, quickcheck};
@@ -42,7 +41,6 @@ fn clock(entries: &[u64]) -> Clock {
 struct Rules {
     scan: Scan,
     duplicates: Duplicates,
-    dependencies: Dependencies,
 }
 
 const SCANS: [Scan; 2] = [Scan::Restart, Scan::Sweep];
@@ -51,13 +49,7 @@ fn all_rules() -> Vec<Rules> {
     let mut rules = Vec::new();
     for scan in SCANS {
         for duplicates in [Duplicates::AtOrBelow, Duplicates::EqualOnly] {
-            for dependencies in [Dependencies::All, Dependencies::OwnOnly] {
-                rules.push(Rules {
-                    scan,
-                    duplicates,
-                    dependencies,
-                });
-            }
+            rules.push(Rules { scan, duplicates });
         }
     }
     rules
@@ -67,7 +59,6 @@ const fn reference(scan: Scan) -> Rules {
     Rules {
         scan,
         duplicates: Duplicates::AtOrBelow,
-        dependencies: Dependencies::All,
     }
 }
 
@@ -82,8 +73,7 @@ enum Verdict {
 fn verdict(rules: Rules, clock: &[u64], sender: usize, stamp: &[u64]) -> Verdict {
     let (own, delivered) = (stamp[sender], clock[sender]);
     let mut others = (0..clock.len()).filter(|other| *other != sender);
-    let others = others.all(|other| stamp[other] <= clock[other])
-        || rules.dependencies == Dependencies::OwnOnly;
+    let others = others.all(|other| stamp[other] <= clock[other]);
     let is_duplicate = match rules.duplicates {
         Duplicates::AtOrBelow => own <= delivered,
         Duplicates::EqualOnly => own == delivered && others,
@@ -164,7 +154,7 @@ struct Both {
 impl Both {
     fn new(rules: Rules, members: usize) -> Self {
         Self {
-            pending: Pending::new(rules.scan, rules.duplicates, rules.dependencies),
+            pending: Pending::new(rules.scan, rules.duplicates),
             clock: Clock::zero(members),
             oracle: Scanned {
                 rules,
@@ -533,7 +523,7 @@ fn long_logs_in_reverse_are_delivered_in_order() {
         });
         let mut sent: Vec<Stamped> = sent.collect();
         sent.reverse();
-        let mut pending = Pending::new(scan, Duplicates::AtOrBelow, Dependencies::All);
+        let mut pending = Pending::new(scan, Duplicates::AtOrBelow);
         for (id, message) in (0..).zip(&sent) {
             pending.push(id, message.clone());
         }

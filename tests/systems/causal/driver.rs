@@ -4,11 +4,11 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use concord_systems::causal::{
-    AckError, Applied, Clock, CrashPoint, Disk, FlushError, Flushed, FramedRequest, Group, Input,
-    Name, Node, Output, Profile, ReceiveError, Received, Recovered, Request, Settings, State,
-    Strategies, SubmitError, Submitted, TextRequest, framed,
+use concord_systems::causal::replay::{
+    AckError, Applied, CrashPoint, Disk, FlushError, Flushed, Input, Output, Profile, ReceiveError,
+    Received, Recovered, Request, Settings, State, Strategies, SubmitError, TextRequest,
 };
+use concord_systems::causal::{Clock, FramedRequest, Group, Name, Node, Submitted, framed};
 use concord_systems::machine::Machine as _;
 
 pub(crate) const PROFILES: [Profile; 2] = [Profile::Text, Profile::Framed];

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 
 use bytes::Bytes;
-use concord_systems::causal::{
-    Change, Disk, FramedRequest, Input, Message, Name, Node, Output, Profile, Request, State,
-    Strategies, TextRequest, Write,
+use concord_systems::causal::replay::{
+    Change, Disk, Input, Message, Output, Profile, Request, State, Strategies, TextRequest, Write,
 };
+use concord_systems::causal::{FramedRequest, Name, Node};
 use concord_systems::machine::Machine as _;
 use proptest::collection::vec;
 use proptest::prelude::*;

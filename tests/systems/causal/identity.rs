@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use common::assert_distinct;
-use concord_systems::causal::{Entry, Input, Log, Message, Pending, Profile, Scan, Strategies};
+use concord_systems::causal::replay::{
+    Entry, Input, Log, Message, Pending, Profile, Scan, Strategies,
+};
 
 use crate::driver::{abc, create};
 
@@ -29,8 +31,7 @@ fn indexes_differ_by_their_messages_and_their_order() {
     assert_distinct(&entries);
     let how = Strategies::CORRECT;
     let index = |places: &[usize]| {
-        let mut pending =
-            Pending::<Arc<Message>>::new(Scan::Sweep, how.duplicates, how.dependencies);
+        let mut pending = Pending::<Arc<Message>>::new(Scan::Sweep, how.duplicates);
         for (id, at) in (0..).zip(places) {
             pending.push(id, Arc::clone(&entries[*at].message));
         }

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use concord_systems::causal::strategy::{Representable, Strategies};
-use concord_systems::causal::text::{self, Action, Triple};
-use concord_systems::causal::{
-    Clock, FramedRequest, Message, Name, Node, Operation, Pair, Request, Sets, TextRequest, framed,
-};
+use concord_systems::causal::orset::Pair;
+use concord_systems::causal::replay::strategy::{Representable, Strategies};
+use concord_systems::causal::replay::text::{self, Action, Triple};
+use concord_systems::causal::replay::{Message, Operation, Request, Sets, TextRequest};
+use concord_systems::causal::{Clock, FramedRequest, Name, Node, framed};
 
 /// Delivers operations of node 0, one message each.
 fn sets(operations: impl IntoIterator<Item = Operation>) -> Arc<Sets> {

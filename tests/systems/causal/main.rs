@@ -10,16 +10,16 @@ mod framed;
 mod fuzz;
 mod history;
 mod identity;
-mod incarnations;
 mod local;
-mod members;
 mod node;
 mod orset;
 mod recovery;
 mod replica;
 mod shell;
 mod take_over;
+mod together;
 mod traces;
+mod workload;
 
 // Shared with the models, and included by path so that these tests do not build `concord-models`.
 #[path = "../../../models/definitions/causal/oracle.rs"]
@@ -28,9 +28,6 @@ mod oracle;
 #[path = "../../../models/definitions/rounds.rs"]
 #[allow(dead_code, reason = "the tests use only a part")]
 mod rounds;
-#[path = "../../../models/definitions/causal/workload.rs"]
-#[allow(dead_code, unreachable_pub, reason = "the tests use only a part")]
-mod workload;
 
 /// Stands for the checker in `rounds`. Without it, an endless loop is an ordinary panic.
 mod checker {

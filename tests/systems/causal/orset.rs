@@ -5,14 +5,15 @@ use std::sync::Arc;
 use crate::oracle::{expected, observed};
 use crate::workload::{Cluster, Shape, history, reordered};
 use common::cases;
-use concord_systems::causal::strategy::{
-    Absent, CreateEffect, DeleteEffect, Dependencies, Identity, RenameContents, Strategies,
+use concord_systems::causal::orset::Pair;
+use concord_systems::causal::replay::strategy::{
+    Absent, CreateEffect, DeleteEffect, Identity, RenameContents, Strategies,
 };
-use concord_systems::causal::text::{self, Action, Triple};
-use concord_systems::causal::{
-    Change, Clock, Deliverability, Dot, Message, Node, Operation, Pair, Profile, Record, Set, Sets,
-    framed,
+use concord_systems::causal::replay::text::{self, Action, Triple};
+use concord_systems::causal::replay::{
+    Change, Deliverability, Dot, Message, Operation, Profile, Record, Set, Sets,
 };
+use concord_systems::causal::{Clock, Node, framed};
 use proptest::prelude::*;
 
 const CORRECT: Strategies = Strategies::CORRECT;
@@ -389,13 +390,6 @@ fn record_applies_each_kind_of_change() {
         (record.clock.entries(), mails(&record.payload)),
         ([5, 2].as_slice(), vec!["x"])
     );
-    let own_only = Strategies {
-        dependencies: Dependencies::OwnOnly,
-        ..CORRECT
-    };
-    let mut fifo = record.clone();
-    assert!(fifo.change(&Change::Delivered(Arc::clone(&mail)), &own_only));
-    assert_eq!(fifo.clock.entries(), [5, 3]);
     assert!(record.change(&Change::Delivered(mail), &CORRECT));
     assert_eq!(record.clock.entries(), [6, 3]);
     assert!(record.change(&Change::Clock { node: A, value: 1 }, &CORRECT));

@@ -8,7 +8,7 @@ use std::thread;
 
 use common::soak;
 use concord_systems::causal::shell::{
-    Abandoned, Answer, Owner, Refused, Shell, Strategies, Unanswered, answer,
+    Abandoned, Answer, Owner, Refused, Shell, Unanswered, answer,
 };
 
 const CALLERS: u64 = 4;
@@ -18,13 +18,13 @@ type Request = (u64, u64, Answer<u64>);
 
 fn node<R>(limit: usize, senders: usize) -> (Shell<R>, Owner<R>) {
     let limit = NonZeroUsize::new(limit).expect("the queue has room");
-    Shell::new(limit, senders, Strategies::CORRECT)
+    Shell::new(limit, senders)
 }
 
 /// Serves requests until the shell closes, and returns them.
 fn served<R>(owner: Owner<R>) -> Vec<R> {
     let mut served = Vec::new();
-    let Ok(()) = owner.serve(|_, request| {
+    let Ok(()) = owner.serve(|request| {
         served.push(request);
         Ok::<_, Infallible>(())
     });
@@ -42,7 +42,7 @@ fn requests_are_served_once_and_in_per_caller_order() {
             let ask = |caller| {
                 move || {
                     for number in 0..each {
-                        let answer = shell.submit(|answer| (caller, number, answer));
+                        let answer = shell.ask(|answer| (caller, number, answer));
                         assert_eq!(answer, Ok(number + 1));
                     }
                 }
@@ -56,7 +56,7 @@ fn requests_are_served_once_and_in_per_caller_order() {
                     .for_each(|caller| caller.join().expect("it ends"));
                 shell.close();
             });
-            let Ok(()) = owner.serve(|_, (caller, number, answer)| {
+            let Ok(()) = owner.serve(|(caller, number, answer)| {
                 let count = &mut counts[caller as usize];
                 assert_eq!(*count, number, "of caller {caller}");
                 *count += 1;
@@ -92,7 +92,7 @@ fn full_queue_blocks_callers() {
             }
             shell.close();
         });
-        let Ok(()) = owner.serve(|_, _| {
+        let Ok(()) = owner.serve(|_| {
             taken += 1;
             let posted = posted.load(Ordering::Relaxed);
             assert!(posted <= taken + LIMIT, "{posted} posted, {taken} taken");
@@ -118,7 +118,6 @@ fn a_shell_that_is_dropped_is_closed() {
     let (shell, owner) = node(4, 1);
     shell.post(1).expect("it is open");
     drop(shell);
-    assert!(owner.applier().is_closed() && owner.senders()[0].is_closed());
     assert_eq!(served(owner), [1]);
 }
 
@@ -131,7 +130,7 @@ fn failed_step_stops_the_owner_and_abandons_requests() {
         ticket
     });
     let mut steps = 0;
-    let failed = owner.serve(|_, answer| {
+    let failed = owner.serve(|answer| {
         steps += 1;
         if steps == 2 {
             return Err("the disk is full");
@@ -148,13 +147,13 @@ fn failed_step_stops_the_owner_and_abandons_requests() {
 /// Covers defect D24 for an owner that ends by panicking.
 #[test]
 fn owner_panic_unblocks_all_callers_and_waiters() {
-    let (shell, owner) = node::<Answer<()>>(1, 1);
+    let (shell, owner) = node::<Answer<()>>(1, 2);
     thread::scope(|scope| {
         let shell = &shell;
         let callers = [(); 3].map(|()| scope.spawn(|| shell.ask(|answer| answer)));
-        let waiting = [shell.applier(), shell.sender(0)].map(|wake| scope.spawn(|| wake.wait()));
+        let waiting = [shell.sender(0), shell.sender(1)].map(|wake| scope.spawn(|| wake.wait()));
         let served = catch_unwind(AssertUnwindSafe(|| {
-            owner.serve(|_, _| -> Result<(), Infallible> { panic!("a step that panics") })
+            owner.serve(|_| -> Result<(), Infallible> { panic!("a step that panics") })
         }));
         assert!(served.is_err());
         let answers = callers.map(|caller| caller.join().expect("it ends"));
@@ -167,16 +166,15 @@ fn owner_panic_unblocks_all_callers_and_waiters() {
 
 #[test]
 fn repeated_wakeups_coalesce() {
-    let (shell, owner) = node::<()>(1, 2);
+    let (shell, _owner) = node::<()>(1, 2);
     for _ in 0..3 {
-        owner.senders()[1].set();
+        shell.sender(1).set();
     }
     assert!(shell.sender(1).wait());
     shell.sender(1).set();
     shell.close();
     assert!(!shell.sender(1).wait(), "closed, though set");
     assert!(!shell.sender(0).wait());
-    assert!(!shell.applier().wait());
 }
 
 #[test]

@@ -9,7 +9,7 @@ mod recorder;
 use std::io::Cursor;
 
 use common::notation;
-use concord_systems::causal::trace::replay;
+use concord_systems::causal::replay::replay;
 use concord_systems::replay::Replayed;
 use serde_json::{Value, json};
 

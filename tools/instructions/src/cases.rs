@@ -10,7 +10,7 @@ use concord_systems::broadcast::{Inbox, Receipt};
 use concord_systems::catalog::shell::SharedEngine;
 use concord_systems::catalog::{EngineOptions, Level, Route, Settings};
 use concord_systems::causal::replica::{Replica, Store, Update};
-use concord_systems::causal::{self, Clock, FramedRequest, Group, Name, Node, Profile};
+use concord_systems::causal::{self, FramedRequest, Group, Name, Node};
 use concord_systems::counter::shell::Live;
 use concord_systems::counter::transfer::{
     self, Cache, Capacity, Entries, Memtable, Message, Origin, Record, Summary, Version,
@@ -183,13 +183,7 @@ fn deliver(calls: u64) {
     const IN_FLIGHT: usize = 5;
     let group = Group::new(["a", "b", "c", "d", "e"].map(Name::new)).expect("the names are valid");
     let start = |me| {
-        let settings = causal::Settings {
-            profile: Profile::Framed,
-            group: group.clone(),
-            me,
-            initial: Clock::zero(group.size()),
-            strategies: causal::Strategies::CORRECT,
-        };
+        let settings = causal::Settings::new(group.clone(), me);
         let store = Store::new(&settings);
         Replica::new(Arc::new(settings), store, 1)
     };

@@ -10,12 +10,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 use concord_systems::causal::replica::journal::{self, Format};
 use concord_systems::causal::replica::{Commit, Defect, MessageId, Replica, Store};
-use concord_systems::causal::{Clock, FramedRequest, Node, Profile};
+use concord_systems::causal::{Clock, FramedRequest, Node};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::protocol::id_text;
-use crate::causal::group;
+use crate::causal::replica_settings;
 use crate::checker::Checkable;
 use crate::comparisons::comparison;
 use crate::lockstep::{Comparison, Pair, SeededBug, compare};
@@ -342,7 +342,7 @@ impl Pair for Damage {
     ];
 
     fn new(setup: &str, defect: Option<Defect>) -> Self {
-        let settings = group(Profile::Framed, 2, 0).settings;
+        let settings = replica_settings(2);
         let [a, b] = [0, 1]
             .map(|node| Replica::new(Arc::clone(&settings[node]), Store::new(&settings[node]), 1));
         let mut model = Self {

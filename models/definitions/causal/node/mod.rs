@@ -1,7 +1,5 @@
 //! Models of the current core, which nodes run, under restored backups, lost disks, permanent node failures and
 //! one-way links (spec 6.9).
-//!
-//! The variant `handshake` runs the earlier design (spec 6.8) within the same bounds.
 
 pub mod damage;
 mod network;
@@ -11,68 +9,55 @@ pub mod transfers;
 mod view;
 pub mod wire;
 
-use concord_systems::causal::Profile;
+use concord_systems::causal::replica::Defect;
 
 use super::calls::framed::{create, delete};
-use super::incarnations::{Lives, bounds};
-use super::{Call, group};
+use super::{Call, replica_settings};
 use crate::check::Check;
 use crate::checker::{Checkable, claims, set_bound};
-use crate::cluster::{self, Timers};
+use crate::cluster::{self, ClientProgram, ClusterBounds, Faults, Timers};
 use crate::predicates::replicas;
 use crate::registry::{Budget, Precompiled, VariantOf};
 use crate::view::{Causal, Observable};
 use properties::{Witness, properties};
 pub(crate) use protocol::id_text;
-use protocol::{Design, Replicas};
+use protocol::{Bug, Replicas};
 
 type Cluster = cluster::Cluster<Replicas>;
 
 /// Returns the models of clusters that run the current core.
 pub fn models() -> [Precompiled<impl Checkable>; 7] {
-    let with_losses = |violates, statement| {
-        vec![
-            handshake(violates, statement),
-            VariantOf::mutant(
-                "reused_incarnation",
-                &["convergence", "causal_exactly_once"],
-                "Every start uses the same incarnation id, so a node with an outdated disk reuses \
+    let with_losses = || {
+        let reused_incarnation = VariantOf::mutant(
+            "reused_incarnation",
+            &["convergence", "causal_exactly_once"],
+            "Every start uses the same incarnation id, so a node with an outdated disk reuses \
                  a message id.",
-                |cluster: &mut Cluster| cluster.protocol.design = Design::ReusedIncarnation,
-            ),
-            unfair(),
-        ]
+            |cluster: &mut Cluster| cluster.protocol.bug = Some(Bug::ReusedIncarnation),
+        );
+        vec![reused_incarnation, unfair()]
     };
-    let backup_variants = with_losses(
-        &["convergence"],
-        "The earlier handshake design does not detect a restored backup of a running node, so the \
-         peer confirms the node's next message and drops it as a duplicate.",
-    );
-    let loss_variants = with_losses(
-        &["convergence", "refusal_is_durable"],
-        "In the earlier handshake design, a peer that never met the lost incarnation accepts \
-         reused sequence numbers. The node stops when another peer detects the loss, but rejoins \
-         after a restart.",
-    );
-    let relay_variant = handshake(
+    let relay_variant = VariantOf::mutant(
+        "no_relay",
         &["delivered_reaches_all"],
-        "In the earlier handshake design, nodes do not relay messages, so a message never reaches \
-         a member that its sender cannot reach.",
+        "A replica sends only its own messages, so those of a dead member never spread.",
+        |cluster: &mut Cluster| cluster.protocol.bug = Some(Bug::Core(Defect::NoRelay)),
     );
-    let restart_variant = handshake(
+    let restart_variant = VariantOf::mutant(
+        "unsynced_submit",
         &["no_false_alarm"],
-        "In the earlier handshake design, a node remembers only 64 incarnations, so a peer that \
-         met none of them wrongly concludes that the node lost its data.",
+        "A node sends its message without a sync, so a crash can lose a message that a peer has.",
+        |cluster: &mut Cluster| cluster.protocol.bug = Some(Bug::UnsyncedSubmit),
     );
     let fifo_variant = VariantOf::mutant(
         "fifo_delivery",
         &["causal_exactly_once"],
         "A message waits only for the earlier messages of its sender, so it can overtake its cause.",
-        |cluster: &mut Cluster| cluster.protocol.design = Design::FifoDelivery,
+        |cluster: &mut Cluster| cluster.protocol.bug = Some(Bug::Core(Defect::FifoDelivery)),
     );
     [
-        Precompiled::new("causal/backups", backups, backup_variants),
-        Precompiled::new("causal/lost_disks", lost_disks, loss_variants),
+        Precompiled::new("causal/backups", backups, with_losses()),
+        Precompiled::new("causal/lost_disks", lost_disks, with_losses()),
         Precompiled::new("causal/relay", relay, vec![relay_variant, unfair()]),
         Precompiled::new("causal/restarts", restarts, vec![restart_variant, unfair()]),
         network::model(),
@@ -89,17 +74,6 @@ pub fn observed() -> Precompiled<impl Observable<Reading = Causal>> {
         checked(cluster)
     };
     Precompiled::new("causal/search", check, Vec::new())
-}
-
-fn handshake(violates: &'static [&'static str], statement: &'static str) -> VariantOf<Cluster> {
-    let make = |cluster: &mut Cluster| {
-        cluster.protocol.design = Design::Handshake;
-        // Only this design has fatal errors to restart from.
-        if cluster.protocol.checks_refusals {
-            set_bound(cluster, "restarts", 1).expect("every cluster has this bound");
-        }
-    };
-    VariantOf::mutant("handshake", violates, statement, make)
 }
 
 fn unfair() -> VariantOf<Cluster> {
@@ -140,7 +114,6 @@ fn lost_disks(budget: Budget) -> Check<Cluster> {
         Budget::Full => cluster(3, &[&a, &b, &c], 2, 2),
     };
     cluster.protocol.dialers = 1;
-    cluster.protocol.checks_refusals = true;
     checked(cluster)
 }
 
@@ -154,7 +127,7 @@ fn relay(budget: Budget) -> Check<Cluster> {
     })
 }
 
-/// Returns the check of `causal/restarts`, where each restart represents 65 consecutive restarts. In the quick budget,
+/// Returns the check of `causal/restarts`. In the quick budget,
 /// one node writes in two incarnations. In the full budget, both nodes write, exchanges overlap, and a message may be
 /// lost or duplicated.
 fn restarts(budget: Budget) -> Check<Cluster> {
@@ -167,7 +140,7 @@ fn restarts(budget: Budget) -> Check<Cluster> {
         cluster.bounds.faults.losses = 1;
         cluster.bounds.faults.duplicates = 1;
     }
-    cluster.protocol.handshake.starts = 65;
+    cluster.protocol.witness = Witness::WroteAfterRestart;
     checked(cluster)
 }
 
@@ -194,13 +167,24 @@ fn conflicts(budget: Budget) -> Check<Cluster> {
 }
 
 fn cluster(replicas: usize, programs: &[&[Call]], crashes: u8, data_losses: u8) -> Cluster {
-    let bounds = bounds(replicas, programs, crashes, data_losses);
+    let programs: Vec<_> = programs.iter().copied().enumerate().collect();
+    let bounds = ClusterBounds {
+        replicas,
+        started: true,
+        timers: Timers::AfterDelivery,
+        clients: ClientProgram::of(&programs),
+        faults: Faults {
+            crashes,
+            data_losses,
+            ..Faults::default()
+        },
+        ..ClusterBounds::default()
+    };
     let protocol = Replicas {
-        handshake: Lives::new(group(Profile::Framed, replicas, 0).settings),
-        design: Design::Replica,
+        settings: replica_settings(replicas),
+        bug: None,
         dialers: replicas,
         syncs_heads: replicas > 2,
-        checks_refusals: false,
         witness: Witness::OfFaults,
         fair: true,
     };
@@ -235,7 +219,7 @@ fn set_replicas(cluster: &mut Cluster, count: u64) -> Result<(), String> {
     if protocol.dialers == bounds.replicas {
         protocol.dialers = count;
     }
-    protocol.handshake.settings = group(Profile::Framed, count, 0).settings;
+    protocol.settings = replica_settings(count);
     bounds.replicas = count;
     Ok(())
 }

@@ -2,7 +2,7 @@
 //!
 //! A replica keeps no state for a connection, so a broken connection is a lost request or reply.
 
-use super::protocol::Design;
+use super::protocol::Bug;
 use super::{Cluster, checked, cluster, create, unfair};
 use crate::check::Check;
 use crate::cluster::{Faults, Timers};
@@ -15,7 +15,7 @@ pub(super) fn model() -> Precompiled<Cluster> {
         "Every start uses the same incarnation id, so a node that lost its disk reuses a message \
          id.",
         |cluster: &mut Cluster| {
-            cluster.protocol.design = Design::ReusedIncarnation;
+            cluster.protocol.bug = Some(Bug::ReusedIncarnation);
             cluster.bounds.faults = Faults {
                 data_losses: 1,
                 ..Faults::default()

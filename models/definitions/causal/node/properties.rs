@@ -6,13 +6,12 @@ use concord_systems::causal::FramedRequest;
 use concord_systems::causal::replica::Store;
 
 use super::Cluster;
-use super::protocol::{Core, Disk, Replicas, Running, Submitted, id_text, request};
-use crate::causal::incarnations::all_run;
+use super::protocol::{Replicas, Submitted, elements, id_text, request};
 use crate::causal::{display, text};
 use crate::checker::{Fairness, Stated};
-use crate::cluster::{self, Protocol as _, letter};
+use crate::cluster::{self, letter};
 use crate::predicates::{call_with, fairness_if, node_images};
-use crate::violation::{always, braced, holds, joined, leads_to};
+use crate::violation::{always, braced, holds, leads_to};
 
 type Claim = crate::checker::Claim<Cluster>;
 type State = cluster::State<Replicas>;
@@ -49,16 +48,6 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         all.push(always!("no_false_alarm", no_false_alarm).stated(
             "A node with an intact data directory never concludes that it was lost or restored.",
         ).witness(name));
-    } else if cluster.protocol.checks_refusals {
-        all.push(
-            always!("refusal_is_durable", refusal_is_durable)
-                .stated(
-                    "A node that stopped with a fatal error does not rejoin the group when it is \
-             restarted on the same disk. Holds trivially for the replica, which has no such \
-             error.",
-                )
-                .witness(name),
-        );
     }
     all
 }
@@ -68,6 +57,7 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
 pub(super) enum Witness {
     MessageWaits,
     AddSurvives,
+    WroteAfterRestart,
     /// A situation that the model's faults cause. It follows changes of their bounds.
     OfFaults,
 }
@@ -80,23 +70,31 @@ fn witness(cluster: &Cluster) -> (&'static str, Stated<Cluster>) {
     match cluster.protocol.witness {
         Witness::MessageWaits => named(
             "message_waits",
-            |cluster, state| stores(cluster, state).any(|store| store.waiting().next().is_some()),
+            |cluster, state| {
+                cluster
+                    .images(state)
+                    .any(|store| store.waiting().next().is_some())
+            },
             "A node has received a message before its cause, and has not delivered it.",
         ),
         Witness::AddSurvives => named(
             "add_survives",
             |cluster, state| {
                 let has_all = |store: &Store| store.clock().entries().starts_with(&[1, 2]);
-                stores(cluster, state).any(|store| has_all(store) && !store.sets().is_empty())
+                cluster
+                    .images(state)
+                    .any(|store| has_all(store) && !store.sets().is_empty())
             },
             "A node has delivered both adds and the removal, and still has the element.",
         ),
-        Witness::OfFaults if cluster.bounds.faults.data_losses > 0 => named(
-            "fork_merged",
-            |cluster, state| stores(cluster, state).all(|store| !store.is_linear()),
-            "Every node has delivered two messages with the same sender and sequence number.",
-        ),
-        Witness::OfFaults if cluster.protocol.handshake.starts > 1 => named(
+        Witness::WroteAfterRestart | Witness::OfFaults if cluster.bounds.faults.data_losses > 0 => {
+            named(
+                "fork_merged",
+                |cluster, state| cluster.images(state).all(|store| !store.is_linear()),
+                "Every node has delivered two messages with the same sender and sequence number.",
+            )
+        }
+        Witness::WroteAfterRestart => named(
             "wrote_after_restart",
             |_, state| {
                 let mut messages = state.ghost().messages.iter();
@@ -112,42 +110,15 @@ fn witness(cluster: &Cluster) -> (&'static str, Stated<Cluster>) {
     }
 }
 
-fn stores<'a>(cluster: &'a Cluster, state: &'a State) -> impl Iterator<Item = &'a Store> {
-    cluster.images(state).filter_map(|disk| match disk {
-        Disk::Replica(store) => Some(&**store),
-        Disk::Handshake(_) => None,
-    })
-}
-
-fn has_same_sets(one: &Disk, other: &Disk) -> bool {
-    match (one, other) {
-        (Disk::Replica(one), Disk::Replica(other)) => one.sets() == other.sets(),
-        _ => one.mailboxes() == other.mailboxes(),
-    }
-}
-
-fn has_same_heads(one: &Disk, other: &Disk) -> bool {
-    match (one, other) {
-        (Disk::Replica(one), Disk::Replica(other)) => one.heads() == other.heads(),
-        _ => one.clock() == other.clock(),
-    }
-}
-
-/// Returns whether running nodes with equal heads have equal sets. With the handshake design, a restarted node is
-/// exempt until every peer has welcomed it.
-fn convergence(cluster: &Cluster, state: &State) -> bool {
-    let is_settled = |(node, running): &(usize, &Running)| match &running.core {
-        Core::Replica(_) => true,
-        Core::Handshake(member) => state.hosts[*node].lives == 1 || member.has_met_all(),
-    };
-    let settled = state.machines().filter(is_settled);
-    let disks = Vec::from_iter(settled.map(|(node, it)| (node, cluster.protocol.disk(it))));
+/// Returns whether running nodes with equal heads have equal sets.
+fn convergence(_: &Cluster, state: &State) -> bool {
+    let disks = Vec::from_iter(state.machines().map(|(node, it)| (node, it.store())));
     let mut pairs = disks
         .iter()
         .flat_map(|one| disks.iter().map(move |other| (*one, *other)));
     pairs.all(|(one, other)| {
         holds!(
-            !has_same_heads(one.1, other.1) || has_same_sets(one.1, other.1),
+            one.1.heads() != other.1.heads() || one.1.sets() == other.1.sets(),
             "{}, but {}",
             summary(one),
             summary(other)
@@ -155,29 +126,20 @@ fn convergence(cluster: &Cluster, state: &State) -> bool {
     })
 }
 
-/// Formats a node's OR-set elements together with its heads or clock.
-fn summary((node, disk): (usize, &Disk)) -> String {
-    let position = match disk {
-        Disk::Replica(store) => format!(
-            "heads {}",
-            braced(store.heads().iter().copied().map(id_text))
-        ),
-        Disk::Handshake(_) => format!("clock {}", display::clock(disk.clock())),
-    };
+/// Formats a node's OR-set elements together with its heads.
+fn summary((node, store): (usize, &Store)) -> String {
+    let heads = braced(store.heads().iter().copied().map(id_text));
     format!(
-        "{} has {} at {position}",
+        "{} has {} at heads {heads}",
         letter(node as u8),
-        disk.elements()
+        elements(store)
     )
 }
 
 /// Compares each store with an OR-set that is computed from the calls and their recorded causal order.
 fn causal_exactly_once(cluster: &Cluster, state: &State) -> bool {
     let call_text = |token| text::call(call_with(cluster, token));
-    node_images(cluster, state).all(|(node, disk)| {
-        let Disk::Replica(store) = disk else {
-            return true;
-        };
+    node_images(cluster, state).all(|(node, store)| {
         let messages = state.ghost().messages.iter();
         let delivered: Vec<&Submitted> = messages.filter(|it| store.contains(it.id)).collect();
         let is_delivered = |call: &u32| delivered.iter().any(|it| it.call == *call);
@@ -228,7 +190,7 @@ fn causal_exactly_once(cluster: &Cluster, state: &State) -> bool {
         ) && holds!(
             actual == expected,
             "{name} has {}, but its delivered messages {} yield {}",
-            disk.elements(),
+            elements(store),
             calls(),
             braced(expected.iter().map(|(user, name, id)| format!(
                 "{} from {}",
@@ -245,20 +207,14 @@ fn agree(cluster: &Cluster, state: &State) -> bool {
     }
     let disks = Vec::from_iter(node_images(cluster, state));
     let history = state.ghost();
-    let has_call = |disk: &Disk, token: &u32| match (disk, request(call_with(cluster, *token))) {
-        (Disk::Replica(store), _) => {
-            let mut messages = history.messages.iter();
-            messages.any(|it| it.call == *token && store.contains(it.id))
-        }
-        (_, Some(FramedRequest::Create { user, mailbox, .. })) => {
-            disk.mailboxes().contains(&(user, mailbox))
-        }
-        _ => true,
+    let has_call = |store: &Store, token: &u32| {
+        let mut messages = history.messages.iter();
+        messages.any(|it| it.call == *token && store.contains(it.id))
     };
     all_run(cluster, state)
         && disks.iter().all(|&(node, disk)| {
             holds!(
-                has_same_heads(disk, disks[0].1) && has_same_sets(disk, disks[0].1),
+                disk.heads() == disks[0].1.heads() && disk.sets() == disks[0].1.sets(),
                 "{}, but {}",
                 summary(disks[0]),
                 summary((node, disk))
@@ -271,6 +227,18 @@ fn agree(cluster: &Cluster, state: &State) -> bool {
                 )
             })
         })
+}
+
+/// Returns whether every node that has not died permanently is running.
+fn all_run(cluster: &Cluster, state: &State) -> bool {
+    let is_stopped =
+        |node: &usize| state.machine(*node).is_none() && !cluster.is_dead(state, *node);
+    let stopped = (0..state.hosts.len()).filter(is_stopped);
+    holds!(
+        cluster.all_running(state),
+        "the stopped nodes {} have not restarted",
+        braced(stopped.clone().map(|node| letter(node as u8)))
+    )
 }
 
 /// Returns whether two-way links connect all live nodes. Two nodes have no link unless one of them dials.
@@ -289,49 +257,27 @@ fn is_connected(cluster: &Cluster, state: &State) -> bool {
     apart.is_empty()
 }
 
-fn no_false_alarm(cluster: &Cluster, state: &State) -> bool {
-    state.machines().all(|(node, running)| match &running.core {
-        Core::Replica(replica) => {
-            let (settings, store) = (replica.settings(), replica.store());
-            let mut heads = settings.group.nodes().flat_map(|peer| store.heads_of(peer));
-            heads.all(|head| {
-                holds!(
-                    head.member != settings.me || store.contains(*head),
-                    "{} has an intact disk, but a peer reports its message {}, which it lacks",
-                    letter(node as u8),
-                    id_text(*head)
-                )
-            })
-        }
-        Core::Handshake(_) => holds!(
-            !state.ghost().has_taken_over,
-            "no disk was lost, but after a restart that stands for {} in a row, a node \
-                 replaced its state by its peer's: {}",
-            cluster.protocol.handshake.starts,
-            joined(node_images(cluster, state).map(summary), ", ")
-        ),
-    })
-}
-
-fn refusal_is_durable(cluster: &Cluster, state: &State) -> bool {
-    state.machines().all(|(node, running)| {
-        let has_joined = match &running.core {
-            Core::Replica(_) => true,
-            Core::Handshake(member) => member.has_met_all(),
-        };
-        holds!(
-            !has_joined || state.ghost().refused >> node & 1 == 0,
-            "{} stopped with a fatal error, but rejoined the group on the same disk: {}",
-            letter(node as u8),
-            summary((node, cluster.protocol.disk(running)))
-        )
+fn no_false_alarm(_: &Cluster, state: &State) -> bool {
+    state.machines().all(|(node, replica)| {
+        let (settings, store) = (replica.settings(), replica.store());
+        let mut heads = settings.group.nodes().flat_map(|peer| store.heads_of(peer));
+        heads.all(|head| {
+            holds!(
+                head.member != settings.me || store.contains(*head),
+                "{} has an intact disk, but a peer reports its message {}, which it lacks",
+                letter(node as u8),
+                id_text(*head)
+            )
+        })
     })
 }
 
 fn sender_died(cluster: &Cluster, state: &State) -> bool {
     let mut messages = state.ghost().messages.iter();
     messages.any(|message| {
-        let holders = stores(cluster, state).filter(|store| store.contains(message.id));
+        let holders = cluster
+            .images(state)
+            .filter(|store| store.contains(message.id));
         cluster.is_dead(state, message.id.member.index()) && holders.count() == 1
     })
 }

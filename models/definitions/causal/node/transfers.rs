@@ -6,13 +6,13 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use concord_systems::causal::replica::transfer::{Connection, MAX_WINDOW, Packet, Transfers};
+use concord_systems::causal::replica::transfer::{Connection, MAX_WINDOW, Pace, Packet, Transfers};
 use concord_systems::causal::replica::{Replica, Store, UpdateError};
-use concord_systems::causal::{FramedRequest, Node, Profile};
+use concord_systems::causal::{FramedRequest, Node};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::causal::group;
+use crate::causal::replica_settings;
 use crate::checker::Checkable;
 use crate::cluster::letter;
 use crate::comparisons::comparison;
@@ -153,7 +153,7 @@ impl CatchUp {
         let request = decode(host.request.get_or_insert_with(begin));
         if let Some(reply) = host.reply.take() {
             let reply = decode(&reply);
-            host.connection.record(&request, &reply, false);
+            host.connection.record(&request, &reply, Pace::Fast);
             let window = host.connection.window();
             self.hosts[dialer].request = self.receive(reply, window)?;
         } else {
@@ -291,7 +291,7 @@ impl Pair for CatchUp {
     ];
 
     fn new(setup: &str, bug: Option<Bug>) -> Self {
-        let settings = group(Profile::Framed, 2, 0).settings;
+        let settings = replica_settings(2);
         let host = |node: usize| {
             let store = Store::new(&settings[node]);
             Host::new(node, Replica::new(Arc::clone(&settings[node]), store, 1))

@@ -1,7 +1,7 @@
 //! The view of a cluster of replicas.
 
 use super::Cluster;
-use super::protocol::{Core, Replicas};
+use super::protocol::Replicas;
 use crate::cluster::{Action, State};
 use crate::view::{self, Causal, Event, Events, Observable, Reader};
 
@@ -11,8 +11,7 @@ impl Observable for Cluster {
     fn read(&self, state: &State<Replicas>, nodes: &mut Reader<'_, Causal>) {
         for (node, host) in state.hosts.iter().enumerate() {
             let reading = nodes.node(node, view::cluster::incarnation(host));
-            if let Some(Core::Replica(replica)) = host.machine.as_ref().map(|running| &running.core)
-            {
+            if let Some(replica) = &host.machine {
                 let messages = state.ghost().messages.iter();
                 *reading = Causal::of(replica.store(), &mut messages.map(|message| message.id));
             }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use concord_systems::causal::Name;
 use concord_systems::causal::framed::{
-    self, Append, Create, Delete, Error, Expunge, Msg, Reason, Store,
+    self, Append, Create, Delete, Error, Expunge, Fragment, Msg, Reason, Store,
 };
 use serde::Serialize;
 
@@ -142,27 +142,19 @@ fn message(fields: &[Field]) -> Msg {
     }
 }
 
-/// Checks the codecs of the transport messages: bulk, greeting and confirmation.
+/// Checks the codecs of the transport messages: fragment and confirmation.
 fn compare_transport(payload: &Bytes) -> Comparison {
-    let (bulk, greeting) = (
-        framed::encode_bulk(payload),
-        framed::encode_greeting(payload),
-    );
-    compare!(
-        [&bulk[..], &greeting],
-        [delimited(1, payload), delimited(2, payload)]
-    );
-    compare!(framed::decode_bulk(&bulk), Ok(payload.clone()));
-    for decode in [framed::decode_greeting, framed::decode_welcome] {
-        compare!(
-            [&greeting, &bulk].map(decode),
-            [Ok(Some(payload.clone())), Ok(None)]
-        );
+    for (number, is_last) in [(3, true), (4, false)] {
+        let bytes = payload.clone();
+        let fragment = Fragment { bytes, is_last };
+        let envelope = fragment.encode();
+        compare!(envelope, delimited(number, payload));
+        compare!(Fragment::decode(&envelope), Ok(Some(fragment)));
     }
     for (status, encoded) in [(0, &[][..]), (1, &[8, 1])] {
         compare!(framed::encode_confirmation(status), encoded);
         compare!(
-            framed::decode_confirmation(&[encoded, &greeting].concat().into()),
+            framed::decode_confirmation(&[encoded, &delimited(3, payload)].concat().into()),
             Ok(status)
         );
     }
@@ -271,12 +263,6 @@ impl Pair for Wire {
             framed::unframe(&bulk.slice(..bulk.len() - 1)),
             Err(truncated)
         );
-
-        let (mut senders, mut expected) = (framed::senders(&bulk), texts(&self.fields, 1));
-        senders.sort();
-        expected.sort();
-        expected.dedup();
-        compare!(senders, expected);
         compare_transport(&bulk)
     }
 

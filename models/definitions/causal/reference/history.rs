@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use concord_systems::causal::strategy::Identity;
-use concord_systems::causal::{Change, Clock, Disk, Log, Message, Node, Settings, State, Write};
+use concord_systems::causal::replay::strategy::Identity;
+use concord_systems::causal::replay::{Change, Disk, Log, Message, Settings, State, Write};
+use concord_systems::causal::{Clock, Node};
 use concord_systems::map::{FlatMap, SortedMap, SortedSet};
 use serde::Serialize;
 

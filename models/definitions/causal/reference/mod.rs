@@ -1,11 +1,11 @@
-//! The model that shows upstream's open defects on the reference core, `causal::State`, which nodes do not run.
+//! The model that shows upstream's open defects on the reference core, `causal::replay::State`, which nodes do not run.
 
 mod history;
 mod properties;
 pub(super) mod protocol;
 mod variants;
 
-use concord_systems::causal::Profile;
+use concord_systems::causal::replay::Profile;
 
 use super::calls::framed::{create, send_empty};
 use super::{Applies, Causal, group};

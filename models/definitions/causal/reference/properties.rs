@@ -1,6 +1,6 @@
 //! Properties of causal on a cluster (spec 8).
 
-use concord_systems::causal::{Disk, Halt, Record, State};
+use concord_systems::causal::replay::{Disk, Halt, Record, State};
 
 use crate::assumptions::{no_cut_link, no_disk_loss};
 use crate::checker::{Fairness, Stated};

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use concord_systems::causal::{
-    self, Change, Disk, Input, LogName, Node, Output, Request, Settings, State, framed,
+use concord_systems::causal::replay::{
+    self, Change, Disk, Input, LogName, Output, Request, Settings, State,
 };
+use concord_systems::causal::{Node, framed};
 use concord_systems::machine::Machine as _;
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -85,7 +86,7 @@ pub enum Tick {
 /// A write of the core, labeled with the crash point that follows it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Durable {
-    pub write: causal::Write,
+    pub write: replay::Write,
     /// The crash point after the write (spec 6.5).
     point: Point,
 }
@@ -149,8 +150,8 @@ impl Point {
     }
 
     /// Returns the crash point after a complete write. Appends can also be torn.
-    fn after(during: During, write: &causal::Write) -> Self {
-        use causal::Write;
+    fn after(during: During, write: &replay::Write) -> Self {
+        use replay::Write;
         match (during, write) {
             (During::Recovery, _) => Self::InRecovery,
             (During::Submit, Write::Append { .. }) => Self::SendAfterLog,
@@ -194,7 +195,7 @@ impl Causal {
 
     /// Adds the effects of a write. A crash may tear an append, so it is split after its first byte, before its last
     /// byte and between records. Other offsets give equivalent states.
-    fn write(&self, during: During, write: causal::Write, effects: &mut Effects) {
+    fn write(&self, during: During, write: replay::Write, effects: &mut Effects) {
         let point = Point::after(during, &write);
         let torn = match point {
             Point::SendAfterLog => Point::SendTorn,
@@ -204,7 +205,7 @@ impl Causal {
                 return;
             }
         };
-        let causal::Write::Append { log, bytes } = write else {
+        let replay::Write::Append { log, bytes } = write else {
             unreachable!("only appends can be torn");
         };
         let mut done = 0;
@@ -237,7 +238,7 @@ impl Causal {
 }
 
 fn append(log: LogName, bytes: Bytes, point: Point) -> Effect<Causal> {
-    let write = causal::Write::Append { log, bytes };
+    let write = replay::Write::Append { log, bytes };
     Effect::Write(Durable { write, point })
 }
 
@@ -423,7 +424,7 @@ impl Protocol for Causal {
     }
 
     fn logged(&self, disk: &Disk) -> Option<Value> {
-        Some(causal::trace::held(&self.settings[0], disk))
+        Some(replay::held(&self.settings[0], disk))
     }
 
     fn readable_memory(&self, machine: &State) -> Value {

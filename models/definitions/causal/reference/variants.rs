@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use concord_systems::causal::Profile;
-use concord_systems::causal::strategy::{
+use concord_systems::causal::replay::Profile;
+use concord_systems::causal::replay::strategy::{
     Absent, ClockSave, DeliveredEntries, DeliveryOrder, Duplicates, Identity, Malformed,
     Membership, Overflow, Sending, Strategies, SubmitOrder, TornTail, WaitingEntry,
 };

@@ -20,7 +20,6 @@ pub(super) const KINDS: &[(&str, u32)] = &[
     ("store", 25),
     ("send", 25),
     ("send_opaque", 5),
-    ("old_member", 80),
     ("exchange", 120),
     ("request", 120),
     ("deliver", 260),
@@ -74,8 +73,6 @@ pub(super) enum Action {
 #[serde(rename_all = "snake_case")]
 pub(super) enum HostStep {
     Call(Operation),
-    OldGreeting,
-    OldMessage,
     /// Discards the transfers of silent peers.
     Expire,
     Checkpoint,
@@ -140,7 +137,6 @@ impl Action {
             Self::Aim(_) => "aim",
             Self::Host(_, step) => match step {
                 HostStep::Call(operation) => operation.name(),
-                HostStep::OldGreeting | HostStep::OldMessage => "old_member",
                 HostStep::Checkpoint => "checkpoint",
                 HostStep::Expire => "expire",
                 HostStep::InterruptCheckpoint => "interrupt_checkpoint",
@@ -263,8 +259,6 @@ impl Display for HostStep {
             }
             Self::Expire => "discards the transfers of silent peers",
             Self::Close => "shuts down",
-            Self::OldGreeting => "is greeted by the old member",
-            Self::OldMessage => "receives a new message of the old member",
             Self::Checkpoint => "writes a checkpoint",
             Self::Crash => "crashes",
             Self::FailSync => "will crash after its next append",

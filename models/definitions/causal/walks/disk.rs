@@ -6,9 +6,9 @@ use std::mem;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use concord_systems::causal::process::Directory;
 use concord_systems::causal::process::layout::{self, CHECKPOINT};
-use concord_systems::causal::process::{Directory, checkpoint};
-use concord_systems::causal::{Clock, Name, Settings};
+use concord_systems::causal::{Clock, Name};
 
 use super::expected::{Change, Expected};
 use super::journal::Journal;
@@ -295,33 +295,6 @@ impl Disk {
     pub(super) fn record_damage(&mut self) {
         self.is_damaged = true;
         self.confirmed = 0;
-    }
-
-    /// Rewrites the files as storage format 3 would have written them, unless that format cannot express them.
-    pub(super) fn downgrade(&mut self, settings: &Settings) {
-        let (Some(file), Some((generation, journal))) = (self.file(CHECKPOINT), self.journal())
-        else {
-            return;
-        };
-        let is_settled = journal.is_intact()
-            && self.journals().count() == 1
-            && self.files.iter().all(|(name, _)| !self.is_displaced(name));
-        let decoded = checkpoint::decode_store(&file.bytes, settings).ok();
-        let Some((_, store)) = decoded.filter(|(header, _)| is_settled && header.repair.is_none())
-        else {
-            return;
-        };
-        let journal = journal.to_plain();
-        let header = checkpoint::header(2, generation, settings);
-        let file = self.file_mut(CHECKPOINT).expect("it was just read");
-        file.bytes = checkpoint::encode_store(header, &store, settings).into();
-        file.sync();
-        let file = self
-            .file_mut(&layout::journal(generation))
-            .expect("it was just read");
-        file.bytes = journal.read();
-        file.durable = file.bytes.slice(..journal.synced);
-        file.journal = Some(Arc::new(journal));
     }
 
     /// Returns a copy for a backup or another host.

@@ -1,7 +1,8 @@
 //! The replica of spec 6.9 on plain sets of messages, and its comparison with a real store.
 
-use concord_systems::causal::replica::Store;
-use concord_systems::causal::{Delivery, Name, Node, Pair, Settings};
+use concord_systems::causal::orset::Pair;
+use concord_systems::causal::replica::{Delivery, Store};
+use concord_systems::causal::{Name, Node, Settings};
 
 use super::calls::{MAILBOXES, TAGS};
 use super::ledger::{Ledger, MAX_MEMBERS, Messages, ids_text, is_subset, last};
@@ -19,8 +20,6 @@ pub(super) struct Report {
     pub(super) confirmed: Messages,
     pub(super) incarnation: u64,
     pub(super) count: u32,
-    /// Whether the sender is an old member, which accepts no relayed messages.
-    pub(super) is_old: bool,
 }
 
 /// The meaning of an update.
@@ -50,9 +49,7 @@ impl Expected {
         if let Some((peer, new)) = change.report {
             let old = &mut self.reports[peer.index()];
             let is_stale = new.incarnation == old.incarnation && new.count < old.count;
-            if !is_stale
-                && (new.heads, new.confirmed, new.is_old) != (old.heads, old.confirmed, old.is_old)
-            {
+            if !is_stale && (new.heads, new.confirmed) != (old.heads, old.confirmed) {
                 *old = new;
             }
         }
@@ -73,7 +70,6 @@ impl Expected {
             confirmed: self.reports[peer.index()].heads & self.delivered & !ledger.widened(heads),
             incarnation,
             count: self.delivered.count_ones(),
-            is_old: false,
         }
     }
 
@@ -264,12 +260,7 @@ impl Expected {
         let mut required = 0;
         let mut allowed = 0;
         for peer in settings.group.peers(settings.me) {
-            let scope = if self.reports[peer.index()].is_old {
-                ledger.by_member[settings.me.index()]
-            } else {
-                Messages::MAX
-            };
-            let Missing { least, most } = self.missing(ledger, peer, scope);
+            let Missing { least, most } = self.missing(ledger, peer, Messages::MAX);
             // A peer has no use for the messages after a gap.
             required |= least & !ledger.widened(most & !trim.before);
             allowed |= most & !ledger.widened(least & !trim.before);

@@ -3,8 +3,8 @@
 use std::mem;
 use std::sync::Arc;
 
+use concord_systems::causal::process::Parameters;
 use concord_systems::causal::process::layout::CHECKPOINT;
-use concord_systems::causal::process::{Parameters, Writer};
 use concord_systems::causal::replica::{Store, journal};
 use concord_systems::causal::{Clock, Node, Settings};
 use serde_json::Value;
@@ -26,8 +26,6 @@ pub(super) struct Host {
     pub(super) parameters: Parameters,
     /// The window with which the host begins a connection.
     pub(super) min_window: usize,
-    /// Whether the host stands for the release with storage format 3, which knows no transfers.
-    pub(super) has_plain_journal: bool,
     pub(super) process: Option<Shared<Process>>,
     /// The disk while no process has it.
     pub(super) idle_disk: Shared<Disk>,
@@ -42,7 +40,7 @@ impl Host {
 
     pub(super) fn disk(&self) -> &Disk {
         match &self.process {
-            Some(process) => &process.driver.writer.directory,
+            Some(process) => process.driver.directory(),
             None => &self.idle_disk,
         }
     }
@@ -122,7 +120,7 @@ impl Host {
     ) -> Result<(), Violation> {
         let settings = &self.settings;
         let mut disk = Disk::clone(&self.idle_disk);
-        let found = recover(ledger, &mut disk, settings, self.parameters)?;
+        let mut found = recover(ledger, &mut disk, settings, self.parameters)?;
         let expected = check_recovered(ledger, &disk, settings, &found, witnessed)?;
         let log = ledger.identify(expected.delivered, &mut found.store.logged())?;
         for peer in settings.group.peers(settings.me) {
@@ -131,28 +129,15 @@ impl Host {
         witnessed.record("clean_start", found.is_clean);
         witnessed.record("checkpoint_interrupted", disk.journals().count() > 1);
 
-        let mut writer = Writer::new(disk);
-        // A failure stops the writer, so the start reports it below.
-        if found.preserve(&mut writer).is_ok() {
-            let disk = &writer.directory;
-            let torn = found.torn.iter().map(|tail| &tail.bytes);
-            let damaged = disk.file(CHECKPOINT).filter(|_| !found.damages.is_empty());
-            let mut evidence = torn.chain(damaged.map(|file| &file.bytes));
-            require!(
-                DETECTS_DAMAGE,
-                evidence.all(|bytes| bytes.is_empty() || disk.has_evidence(bytes)),
-                "the start keeps no copy of torn bytes or of a damaged directory"
-            );
+        let torn = found.torn.iter().map(|tail| tail.bytes.clone());
+        let damaged = disk.file(CHECKPOINT).filter(|_| !found.damages.is_empty());
+        let evidence = Vec::from_iter(torn.chain(damaged.map(|file| file.bytes.clone())));
+        if ends_repair {
+            found.end_repair();
         }
-        let floor = found.header.repair.clone().filter(|_| !ends_repair);
+        let floor = found.header.repair.clone();
         let mut process = Process {
-            driver: Driver::new(
-                writer,
-                Arc::clone(settings),
-                found,
-                incarnation,
-                ends_repair,
-            ),
+            driver: Driver::new(disk, found, incarnation),
             expected,
             log,
             heard: 0,
@@ -160,7 +145,7 @@ impl Host {
             has_failed: false,
         };
         process.write(ledger, floor, &|driver, environment| {
-            driver.start(environment)
+            driver.start(environment).map(drop)
         })?;
         let has_failed = process.has_failed;
         self.process = Some(Shared::new(process));
@@ -168,6 +153,13 @@ impl Host {
         if has_failed {
             return Ok(());
         }
+        require!(
+            DETECTS_DAMAGE,
+            evidence
+                .iter()
+                .all(|bytes| bytes.is_empty() || self.disk().has_evidence(bytes)),
+            "the start keeps no copy of torn bytes or of a damaged directory"
+        );
         self.disk_mut().resume();
         self.confirm(ledger)
     }
@@ -176,9 +168,6 @@ impl Host {
     pub(super) fn kill(&mut self) {
         let mut disk = mem::take(self.disk_mut());
         disk.fault = None;
-        if self.has_plain_journal {
-            disk.downgrade(&self.settings);
-        }
         self.process = None;
         self.idle_disk = Shared::new(disk);
     }

@@ -187,18 +187,6 @@ impl Journal {
         self.intact_entries().any(|entry| entry.change.is_none())
     }
 
-    /// Returns a journal of storage format 3 with the same updates.
-    pub(super) fn to_plain(&self) -> Self {
-        let mut plain = Self::empty(Format::Plain);
-        for entry in self.entries.iter().filter(|entry| entry.change.is_some()) {
-            plain.append(&self.written[entry.body.clone()], entry.change);
-            if entry.bytes.end <= self.synced {
-                plain.sync();
-            }
-        }
-        plain
-    }
-
     pub(super) fn sync(&mut self) {
         self.synced = self.end();
     }

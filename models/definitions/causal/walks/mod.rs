@@ -19,10 +19,10 @@ mod recovery;
 mod transition;
 mod view;
 
+use concord_systems::causal::Node;
 use concord_systems::causal::process::Parameters;
-use concord_systems::causal::replica::Defect;
 use concord_systems::causal::replica::transfer::MIN_WINDOW;
-use concord_systems::causal::{BACKLOG, Node, Profile};
+use concord_systems::causal::replica::{BACKLOG, Defect};
 use serde_json::Value;
 
 use crate::checker::Mark;
@@ -63,19 +63,7 @@ struct Cluster {
     element: Element,
     /// The number of operations on files that precede the next failure.
     aim: u8,
-    /// The member that runs an earlier release. It has no host.
-    old_member: Option<Node>,
     max_messages: usize,
-}
-
-/// The releases that the members of a group run.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Releases {
-    Current,
-    /// The first member leaves its files in storage format 3, and sends only whole updates.
-    PlainJournal,
-    /// The last member has storage format 2.
-    OldMember,
 }
 
 impl World for Cluster {
@@ -126,7 +114,6 @@ impl World for Cluster {
         "a damaged node starts before it fetches from its peers",
         "a damaged entry with valid checksums is the only fault of its disk",
         "at most one member runs twice",
-        "an old member only greets and sends, and its group loses no synced data",
     ];
 
     fn initial(setup: &Setup) -> Vec<Self> {
@@ -134,18 +121,8 @@ impl World for Cluster {
         let small = setup.size("backlog_bytes");
         let mut all = Vec::new();
         for members in 2..=replicas {
-            all.push(Self::new(setup, members, BACKLOG, Releases::Current));
-            all.push(Self::new(setup, members, small, Releases::Current));
-            if members == replicas.min(3) {
-                all.push(Self::new(setup, members, BACKLOG, Releases::PlainJournal));
-                all.push(Self::new(setup, members, 2 * small, Releases::PlainJournal));
-                all.push(Self::new(
-                    setup,
-                    members + 1,
-                    2 * small,
-                    Releases::OldMember,
-                ));
-            }
+            all.push(Self::new(setup, members, BACKLOG));
+            all.push(Self::new(setup, members, small));
         }
         all
     }
@@ -206,13 +183,7 @@ impl World for Cluster {
         let first = self.hosts[0]
             .as_ref()
             .expect("the first member is a replica");
-        let mut setup = format!("backlog of {} bytes", first.parameters.backlog);
-        if first.has_plain_journal {
-            setup += ", a has a plain journal";
-        }
-        if self.old_member.is_some() {
-            setup += ", with an old member";
-        }
+        let setup = format!("backlog of {} bytes", first.parameters.backlog);
         let mut fields = vec![
             ("setup".to_owned(), setup.into()),
             ("element".to_owned(), self.element.to_string().into()),
@@ -247,15 +218,14 @@ impl World for Cluster {
     }
 
     fn is_current(&self) -> bool {
-        self.old_member.is_none() && self.each_host().all(|(_, host)| !host.has_plain_journal)
+        true
     }
 }
 
 impl Cluster {
     /// Returns a group whose hosts have not yet started.
-    fn new(setup: &Setup, members: usize, backlog: usize, releases: Releases) -> Self {
-        let mut settings = super::group(Profile::Framed, members, 0).settings;
-        let old_member = settings.pop_if(|_| releases == Releases::OldMember);
+    fn new(setup: &Setup, members: usize, backlog: usize) -> Self {
+        let settings = super::replica_settings(members);
         let mut cluster = Self {
             hosts: Default::default(),
             links: Vec::new(),
@@ -263,7 +233,6 @@ impl Cluster {
             starts: [0; MAX_MEMBERS],
             element: Element { mailbox: 0, tag: 1 },
             aim: 0,
-            old_member: old_member.map(|settings| settings.me),
             max_messages: setup.size("messages"),
         };
         let mut parameters = Parameters {
@@ -290,7 +259,6 @@ impl Cluster {
                 settings,
                 parameters,
                 min_window,
-                has_plain_journal: number == 0 && releases == Releases::PlainJournal,
                 process: None,
                 idle_disk: Shared::default(),
                 backup: None,

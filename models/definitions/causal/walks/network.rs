@@ -44,14 +44,17 @@ impl Packet {
         change: Change,
     ) -> Result<Self, Violation> {
         let wire = sent.to_bytes();
-        for (index, fragment) in wire.chunks(FRAGMENT_BYTES).enumerate() {
-            let is_last = (index + 1) * FRAGMENT_BYTES >= wire.len();
-            let frame = framed::frame(&framed::encode_fragment(fragment, is_last));
+        for (index, chunk) in wire.chunks(FRAGMENT_BYTES).enumerate() {
+            let fragment = framed::Fragment {
+                bytes: wire.slice_ref(chunk),
+                is_last: (index + 1) * FRAGMENT_BYTES >= wire.len(),
+            };
+            let frame = framed::frame(&fragment.encode());
             let read = framed::first_frame(&frame)
-                .and_then(|(body, _)| framed::decode_fragment(&frame.slice(body)));
+                .and_then(|(body, _)| framed::Fragment::decode(&frame.slice(body)));
             require!(
                 CODEC_ROUND_TRIP,
-                read == Ok(Some((wire.slice_ref(fragment), is_last))),
+                read == Ok(Some(fragment)),
                 "fragment {index} is read as {read:?}"
             );
         }

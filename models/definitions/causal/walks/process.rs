@@ -4,7 +4,6 @@ use std::hash::{Hash, Hasher};
 use std::{iter, mem};
 
 use concord_systems::causal::framed::{self, Msg};
-use concord_systems::causal::incarnation::Greeting;
 use concord_systems::causal::process::layout::CHECKPOINT;
 use concord_systems::causal::process::{self, Append, Error, Position, Stepped, checkpoint};
 use concord_systems::causal::replica::transfer::{self, Connection};
@@ -13,7 +12,7 @@ use concord_systems::causal::{Clock, Node};
 
 use super::calls::{Call, Element, Operation};
 use super::disk::{Disk, POWER_LOSSES};
-use super::expected::{Change, Expected, Missing, Report, Trim};
+use super::expected::{Change, Expected, Missing, Trim};
 use super::ledger::{Ledger, Messages, is_subset, last};
 use super::network::{Kind, Packet};
 use super::properties::{
@@ -50,7 +49,7 @@ impl Hash for Process {
             self.heard,
             self.driver.floor(),
             &self.driver.transfers,
-            &self.driver.writer.directory,
+            self.driver.directory(),
         )
             .hash(hasher);
     }
@@ -101,14 +100,14 @@ impl Process {
     }
 
     pub(super) const fn disk(&mut self) -> &mut Disk {
-        &mut self.driver.writer.directory
+        self.driver.directory_mut()
     }
 
     fn environment(&self) -> Environment {
         Environment {
             // Like a random id, this one has no run of zeros.
             journal_id: !((self.replica().incarnation() << 32) + self.driver.position().generation),
-            may_fail: self.driver.writer.directory.fault.is_some(),
+            may_fail: self.driver.directory().fault.is_some(),
             commit: None,
         }
     }
@@ -170,7 +169,7 @@ impl Process {
         let mut environment = self.environment();
         let result = operation(&mut self.driver, &mut environment);
         self.check_failure(result.as_ref().err())?;
-        let disk = &mut self.driver.writer.directory;
+        let disk = self.driver.directory_mut();
         let has_written = disk.describe_files(&self.expected, floor.as_ref());
         if self.has_failed {
             // A random power loss would rarely follow the one failure at which the order matters.
@@ -200,7 +199,7 @@ impl Process {
     /// Checks that the checkpoint on the disk has the replica's store.
     fn check_checkpoint(&self, ledger: &Ledger) -> Result<(), Violation> {
         let settings = self.replica().settings();
-        let file = self.driver.writer.directory.file(CHECKPOINT);
+        let file = self.driver.directory().file(CHECKPOINT);
         let bytes = file.map(|file| file.bytes.clone()).unwrap_or_default();
         let (_, store) = checkpoint::decode_store(&bytes, settings)
             .map_err(|error| Violation::new(&CODEC_ROUND_TRIP, format!("{error:?}")))?;
@@ -286,71 +285,6 @@ impl Process {
         })
     }
 
-    /// Receives the greeting of an old member (spec 6.10).
-    pub(super) fn greet(&mut self, sender: Node) -> Result<Outcome, Violation> {
-        let greeting = Greeting {
-            node: name(sender).to_string(),
-            incarnations: vec![1],
-            ..Greeting::default()
-        };
-        let (commit, _) = self
-            .step(|driver, environment| {
-                driver.step(|replica| replica.greeted(&greeting), environment)
-            })?
-            .map_err(|error| Violation::new(&NO_POISON, error))?;
-        let report = Some((
-            sender,
-            Report {
-                is_old: true,
-                ..Report::default()
-            },
-        ));
-        Ok(Outcome {
-            commit,
-            change: Change {
-                report,
-                ..Change::default()
-            },
-        })
-    }
-
-    /// Receives a new message of an old member that has delivered `seen`. It names its causes only by a vector clock.
-    pub(super) fn receive_old(
-        &mut self,
-        ledger: &mut Ledger,
-        sender: Node,
-        seen: Messages,
-        element: Element,
-    ) -> Result<Outcome, Violation> {
-        let past = seen | ledger.union(ledger.by_member[sender.index()], |own| own.past | own.bit);
-        let mut call = call_after(ledger, past, Operation::Send, element);
-        let stamp = ledger.next_stamp(sender, 0, past);
-        self.stamp(&mut call.payload, sender, &stamp);
-        let record = call.payload.encode();
-        let frames = framed::frame(&record);
-        let (commit, _) = self
-            .step(|driver, environment| {
-                driver.step(
-                    |replica| Ok((replica.receive_bulk(&frames)?, ())),
-                    environment,
-                )
-            })?
-            .map_err(rejected)?;
-        let messages = ledger.push(
-            self.find_id(sender, 0, stamp[sender.index()])?,
-            record,
-            past,
-            call,
-        );
-        Ok(Outcome {
-            commit,
-            change: Change {
-                messages,
-                ..Change::default()
-            },
-        })
-    }
-
     fn stamp(&self, payload: &mut Msg, sender: Node, stamp: &[u64]) {
         let names = self.replica().settings().group.names();
         payload.replica = names[sender.index()].clone();
@@ -411,10 +345,9 @@ impl Process {
             *after != before,
             "a stale or repeated update is journaled"
         );
-        let has_met_old = change.report.is_some_and(|(_, report)| report.is_old);
         require!(
             NO_LOSS,
-            commit.needs_sync || !(has_new_messages || has_met_old),
+            commit.needs_sync || !has_new_messages,
             "the update is acknowledged without a sync"
         );
         let adopted = change.snapshot & !before.delivered;
@@ -463,16 +396,9 @@ impl Process {
         &mut self,
         ledger: &Ledger,
         connection: &Connection,
-        has_transfers: bool,
     ) -> Result<Packet, Violation> {
         let peer = connection.peer();
-        let request = if has_transfers {
-            self.driver.request(connection)
-        } else if connection.has_answered() {
-            whole(&self.replica().offer(peer))?
-        } else {
-            whole(&self.replica().probe(peer))?
-        };
+        let request = self.driver.request(connection);
         let own = ledger.by_member[self.replica().settings().me.index()];
         let scope = if connection.has_answered() { own } else { 0 };
         self.packet(ledger, peer, request, Kind::Request, scope, None)
@@ -484,13 +410,9 @@ impl Process {
         ledger: &Ledger,
         packet: &Packet,
         window: usize,
-        has_transfers: bool,
         witnessed: &mut Witnessed,
     ) -> Result<(Outcome, Option<transfer::Packet>), Violation> {
-        let mut decoded = transfer::Packet::from_bytes(&packet.wire).map_err(rejected)?;
-        if !has_transfers {
-            decoded = whole(decoded.update())?;
-        }
+        let decoded = transfer::Packet::from_bytes(&packet.wire).map_err(rejected)?;
         let (commit, answer) = self
             .step(|driver, environment| driver.receive(decoded, window, environment))?
             .map_err(rejected)?;
@@ -617,11 +539,6 @@ impl Process {
         };
         Packet::new(sent, kind, change)
     }
-}
-
-/// Returns an update as a release without transfers sends and reads it.
-fn whole(update: &Update) -> Result<transfer::Packet, Violation> {
-    transfer::Packet::from_bytes(&update.to_bytes()).map_err(rejected)
 }
 
 /// Returns a call at a member that has delivered `past`.

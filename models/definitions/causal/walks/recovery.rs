@@ -67,10 +67,6 @@ pub(super) fn check_lost_files(
             Loss::Emptied,
             Loss::Outdated,
         ] {
-            // An empty journal of storage format 3 is valid.
-            if matches!(loss, Loss::Emptied) && name == own_journal && !journal.has_label() {
-                continue;
-            }
             let Some(mut copy) = disk.after_loss(name, loss) else {
                 continue;
             };
@@ -118,7 +114,7 @@ pub(super) fn check_power_loss(
     driver: &Driver,
     mask: u8,
 ) -> Result<(), Violation> {
-    let mut copy = driver.writer.directory.copy();
+    let mut copy = driver.directory().copy();
     copy.lose_power(mask);
     let settings = Arc::new(driver.replica().settings().clone());
     recover(ledger, &mut copy, &settings, Parameters::NODE).map(drop)

@@ -1,7 +1,7 @@
 //! The enabled actions of a cluster, and their effects.
 
 use concord_systems::causal::process::layout::CHECKPOINT;
-use concord_systems::causal::replica::transfer::{Connection, MAX_WINDOW};
+use concord_systems::causal::replica::transfer::{Connection, MAX_WINDOW, Pace};
 
 use super::Cluster;
 use super::action::{Action, CLONE, HostStep, LinkStep};
@@ -33,10 +33,8 @@ impl Cluster {
                 actions.push(Action::Host(number, step));
             }
         };
-        // A vector clock cannot name the branches of a fork, so spec 6.10 gives a mixed group no such guarantee.
-        let may_fork = self.old_member.is_none();
         let disk = host.disk();
-        offer(HostStep::Backup, may_fork && !disk.is_empty());
+        offer(HostStep::Backup, !disk.is_empty());
         offer(HostStep::FailOperation, disk.fault.is_none());
         if host.process.is_some() {
             let may_submit =
@@ -44,20 +42,15 @@ impl Cluster {
             for operation in Operation::ALL {
                 offer(HostStep::Call(operation), may_submit);
             }
-            offer(HostStep::OldGreeting, self.old_member.is_some());
-            offer(
-                HostStep::OldMessage,
-                self.old_member.is_some() && may_submit,
-            );
             offer(HostStep::Checkpoint, true);
             offer(HostStep::InterruptCheckpoint, true);
             offer(HostStep::Close, true);
             offer(HostStep::Expire, true);
             offer(HostStep::Restart, may_submit);
-            offer(HostStep::Fork, may_submit && may_fork);
+            offer(HostStep::Fork, may_submit);
             offer(HostStep::Crash, true);
             offer(HostStep::FailSync, disk.fault.is_none());
-            offer(HostStep::Clone, may_fork && self.hosts[CLONE].is_none());
+            offer(HostStep::Clone, self.hosts[CLONE].is_none());
             offer(HostStep::AcceptLoss, host.floor().is_some());
             return;
         }
@@ -81,9 +74,9 @@ impl Cluster {
             }
         }
         offer(HostStep::ScanCopies, journal.len() > 2);
-        offer(HostStep::LoseDisk, may_fork);
+        offer(HostStep::LoseDisk, true);
         let mut damages = disk.journals().flat_map(|(.., journal)| &journal.damages);
-        if may_fork && !damages.any(|damage| damage.is_well_formed()) {
+        if !damages.any(|damage| damage.is_well_formed()) {
             let has_checkpoint = disk.saved(CHECKPOINT).is_some();
             offer(HostStep::LoseCheckpoint, has_checkpoint);
             let is_intact = journal.is_intact() && has_checkpoint;
@@ -141,26 +134,12 @@ impl Cluster {
         step: HostStep,
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
-        // The old member learns the messages of all running replicas.
-        let running = (0..CLONE).filter_map(|host| self.process(host));
-        let seen = running.fold(0, |all, process| all | process.expected.delivered);
         let host = &mut **self.hosts[number].as_mut().expect("the host exists");
         match step {
             HostStep::Call(operation) => {
                 let outcome = host
                     .running()
                     .submit(&mut self.ledger, operation, self.element)?;
-                self.commit(number, &outcome, witnessed)?;
-            }
-            HostStep::OldGreeting | HostStep::OldMessage => {
-                let sender = self.old_member.expect("the group is mixed");
-                let outcome = match step {
-                    HostStep::OldGreeting => host.running().greet(sender)?,
-                    _ => {
-                        host.running()
-                            .receive_old(&mut self.ledger, sender, seen, self.element)?
-                    }
-                };
                 self.commit(number, &outcome, witnessed)?;
             }
             HostStep::Start => self.start(number, false, witnessed)?,
@@ -247,10 +226,7 @@ impl Cluster {
                 let host = self.hosts[link.dialer].as_mut().expect("the host exists");
                 let new = Connection::new(link.peer(), host.min_window);
                 let connection = self.links[index].connection.get_or_insert(new);
-                let has_transfers = !host.has_plain_journal;
-                let request = host
-                    .running()
-                    .request(&self.ledger, connection, has_transfers)?;
+                let request = host.running().request(&self.ledger, connection)?;
                 self.links[index].in_flight = Some(Shared::new(request));
                 self.links[index].request = self.links[index].in_flight.clone();
                 self.links[index].is_current = true;
@@ -264,12 +240,14 @@ impl Cluster {
                         packets < MAX_PACKETS,
                         "the exchange goes on after {packets} packets"
                     );
-                    self.advance(index, false, witnessed)?;
+                    self.advance(index, Pace::Fast, witnessed)?;
                     packets += 1;
                 }
             }
             LinkStep::DeliverRequest | LinkStep::DeliverReply | LinkStep::DeliverLateReply => {
-                self.advance(index, step == LinkStep::DeliverLateReply, witnessed)?;
+                let is_late = step == LinkStep::DeliverLateReply;
+                let pace = if is_late { Pace::Slow } else { Pace::Fast };
+                self.advance(index, pace, witnessed)?;
             }
             LinkStep::DeliverStray => {
                 self.links[index].stray = None;
@@ -294,11 +272,11 @@ impl Cluster {
         Ok(())
     }
 
-    /// Replaces the packet in flight on a link by its answer. A round trip that `is_slow` shrinks the window.
+    /// Replaces the packet in flight on a link by its answer. A slow round trip shrinks the window.
     fn advance(
         &mut self,
         index: usize,
-        is_slow: bool,
+        pace: Pace,
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
         let link = &mut self.links[index];
@@ -306,7 +284,7 @@ impl Cluster {
         if let (Some(connection), Some(request)) = (&mut link.connection, &link.request)
             && packet.kind != Kind::Request
         {
-            connection.record(&request.sent, &packet.sent, is_slow);
+            connection.record(&request.sent, &packet.sent, pace);
         }
         let link = link.clone();
         let answer = self.deliver(&link, &packet, witnessed)?.map(Shared::new);
@@ -359,10 +337,9 @@ impl Cluster {
                 .connection
                 .map_or(host.min_window, |connection| connection.window()),
         };
-        let has_transfers = !host.has_plain_journal;
-        let (outcome, answer) =
-            host.running()
-                .receive(&self.ledger, packet, window, has_transfers, witnessed)?;
+        let (outcome, answer) = host
+            .running()
+            .receive(&self.ledger, packet, window, witnessed)?;
         self.commit(receiver, &outcome, witnessed)?;
         match self.process(receiver) {
             Some(process) => process.answer(&self.ledger, packet, answer),

@@ -41,7 +41,7 @@ pub(super) fn events(cluster: &Cluster, action: Action, events: &mut Events) {
         LoseDisk => &[Event::DiskLoss],
         Restore => &[Event::Restore],
         Clone => &[Event::Copy],
-        OldGreeting | OldMessage | Expire | Checkpoint | Start | ScanCopies | Backup | Die => &[],
+        Expire | Checkpoint | Start | ScanCopies | Backup | Die => &[],
     };
     for event in occurred {
         if host == CLONE {

@@ -22,9 +22,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use concord_systems::causal::replica::Incompatible;
 use concord_systems::causal::shell::{Shell, Unanswered};
-use concord_systems::causal::trace::live::Look;
+use concord_systems::causal::trace::Look;
 use concord_systems::causal::{
     FramedRequest, Name, Node as Member, Settings, SubmitError, Submitted,
 };
@@ -34,10 +33,11 @@ use thiserror::Error;
 use super::directory::Folder;
 use super::error::StoreError;
 use super::replica::{DurableReplica, Options};
-use super::tls::{ConnectionError, Identity, MAX_BODY, Timeouts, bound};
+use super::tls::{MAX_BODY, bound};
 use crate::integrity::{self, OnDamage};
 use crate::net::listener::Listener;
 use crate::net::sockets::Sockets;
+use crate::net::tls::{ConnectionError, Identity, Timeouts};
 use crate::threads::{self, Stop};
 use crate::{ClusterError, ClusterName};
 use owner::Job;
@@ -54,7 +54,7 @@ const MIN_HEARTBEAT: Duration = Duration::from_millis(20);
 /// A node's configuration.
 #[derive(Debug)]
 pub struct Config {
-    /// The group, and this node's identity in it. The profile must be the framed one.
+    /// The group, and this node's identity in it.
     pub settings: Arc<Settings>,
     /// The directory for the node's files.
     pub directory: PathBuf,
@@ -126,14 +126,11 @@ pub enum Event<'a> {
     /// needs a snapshot. The node keeps serving requests while it fetches the messages.
     Behind,
     /// The node has fetched the messages that it lacked at [`Event::Behind`].
-    CaughtUp {
-        /// The number of messages that were resubmitted. Always 0, because messages keep their identity.
-        submitted: usize,
-    },
-    /// A peer of an earlier release gets no more messages until it is upgraded.
+    CaughtUp,
+    /// A peer runs an earlier release, and exchanges no messages until it is upgraded. Reported once for each peer.
     Incompatible {
-        peer: &'a Name,
-        reason: &'a Incompatible,
+        /// The peer's name, or its host if its certificate names no member.
+        peer: &'a str,
     },
     /// The node has stopped, because it cannot write its files.
     Failed(&'a StoreError),
@@ -232,6 +229,8 @@ struct Shared {
     cluster: Option<ClusterName>,
     /// The peers that were reported as refused, each with the reason.
     refusals: Mutex<BTreeSet<(String, String)>>,
+    /// The peers that were reported as incompatible.
+    incompatible: Mutex<BTreeSet<String>>,
     shell: Shell<Job>,
     outgoing: Arc<Sockets>,
     stop: Stop,
@@ -289,7 +288,7 @@ impl Node {
         let listener = config.listener;
         let settings = config.settings;
         let peers: Vec<Member> = settings.group.peers(settings.me).collect();
-        let (shell, owner) = Shell::with_limit(MAX_REQUESTS, peers.len());
+        let (shell, owner) = Shell::new(MAX_REQUESTS, peers.len());
         let shared = Arc::new(Shared {
             settings,
             peers: config.peers,
@@ -298,6 +297,7 @@ impl Node {
             limits: config.limits,
             cluster: durable.cluster().cloned(),
             refusals: Mutex::default(),
+            incompatible: Mutex::default(),
             shell,
             stop: Stop::default(),
             tell,
@@ -431,7 +431,6 @@ impl Config {
         };
         DurableReplica::start(
             directory,
-            Arc::clone(&self.settings),
             self.trace.as_deref(),
             found,
             ends_repair,
@@ -465,6 +464,17 @@ impl Shared {
         let mut refusals = self.refusals.lock().unwrap_or_else(PoisonError::into_inner);
         if refusals.insert((peer.to_owned(), error.to_string())) {
             (self.tell)(Event::Refused { peer, error });
+        }
+    }
+
+    /// Reports a peer of an earlier release, but not again at each redial.
+    fn report_incompatible(&self, peer: &str) {
+        let mut reported = self
+            .incompatible
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        if reported.insert(peer.to_owned()) {
+            (self.tell)(Event::Incompatible { peer });
         }
     }
 

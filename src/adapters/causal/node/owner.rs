@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use concord_systems::causal::replica::transfer::Packet;
-use concord_systems::causal::replica::{Commit, MessageId, Replica, UpdateError};
+use concord_systems::causal::replica::{MessageId, Replica, UpdateError};
 use concord_systems::causal::shell::{self, Unanswered};
 use concord_systems::causal::{FramedRequest, Name, Node as Member, SubmitError, Submitted};
 
@@ -81,7 +81,7 @@ pub enum PeerStatus {
     Ahead,
     /// The node has delivered all messages that the peer reported.
     Current,
-    /// The peer runs an earlier release, and gets no messages until it is upgraded.
+    /// The peer runs an earlier release, and exchanges no messages until it is upgraded.
     Incompatible,
 }
 
@@ -116,7 +116,7 @@ pub(super) fn own(
         is_loss_reported: false,
     };
     let mut last_expiry = Instant::now();
-    owner.serve(|_, job| {
+    owner.serve(|job| {
         job(&mut owned, shared)?;
         // No timer is needed, because every heartbeat and every failed dial is a job.
         if last_expiry.elapsed() >= TRANSFER_TIMEOUT {
@@ -177,7 +177,7 @@ impl OwnerState {
 
     /// Ends a pending repair once the node has all messages that its peers have reported since the start.
     fn continue_repair(&mut self, shared: &Shared) -> Result<(), StoreError> {
-        let is_heard = |peer: Member| self.contacts[peer.index()] != Contact::None;
+        let is_heard = |peer: Member| matches!(self.contacts[peer.index()], Contact::Heard(_));
         match self.durable.continue_repair(is_heard)? {
             None => {}
             Some(0) => (shared.tell)(Event::Store(integrity::Event::Repaired)),
@@ -188,20 +188,6 @@ impl OwnerState {
             }
         }
         Ok(())
-    }
-
-    /// Runs a step that merges a peer's state, and reports a data loss that it reveals or repairs.
-    pub(super) fn merge<T, E>(
-        &mut self,
-        shared: &Shared,
-        step: impl FnOnce(&mut Replica) -> Result<(Option<Commit>, T), E>,
-    ) -> Result<Result<T, E>, StoreError> {
-        let own_before = self.own_count();
-        let result = self.durable.step(step)?;
-        if result.is_ok() {
-            self.report_loss(shared, own_before, false);
-        }
-        Ok(result)
     }
 
     /// Returns the number of this member's messages that are delivered.
@@ -227,7 +213,7 @@ impl OwnerState {
         }
         if self.recovery == Recovery::Behind && !is_behind {
             self.recovery = Recovery::CaughtUp;
-            (shared.tell)(Event::CaughtUp { submitted: 0 });
+            (shared.tell)(Event::CaughtUp);
         }
     }
 

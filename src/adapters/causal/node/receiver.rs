@@ -4,25 +4,16 @@ use std::io;
 use std::net::{SocketAddr, TcpStream};
 
 use bytes::Bytes;
-use concord_systems::causal::framed;
-use concord_systems::causal::incarnation::Greeting;
 use concord_systems::causal::replica::UpdateError;
 use concord_systems::causal::replica::transfer::{MAX_WINDOW, Packet};
-use concord_systems::causal::shell::Unanswered;
 
-use super::super::tls::{ConnectionError, Incoming, PeerRequest, bound};
+use super::super::tls::{Incoming, PeerRequest, bound};
 use super::sender::LinkError;
-use super::{Event, Shared};
+use super::{ConnectionError, Event, Shared};
 use crate::ClusterName;
 use crate::net::listener::Service;
 use crate::net::sockets::Permit;
 use crate::threads::Stop;
-
-/// The reply status for a transfer that is stored durably.
-const STORED: u32 = 0;
-
-/// The reply status for a refused transfer, none of whose messages are stored.
-const REFUSED: u32 = 1;
 
 impl Service for Shared {
     fn stop(&self) -> &Stop {
@@ -55,35 +46,40 @@ fn receive(
     from: SocketAddr,
     permit: &Permit,
 ) -> Result<(), LinkError> {
-    let incoming = shared.identity.welcome(socket, shared.limits.timeouts)?;
+    let incoming = Incoming::accept(&shared.identity, socket, shared.limits.timeouts)?;
     let mut session = Session {
         shared,
         from,
         names: incoming.names(),
         incoming,
-        greeting: None,
     };
     let cluster = shared.cluster.as_ref();
-    // A peer of an earlier release sends no cluster name.
     let mut theirs = Bytes::new();
-    while let Some(said) = session.incoming.hear()? {
+    while let Some(request) = session.incoming.hear()? {
         permit.establish();
-        if let PeerRequest::Cluster(name) = &said {
-            theirs.clone_from(name);
-            session.incoming.introduce(cluster)?;
-        }
+        let packet = match request {
+            PeerRequest::Outdated => {
+                // The refusal makes the peer keep its messages, which arrive after its upgrade.
+                shared.report_incompatible(&session.peer_name());
+                session.incoming.refuse()?;
+                break;
+            }
+            PeerRequest::Cluster(name) => {
+                theirs = name;
+                session.incoming.introduce(cluster)?;
+                None
+            }
+            PeerRequest::Update(packet) => Some(*packet),
+        };
         if let Err(error) = ClusterName::admit(cluster, &theirs) {
             shared.report_refusal(&session.peer_name(), &error);
-            if !matches!(said, PeerRequest::Cluster(_)) {
-                session.incoming.confirm(REFUSED)?;
+            if packet.is_some() {
+                session.incoming.refuse()?;
             }
             break;
         }
-        match said {
-            PeerRequest::Cluster(_) => {}
-            PeerRequest::Update(update) => session.update(update)?,
-            PeerRequest::Greeting(greeting) => session.greeting(greeting)?,
-            PeerRequest::Bulk(frames) => session.bulk(frames)?,
+        if let Some(packet) = packet {
+            session.update(packet)?;
         }
     }
     session.incoming.close();
@@ -96,8 +92,6 @@ struct Session<'a> {
     incoming: Incoming,
     /// The names in the peer's certificate.
     names: Vec<String>,
-    /// The latest handshake request from a peer of an earlier release, without the state snapshot in it.
-    greeting: Option<Greeting>,
 }
 
 impl Session<'_> {
@@ -109,47 +103,14 @@ impl Session<'_> {
             Ok(_) => return self.refuse(&UpdateError::Inconsistent("kind of update")),
             Err(error) => return self.refuse(&error),
         };
-        self.authorize(settings.group.name(peer))?;
+        bound(&self.names, &settings.group, settings.group.name(peer))
+            .map_err(ConnectionError::from)?;
         match (self.shared)
             .ask(move |owned, shared| owned.receive(shared, peer, packet, MAX_WINDOW))?
         {
             Ok(Some(reply)) => Ok(self.incoming.reply(&reply, self.shared.limits.bulk)?),
-            Ok(None) => Ok(self.incoming.confirm(STORED)?),
+            Ok(None) => unreachable!("every request gets a reply"),
             Err(error) => self.refuse(&error),
-        }
-    }
-
-    fn greeting(&mut self, greeting: Greeting) -> Result<(), LinkError> {
-        self.authorize(&greeting.node)?;
-        self.greeting = Some(Greeting {
-            node: greeting.node.clone(),
-            incarnations: greeting.incarnations.clone(),
-            ..Greeting::default()
-        });
-        match (self.shared)
-            .ask(move |owned, shared| owned.merge(shared, |it| it.greeted(&greeting)))?
-        {
-            Ok(welcome) => Ok(self.incoming.welcome(&welcome)?),
-            Err(error) => self.refuse(&error),
-        }
-    }
-
-    fn bulk(&mut self, frames: Bytes) -> Result<(), LinkError> {
-        let senders = framed::senders(&frames);
-        if let Err(error) = senders.iter().try_for_each(|it| self.authorize(it)) {
-            return self.refuse(&error);
-        }
-        let greeting = self.greeting.clone();
-        let stored = self.shared.ask(move |owned, _| {
-            let is_accepted = greeting.is_none_or(|it| owned.replica().accepts_bulks(&it));
-            let store = || owned.durable.step(|it| Ok((it.receive_bulk(&frames)?, ())));
-            is_accepted.then(store).transpose()
-        })?;
-        match stored {
-            Some(Ok(())) => Ok(self.incoming.confirm(STORED)?),
-            Some(Err::<_, UpdateError>(error)) => self.refuse(&error),
-            // Another incarnation has greeted since. Closing the connection makes this one greet again.
-            None => Err(Unanswered::Refused.into()),
         }
     }
 
@@ -162,14 +123,9 @@ impl Session<'_> {
             .unwrap_or_else(|| self.from.ip().to_string())
     }
 
-    fn authorize(&self, member: &str) -> Result<(), ConnectionError> {
-        bound(&self.names, &self.shared.settings.group, member)?;
-        Ok(())
-    }
-
     fn refuse(&mut self, error: &dyn std::error::Error) -> Result<(), LinkError> {
         let from = self.from;
         (self.shared.tell)(Event::Incoming { from, error });
-        Ok(self.incoming.confirm(REFUSED)?)
+        Ok(self.incoming.refuse()?)
     }
 }

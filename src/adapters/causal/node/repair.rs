@@ -14,9 +14,9 @@ use concord_systems::causal::replica::{Replica, journal};
 
 use super::super::error::{StoreError, described};
 use super::super::replica::{cluster_of, fresh_incarnation};
-use super::super::tls::{bound, malformed};
+use super::super::tls::{Outgoing, malformed};
 use super::Config;
-use super::sender::{LinkError, Progress, round_trip};
+use super::sender::{LinkError, Progress, introduce, round_trip};
 use crate::ClusterName;
 
 /// The time after which no further attempt to reach a peer begins.
@@ -64,8 +64,7 @@ pub(super) fn fetch(config: &Config, found: &mut Recovered) -> Result<bool, Stor
     Ok(is_complete)
 }
 
-/// Fetches the messages of one peer. Returns `false` if the peer has storage format 1 or 2, which only a running node
-/// can fetch from.
+/// Fetches the messages of one peer. Returns whether the replica has all that the peer reported.
 fn pull(
     config: &Config,
     cluster: Option<&ClusterName>,
@@ -109,12 +108,10 @@ fn exchange(
 ) -> Result<bool, LinkError> {
     let settings = &config.settings;
     let name = settings.group.name(peer);
-    let target = &config.peers[name];
     let timeouts = config.limits.timeouts;
     let (mut outgoing, ()) =
-        (config.identity).dial(&target.address, &target.server_name, timeouts, |_| Ok(()))?;
-    bound(&outgoing.names(), &settings.group, name).map_err(super::ConnectionError::from)?;
-    ClusterName::admit(cluster, &outgoing.introduce(cluster)?)?;
+        Outgoing::dial(&config.identity, &config.peers[name], timeouts, |_| Ok(()))?;
+    introduce(&mut outgoing, settings, name, cluster)?;
     let mut state = Connection::new(peer, MIN_WINDOW);
     let mut next = Some(transfers.request(replica, &state));
     while let Some(request) = next {
@@ -126,9 +123,6 @@ fn exchange(
             &request,
             progress,
         )?;
-        let Some(reply) = reply else {
-            return Ok(false);
-        };
         let received = transfers.receive(replica, reply, state.window());
         if received.is_err() {
             *progress = Progress::Rejection;

@@ -4,16 +4,15 @@ use std::mem;
 use std::sync::Arc;
 use std::time::Instant;
 
-use concord_systems::causal::incarnation::Greeting;
-use concord_systems::causal::replica::transfer::{self, MIN_WINDOW, Packet};
-use concord_systems::causal::replica::{Bridge, LegacyRequest, UpdateError};
+use concord_systems::causal::replica::UpdateError;
+use concord_systems::causal::replica::transfer::{self, MIN_WINDOW, Pace, Packet};
 use concord_systems::causal::shell::Unanswered;
 use concord_systems::causal::{Name, Node as Member, Settings};
 use thiserror::Error;
 
-use super::super::tls::{ConnectionError, Outgoing, bound, malformed};
+use super::super::tls::{Outgoing, bound, malformed};
 use super::owner::Contact;
-use super::{Event, Limits, Shared};
+use super::{ConnectionError, Event, Limits, Shared};
 use crate::net::sockets::Permit;
 use crate::{ClusterError, ClusterName};
 
@@ -27,6 +26,8 @@ pub(super) enum LinkError {
     Connection(#[from] ConnectionError),
     #[error(transparent)]
     Cluster(#[from] ClusterError),
+    #[error("the peer runs an earlier release, so upgrade it")]
+    Incompatible,
 }
 
 /// The furthest that an attempt to catch up with a peer got.
@@ -42,7 +43,22 @@ pub(super) enum Progress {
     Rejection,
 }
 
-/// Sends a request and returns the reply, or `None` if the peer has storage format 1 or 2.
+/// Checks that a new connection leads to the member `name` of this node's cluster.
+pub(super) fn introduce(
+    outgoing: &mut Outgoing,
+    settings: &Settings,
+    name: &Name,
+    cluster: Option<&ClusterName>,
+) -> Result<(), LinkError> {
+    // Several members may share a host name.
+    bound(&outgoing.names(), &settings.group, name).map_err(ConnectionError::from)?;
+    let theirs = outgoing
+        .introduce(cluster)?
+        .ok_or(LinkError::Incompatible)?;
+    Ok(ClusterName::admit(cluster, &theirs)?)
+}
+
+/// Sends a request and returns the reply.
 pub(super) fn round_trip(
     settings: &Settings,
     limits: &Limits,
@@ -50,33 +66,26 @@ pub(super) fn round_trip(
     state: &mut transfer::Connection,
     request: &Packet,
     progress: &mut Progress,
-) -> Result<Option<Packet>, ConnectionError> {
-    // An earlier release would answer each fragment.
-    let max_bytes = if state.has_answered() {
-        limits.bulk
-    } else {
-        usize::MAX
-    };
+) -> Result<Packet, LinkError> {
     let start = Instant::now();
-    let reply = outgoing.exchange(request, max_bytes);
+    let reply = outgoing.exchange(request, limits.bulk);
     if matches!(reply, Err(ConnectionError::Refused(_))) {
         *progress = Progress::Rejection;
     }
-    let Some(reply) = reply? else {
-        return Ok(None);
-    };
+    let reply = reply?.ok_or(LinkError::Incompatible)?;
     if reply.update().peer(settings) != Ok(state.peer()) || reply.update().is_request() {
-        return Err(malformed(&UpdateError::Inconsistent("sender")));
+        return Err(malformed(&UpdateError::Inconsistent("sender")).into());
     }
     // The peer is silent while a piece drains from the buffers on its way, so a piece must take far less than the timeout.
     let is_slow = start.elapsed() > limits.timeouts.progress / 8;
-    let has_piece = state.record(request, &reply, is_slow);
+    let pace = if is_slow { Pace::Slow } else { Pace::Fast };
+    let has_piece = state.record(request, &reply, pace);
     *progress = if has_piece {
         Progress::Piece
     } else {
         Progress::Answer.max(*progress)
     };
-    Ok(Some(reply))
+    Ok(reply)
 }
 
 /// Runs an exchange with `peer` after each wake-up, until the node stops.
@@ -98,9 +107,13 @@ pub(super) fn send(shared: &Arc<Shared>, number: usize, peer: Member) {
                 Ok(()) => break,
                 Err(LinkError::Ended(_)) => return,
                 Err(error) => {
+                    let is_incompatible = matches!(error, LinkError::Incompatible);
                     // If the node is stopping, the next attempt or pause ends this thread.
                     let _ = shared.shell.post(Box::new(move |owned, _| {
                         owned.durable.transfers().disconnected(peer);
+                        if is_incompatible {
+                            owned.contacts[peer.index()] = Contact::Incompatible;
+                        }
                         Ok(())
                     }));
                     let progress = mem::take(&mut link.progress);
@@ -109,6 +122,7 @@ pub(super) fn send(shared: &Arc<Shared>, number: usize, peer: Member) {
                     }
                     match &error {
                         LinkError::Cluster(error) => shared.report_refusal(name, error),
+                        LinkError::Incompatible => shared.report_incompatible(name),
                         LinkError::Connection(error) if !is_lost && !shared.stop.is_set() => {
                             (shared.tell)(Event::Lost { peer: name, error });
                         }
@@ -147,8 +161,6 @@ struct Connection {
     outgoing: Outgoing,
     used: Instant,
     state: transfer::Connection,
-    /// The state of the legacy protocol, if the peer runs an earlier release.
-    bridge: Option<Bridge>,
     /// The socket's registration for shutdown. Declared last, so that it is released after the connection is dropped.
     _permit: Permit,
 }
@@ -156,12 +168,7 @@ struct Connection {
 impl Link<'_> {
     fn catch_up(&mut self) -> Result<(), LinkError> {
         let mut connection = self.connection()?;
-        if connection.bridge.is_none() {
-            self.exchange(&mut connection)?;
-        }
-        if let Some(bridge) = &mut connection.bridge {
-            self.serve_legacy(&mut connection.outgoing, bridge)?;
-        }
+        self.exchange(&mut connection)?;
         connection.used = Instant::now();
         self.open = Some(connection);
         Ok(())
@@ -182,10 +189,6 @@ impl Link<'_> {
                 &request,
                 &mut self.progress,
             )?;
-            let Some(reply) = reply else {
-                connection.bridge = Some(Bridge::new(peer));
-                return Ok(());
-            };
             let window = connection.state.window();
             let received =
                 shared.ask(move |owned, shared| owned.receive(shared, peer, reply, window))?;
@@ -197,72 +200,6 @@ impl Link<'_> {
         Ok(())
     }
 
-    /// Sends this node's messages to a peer of an earlier release.
-    fn serve_legacy(
-        &mut self,
-        outgoing: &mut Outgoing,
-        bridge: &mut Bridge,
-    ) -> Result<(), LinkError> {
-        let (peer, mut is_idle) = (self.peer, true);
-        loop {
-            let copy = bridge.clone();
-            let (request, greeting) = self.shared.ask(move |owned, shared| {
-                let request = copy.next(owned.replica(), shared.limits.bulk);
-                let contact = &mut owned.contacts[peer.index()];
-                match &request {
-                    Err(reason) if *contact != Contact::Incompatible => {
-                        *contact = Contact::Incompatible;
-                        let peer = shared.settings.group.name(peer);
-                        (shared.tell)(Event::Incompatible { peer, reason });
-                    }
-                    Ok(None) => *contact = Contact::Heard(Instant::now()),
-                    _ => {}
-                }
-                Ok((request.ok().flatten(), copy.greeting(owned.replica())))
-            })?;
-            match request {
-                Some(LegacyRequest::Greeting(greeting)) => {
-                    if !self.greet(outgoing, bridge, greeting)? {
-                        return Ok(());
-                    }
-                }
-                Some(LegacyRequest::Bulk { frames, last }) => {
-                    outgoing.transfer(&frames)?;
-                    let copy = bridge.clone();
-                    let confirmed = self.shared.ask(move |owned, _| {
-                        owned.durable.step(|it| Ok((copy.confirmed(it, last)?, ())))
-                    })?;
-                    confirmed.map_err(|error: UpdateError| malformed(&error))?;
-                    self.progress = Progress::Answer;
-                }
-                _ if is_idle => return self.greet(outgoing, bridge, greeting).map(drop),
-                _ => return Ok(()),
-            }
-            is_idle = false;
-        }
-    }
-
-    /// Performs the handshake with a peer of an earlier release. Returns whether the exchange can continue before the
-    /// next heartbeat.
-    fn greet(
-        &self,
-        outgoing: &mut Outgoing,
-        bridge: &mut Bridge,
-        greeting: Greeting,
-    ) -> Result<bool, LinkError> {
-        let welcome = outgoing.greet(&greeting)?;
-        let is_stalled =
-            (welcome.as_ref()).is_some_and(|it| it.empty_handed || (it.behind && !greeting.asks));
-        let mut copy = bridge.clone();
-        let welcomed = self.shared.ask(move |owned, shared| {
-            owned.merge(shared, |it| {
-                Ok((copy.welcomed(it, &greeting, welcome.as_ref())?, copy))
-            })
-        })?;
-        *bridge = welcomed.map_err(|error: UpdateError| malformed(&error))?;
-        Ok(!is_stalled)
-    }
-
     /// Returns the open connection, or dials a new one if it is missing or close to the peer's idle timeout.
     fn connection(&mut self) -> Result<Connection, LinkError> {
         let timeouts = self.shared.limits.timeouts;
@@ -271,22 +208,20 @@ impl Link<'_> {
             Some(old) => old.outgoing.close(),
             None => {}
         }
-        let peer = &self.shared.peers[self.name];
+        let Shared {
+            identity,
+            settings,
+            peers,
+            cluster,
+            ..
+        } = self.shared;
         let admit = |socket: &_| self.shared.outgoing.admit(socket);
-        let (mut outgoing, permit) =
-            self.shared
-                .identity
-                .dial(&peer.address, &peer.server_name, timeouts, admit)?;
-        // Several members may share a host name.
-        let bound = bound(&outgoing.names(), &self.shared.settings.group, self.name);
-        bound.map_err(ConnectionError::from)?;
-        let cluster = self.shared.cluster.as_ref();
-        ClusterName::admit(cluster, &outgoing.introduce(cluster)?)?;
+        let (mut outgoing, permit) = Outgoing::dial(identity, &peers[self.name], timeouts, admit)?;
+        introduce(&mut outgoing, settings, self.name, cluster.as_ref())?;
         Ok(Connection {
             outgoing,
             used: Instant::now(),
             state: transfer::Connection::new(self.peer, MIN_WINDOW),
-            bridge: None,
             _permit: permit,
         })
     }

@@ -246,24 +246,3 @@ fn given<'a>(
         }
     }
 }
-
-/// Returns the distinct senders of a batch of framed messages, up to the first malformed frame. Other fields are not
-/// decoded.
-pub fn senders(bulk: &Bytes) -> Vec<Name> {
-    let mut senders: Vec<Name> = Vec::new();
-    let mut at = 0;
-    while let Ok((body, length)) = super::first_frame(&bulk[at..]) {
-        let body = bulk.slice(at + body.start..at + body.end);
-        let mut reader = Reader::new(&body);
-        while let Ok(Some(field)) = reader.next() {
-            if field.number == 1
-                && let Ok(sender) = field.string()
-                && !senders.contains(&sender)
-            {
-                senders.push(sender);
-            }
-        }
-        at += length;
-    }
-    senders
-}

@@ -8,9 +8,7 @@ mod wire;
 
 pub use error::{Error, Reason};
 pub use frame::{first_frame, frame, unframe};
-pub use message::{Append, Create, Delete, Expunge, Msg, Operation, Store, senders};
+pub use message::{Append, Create, Delete, Expunge, Msg, Operation, Store};
 pub use transport::{
-    decode_bulk, decode_cluster, decode_confirmation, decode_fragment, decode_greeting,
-    decode_welcome, encode_bulk, encode_cluster, encode_confirmation, encode_fragment,
-    encode_greeting, encode_welcome,
+    Fragment, decode_cluster, decode_confirmation, encode_cluster, encode_confirmation,
 };

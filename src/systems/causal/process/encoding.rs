@@ -13,24 +13,24 @@ pub struct DecodeError {
 
 /// A cursor that decodes values from a byte slice.
 #[derive(Debug)]
-pub struct Reader<'a> {
+pub(super) struct Reader<'a> {
     bytes: &'a [u8],
     offset: usize,
 }
 
 impl<'a> Reader<'a> {
     /// Returns a cursor at the start of `bytes`.
-    pub fn new(bytes: &'a [u8]) -> Self {
+    pub(super) fn new(bytes: &'a [u8]) -> Self {
         Self { bytes, offset: 0 }
     }
 
     /// Returns whether all bytes are read.
-    pub fn is_empty(&self) -> bool {
+    pub(super) fn is_empty(&self) -> bool {
         self.offset == self.bytes.len()
     }
 
     /// Returns an error at the current offset.
-    pub fn flaw(&self, found: impl Into<String>, expected: &'static str) -> DecodeError {
+    pub(super) fn flaw(&self, found: impl Into<String>, expected: &'static str) -> DecodeError {
         DecodeError {
             offset: self.offset,
             found: found.into(),
@@ -60,7 +60,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads a byte.
-    pub fn u8(&mut self, expected: &'static str) -> Result<u8, DecodeError> {
+    pub(super) fn u8(&mut self, expected: &'static str) -> Result<u8, DecodeError> {
         self.array(expected).map(u8::from_be_bytes)
     }
 
@@ -69,18 +69,18 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads a number of 8 bytes.
-    pub fn u64(&mut self, expected: &'static str) -> Result<u64, DecodeError> {
+    pub(super) fn u64(&mut self, expected: &'static str) -> Result<u64, DecodeError> {
         self.array(expected).map(u64::from_be_bytes)
     }
 
     /// Reads length-prefixed bytes, as written by [`put`].
-    pub fn part(&mut self, expected: &'static str) -> Result<&'a [u8], DecodeError> {
+    pub(super) fn part(&mut self, expected: &'static str) -> Result<&'a [u8], DecodeError> {
         let len = self.u64(expected)?;
         self.take(len, expected)
     }
 
     /// Reads a length-prefixed UTF-8 string, as written by [`put`].
-    pub fn string(&mut self, expected: &'static str) -> Result<&'a str, DecodeError> {
+    pub(super) fn string(&mut self, expected: &'static str) -> Result<&'a str, DecodeError> {
         let part = self.part(expected)?;
         str::from_utf8(part).map_err(|_| self.flaw("invalid UTF-8 before this offset", expected))
     }
@@ -98,7 +98,7 @@ impl<'a> Reader<'a> {
 }
 
 /// Appends an 8-byte length and then `part`.
-pub fn put(part: &[u8], out: &mut Vec<u8>) {
+pub(super) fn put(part: &[u8], out: &mut Vec<u8>) {
     out.extend((part.len() as u64).to_be_bytes());
     out.extend(part);
 }

@@ -3,43 +3,46 @@
 use std::io;
 use std::ops::Range;
 
-use crate::RecoverError;
+use crate::replica::UpdateError;
 
 /// A failure of a directory. Each variant becomes the adapter's `StoreError` of the same name, which has its message.
 #[derive(Debug)]
 pub enum Error {
+    /// A file could not be read or listed.
     Unchanged {
         file: String,
         task: &'static str,
         source: io::Error,
     },
+    /// No write can have left the contents of a file.
     Damaged {
         file: String,
         offset: u64,
         found: String,
         expected: String,
     },
+    /// The directory belongs to another member or group.
     OtherNode {
         file: String,
         found: String,
         expected: String,
     },
-    Unrecoverable {
+    /// The initial clock of the settings does not fit their group.
+    InitialClock {
         directory: String,
-        source: RecoverError,
+        source: UpdateError,
     },
+    /// A write or sync failed, which stops the process.
     Write {
         file: String,
         task: &'static str,
         offset: u64,
         source: io::Error,
     },
-    Stopped {
-        directory: String,
-    },
-    LaterRelease {
-        file: String,
-    },
+    /// An earlier failure has stopped the process.
+    Stopped { directory: String },
+    /// The checkpoint has a format that this release does not know.
+    LaterRelease { file: String },
 }
 
 impl Error {

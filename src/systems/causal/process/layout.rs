@@ -1,42 +1,33 @@
 //! Names of the files of a node.
 
-use crate::LogName;
-
 /// The checkpoint.
 pub const CHECKPOINT: &str = "checkpoint";
 /// A checkpoint before its rename.
 pub const CHECKPOINT_NEW: &str = "checkpoint.new";
 /// The incarnations that a node of storage format 2 has met.
-pub const LIVES: &str = "incarnations";
-/// The next version of [`LIVES`] before its rename.
-pub const LIVES_NEW: &str = "incarnations.new";
+const INCARNATIONS: &str = "incarnations";
+/// The next version of [`INCARNATIONS`] before its rename.
+const INCARNATIONS_NEW: &str = "incarnations.new";
 /// The clock at the checkpoint.
 pub const CLOCK: &str = "clock";
 pub(super) const CLOCK_NEW: &str = "clock.new";
 
-/// The amount of garbage (journal and removed log records), in bytes, up to which no checkpoint is due.
+/// The length of the journal, in bytes, up to which no checkpoint is due.
 pub const SPARE_BYTES: u64 = 1 << 20;
 
-/// Returns the name of a log of storage formats 1 and 2.
-pub fn log(log: LogName, generation: u64) -> String {
-    match log {
-        LogName::Send => format!("send.{generation}.log"),
-        LogName::Receive => format!("receive.{generation}.log"),
-    }
+/// Returns the name of a generation's send log in storage formats 1 and 2.
+pub(super) fn send_log(generation: u64) -> String {
+    format!("send.{generation}.log")
+}
+
+/// Returns the name of a generation's receive log in storage formats 1 and 2.
+pub(super) fn receive_log(generation: u64) -> String {
+    format!("receive.{generation}.log")
 }
 
 /// Returns the name of a generation's journal.
 pub fn journal(generation: u64) -> String {
     format!("journal.{generation}")
-}
-
-/// Returns the names of a generation's send log, receive log and journal.
-pub fn generation(generation: u64) -> [String; 3] {
-    [
-        log(LogName::Send, generation),
-        log(LogName::Receive, generation),
-        journal(generation),
-    ]
 }
 
 /// Returns the generation to which a file name belongs, if any.
@@ -60,12 +51,12 @@ pub(super) fn unused_name(names: &[String], prefix: &str) -> String {
 pub(super) fn leftovers(mut names: Vec<String>, generation: u64) -> Vec<String> {
     names.retain(|name| {
         let is_outdated = generation_of(name).is_some() && *name != journal(generation);
-        is_outdated || [LIVES, LIVES_NEW].contains(&name.as_str())
+        is_outdated || [INCARNATIONS, INCARNATIONS_NEW].contains(&name.as_str())
     });
     names
 }
 
 /// Returns whether a file holds a part of the node's state.
 pub fn is_data(name: &str) -> bool {
-    [CHECKPOINT, CLOCK, LIVES].contains(&name) || generation_of(name).is_some()
+    [CHECKPOINT, CLOCK, INCARNATIONS].contains(&name) || generation_of(name).is_some()
 }

@@ -9,29 +9,33 @@
 //! | `discarded.n` | the bytes of a torn write |
 //!
 //! Each step appends one journal entry, so a crash leaves the state before or after it. The files are read only at a
-//! start, which calls [`recovery::recover`], [`Recovered::preserve`], [`Process::new`] and [`Process::start`].
+//! start, which calls [`recovery::recover`], [`Process::new`] and [`Process::start`].
 
 pub mod checkpoint;
 mod directory;
-pub mod encoding;
+mod encoding;
 mod error;
 pub mod layout;
-pub mod reader;
+pub(crate) mod migration;
+mod reader;
 pub mod recovery;
 mod writer;
 
-use std::sync::Arc;
+use std::mem;
+use std::path::PathBuf;
 
+use bytes::Bytes;
 use checkpoint::Header;
 pub use directory::{Directory, copy_in_place};
+pub use encoding::DecodeError;
 pub use error::{Damage, Error, is_media_error};
 use recovery::{Recovered, Source};
-pub use writer::Writer;
+use writer::Writer;
 
 use crate::replica::journal::{self, Format};
 use crate::replica::transfer::{Connection, Packet, Transfers};
-use crate::replica::{Commit, Defect, Replica, UpdateError};
-use crate::{BACKLOG, Clock, FramedRequest, Node, Settings, SubmitError, Submitted};
+use crate::replica::{BACKLOG, Commit, Defect, Replica, UpdateError};
+use crate::{Clock, FramedRequest, Node, SubmitError, Submitted};
 
 /// The limits that a model lowers, and its seeded bug.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -92,15 +96,44 @@ pub type Stepped<T, E> = Result<(Option<Commit>, T), E>;
 /// A [`Replica`] with its transfers, which persists each step before it returns the step's result.
 ///
 /// A failed write counts as a crash: its outcome is unknown, and every later step fails.
+///
+/// ```
+/// use std::sync::Arc;
+///
+/// use concord_causal::process::{Directory, Environment, Parameters, recovery};
+/// use concord_causal::{FramedRequest, Process, Settings};
+///
+/// /// Starts a node, and creates a mailbox.
+/// fn run<V: Environment>(
+///     mut directory: impl Directory,
+///     settings: Arc<Settings>,
+///     incarnation: u64,
+///     environment: &mut V,
+/// ) -> Result<(), V::Error> {
+///     let found = recovery::recover(&mut directory, &settings, Parameters::NODE)?;
+///     let mut process = Process::new(directory, found, incarnation);
+///     process.start(environment)?;
+///     let request = FramedRequest::Create { user: "u".into(), mailbox: "inbox".into(), tag: "t".into() };
+///     if let Err(refusal) = process.submit(&request, environment)? {
+///         println!("{refusal}");
+///     }
+///     process.close(environment)
+/// }
+/// ```
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Process<D> {
     replica: Replica,
+    /// The unfinished transfers, none of which is durable.
     pub transfers: Transfers,
-    pub writer: Writer<D>,
+    writer: Writer<D>,
     header: Header,
     source: Source,
     /// Whether the start must replace the files.
     needs_checkpoint: bool,
+    /// The torn writes that the start must keep.
+    torn: Vec<Bytes>,
+    /// Whether the start must keep a copy of the files.
+    is_damaged: bool,
     journal_bytes: u64,
     /// The length of the journal at its last sync.
     synced_bytes: u64,
@@ -111,28 +144,23 @@ pub struct Process<D> {
 }
 
 impl<D: Directory> Process<D> {
-    /// Returns a process for the contents of a directory, and writes nothing. The incarnation must be nonzero and new
-    /// for this member. With `ends_repair`, the process waits for no lost message.
-    pub fn new(
-        writer: Writer<D>,
-        settings: Arc<Settings>,
-        mut found: Recovered,
-        incarnation: u64,
-        ends_repair: bool,
-    ) -> Self {
-        let has_ended_repair = ends_repair && found.header.repair.take().is_some();
+    /// Returns a process for the contents that were `found` in a directory, and writes nothing. The incarnation must be
+    /// nonzero and new for this member.
+    pub fn new(directory: D, found: Recovered, incarnation: u64) -> Self {
         let journal_bytes = found
             .journals
             .last()
             .map_or(0, |(_, contents)| contents.end as u64);
-        let replica = Replica::new(settings, found.store, incarnation);
+        let replica = Replica::new(found.settings, found.store, incarnation);
         Self {
             replica: replica.with_defect(found.parameters.defect),
             transfers: Transfers::default(),
-            writer,
+            writer: Writer::new(directory),
             header: found.header,
             source: found.source,
-            needs_checkpoint: !found.is_clean || has_ended_repair,
+            needs_checkpoint: !found.is_clean,
+            torn: found.torn.into_iter().map(|tail| tail.bytes).collect(),
+            is_damaged: !found.damages.is_empty(),
             journal_bytes,
             synced_bytes: journal_bytes,
             label_bytes: journal_bytes,
@@ -141,16 +169,54 @@ impl<D: Directory> Process<D> {
         }
     }
 
-    /// Makes the recovered state durable. Call it before any other step, and before the replica is read.
-    pub fn start<V: Environment>(&mut self, environment: &mut V) -> Result<(), V::Error> {
-        if self.source == Source::Files {
+    /// Makes the recovered state durable. Call it before any other step, and before the replica is read. Returns the
+    /// location of a copy of the files if they were damaged.
+    pub fn start<V: Environment>(
+        &mut self,
+        environment: &mut V,
+    ) -> Result<Option<PathBuf>, V::Error> {
+        // The evidence comes first, because the checkpoint removes the files that hold it.
+        let copy = self.keep_evidence()?;
+        if self.source != Source::Unused {
             // A checkpoint's rename may not have been durable when the last process ended.
             (self.writer).run(layout::CHECKPOINT, "synced", 0, Directory::sync_names)?;
         }
         if self.needs_checkpoint {
             self.checkpoint(environment)?;
         }
-        Ok(())
+        Ok(copy)
+    }
+
+    /// Keeps the torn bytes, and a copy of a damaged directory, whose location it returns.
+    fn keep_evidence(&mut self) -> Result<Option<PathBuf>, Error> {
+        let writer = &mut self.writer;
+        for bytes in mem::take(&mut self.torn).iter().filter(|it| !it.is_empty()) {
+            let names = writer.run(".", "listed", 0, Directory::files)?;
+            writer.create(&layout::unused_name(&names, "discarded"), bytes)?;
+            writer.run(".", "synced", 0, Directory::sync_names)?;
+        }
+        let keep = || writer.run(".", "copied", 0, Directory::keep_evidence);
+        mem::take(&mut self.is_damaged).then(keep).transpose()
+    }
+
+    /// Returns the directory.
+    pub const fn directory(&self) -> &D {
+        &self.writer.directory
+    }
+
+    /// Returns the directory, so that a simulation can inject faults.
+    pub const fn directory_mut(&mut self) -> &mut D {
+        &mut self.writer.directory
+    }
+
+    /// Refuses all later steps, as after a failed write.
+    pub const fn stop(&mut self) {
+        self.writer.stop();
+    }
+
+    /// Returns an error if the process has stopped. Its replica must then not be read, since it may not be durable.
+    pub fn check_running(&self) -> Result<(), Error> {
+        self.writer.check_running()
     }
 
     /// Returns the replica.

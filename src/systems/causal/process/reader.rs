@@ -9,19 +9,19 @@ use super::recovery::has_updates;
 use crate::Settings;
 
 /// Returns a file's path for error messages.
-pub fn path(directory: &impl Directory, file: &str) -> String {
+pub(super) fn path(directory: &impl Directory, file: &str) -> String {
     format!("{}/{file}", directory.name())
 }
 
 /// A reader of a node's directory.
-pub struct Scan<'a, D> {
-    pub directory: &'a mut D,
-    pub settings: &'a Settings,
+pub(super) struct Scan<'a, D> {
+    pub(super) directory: &'a mut D,
+    pub(super) settings: &'a Settings,
 }
 
 impl<'a, D: Directory> Scan<'a, D> {
     /// Returns a reader for the node with these settings.
-    pub const fn new(directory: &'a mut D, settings: &'a Settings) -> Self {
+    pub(super) const fn new(directory: &'a mut D, settings: &'a Settings) -> Self {
         Self {
             directory,
             settings,
@@ -29,13 +29,13 @@ impl<'a, D: Directory> Scan<'a, D> {
     }
 
     /// Returns the content of a file, or `None` if it does not exist.
-    pub fn read(&mut self, file: &str) -> Result<Option<Vec<u8>>, Error> {
+    pub(super) fn read(&mut self, file: &str) -> Result<Option<Vec<u8>>, Error> {
         let read = self.directory.read(file);
         read.map_err(|source| Error::unchanged(path(self.directory, file), "read", source))
     }
 
     /// Returns the content of a file that must exist.
-    pub fn read_required(&mut self, file: &str) -> Result<Vec<u8>, Error> {
+    pub(super) fn read_required(&mut self, file: &str) -> Result<Vec<u8>, Error> {
         let content = self.read(file)?;
         content.ok_or_else(|| {
             self.damaged(
@@ -48,7 +48,7 @@ impl<'a, D: Directory> Scan<'a, D> {
     }
 
     /// Returns the error for a damaged file.
-    pub fn damaged(
+    pub(super) fn damaged(
         &self,
         file: &str,
         offset: u64,
@@ -64,13 +64,13 @@ impl<'a, D: Directory> Scan<'a, D> {
     }
 
     /// Returns the names of all files.
-    pub fn files(&mut self) -> Result<Vec<String>, Error> {
+    pub(super) fn files(&mut self) -> Result<Vec<String>, Error> {
         let names = self.directory.files();
         names.map_err(|source| Error::unchanged(self.directory.name(), "listed", source))
     }
 
     /// Checks that a directory without a checkpoint holds at most the leftovers of an interrupted first checkpoint.
-    pub fn check_unused(&mut self) -> Result<(), Error> {
+    pub(super) fn check_unused(&mut self) -> Result<(), Error> {
         let names = self.files()?;
         // After a failed sync of the names, a power loss can undo the first checkpoint and keep the next one's journal.
         // The first journal is removed only once a later checkpoint is durable.
@@ -100,7 +100,7 @@ impl<'a, D: Directory> Scan<'a, D> {
     }
 
     /// Returns the error for a checkpoint that cannot be used.
-    pub fn unusable(&self, unusable: CheckpointError) -> Error {
+    pub(super) fn unusable(&self, unusable: CheckpointError) -> Error {
         match unusable {
             CheckpointError::Damaged(flaw) => self.flawed(CHECKPOINT, 0, flaw),
             CheckpointError::Later => Error::LaterRelease {
@@ -115,7 +115,7 @@ impl<'a, D: Directory> Scan<'a, D> {
     }
 
     /// Returns the error for a part of a file that begins at `start` and cannot be decoded.
-    pub fn flawed(&self, file: &str, start: u64, flaw: DecodeError) -> Error {
+    pub(super) fn flawed(&self, file: &str, start: u64, flaw: DecodeError) -> Error {
         self.damaged(file, start + flaw.offset as u64, flaw.found, flaw.expected)
     }
 }

@@ -1,29 +1,29 @@
 //! Reads a replica's directory without changing it: verifies every file, and salvages what is intact (spec 6.11).
 
 use std::ops::Range;
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::Parameters;
 use super::checkpoint::{self, CheckpointError, Header};
 use super::directory::Directory;
+use super::encoding::Reader;
 use super::error::{Damage, Error, is_media_error};
 use super::layout::{self, CHECKPOINT, CLOCK};
 use super::reader::{Scan, path};
-use super::writer::{Writer, clock_text};
+use super::writer::{clock_text, parse_clock};
+use super::{Parameters, migration};
 use crate::replica::Store;
 use crate::replica::journal::{self, Contents, Format};
-use crate::{Clock, Disk, LogName, Settings, State, clock_file};
+use crate::{Clock, Settings};
 
 /// The origin of a recovered store.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Source {
     /// No node has used the directory.
     Unused,
-    /// The checkpoint is intact and has storage format 1 or 2. The other files are not read yet.
-    Legacy,
+    /// The store was converted from the files of storage format 1 or 2.
+    Migrated,
     /// The store was read from a checkpoint and a journal, or from their intact parts.
     Files,
 }
@@ -53,12 +53,13 @@ pub struct Recovered {
     /// Whether the damage may have destroyed messages.
     pub has_loss: bool,
     pub torn: Vec<TornTail>,
+    pub(super) settings: Arc<Settings>,
     pub(super) parameters: Parameters,
 }
 
 impl TornTail {
     /// Describes the bytes from `offset` to the end of a torn write. `file` is a path.
-    pub fn new(file: String, offset: u64, bytes: Bytes, records: String) -> Self {
+    pub(super) fn new(file: String, offset: u64, bytes: Bytes, records: String) -> Self {
         let cause = if bytes.is_empty() {
             "the end of the file is missing"
         } else {
@@ -75,20 +76,15 @@ impl TornTail {
 }
 
 impl Recovered {
-    /// Keeps the torn bytes, and a copy of a damaged directory, whose location it returns. Call it before a start
-    /// replaces the files.
-    pub fn preserve<D: Directory>(&self, writer: &mut Writer<D>) -> Result<Option<PathBuf>, Error> {
-        for tail in self.torn.iter().filter(|tail| !tail.bytes.is_empty()) {
-            let names = writer.run(".", "listed", 0, Directory::files)?;
-            writer.create(&layout::unused_name(&names, "discarded"), &tail.bytes)?;
-            writer.run(".", "synced", 0, Directory::sync_names)?;
+    /// Ends a pending repair, so that the process waits for no lost message.
+    pub fn end_repair(&mut self) {
+        if self.header.repair.take().is_some() {
+            self.is_clean = false;
         }
-        let keep = || writer.run(".", "copied", 0, Directory::keep_evidence);
-        (!self.damages.is_empty()).then(keep).transpose()
     }
 }
 
-/// Reads a directory. Of storage formats 1 and 2, it reads only the checkpoint.
+/// Reads a directory of any storage format.
 ///
 /// # Errors
 /// If a file cannot be accessed, or belongs to another node or a later release. Damage is no error.
@@ -100,42 +96,6 @@ pub fn recover(
     let mut recovery = Recovery::new(directory, settings, parameters)?;
     recovery.run()?;
     Ok(recovery.found)
-}
-
-/// Reads a directory of storage format 1 or 2 in which the caller found `damage`. It counts as having lost all its
-/// messages.
-pub fn salvage_legacy(
-    directory: &mut impl Directory,
-    settings: &Arc<Settings>,
-    damage: Damage,
-) -> Result<Recovered, Error> {
-    let mut recovery = Recovery::new(directory, settings, Parameters::NODE)?;
-    recovery.found.has_loss = true;
-    recovery.found.damages.push(damage);
-    recovery.salvage()?;
-    Ok(recovery.found)
-}
-
-/// Returns the store of a new node. The group's initial clock counts as messages of an earlier release.
-fn initial_store(directory: &mut impl Directory, settings: &Arc<Settings>) -> Result<Store, Error> {
-    let initial = State::recover(Arc::clone(settings), Disk::new(settings), &mut Vec::new());
-    let (state, _) = initial.map_err(|source| Error::Unrecoverable {
-        directory: directory.name(),
-        source,
-    })?;
-    migrated(directory, &state, &[])
-}
-
-/// Converts a node state of storage format 1 or 2 to a replica's store.
-pub fn migrated(
-    directory: &mut impl Directory,
-    state: &State,
-    met: &[u64],
-) -> Result<Store, Error> {
-    Store::migrate(state, met).map_err(|error| {
-        let expected = "a state that can be migrated";
-        Scan::new(directory, state.settings()).damaged(CHECKPOINT, 0, error.to_string(), expected)
-    })
 }
 
 /// Returns the label of a journal, which is a copy of its checkpoint's header.
@@ -163,7 +123,11 @@ impl<'a, D: Directory> Recovery<'a, D> {
         settings: &'a Arc<Settings>,
         parameters: Parameters,
     ) -> Result<Self, Error> {
-        let store = initial_store(directory, settings)?.with_backlog(parameters.backlog);
+        let store = Store::initial(settings).map_err(|source| Error::InitialClock {
+            directory: directory.name(),
+            source,
+        })?;
+        let store = store.with_backlog(parameters.backlog);
         let mut scan = Scan::new(directory, settings);
         Ok(Self {
             names: scan.files()?,
@@ -179,6 +143,7 @@ impl<'a, D: Directory> Recovery<'a, D> {
                 damages: Vec::new(),
                 has_loss: false,
                 torn: Vec::new(),
+                settings: Arc::clone(settings),
                 parameters,
             },
         })
@@ -194,20 +159,61 @@ impl<'a, D: Directory> Recovery<'a, D> {
             Err(cause) => return self.lose_checkpoint(0, cause),
         };
         self.found.checkpoint_bytes = file.len() as u64;
-        let decoded = if checkpoint::is_legacy(&file) {
-            checkpoint::decode(&file, self.scan.settings).map(|_| None)
-        } else {
-            checkpoint::decode_store(&file, self.scan.settings).map(Some)
+        let settings = self.scan.settings;
+        let error = match checkpoint::open_first_version(&file, settings) {
+            Ok(Some((generation, body))) => return self.migrate(generation, body),
+            Ok(None) => match checkpoint::decode_store(&file, settings) {
+                Ok((header, store)) => return self.resume(header, store),
+                Err(error) => error,
+            },
+            Err(error) => error,
         };
-        match decoded {
-            Ok(Some((header, store))) => self.resume(header, store),
-            Ok(None) => {
-                self.found.source = Source::Legacy;
-                Ok(())
-            }
-            Err(CheckpointError::Damaged(flaw)) => self.lose_checkpoint(file.len(), flaw.found),
-            Err(error) => Err(self.scan.unusable(error)),
+        match error {
+            CheckpointError::Damaged(flaw) => self.lose_checkpoint(file.len(), flaw.found),
+            error => Err(self.scan.unusable(error)),
         }
+    }
+
+    /// Continues from an intact checkpoint of storage format 1 or 2.
+    fn migrate(&mut self, generation: u64, body: Reader<'_>) -> Result<(), Error> {
+        let migrated = match migration::read(&mut self.scan, generation, body) {
+            Err(Error::Damaged {
+                file,
+                offset,
+                found,
+                expected,
+            }) => {
+                self.found.has_loss = true;
+                self.found.damages.push(Damage {
+                    file,
+                    bytes: offset..offset,
+                    cause: format!("{found}, expected {expected}"),
+                    records: "all messages, since storage formats 1 and 2 cannot be read in part"
+                        .to_owned(),
+                });
+                return self.salvage();
+            }
+            result => result?,
+        };
+        let found = &mut self.found;
+        found.source = Source::Migrated;
+        found.header.generation = generation;
+        found.store = migrated.store.with_backlog(found.parameters.backlog);
+        found.records = migrated.records;
+        found.torn = migrated.torn;
+        let floor = self.read_clock()?;
+        if journal::shortfall(&self.found.store, &floor) > 0 {
+            let len = self.found.checkpoint_bytes;
+            self.lose(
+                CHECKPOINT,
+                0..len,
+                format!("older than {CLOCK}"),
+                CHECKPOINT_RECORDS,
+            );
+            self.raise_floor(&floor);
+            self.begin_repair(None);
+        }
+        Ok(())
     }
 
     /// Continues from an intact checkpoint.
@@ -258,18 +264,11 @@ impl<'a, D: Directory> Recovery<'a, D> {
     fn salvage(&mut self) -> Result<(), Error> {
         for generation in self.journals() {
             // A journal of storage format 1 or 2 holds no updates.
-            if !self.has(&layout::log(LogName::Send, generation)) {
+            if !self.has(&layout::send_log(generation)) {
                 self.replay(generation, None)?;
             }
         }
-        let settings = self.scan.settings;
-        let file = self.read(CLOCK)?.unwrap_or_default();
-        let mut floor = Clock::zero(settings.group.size());
-        for (name, count) in clock_file::parse(&file, settings.profile).unwrap_or_default() {
-            if let Some(member) = settings.group.node(&name) {
-                floor.set(member, count.unsigned_abs());
-            }
-        }
+        let floor = self.read_clock()?;
         self.raise_floor(&floor);
         self.begin_repair(None);
         Ok(())
@@ -319,6 +318,12 @@ impl<'a, D: Directory> Recovery<'a, D> {
         }
         self.found.journals.push((generation, contents));
         Ok(())
+    }
+
+    /// Returns the clock of the last checkpoint according to the clock file.
+    fn read_clock(&mut self) -> Result<Clock, Error> {
+        let file = self.read(CLOCK)?.unwrap_or_default();
+        Ok(parse_clock(&self.scan.settings.group, &file))
     }
 
     /// Compares the clock file with the checkpoint, from which it is derived.

@@ -1,4 +1,4 @@
-//! Writes to a node's directory. Used by both the current and the earlier directory format.
+//! Writes to a node's directory.
 
 use std::io;
 
@@ -17,16 +17,32 @@ pub(super) fn clock_text(group: &Group, clock: &Clock) -> String {
     entries.collect::<Vec<_>>().join(";")
 }
 
+/// Parses a clock file, which counts as zero if it is invalid.
+pub(super) fn parse_clock(group: &Group, file: &[u8]) -> Clock {
+    let mut clock = Clock::zero(group.size());
+    for entry in String::from_utf8_lossy(file).split(';') {
+        let entry = entry.split_once(':');
+        let entry = entry.and_then(|(name, count)| Some((name, count.parse::<u32>().ok()?)));
+        let Some((name, count)) = entry else {
+            return Clock::zero(group.size());
+        };
+        if let Some(member) = group.node(name) {
+            clock.set(member, count.into());
+        }
+    }
+    clock
+}
+
 /// A writer of a directory's files. A failed operation counts as a crash, so all later operations are refused.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Writer<D> {
-    pub directory: D,
+pub(super) struct Writer<D> {
+    pub(super) directory: D,
     has_failed: bool,
 }
 
 impl<D: Directory> Writer<D> {
     /// Returns a writer that has not failed.
-    pub const fn new(directory: D) -> Self {
+    pub(super) const fn new(directory: D) -> Self {
         Self {
             directory,
             has_failed: false,
@@ -34,12 +50,12 @@ impl<D: Directory> Writer<D> {
     }
 
     /// Refuses all later operations.
-    pub const fn stop(&mut self) {
+    pub(super) const fn stop(&mut self) {
         self.has_failed = true;
     }
 
     /// Returns an error if an earlier operation has failed.
-    pub fn check_running(&self) -> Result<(), Error> {
+    pub(super) fn check_running(&self) -> Result<(), Error> {
         match self.has_failed {
             true => Err(Error::Stopped {
                 directory: self.directory.name(),
@@ -48,34 +64,24 @@ impl<D: Directory> Writer<D> {
         }
     }
 
-    /// Appends to a file of length `end`.
-    pub fn append(&mut self, file: &str, end: u64, bytes: &[u8]) -> Result<(), Error> {
-        self.run(file, "written", end, |it| it.append(file, bytes))
-    }
-
     /// Syncs a file. An error reports `end` as its length.
-    pub fn sync(&mut self, file: &str, end: u64) -> Result<(), Error> {
+    pub(super) fn sync(&mut self, file: &str, end: u64) -> Result<(), Error> {
         self.run(file, "synced", end, |it| it.sync(file))
     }
 
-    /// Truncates a file.
-    pub fn cut(&mut self, file: &str, len: u64) -> Result<(), Error> {
-        self.run(file, "truncated", len, |it| it.cut(file, len))
-    }
-
     /// Removes a file.
-    pub fn remove(&mut self, file: &str) -> Result<(), Error> {
+    pub(super) fn remove(&mut self, file: &str) -> Result<(), Error> {
         self.run(file, "removed", 0, |it| it.remove(file))
     }
 
     /// Creates a file and syncs its content, but not its name.
-    pub fn create(&mut self, file: &str, content: &[u8]) -> Result<(), Error> {
+    pub(super) fn create(&mut self, file: &str, content: &[u8]) -> Result<(), Error> {
         self.run(file, "created", 0, |it| it.create(file, content))?;
         self.sync(file, 0)
     }
 
     /// Replaces a file atomically and durably, through the temporary file `new`.
-    pub fn replace(&mut self, file: &str, new: &str, content: &[u8]) -> Result<(), Error> {
+    pub(super) fn replace(&mut self, file: &str, new: &str, content: &[u8]) -> Result<(), Error> {
         self.create(new, content)?;
         self.run(file, "replaced", 0, |it| it.rename(new, file))?;
         self.run(file, "replaced", 0, Directory::sync_names)
@@ -83,7 +89,7 @@ impl<D: Directory> Writer<D> {
 
     /// Replaces the checkpoint file, and then the clock file (spec 5). The files of the checkpoint's generation must
     /// already exist.
-    pub fn checkpoint(
+    pub(super) fn checkpoint(
         &mut self,
         content: &[u8],
         group: &Group,
@@ -96,7 +102,7 @@ impl<D: Directory> Writer<D> {
     }
 
     /// Runs a file operation, and stops the writer if it fails. `file`, `task` and `offset` describe it in the error.
-    pub fn run<T>(
+    pub(super) fn run<T>(
         &mut self,
         file: &str,
         task: &'static str,

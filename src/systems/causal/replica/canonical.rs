@@ -7,15 +7,12 @@ use bytes::Bytes;
 use prost::encoding::WireType;
 
 use super::history::MessageId;
-use super::message::Message;
+use super::message::{Message, PlainMessage};
 use super::wire::checked_seq;
-use crate::{Clock, Group, Node, Operation, Profile, Settings, framed};
+use crate::{Clock, Group, Node, Settings, framed};
 
 /// Returns the result of [`Message::decode_any`], or `None` if the record is invalid or has another layout.
 pub(super) fn decode(settings: &Settings, record: &[u8]) -> Option<Message> {
-    if settings.profile != Profile::Framed {
-        return None;
-    }
     let group = &settings.group;
     let mut fields = Fields(record);
     let sender = find_member(group, Node(0), fields.bytes(1)?)?;
@@ -44,10 +41,10 @@ pub(super) fn decode(settings: &Settings, record: &[u8]) -> Option<Message> {
     Some(Message {
         id: MessageId::new((sender, incarnation), seq),
         past,
-        plain: Box::new(crate::Message {
+        plain: Box::new(PlainMessage {
             sender,
             stamp,
-            operation: operation.map(Operation::Framed),
+            operation,
         }),
         record,
         cursor: Default::default(),

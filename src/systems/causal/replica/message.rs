@@ -1,4 +1,4 @@
-//! A `Msg` of the framed profile with its identity and dependencies.
+//! A `Msg` with its identity and dependencies.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -12,16 +12,52 @@ use super::cursor::Cursor;
 use super::history::{History, MessageId, Past};
 use super::waiting::Queued;
 use super::wire::{self, UpdateError};
-use crate::{Clock, Operation, Settings, framed};
+use crate::{Clock, Group, Node, Settings, framed};
+
+/// A message without its incarnation and dependencies.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+pub struct PlainMessage {
+    pub sender: Node,
+    /// The highest sequence number of each member in the message's causal past, including the message.
+    pub stamp: Clock,
+    /// The payload, or `None` if the message is opaque: its payload is not a well-formed operation.
+    pub operation: Option<framed::Operation>,
+}
+
+impl PlainMessage {
+    /// Decodes one of the [messages of an update](super::Update::messages).
+    ///
+    /// # Errors
+    /// If the record is no message of this group.
+    pub fn decode(group: &Group, record: &Bytes) -> Result<Self, UpdateError> {
+        let msg = framed::Msg::decode(record)?;
+        let sender = wire::member(group, &msg.replica)?;
+        let mut stamp = Clock::zero(group.size());
+        for (name, seq) in &msg.vclock {
+            stamp.set(wire::member(group, name)?, (*seq).into());
+        }
+        wire::checked_seq(stamp.get(sender))?;
+        Ok(Self {
+            sender,
+            stamp,
+            operation: msg.operation(),
+        })
+    }
+
+    /// Returns the sequence number: the sender's entry in the stamp.
+    pub fn seq(&self) -> u64 {
+        self.stamp.get(self.sender)
+    }
+}
 
 #[derive(Clone, PartialEq, Eq, Hash, Serialize)]
 pub(super) struct Message {
     pub(super) id: MessageId,
-    /// The message's direct dependencies, or `None` if it comes from an earlier release, which sends only a vector
-    /// clock.
+    /// The message's direct dependencies, or `None` if a node of storage format 1 or 2 submitted it with only a vector
+    /// clock. Such messages still wait in migrated directories, and are relayed.
     pub(super) past: Option<Vec<MessageId>>,
-    /// The message without incarnations, as earlier releases read it. It is large, and queues move their messages.
-    pub(super) plain: Box<crate::Message>,
+    /// Boxed, because it is large and queues move their messages.
+    pub(super) plain: Box<PlainMessage>,
     pub(super) record: Bytes,
     #[serde(skip)]
     pub(super) cursor: Cursor,
@@ -66,10 +102,10 @@ impl Message {
         Self {
             id,
             past: Some(past.to_vec()),
-            plain: Box::new(crate::Message {
+            plain: Box::new(PlainMessage {
                 sender: id.member,
                 stamp,
-                operation: payload.operation().map(Operation::Framed),
+                operation: payload.operation(),
             }),
             record: record.into(),
             cursor: Cursor::default(),
@@ -87,7 +123,7 @@ impl Message {
     /// Decodes a record in any layout that protobuf allows.
     pub(super) fn decode_any(settings: &Settings, record: &[u8]) -> Result<Self, UpdateError> {
         let record = Bytes::copy_from_slice(record);
-        let plain = Box::new(settings.message_of(&record)?);
+        let plain = Box::new(PlainMessage::decode(&settings.group, &record)?);
         let (incarnation, past) = match wire::decode::<wire::Extension>(&record)?.identity {
             Some(identity) => {
                 let past = wire::Id::read_all(&settings.group, &identity.past)?;
@@ -106,7 +142,7 @@ impl Message {
 
     /// Derives the message's dependencies from its vector clock. Returns `None` if one is not found in `history`.
     fn resolve_stamp(&self, history: &History) -> Option<Vec<MessageId>> {
-        let entries = (0..).map(crate::Node).zip(self.plain.stamp.entries());
+        let entries = (0..).map(Node).zip(self.plain.stamp.entries());
         let past = entries.filter_map(|(member, &seq)| match member == self.id.member {
             true => (seq > 1).then(|| Some(MessageId::new(self.id.origin(), seq - 1))),
             false => (seq > 0).then(|| {

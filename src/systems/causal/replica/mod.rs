@@ -1,4 +1,4 @@
-//! The current core, which nodes run: causal delivery that survives lost, restored and cloned disks (spec 6.9).
+//! The core that nodes run: causal delivery that survives lost, restored and cloned disks (spec 6.9).
 //!
 //! Guarantee: a message delivered by one live replica is eventually delivered by all that are connected to it, exactly
 //! once and in causal order, and replicas with equal heads have equal sets. Assumption: every start uses an incarnation
@@ -17,13 +17,11 @@ mod defect;
 mod faulty;
 mod history;
 mod id_list;
-#[doc(hidden)]
 pub mod journal;
 mod message;
 mod snapshot;
 mod spans;
 mod store;
-#[doc(hidden)]
 pub mod transfer;
 mod waiting;
 pub(super) mod wire;
@@ -34,23 +32,44 @@ use std::sync::Arc;
 pub use defect::Defect;
 pub use history::MessageId;
 use message::Message;
+pub use message::PlainMessage;
 use serde::Serialize;
 use store::UpdateResult;
 pub use store::{Progress, Store};
 use wire::Kind;
 pub use wire::{Update, UpdateError};
 
-pub use super::compat::bridge::{Bridge, Incompatible, LegacyRequest};
-use super::{Delivery, FramedRequest, Node, Settings, SubmitError, Submitted, framed};
+use crate::{FramedRequest, Node, Settings, SubmitError, Submitted, framed};
 
-/// A running node of the framed profile.
+/// The maximum total size, in bytes, of the messages that a node keeps for its peers. A peer that lacks more gets the
+/// whole state.
+pub const BACKLOG: usize = 64 << 20;
+
+/// The highest sequence number, because the entries of a message's vector clock have 32 bits.
+const MAX_SEQ: u64 = u32::MAX as u64;
+
+/// One member of a group, without files or connections. [`Process`](crate::Process) adds the files.
+///
+/// ```
+/// use concord_causal::replica::{Replica, Store};
+/// use concord_causal::{FramedRequest, Group, Node, Settings};
+///
+/// let group = Group::new(["a".into(), "b".into()])?;
+/// let [mut a, mut b] = [Node(0), Node(1)].map(|me| {
+///     let settings = Settings::new(group.clone(), me);
+///     let store = Store::new(&settings);
+///     Replica::new(settings.into(), store, 1)
+/// });
+/// a.submit(&FramedRequest::Create { user: "u".into(), mailbox: "inbox".into(), tag: "t".into() })?;
+/// b.receive(a.offer(Node(1)))?;
+/// assert_eq!(b.store().sets(), a.store().sets());
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, PartialEq, Eq, Hash, Serialize)]
 pub struct Replica {
-    pub(super) settings: Arc<Settings>,
-    pub(super) incarnation: u64,
-    pub(super) store: Store,
-    /// For each peer of an earlier release, the incarnation from which messages are accepted, or 0.
-    pub(super) speaking: Vec<u64>,
+    settings: Arc<Settings>,
+    incarnation: u64,
+    store: Store,
     #[serde(skip)]
     defect: Option<Defect>,
 }
@@ -62,9 +81,18 @@ impl fmt::Debug for Replica {
             .field("settings", &self.settings)
             .field("incarnation", &self.incarnation)
             .field("store", &self.store)
-            .field("speaking", &self.speaking)
             .finish()
     }
+}
+
+/// One delivered message.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, serde::Serialize)]
+pub struct Delivery {
+    pub sender: Node,
+    /// The message's sequence number.
+    pub seq: u64,
+    /// Whether the payload was not a well-formed operation.
+    pub opaque: bool,
 }
 
 /// A change of the [`Store`]. It must be written before any other result of its step is used.
@@ -85,7 +113,6 @@ impl Replica {
     /// Starts an incarnation, whose number must be nonzero and never used before by this member.
     pub fn new(settings: Arc<Settings>, store: Store, incarnation: u64) -> Self {
         Self {
-            speaking: vec![0; settings.group.size()],
             settings,
             incarnation,
             store,
@@ -93,8 +120,7 @@ impl Replica {
         }
     }
 
-    /// Enables a seeded bug.
-    #[doc(hidden)]
+    /// Enables a seeded bug, which a model must catch.
     #[must_use]
     pub fn with_defect(self, defect: Option<Defect>) -> Self {
         Self { defect, ..self }
@@ -141,7 +167,7 @@ impl Replica {
         let snapshot = &self.store.snapshot;
         let payload = request.msg_for(snapshot.set(request.user()))?;
         let id = snapshot.history.next(self.settings.me, self.incarnation);
-        if id.seq > self.settings.profile.largest() {
+        if id.seq > MAX_SEQ {
             return Err(SubmitError::ClockOverflow(id.seq - 1));
         }
         Ok(Message::new(
@@ -154,7 +180,7 @@ impl Replica {
 
     /// Returns the message that [`Self::submit`] would deliver, without its incarnations.
     #[cfg(feature = "trace")]
-    pub(super) fn preview(&self, request: &FramedRequest) -> Option<super::Message> {
+    pub(super) fn preview(&self, request: &FramedRequest) -> Option<PlainMessage> {
         self.draft(request).ok().map(|message| *message.plain)
     }
 

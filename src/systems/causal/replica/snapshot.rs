@@ -7,8 +7,8 @@ use serde::Serialize;
 use super::history::{History, MessageId, Past, Span};
 use super::message::Message;
 use super::wire::{self, UpdateError};
-use crate::orset::Edit;
-use crate::{Group, Name, Operation, Pair, Set};
+use crate::orset::{Edit, Pair, Set};
+use crate::{Group, Name};
 
 const EMPTY: &Set<MessageId> = &Set::new();
 
@@ -23,7 +23,7 @@ type Sets = SortedMap<Name, Set<MessageId>>;
 
 /// Applies a message to the sets (spec 7.2). `history` has its dependencies `past`, but not yet the message.
 pub(super) fn apply(sets: &mut Sets, message: &Message, past: &Past, history: &History) {
-    let Some(Operation::Framed(operation)) = &message.plain.operation else {
+    let Some(operation) = &message.plain.operation else {
         return;
     };
     let edit = Edit::of(operation);

@@ -15,7 +15,9 @@ use super::message::Message;
 use super::snapshot::{Snapshot, apply};
 use super::waiting::Waiting;
 use super::wire::{self, Kind, Update, UpdateError};
-use crate::{BACKLOG, Clock, Delivery, Name, Node, Set, Settings};
+use super::{BACKLOG, Delivery};
+use crate::orset::Set;
+use crate::{Clock, Name, Node, Settings};
 
 /// The durable state of a replica: a checkpoint with all later updates applied.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize)]
@@ -26,7 +28,7 @@ pub struct Store {
     log_bytes: usize,
     waiting: Waiting<Message>,
     /// The messages that each peer last reported having, indexed by member.
-    pub(crate) peers: Vec<Peer>,
+    peers: Vec<Peer>,
     /// The maximum of `log_bytes`, which is [`BACKLOG`] outside models.
     #[serde(skip)]
     pub(super) backlog: usize,
@@ -48,13 +50,11 @@ impl fmt::Debug for Store {
 /// A peer's latest report of the messages that it has. A report from another incarnation always replaces it, because a
 /// peer restored from a backup goes backwards.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
-pub(crate) struct Peer {
-    pub(crate) heads: IdList,
+struct Peer {
+    heads: IdList,
     /// The latest messages of this replica that the peer has confirmed, and that its `heads` may not reveal.
     confirmed: IdList,
-    /// For a peer of an earlier release, its last known incarnation, or 0.
-    pub(crate) legacy: Option<u64>,
-    /// The peer's incarnation that sent the report, or 0 for an earlier release.
+    /// The peer's incarnation that sent the report.
     incarnation: u64,
     /// The number of messages that the peer had delivered. It orders the reports of one incarnation.
     delivered: u64,
@@ -68,7 +68,7 @@ pub enum Progress {
     None,
     /// The only change is that a peer reported different heads (latest delivered messages).
     Heads,
-    /// The store has new messages, or has learned of a new incarnation of a peer of an earlier release.
+    /// The store has new messages.
     Data,
 }
 
@@ -128,15 +128,42 @@ impl Store {
         }
     }
 
+    /// Returns the store of a member that has never run. The messages that the group's initial clock counts have the
+    /// incarnation 0, and every peer has confirmed them.
+    ///
+    /// # Errors
+    /// If that clock does not fit the group, or has an entry beyond 32 bits.
+    pub fn initial(settings: &Settings) -> Result<Self, UpdateError> {
+        let Settings { group, me, initial } = settings;
+        if initial.entries().len() != group.size() {
+            return Err(UpdateError::Inconsistent("number of entries"));
+        }
+        let mut store = Self::new(settings);
+        let members = group.nodes().filter(|member| initial.get(*member) > 0);
+        let spans = members.map(|member| wire::Span {
+            first: wire::Id::of(group, MessageId::new((member, 0), 1)),
+            last: initial.get(member),
+            parents: Vec::new(),
+        });
+        let snapshot = wire::Snapshot {
+            spans: spans.collect(),
+            elements: Vec::new(),
+        };
+        store.snapshot = Snapshot::decode(group, &snapshot)?;
+        let own = store.snapshot.history.heads_of(*me).to_vec();
+        for peer in group.peers(*me) {
+            store.peers[peer.index()].heads = own.clone().into();
+        }
+        Ok(store)
+    }
+
     /// Replaces [`BACKLOG`], so that a model can exceed it. A checkpoint does not store the value.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_backlog(self, backlog: usize) -> Self {
         Self { backlog, ..self }
     }
 
     /// Returns the encoded messages that are kept for peers.
-    #[doc(hidden)]
     pub fn logged(&self) -> impl Iterator<Item = &Bytes> {
         self.log.values().flatten()
     }
@@ -236,7 +263,7 @@ impl Store {
             let mut is_exact = true;
             for index in (slowest..self.peers.len()).chain(0..slowest) {
                 let peer = &self.peers[index];
-                if index == settings.me.index() || !peer.accepts(settings, member) {
+                if index == settings.me.index() {
                     continue;
                 }
                 let theirs = (peer.heads.of_member(member)).chain(peer.confirmed.of_member(member));
@@ -268,7 +295,7 @@ impl Store {
         let mut needed = BTreeMap::new();
         let mut timely = Vec::new();
         for peer in settings.group.peers(settings.me) {
-            let missing = self.missing(settings, peer);
+            let missing = self.missing(peer);
             for from in &missing {
                 // If the first missing message is gone, the peer gets a snapshot and has no use for the later ones.
                 if let Some(records) = self.records(*from) {
@@ -295,17 +322,15 @@ impl Store {
         timely.into_iter().map(|(peer, _)| peer).collect()
     }
 
-    /// Returns the first message of each incarnation that `peer` lacks and accepts.
-    pub(super) fn missing(&self, settings: &Settings, peer: Node) -> Vec<MessageId> {
+    /// Returns the first message of each incarnation that `peer` lacks.
+    pub(super) fn missing(&self, peer: Node) -> Vec<MessageId> {
         let peer = &self.peers[peer.index()];
         let theirs = peer.heads.iter().chain(&*peer.confirmed).copied();
-        let mut missing = self.snapshot.history.missing(theirs);
-        missing.retain(|id| peer.accepts(settings, id.member));
-        missing
+        self.snapshot.history.missing(theirs)
     }
 
     fn missing_own(&self, settings: &Settings, peer: Node) -> Vec<MessageId> {
-        let mut missing = self.missing(settings, peer);
+        let mut missing = self.missing(peer);
         missing.retain(|id| id.member == settings.me);
         missing
     }
@@ -334,7 +359,7 @@ impl Store {
     }
 
     /// Returns this node's messages that `peer` lacks, in order, or `None` if the log no longer has them all.
-    pub(crate) fn own_records(
+    pub(super) fn own_records(
         &self,
         settings: &Settings,
         peer: Node,
@@ -361,7 +386,6 @@ impl Store {
         let sender = Peer {
             heads: history.heads().to_vec().into(),
             confirmed: confirmed.into(),
-            legacy: None,
             incarnation,
             delivered: history.counts().entries().iter().sum(),
         };
@@ -374,7 +398,7 @@ impl Store {
 
     /// Adds the messages that `peer` lacks to an update, or a snapshot if the log no longer has them all.
     pub(super) fn add_missing(&self, settings: &Settings, peer: Node, Update(update): &mut Update) {
-        match self.all_records(self.missing(settings, peer)) {
+        match self.all_records(self.missing(peer)) {
             Some(records) => update.messages = records.map(|it| it.1.clone()).collect(),
             None => update.snapshot = Some(self.snapshot.encode(&settings.group)),
         }
@@ -519,26 +543,16 @@ impl Store {
 }
 
 impl Peer {
-    /// Returns whether this node can send the peer messages of `member`. An earlier release accepts no relayed ones.
-    fn accepts(&self, settings: &Settings, member: Node) -> bool {
-        self.legacy.is_none() || member == settings.me
-    }
-
     /// Replaces the peer's report, unless the new one is stale or names the same messages.
     fn replace(&mut self, new: Self) -> Progress {
         // Two connections join each pair, so reports overtake each other. A stale one would cost a snapshot.
         let is_stale = new.incarnation == self.incarnation && new.delivered < self.delivered;
-        let is_same =
-            (&new.heads, &new.confirmed, new.legacy) == (&self.heads, &self.confirmed, self.legacy);
+        let is_same = (&new.heads, &new.confirmed) == (&self.heads, &self.confirmed);
         if is_stale || is_same {
             return Progress::None;
         }
-        let old = mem::replace(self, new);
-        if self.legacy.is_some() && self.legacy != old.legacy {
-            Progress::Data
-        } else {
-            Progress::Heads
-        }
+        *self = new;
+        Progress::Heads
     }
 
     fn encode(&self, settings: &Settings, node: Node) -> wire::Peer {
@@ -546,7 +560,6 @@ impl Peer {
             name: settings.group.name(node).to_string(),
             heads: wire::Id::all(&settings.group, &self.heads),
             confirmed: wire::Id::all(&settings.group, &self.confirmed),
-            legacy: self.legacy,
             incarnation: self.incarnation,
             delivered: self.delivered,
         }
@@ -556,7 +569,6 @@ impl Peer {
         let peer = Self {
             heads: wire::Id::read_all(&settings.group, &wire.heads)?.into(),
             confirmed: wire::Id::read_all(&settings.group, &wire.confirmed)?.into(),
-            legacy: wire.legacy,
             incarnation: wire.incarnation,
             delivered: wire.delivered,
         };

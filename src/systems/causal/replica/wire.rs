@@ -4,8 +4,9 @@ use bytes::Bytes;
 use prost::Message as _;
 use thiserror::Error;
 
+use super::MAX_SEQ;
 use super::history::MessageId;
-use crate::{Group, Node, Profile, ReceiveError, Settings};
+use crate::{Group, Node, Settings, framed};
 
 /// A request or reply between two replicas. It is also the unit of a replica's journal.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -25,8 +26,11 @@ pub enum UpdateError {
     #[error("the update comes from this member itself")]
     FromSelf,
     /// A message is invalid.
-    #[error(transparent)]
-    Message(#[from] ReceiveError),
+    #[error("invalid message: {0}")]
+    Message(#[from] framed::Error),
+    /// The sender runs a release whose packets have no window (spec 6.10).
+    #[error("the sender runs an earlier release")]
+    EarlierRelease,
     /// A part of the update or checkpoint, named by the string, contradicts its other parts or the receiver's state.
     #[error("inconsistent {0}")]
     Inconsistent(&'static str),
@@ -34,7 +38,7 @@ pub enum UpdateError {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, prost::Enumeration)]
 pub(super) enum Kind {
-    /// An update that the replica made itself, from a submitted message or from input of a peer of an earlier release.
+    /// An update that the replica made itself from a submitted message.
     Local = 0,
     Request = 1,
     Reply = 2,
@@ -62,8 +66,7 @@ pub(crate) struct Peer {
     pub(crate) heads: Vec<Id>,
     #[prost(message, repeated, tag = "3")]
     pub(crate) confirmed: Vec<Id>,
-    #[prost(fixed64, optional, tag = "4")]
-    pub(crate) legacy: Option<u64>,
+    // Field 4 is reserved: stored reports have it if the peer had storage format 2.
     #[prost(fixed64, tag = "5")]
     pub(crate) incarnation: u64,
     #[prost(uint64, tag = "6")]
@@ -80,8 +83,7 @@ pub(crate) struct Id {
     pub(crate) seq: u64,
 }
 
-/// The protobuf field that a replica appends to `Msg`, with the message's incarnation and dependencies. Earlier
-/// releases skip it.
+/// The protobuf field that a replica appends to `Msg`, with the message's incarnation and dependencies.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub(super) struct Extension {
     #[prost(message, optional, tag = "15")]
@@ -223,7 +225,7 @@ pub(super) fn decode<T: prost::Message + Default>(bytes: &Bytes) -> Result<T, Up
 }
 
 pub(super) fn checked_seq(seq: u64) -> Result<u64, UpdateError> {
-    let is_valid = (1..=Profile::Framed.largest()).contains(&seq);
+    let is_valid = (1..=MAX_SEQ).contains(&seq);
     (is_valid.then_some(seq)).ok_or(UpdateError::Inconsistent("sequence number"))
 }
 
@@ -232,7 +234,9 @@ pub(super) fn member(group: &Group, name: &str) -> Result<Node, UpdateError> {
     member.ok_or_else(|| UpdateError::UnknownMember(name.to_owned()))
 }
 
-pub(crate) fn peer(settings: &Settings, name: &str) -> Result<Node, UpdateError> {
+pub(super) fn peer(settings: &Settings, name: &str) -> Result<Node, UpdateError> {
     let peer = member(&settings.group, name)?;
-    (settings.is_peer(peer).then_some(peer)).ok_or(UpdateError::FromSelf)
+    (peer != settings.me)
+        .then_some(peer)
+        .ok_or(UpdateError::FromSelf)
 }

@@ -3,8 +3,7 @@
 //!
 //! Guarantee: no thread waits forever for another (`progress` in spec 8). Requests posted before the close are
 //! answered, waiters are notified when the owner exits, and no wake-up is lost. Assumption: the owner keeps taking
-//! requests until it sees the close, and waits for no other thread. See spec 6.4, 6.7 and 10, and defects D13 to D15
-//! and D24. The tests of interleavings compile these files directly.
+//! requests until it sees the close, and waits for no other thread. See spec 6.7 and 10. The loom tests compile these files directly.
 //!
 //! Only the [`Owner`] thread accesses the core, so the core needs no lock. All other threads use the [`Shell`]:
 //!
@@ -13,17 +12,12 @@
 //! - The owner takes one request at a time, steps the core, writes the result and answers. It wakes the senders after a
 //!   submit.
 //!
-//! Nodes do not use [`Shell::submit`] or the applier's wake-up. These serve programs that run the reference
-//! `State`, which delivers in a step of its own: its owner wakes the applier after storing a transfer.
-//!
 //! To stop, close the shell and join all threads. Closing ends every wait in the shell. Waits on sockets must be ended
 //! by the code that opened them.
 
 mod answer;
-mod faulty;
 mod monitor;
 mod requests;
-mod strategy;
 mod wake;
 
 use std::fmt;
@@ -32,11 +26,9 @@ use std::num::NonZeroUsize;
 pub use answer::{Abandoned, Answer, Ticket, answer};
 pub use requests::Refused;
 use requests::RequestQueue;
-#[doc(hidden)]
-pub use strategy::{Closing, Handover, Strategies, Waking};
 pub use wake::Wake;
 
-use crate::sync::{Arc, Mutex, on_drop};
+use crate::sync::{Arc, on_drop};
 
 /// The handle through which other threads send requests to a node and wait for wake-ups. Dropping it closes the node.
 pub struct Shell<R>(Arc<Shared<R>>);
@@ -48,10 +40,6 @@ pub struct Owner<R>(Arc<Shared<R>>);
 struct Shared<R> {
     requests: RequestQueue<R>,
     senders: Box<[Wake]>,
-    applier: Wake,
-    handover: Handover,
-    /// A stand-in for upstream's lock on the node's state. Only the defective [`Handover`] strategies take it.
-    state: Mutex<()>,
 }
 
 /// Why a request got no answer.
@@ -80,20 +68,10 @@ impl From<Abandoned> for Unanswered {
 impl<R> Shell<R> {
     /// Creates a shell with a queue of at most `limit` requests, and wake-up signals for `senders` sender threads,
     /// numbered from 0.
-    pub fn with_limit(limit: NonZeroUsize, senders: usize) -> (Self, Owner<R>) {
-        Self::new(limit, senders, Strategies::CORRECT)
-    }
-
-    /// Like [`Self::with_limit`], but with a choice of seeded bugs.
-    #[doc(hidden)]
-    pub fn new(limit: NonZeroUsize, senders: usize, strategies: Strategies) -> (Self, Owner<R>) {
-        let wake = |_| Wake::new(strategies.waking, strategies.closing);
+    pub fn new(limit: NonZeroUsize, senders: usize) -> (Self, Owner<R>) {
         let shared = Arc::new(Shared {
-            requests: RequestQueue::new(limit, strategies.closing),
-            senders: (0..senders).map(wake).collect(),
-            applier: wake(0),
-            handover: strategies.handover,
-            state: Mutex::new(()),
+            requests: RequestQueue::new(limit),
+            senders: (0..senders).map(|_| Wake::new()).collect(),
         });
         (Self(Arc::clone(&shared)), Owner(shared))
     }
@@ -116,31 +94,12 @@ impl<R> Shell<R> {
         Ok(ticket.wait()?)
     }
 
-    /// Queues a local operation and waits for its answer, like [`Self::ask`]. `build` may block, for example to read
-    /// from a client.
-    ///
-    /// # Errors
-    /// As [`Self::ask`].
-    pub fn submit<T>(&self, build: impl FnOnce(Answer<T>) -> R) -> Result<T, Unanswered> {
-        let (answer, ticket) = answer();
-        match self.0.handover {
-            Handover::Queued => self.post(build(answer))?,
-            _ => faulty::hand_over(self, || build(answer))?,
-        }
-        Ok(ticket.wait()?)
-    }
-
     /// Returns the wake-up signal of a sender thread.
     ///
     /// # Panics
     /// If there is no sender with that number.
     pub fn sender(&self, number: usize) -> &Wake {
         &self.0.senders[number]
-    }
-
-    /// Returns the wake-up signal of the thread that delivers received messages.
-    pub fn applier(&self) -> &Wake {
-        &self.0.applier
     }
 
     /// Refuses further requests, and ends all waits for a wake-up or for queue space. Queued requests are still
@@ -156,29 +115,17 @@ impl<R> Owner<R> {
     ///
     /// # Errors
     /// The first error of `step`. Remaining and future requests then get no answer.
-    pub fn serve<E>(self, mut step: impl FnMut(&Self, R) -> Result<(), E>) -> Result<(), E> {
+    pub fn serve<E>(self, mut step: impl FnMut(R) -> Result<(), E>) -> Result<(), E> {
         while let Some(request) = self.0.requests.take() {
-            let _state = faulty::hold_state(&self.0);
-            step(&self, request)?;
+            step(request)?;
         }
         Ok(())
-    }
-
-    /// Returns the wake-up signals of all sender threads, indexed by their number.
-    pub fn senders(&self) -> &[Wake] {
-        &self.0.senders
-    }
-
-    /// Returns the wake-up signal of the thread that delivers received messages.
-    pub fn applier(&self) -> &Wake {
-        &self.0.applier
     }
 }
 
 impl<R> Shared<R> {
     fn close(&self) {
         self.requests.close();
-        self.applier.close();
         self.senders.iter().for_each(Wake::close);
     }
 }

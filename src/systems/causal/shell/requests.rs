@@ -4,7 +4,6 @@ use std::collections::VecDeque;
 use std::num::NonZeroUsize;
 
 use super::monitor::Monitor;
-use super::strategy::Closing;
 
 /// A request that was refused because the node is closed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
@@ -14,7 +13,6 @@ pub struct Refused<R>(pub R);
 /// A bounded queue, first in, first out.
 pub(super) struct RequestQueue<R> {
     limit: NonZeroUsize,
-    closing: Closing,
     requests: Monitor<Requests<R>>,
 }
 
@@ -26,14 +24,13 @@ struct Requests<R> {
 }
 
 impl<R> RequestQueue<R> {
-    pub(super) fn new(limit: NonZeroUsize, closing: Closing) -> Self {
+    pub(super) fn new(limit: NonZeroUsize) -> Self {
         let requests = Requests {
             waiting: VecDeque::new(),
             closed: false,
         };
         Self {
             limit,
-            closing,
             requests: Monitor::new(requests),
         }
     }
@@ -64,7 +61,6 @@ impl<R> RequestQueue<R> {
 
     /// Closes the queue, which ends all current and future waits.
     pub(super) fn close(&self) {
-        self.closing
-            .close(&self.requests, |requests| requests.closed = true);
+        self.requests.change(|requests| requests.closed = true);
     }
 }

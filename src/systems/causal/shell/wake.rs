@@ -2,39 +2,29 @@
 
 use std::fmt;
 
-use super::faulty;
 use super::monitor::Monitor;
-use super::strategy::{Closing, Waking};
 
-/// A signal that tells one thread that there is work. Repeated wake-ups coalesce, and a thread may set its own signal
-/// (D13).
+/// A signal that tells one thread that there is work. Repeated wake-ups coalesce, so that a waker never blocks.
 pub struct Wake {
-    waking: Waking,
-    closing: Closing,
     signal: Monitor<Signal>,
 }
 
 #[derive(Default)]
-pub(super) struct Signal {
-    pub(super) set: bool,
-    pub(super) closed: bool,
+struct Signal {
+    set: bool,
+    closed: bool,
 }
 
 impl Wake {
-    pub(super) fn new(waking: Waking, closing: Closing) -> Self {
+    pub(super) fn new() -> Self {
         Self {
-            waking,
-            closing,
             signal: Monitor::new(Signal::default()),
         }
     }
 
     /// Sets the signal without blocking.
     pub fn set(&self) {
-        match self.waking {
-            Waking::Coalesced => self.signal.change(|signal| signal.set = true),
-            Waking::CheckThenSend => faulty::check_then_send(&self.signal),
-        }
+        self.signal.change(|signal| signal.set = true);
     }
 
     /// Blocks until the signal is set, clears it and returns true. Returns false once it is closed, even if set:
@@ -56,8 +46,7 @@ impl Wake {
     }
 
     pub(super) fn close(&self) {
-        self.closing
-            .close(&self.signal, |signal| signal.closed = true);
+        self.signal.change(|signal| signal.closed = true);
     }
 }
 

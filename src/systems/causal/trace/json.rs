@@ -1,41 +1,29 @@
-//! The JSON forms of names, bytes, clocks, operations and messages in traces (spec 11.1 and 11.2).
+//! The JSON forms of names, bytes, clocks, sets and messages (spec 11.1 and 11.2).
 
 use std::collections::BTreeMap;
-use std::ops::RangeInclusive;
 
 use bytes::Bytes;
-pub(super) use concord_base::hex::{bytes, hex};
+pub(crate) use concord_base::hex::{bytes, hex};
 use concord_base::map::from_insertions;
-use concord_trace::{Args, Flaw};
+use concord_trace::{Answer, Args, Flaw};
 use serde_json::{Value, json};
 
-use crate::Name;
-use crate::clock::Clock;
 use crate::framed::{self, Msg};
-use crate::group::{Group, Profile};
-use crate::orset::Pair;
-use crate::text::{Action, Operation, Triple};
+use crate::orset::{AnyDot, Set};
+use crate::replica::Delivery;
+use crate::{Clock, Group, Name};
 
-/// A vector clock keyed by node name, as the codec operations of a trace take it.
-pub(super) type Entries = BTreeMap<Name, i64>;
-
-/// Returns the range from `least` to the profile's maximum clock value.
-pub(super) fn clock_range(profile: Profile, least: i64) -> RangeInclusive<i64> {
-    let largest = i64::try_from(profile.largest());
-    least..=largest.expect("clock values of both profiles have at most 63 bits")
-}
-
-pub(super) fn name(args: &Args<'_>, field: &str) -> Result<Name, Flaw> {
+pub(crate) fn name(args: &Args<'_>, field: &str) -> Result<Name, Flaw> {
     args.string(field).map(Name::new)
 }
 
-pub(super) fn names(args: &Args<'_>, field: &str) -> Result<Vec<Name>, Flaw> {
+pub(crate) fn names(args: &Args<'_>, field: &str) -> Result<Vec<Name>, Flaw> {
     let names = args.strings(field)?;
     Ok(names.into_iter().map(Name::new).collect())
 }
 
 /// The type of a field that [`fields`] can parse.
-pub(super) trait Field: Sized {
+pub(crate) trait Field: Sized {
     const READ: fn(&Args<'_>, &str) -> Result<Self, Flaw>;
 }
 
@@ -60,123 +48,17 @@ macro_rules! fields {
     };
 }
 
-pub(super) use fields;
-
-/// Parses the clock of a codec operation. The text profile allows negative entries.
-pub(super) fn entries(args: &Args<'_>, field: &str, profile: Profile) -> Result<Entries, Flaw> {
-    let least = match profile {
-        Profile::Text => i64::MIN,
-        Profile::Framed => 0,
-    };
-    let entries = args.object(field)?;
-    let entries = entries.all_integers(clock_range(profile, least))?;
-    let entries = entries.into_iter();
-    Ok(from_insertions(
-        entries.map(|(name, value)| (name.into(), value)),
-    ))
-}
+pub(crate) use fields;
 
 /// Converts a clock to a JSON object keyed by member name.
-pub(super) fn clock(group: &Group, clock: &Clock) -> Value {
+pub(crate) fn clock(group: &Group, clock: &Clock) -> Value {
     let entries = group.names().iter().zip(clock.entries());
     let entries = entries.map(|(name, value)| (name.to_string(), json!(value)));
     Value::Object(from_insertions(entries))
 }
 
-fn pair(args: &Args<'_>) -> Result<Pair, Flaw> {
-    Ok(fields!(args, Pair: value, tag))
-}
-
-fn triple(args: &Args<'_>) -> Result<Triple, Flaw> {
-    Ok(fields!(args, Triple: value, tag, contents))
-}
-
-fn list<T>(
-    args: &Args<'_>,
-    field: &str,
-    read: fn(&Args<'_>) -> Result<T, Flaw>,
-) -> Result<Vec<T>, Flaw> {
-    args.objects(field)?.iter().map(read).collect()
-}
-
-/// Parses the text operation named `word`, or returns `None` if the word is unknown (spec 3.3).
-pub(super) fn read_operation(word: &str, args: &Args<'_>) -> Result<Option<Operation>, Flaw> {
-    let read: fn(&Args<'_>) -> Result<Action, Flaw> = match word {
-        "create" => |args| {
-            let add = pair(&args.object("add_mailbox")?)?;
-            Ok(Action::Create { add })
-        },
-        "delete" => |args| {
-            let remove = list(args, "rmv_mailbox", pair)?;
-            Ok(Action::Delete { remove })
-        },
-        "append" => |args| {
-            let add = triple(&args.object("add_mail")?)?;
-            Ok(Action::Append { add })
-        },
-        "expunge" => |args| {
-            let remove = list(args, "rmv_mail", pair)?;
-            Ok(Action::Expunge { remove })
-        },
-        "store" => |args| {
-            Ok(Action::Store {
-                remove: list(args, "rmv_mail", pair)?,
-                add: triple(&args.object("add_mail")?)?,
-            })
-        },
-        "rename" => |args| {
-            Ok(Action::Rename {
-                remove: list(args, "rmv_mailbox", pair)?,
-                add: pair(&args.object("add_mailbox")?)?,
-                mails: list(args, "add_mails", triple)?,
-            })
-        },
-        "copy" => |args| {
-            let mails = list(args, "add_mails", triple)?;
-            Ok(Action::Copy { mails })
-        },
-        _ => return Ok(None),
-    };
-    Ok(Some(Operation {
-        user: name(args, "user")?,
-        mailbox: name(args, "mailbox")?,
-        action: read(args)?,
-    }))
-}
-
-/// Converts an operation to the JSON that [`read_operation`] parses.
-pub(super) fn operation(operation: &Operation) -> Value {
-    let pair = |pair: &Pair| json!({"value": *pair.value, "tag": *pair.tag});
-    let triple = |triple: &Triple| {
-        let contents = hex(&triple.contents);
-        json!({"value": *triple.value, "tag": *triple.tag, "contents": contents})
-    };
-    let pairs = |pairs: &[Pair]| Value::Array(pairs.iter().map(pair).collect());
-    let triples = |triples: &[Triple]| Value::Array(triples.iter().map(triple).collect());
-    let elements = match &operation.action {
-        Action::Create { add } => vec![("add_mailbox", pair(add))],
-        Action::Delete { remove } => vec![("rmv_mailbox", pairs(remove))],
-        Action::Append { add } => vec![("add_mail", triple(add))],
-        Action::Expunge { remove } => vec![("rmv_mail", pairs(remove))],
-        Action::Store { remove, add } => {
-            vec![("rmv_mail", pairs(remove)), ("add_mail", triple(add))]
-        }
-        Action::Rename { remove, add, mails } => vec![
-            ("rmv_mailbox", pairs(remove)),
-            ("add_mailbox", pair(add)),
-            ("add_mails", triples(mails)),
-        ],
-        Action::Copy { mails } => vec![("add_mails", triples(mails))],
-    };
-    let text = [("user", &operation.user), ("mailbox", &operation.mailbox)];
-    let text = text.map(|(field, name)| (field, json!(name)));
-    let members = text.into_iter().chain(elements);
-    let members = members.map(|(field, value)| (field.to_owned(), value));
-    Value::Object(from_insertions(members))
-}
-
 /// Parses a message without sender and clock: `operation` and any sub-messages (spec 11.2).
-pub(super) fn read_payload(args: &Args<'_>) -> Result<Msg, Flaw> {
+pub(crate) fn read_payload(args: &Args<'_>) -> Result<Msg, Flaw> {
     Ok(Msg {
         replica: Name::default(),
         vclock: BTreeMap::new(),
@@ -199,23 +81,6 @@ pub(super) fn read_payload(args: &Args<'_>) -> Result<Msg, Flaw> {
     })
 }
 
-/// Parses a framed-profile message from JSON, including its sender and clock.
-pub(super) fn read_msg(args: &Args<'_>) -> Result<Msg, Flaw> {
-    let replica = name(args, "replica")?;
-    let entries = args.object("vclock")?;
-    let entries = entries.all_integers(clock_range(Profile::Framed, 0))?;
-    let entries = entries.into_iter();
-    let vclock = entries.map(|(name, value)| {
-        let value = u32::try_from(value);
-        (name.into(), value.expect("the range of the profile"))
-    });
-    Ok(Msg {
-        replica,
-        vclock: from_insertions(vclock),
-        ..read_payload(args)?
-    })
-}
-
 fn sub<T>(
     args: &Args<'_>,
     field: &str,
@@ -225,8 +90,8 @@ fn sub<T>(
     args.as_ref().map(read).transpose()
 }
 
-/// Converts a message to the JSON that [`read_msg`] parses. Absent sub-messages are null.
-pub(super) fn msg(msg: &Msg) -> Value {
+/// Converts a message to JSON. Absent sub-messages are null.
+pub(crate) fn msg(msg: &Msg) -> Value {
     json!({
         "replica": msg.replica,
         "vclock": msg.vclock,
@@ -248,4 +113,44 @@ pub(super) fn msg(msg: &Msg) -> Value {
             "add_content": hex(&sub.add_content),
         })),
     })
+}
+
+pub(crate) fn deliveries(group: &Group, deliveries: &[Delivery]) -> Value {
+    let delivery = |delivery: &Delivery| {
+        let kind = if delivery.opaque { "opaque" } else { "ok" };
+        json!([group.name(delivery.sender), delivery.seq, kind])
+    };
+    deliveries.iter().map(delivery).collect()
+}
+
+/// Converts a set's pairs and dots to JSON. If `contents` names a field, the contents are included under it.
+pub(crate) fn pairs(group: &Group, set: &Set<impl AnyDot>, contents: Option<&str>) -> Value {
+    let pairs = set.iter().map(|(pair, dots)| {
+        let dots = dots.keys().map(AnyDot::rank);
+        let dots = dots.map(|(seq, node)| json!([group.name(node), seq]));
+        let dots: Vec<Value> = dots.collect();
+        let mut form = json!({"value": pair.value, "tag": pair.tag, "dots": dots});
+        if let Some(field) = contents {
+            let found = set.contents(pair).and_then(Option::as_ref);
+            form[field] = found.map_or(Value::Null, hex);
+        }
+        form
+    });
+    Value::Array(pairs.collect())
+}
+
+/// Returns the names of a user's mailboxes or, if `mailbox` is given, the names of its mails.
+pub(crate) fn framed_values(set: &Set<impl AnyDot>, mailbox: Option<&Name>) -> Answer {
+    match mailbox {
+        None => Answer::Returns(distinct(set)),
+        Some(mailbox) if set.has_value(mailbox) => {
+            Answer::Returns(json!(Vec::from_iter(set.tags_with_contents(mailbox))))
+        }
+        Some(_) => Answer::Fails("mailbox_not_found"),
+    }
+}
+
+/// Returns the set's distinct values as a sorted JSON array.
+pub(crate) fn distinct(set: &Set<impl AnyDot>) -> Value {
+    json!(Vec::from_iter(set.values()))
 }

@@ -1,139 +1,234 @@
-//! Trace replay for `causal` (spec 11).
+//! The JSON forms of a node's requests and answers, which its clients and its trace share (spec 11.3).
+//!
+//! ```
+//! use concord_causal::trace::{Asked, Look};
+//!
+//! assert_eq!(Asked::read("clock", &Default::default()).ok(), Some(Asked::Look(Look::Clock)));
+//! ```
 
-mod call;
-mod codec;
-mod json;
-pub mod live;
-mod node;
-mod replica;
-pub mod together;
+pub(crate) mod json;
 
-use std::io::{self, BufRead, Seek};
+use concord_base::map::from_insertions;
+use concord_trace::{Answer, Args, Flaw};
+use json::{fields, hex, name};
+use serde_json::{Map, Value, json};
 
-use call::Call;
-use codec::Codec;
-use concord_trace::{Answer, Args, Flaw, Interpreter, Replayed, Vocabulary};
-use json::name;
-use node::Nodes;
-pub use node::held;
+use crate::replica::{Commit, Replica};
+use crate::{FramedRequest, Group, Name, Submitted};
 
-use super::Name;
-use super::clock::{Clock, Node};
-use super::group::{Group, Profile};
-
-/// Replays a trace on the reference implementation.
-///
-/// # Errors
-/// If reading `source` fails.
-pub fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
-    concord_trace::replay(source, |words: &Words| Ok(Replay(Nodes::new(words))))
+/// A client's request to a running node.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Asked {
+    Submit(FramedRequest),
+    Look(Look),
 }
 
-/// The parser of `causal` trace steps, configured with a profile and a group (spec 11.1).
-#[derive(Clone, Debug)]
-pub struct Words {
-    profile: Profile,
-    group: Group,
-    /// The initial clock of each member, in member order.
-    clocks: Vec<Clock>,
-}
-
-/// One step of a trace.
-#[derive(Debug)]
-pub struct Step(Op);
-
-#[derive(Debug)]
-enum Op {
-    Codec(Codec),
-    Node {
-        /// The node that takes the step, or `None` if it is not in the group.
-        node: Option<Node>,
-        call: Call,
+/// A read-only query of a node's state.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Look {
+    Clock,
+    /// Lists the entries of the receive log.
+    Log,
+    /// Lists the entries of the send log, and the last message that each peer confirmed.
+    SendLog,
+    /// Returns a user's OR-sets, with the messages that added each element.
+    Orset(Name),
+    /// Lists a user's mailboxes, or the mails in one of them.
+    Values {
+        user: Name,
+        /// The mailbox whose mails to list, or `None` to list the mailboxes.
+        mailbox: Option<Name>,
     },
-    Converged,
 }
 
-const PROFILES: &[(&str, Profile)] = &[("text", Profile::Text), ("framed", Profile::Framed)];
+/// The operation and the arguments of a trace step, except the argument `node`.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Call {
+    pub op: &'static str,
+    pub args: Value,
+}
 
-impl Words {
-    /// Creates the vocabulary for a group whose clocks start at 0.
-    pub fn new(profile: Profile, group: Group) -> Self {
-        let clocks = vec![Clock::zero(group.size()); group.size()];
-        Self {
-            profile,
-            group,
-            clocks,
+/// A parser for the arguments of one operation.
+pub(crate) type Parser<T> = fn(&Args<'_>) -> Result<T, Flaw>;
+
+impl Asked {
+    /// Parses a submit or a query.
+    ///
+    /// # Errors
+    /// If `op` is neither a submit nor a query, or an argument is invalid. The error names the field.
+    pub fn read(op: &str, args: &Map<String, Value>) -> Result<Self, Flaw> {
+        let args = Args::new("args", args);
+        if let Some(parse) = submit_parser(op) {
+            return parse(&args).map(Self::Submit);
         }
+        let parse = look_parser(op).ok_or_else(|| Args::unknown_op(op))?;
+        parse(&args).map(Self::Look)
     }
 }
 
-impl Vocabulary for Words {
-    const SYSTEM: &'static str = "causal";
-    type Step = Step;
+pub(crate) fn submit_parser(op: &str) -> Option<Parser<FramedRequest>> {
+    Some(match op {
+        "send" => |args| Ok(FramedRequest::Send(Box::new(json::read_payload(args)?))),
+        "create" => |args| Ok(fields!(args, FramedRequest::Create: user, mailbox, tag)),
+        "delete" => |args| Ok(fields!(args, FramedRequest::Delete: user, mailbox)),
+        "append" => |args| Ok(fields!(args, FramedRequest::Append: user, mailbox, tag, content)),
+        "expunge" => {
+            |args| Ok(fields!(args, FramedRequest::Expunge: user, mailbox, rmv_tag, add_tag))
+        }
+        "store" => {
+            |args| Ok(fields!(args, FramedRequest::Store: user, mailbox, rmv_tag, add_tag, content))
+        }
+        _ => return None,
+    })
+}
 
-    fn configure(config: &Args<'_>) -> Result<Self, Flaw> {
-        let profile = config.choice("profile", PROFILES)?;
-        let names = config.strings("nodes")?.into_iter().map(Name::new);
-        let group = Group::new(names).map_err(|error| config.flaw("nodes", error.to_string()))?;
-        let clocks = read_clocks(config, profile, &group)?;
-        Ok(Self {
-            profile,
-            group,
-            clocks,
+pub(crate) fn look_parser(op: &str) -> Option<Parser<Look>> {
+    Some(match op {
+        "clock" => |_| Ok(Look::Clock),
+        "log" => |_| Ok(Look::Log),
+        "send_log" => |_| Ok(Look::SendLog),
+        "orset" => |args| name(args, "user").map(Look::Orset),
+        "values" => |args| {
+            let user = name(args, "user")?;
+            let mailbox = args.optional_string("mailbox")?.map(Name::new);
+            Ok(Look::Values { user, mailbox })
+        },
+        _ => return None,
+    })
+}
+
+impl Call {
+    /// Returns the call that submits `request`.
+    pub fn submit(request: &FramedRequest) -> Self {
+        let (op, args) = match request {
+            FramedRequest::Send(msg) => ("send", json::msg(msg)),
+            FramedRequest::Create { user, mailbox, tag } => (
+                "create",
+                json!({"user": user, "mailbox": mailbox, "tag": tag}),
+            ),
+            FramedRequest::Delete { user, mailbox } => {
+                ("delete", json!({"user": user, "mailbox": mailbox}))
+            }
+            FramedRequest::Append {
+                user,
+                mailbox,
+                tag,
+                content,
+            } => (
+                "append",
+                json!({"user": user, "mailbox": mailbox, "tag": tag, "content": hex(content)}),
+            ),
+            FramedRequest::Expunge {
+                user,
+                mailbox,
+                rmv_tag,
+                add_tag,
+            } => (
+                "expunge",
+                json!({"user": user, "mailbox": mailbox, "rmv_tag": rmv_tag, "add_tag": add_tag}),
+            ),
+            FramedRequest::Store {
+                user,
+                mailbox,
+                rmv_tag,
+                add_tag,
+                content,
+            } => (
+                "store",
+                json!({
+                    "user": user,
+                    "mailbox": mailbox,
+                    "rmv_tag": rmv_tag,
+                    "add_tag": add_tag,
+                    "content": hex(content),
+                }),
+            ),
+        };
+        Self { op, args }
+    }
+
+    /// Returns the call of a query.
+    pub fn look(look: &Look) -> Self {
+        let (op, args) = match look {
+            Look::Clock => ("clock", json!({})),
+            Look::Log => ("log", json!({})),
+            Look::SendLog => ("send_log", json!({})),
+            Look::Orset(user) => ("orset", json!({"user": user})),
+            Look::Values { user, mailbox } => ("values", json!({"user": user, "mailbox": mailbox})),
+        };
+        Self { op, args }
+    }
+}
+
+impl Look {
+    /// Evaluates the query on `replica`.
+    pub fn answer(&self, replica: &Replica) -> Answer {
+        let (settings, store) = (replica.settings(), replica.store());
+        let group = &settings.group;
+        Answer::Returns(match self {
+            Self::Clock => json::clock(group, store.clock()),
+            Self::Log => {
+                let waiting = store.waiting();
+                let entries = waiting.map(|id| json!([group.name(id.member), id.seq]));
+                let entries: Vec<Value> = entries.collect();
+                json!({"count": entries.len(), "entries": entries})
+            }
+            Self::SendLog => {
+                let entries = store.unconfirmed(settings);
+                let acked = group.peers(settings.me).map(|peer| {
+                    let count = store.acked(settings, peer);
+                    (group.name(peer).to_string(), count.into())
+                });
+                let acked: Map<String, Value> = from_insertions(acked);
+                json!({"count": entries.len(), "entries": entries, "acked": acked})
+            }
+            Self::Orset(user) => {
+                json!({"structure": json::pairs(group, store.set(user), Some("content"))})
+            }
+            Self::Values { user, mailbox } => {
+                return json::framed_values(store.set(user), mailbox.as_ref());
+            }
         })
     }
-
-    fn parse(&mut self, op: &str, args: &Args<'_>) -> Result<Step, Flaw> {
-        if let Some(codec) = Codec::read(op, args, self.profile)? {
-            return Ok(Step(Op::Codec(codec)));
-        }
-        if op == "converged" {
-            return Ok(Step(Op::Converged));
-        }
-        let read = call::reader(op, self.profile).ok_or_else(|| Args::unknown_op(op))?;
-        let node = self.group.node(&name(args, "node")?);
-        let call = read(self, args)?;
-        Ok(Step(Op::Node { node, call }))
-    }
 }
 
-/// Parses the initial clocks. Omitted entries are 0.
-fn read_clocks(config: &Args<'_>, profile: Profile, group: &Group) -> Result<Vec<Clock>, Flaw> {
-    let mut clocks = vec![Clock::zero(group.size()); group.size()];
-    let Some(given) = config.optional_object("clocks")? else {
-        return Ok(clocks);
-    };
-    let member = |name: &str| {
-        let wanted = "expected a member of the group";
-        let node = group.node(name);
-        node.ok_or_else(|| config.flaw("clocks", format!("\"{name}\", {wanted}")))
-    };
-    for (owner, entries) in given.all_objects()? {
-        let clock = &mut clocks[member(owner)?.index()];
-        for (name, value) in entries.all_integers(json::clock_range(profile, 0))? {
-            clock.set(member(name)?, value.unsigned_abs());
-        }
-    }
-    Ok(clocks)
+/// Returns the result of a successful submit.
+pub fn submitted(group: &Group, submitted: &Submitted) -> Answer {
+    Answer::Returns(json!({
+        "seq": submitted.seq,
+        "clock": json::clock(group, &submitted.clock),
+        "wire": hex(&submitted.wire),
+    }))
 }
 
-/// The trace interpreter, which runs the correct implementation.
-#[derive(Debug)]
-struct Replay(Nodes);
+/// Returns the result of the trace operation `update`: the delivered messages, the count of waiting ones, and the
+/// clock.
+pub fn updated(replica: &Replica, commit: Option<&Commit>) -> Answer {
+    let (group, store) = (&replica.settings().group, replica.store());
+    let delivered = commit.map_or(&[][..], |commit| &commit.delivered);
+    Answer::Returns(json!({
+        "applied": json::deliveries(group, delivered),
+        "log": store.waiting().count(),
+        "clock": json::clock(group, store.clock()),
+    }))
+}
 
-impl Interpreter for Replay {
-    type Vocabulary = Words;
+/// Returns the result of the trace operations `start` and `recover`: the replica's clock and log sizes.
+pub fn started(replica: &Replica) -> Answer {
+    let (settings, store) = (replica.settings(), replica.store());
+    Answer::Returns(json!({
+        "clock": json::clock(&settings.group, store.clock()),
+        "log": store.waiting().count(),
+        "send_log": store.unconfirmed(settings).len(),
+        "discarded": 0,
+    }))
+}
 
-    fn perform(&mut self, Step(op): Step) -> Result<Answer, Flaw> {
-        let Self(nodes) = self;
-        Ok(match op {
-            Op::Codec(codec) => codec.perform(),
-            Op::Node { node: None, .. } => Answer::Fails("unknown_node"),
-            Op::Node {
-                node: Some(node),
-                call,
-            } => nodes.call(node, call),
-            Op::Converged => nodes.converged(),
-        })
-    }
+/// Returns the result of the trace operation `shutdown`: the replica's log sizes.
+pub fn stopped(replica: &Replica) -> Answer {
+    let store = replica.store();
+    Answer::Returns(json!({
+        "log": store.waiting().count(),
+        "send_log": store.unconfirmed(replica.settings()).len(),
+    }))
 }

@@ -3,20 +3,19 @@
 use std::fs;
 
 use common::{seed, soak};
-use concord_adapters::causal::{
-    Directory as _, Durable, DurableReplica, Folder, Options, StoreError,
-};
+use concord_adapters::causal::{Directory as _, DurableReplica, Folder, Options, StoreError};
 use concord_adapters::integrity::{Event, OnDamage, VerifyError, verify};
+use concord_systems::causal::Node;
 use concord_systems::causal::replica::journal::{END, Format};
 use concord_systems::causal::replica::{Replica, Store};
-use concord_systems::causal::{Input, Node, Request};
+use concord_systems::causal::trace::Look;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use super::{create, start};
-use crate::causal::files::Sim;
-use crate::causal::files::sim::{self, Loss};
-use crate::causal::members::settings;
+use crate::causal::group::settings;
+use crate::causal::migration::saved;
+use crate::causal::sim::{Loss, Sim, crash_images};
 
 type Opened = Result<DurableReplica<Sim>, StoreError>;
 
@@ -271,24 +270,6 @@ fn migration_from_format_3_survives_every_crash() {
     }
 }
 
-/// Returns the directories that a crash can leave while `start` changes into `end`.
-fn crash_images(start: &Sim, end: &Sim) -> Vec<Sim> {
-    let mut operations = Vec::new();
-    for file in start.clone().files().unwrap() {
-        let content = start.content(&file).unwrap();
-        operations.extend([
-            sim::Operation::Create(file.clone(), content),
-            sim::Operation::Sync(file),
-        ]);
-    }
-    operations.push(sim::Operation::SyncNames);
-    let first = operations.len();
-    operations.extend(end.operations());
-    (first..=operations.len())
-        .flat_map(|at| sim::images(&operations, at))
-        .collect()
-}
-
 #[test]
 fn repair_stays_pending_through_every_crash() {
     let (directory, _) = killed(2);
@@ -334,21 +315,11 @@ fn cluster_name_is_stored_and_enforced() {
     );
 }
 
-fn legacy() -> Sim {
-    let directory = Sim::default();
-    let mut node = Durable::open(directory.clone(), settings("a"), None).unwrap();
-    for mailbox in ["M", "N"] {
-        node.step(Input::Submit(Request::Framed(create(mailbox))))
-            .unwrap();
-    }
-    directory
-}
-
 #[test]
 fn verify_checks_every_format_without_a_change() {
     let (current, _) = killed(2);
     for (directory, journal) in [
-        (legacy(), "journal.1"),
+        (saved("format2", "b"), "journal.1"),
         (downgraded(&current), "journal.2"),
         (current, "journal.2"),
     ] {
@@ -382,17 +353,17 @@ fn verify_checks_every_format_without_a_change() {
 }
 
 #[test]
-fn reference_node_answers_nothing_after_a_failed_sync() {
-    let directory = legacy();
-    let mut node = Durable::open(directory.clone(), settings("a"), None).unwrap();
+fn replica_answers_no_query_after_a_failed_sync() {
+    let (directory, _) = killed(0);
+    let mut node = refusing(&directory).unwrap();
     directory.fail_after(0);
-    let submit = || Input::Submit(Request::Framed(create("O")));
-    assert!(matches!(node.step(submit()), Err(StoreError::Write { .. })));
-    // Neither needs a write, but both would reveal the message that is not durable.
     assert!(matches!(
-        node.step(submit()),
+        node.submit(&create("O")),
+        Err(StoreError::Write { .. })
+    ));
+    // The query needs no write, but it would reveal the message that is not durable.
+    assert!(matches!(
+        node.look(&Look::Clock),
         Err(StoreError::Stopped { .. })
     ));
-    let look = concord_systems::causal::trace::live::Look::Clock;
-    assert!(matches!(node.look(&look), Err(StoreError::Stopped { .. })));
 }

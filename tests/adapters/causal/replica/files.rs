@@ -2,14 +2,15 @@
 
 use std::fs;
 
-use concord_adapters::causal::{Directory as _, Durable, DurableReplica, StoreError};
-use concord_systems::causal::replica::Store;
-use concord_systems::causal::{Input, Node, Request};
+use bytes::Bytes;
+use concord_adapters::causal::{Directory as _, DurableReplica, Folder, StoreError};
+use concord_systems::causal::replica::{Replica, Store};
+use concord_systems::causal::{Clock, FramedRequest, Node, Settings};
 
-use super::{create, start};
-use crate::causal::files::sim::{self, Loss};
-use crate::causal::files::{Sim, assert_conforms};
-use crate::causal::members::settings;
+use super::{create, exchange, start};
+use crate::causal::assert_conforms;
+use crate::causal::group::settings;
+use crate::causal::sim::{self, Loss, Sim};
 
 fn open(directory: &Sim) -> Result<DurableReplica<Sim>, StoreError> {
     DurableReplica::open(directory.clone(), settings("a"), None)
@@ -19,17 +20,15 @@ fn mailboxes(store: &Store) -> usize {
     store.set(&"u".into()).len()
 }
 
-/// The run migrates a directory, submits, receives, restarts after a kill, and closes.
+/// The run submits, receives, restarts after a kill, and closes.
 #[test]
 #[ignore = "long"]
 fn every_crash_keeps_the_acknowledged_messages() {
     let directory = Sim::default();
-    let mut old = Durable::open(directory.clone(), settings("a"), None).unwrap();
-    old.step(Input::Submit(Request::Framed(create("old"))))
-        .unwrap();
+    let mut node = open(&directory).unwrap();
+    node.submit(&create("zeroth")).unwrap().unwrap();
     // The number of operations after which each message was acknowledged.
     let mut acknowledged = vec![directory.operations().len()];
-    let mut node = open(&directory).unwrap();
     node.submit(&create("first")).unwrap().unwrap();
     acknowledged.push(directory.operations().len());
     let mut b = start("b", None, 1);
@@ -234,6 +233,142 @@ fn corrupt_or_foreign_directory_is_rejected_unmodified() {
     }
     let other = DurableReplica::open(directory.clone(), settings("b"), None);
     assert!(matches!(other, Err(StoreError::OtherNode { .. })));
-    let earlier = Durable::open(directory, settings("a"), None).unwrap_err();
-    assert!(earlier.to_string().contains("DurableReplica"), "{earlier}");
+}
+
+/// A kill can come before or after the journal entry of a step whose line is missing from the trace, or torn.
+#[test]
+fn trace_conforms_after_a_kill_in_a_step() {
+    let mut b = start("b", None, 1);
+    b.submit(&create("of b")).unwrap();
+    for is_submit in [true, false] {
+        let folder = tempfile::tempdir().unwrap();
+        let [path, intent_path] = ["t", "t.intent"].map(|name| folder.path().join(name));
+        let open =
+            |sim: &Sim| DurableReplica::open(sim.clone(), settings("a"), Some(&path)).unwrap();
+        let directory = Sim::default();
+        let mut node = open(&directory);
+        let first = directory.operations().len();
+        let step = fs::read(&path).unwrap().len();
+        if is_submit {
+            node.submit(&create("M")).unwrap().unwrap();
+        } else {
+            node.step(|it| it.receive(b.offer(Node(0))))
+                .unwrap()
+                .unwrap();
+        }
+        let [trace, intent] = [&path, &intent_path].map(|path| fs::read(path).unwrap());
+        let operations = directory.operations();
+        let images = (first..=operations.len()).flat_map(|at| sim::images(&operations, at));
+        for (number, image) in images.enumerate() {
+            fs::write(&path, &trace[..step + number % 2 * 9]).unwrap();
+            fs::write(&intent_path, &intent).unwrap();
+            open(&image).close().unwrap();
+            assert_conforms(&path, &format!("image {number}"));
+            assert!(!fs::read_to_string(&path).unwrap().contains("restore"));
+        }
+    }
+}
+
+#[test]
+fn initial_clock_is_checked_before_a_file_is_created() {
+    let open = |directory: &Sim, entries: &[u64]| {
+        let settings = Settings {
+            initial: Clock::from_entries(entries.to_vec()),
+            ..Settings::clone(&settings("a"))
+        };
+        DurableReplica::open(directory.clone(), settings.into(), None)
+    };
+    let directory = Sim::default();
+    for entries in [&[u64::MAX, 0, 0][..], &[1 << 32, 0, 0], &[0, 0]] {
+        assert!(matches!(
+            open(&directory, entries),
+            Err(StoreError::InitialClock { .. })
+        ));
+        assert!(directory.operations().is_empty());
+    }
+    let submitted = open(&directory, &[7, 2, 0]).unwrap().submit(&create("M"));
+    assert_eq!(submitted.unwrap().unwrap().clock.entries(), [8, 2, 0]);
+}
+
+#[test]
+fn storage_size_is_bounded_under_load() {
+    let directory = Sim::default();
+    let mut node = open(&directory).unwrap();
+    let mut peers = ["b", "c"].map(|name| start(name, None, 1));
+    node.submit(&create("M")).unwrap().unwrap();
+    let request = FramedRequest::Store {
+        user: "u".into(),
+        mailbox: "M".into(),
+        rmv_tag: "t".into(),
+        add_tag: "t".into(),
+        content: Bytes::from(vec![7; 100_000]),
+    };
+    for _ in 0..60 {
+        node.submit(&request).unwrap().unwrap();
+        for peer in &mut peers {
+            exchange(&mut Replica::clone(node.replica()), peer);
+            node.step(|it| it.receive(peer.probe(Node(0))))
+                .unwrap()
+                .unwrap();
+        }
+        node.tidy().unwrap();
+        let names = directory.clone().files().unwrap();
+        let size: usize = names
+            .iter()
+            .flat_map(|name| directory.content(name))
+            .map(|it| it.len())
+            .sum();
+        assert!(size < 2 << 20, "{size} bytes");
+    }
+}
+
+#[test]
+fn directory_is_locked_and_persists_across_reopening() {
+    let folder = tempfile::tempdir().unwrap();
+    let open = || {
+        DurableReplica::open(
+            Folder::open(folder.path().join("node"))?,
+            settings("a"),
+            None,
+        )
+    };
+    let mut node = open().unwrap();
+    assert!(matches!(open(), Err(StoreError::InUse { .. })));
+    node.submit(&create("M")).unwrap().unwrap();
+    let before = node.replica().store().clone();
+    drop(node);
+    assert_eq!(open().unwrap().replica().store(), &before);
+}
+
+#[cfg(unix)]
+#[test]
+fn new_files_are_not_written_through_links() -> Result<(), Box<dyn std::error::Error>> {
+    use std::os::unix::fs::symlink;
+
+    let home = tempfile::tempdir()?;
+    let path = |name: &str| home.path().join(name);
+    fs::create_dir(path("node"))?;
+    // A lock in a temporary file system is missing after each boot.
+    symlink(path("missing"), path("node/lock"))?;
+    fs::write(path("notes"), "keep")?;
+    symlink(path("notes"), path("node/new"))?;
+    Folder::open(path("node"))?.create("new", b"text")?;
+    symlink(path("notes"), path("trace.intent"))?;
+    DurableReplica::open(Sim::default(), settings("a"), Some(&path("trace")))?
+        .submit(&create("M"))??;
+    assert_eq!(fs::read_to_string(path("notes"))?, "keep");
+    Ok(())
+}
+
+#[cfg(unix)]
+#[test]
+fn log_that_was_moved_behind_a_link_still_grows() -> Result<(), Box<dyn std::error::Error>> {
+    let home = tempfile::tempdir()?;
+    let moved = home.path().join("moved");
+    let mut folder = Folder::open(home.path().join("node"))?;
+    fs::write(&moved, "a")?;
+    std::os::unix::fs::symlink(&moved, folder.path().join("log"))?;
+    folder.append("log", b"b")?;
+    assert_eq!(fs::read_to_string(moved)?, "ab");
+    Ok(())
 }

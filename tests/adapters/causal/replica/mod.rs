@@ -1,19 +1,14 @@
 //! The replica that nodes run (spec 6.9), with its directory and with the checker.
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 mod damage;
 mod files;
 mod histories;
 
-#[path = "../../../systems/causal/replica/group.rs"]
-mod group;
-
 use concord_checker::checker::digest;
 use concord_systems::causal::Node;
 use concord_systems::causal::replica::Defect;
 
-use super::members::settings;
-use group::{NAMES, create, exchange, start};
+use super::group::{NAMES, create, exchange, start};
 
 #[test]
 fn a_defect_changes_behavior_but_not_the_digest_of_a_state() {

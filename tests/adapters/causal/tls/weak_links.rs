@@ -10,7 +10,7 @@ use std::time::Duration;
 use common::proxy::Proxy;
 use concord_adapters::causal::{Config, Node, Options};
 use concord_adapters::integrity::OnDamage;
-use concord_systems::causal::{FramedRequest, Profile};
+use concord_systems::causal::{FramedRequest, Group, Name, Settings};
 
 use super::{Bench, Running, create, start, wait_until};
 
@@ -71,12 +71,9 @@ impl Link {
 /// Returns the configuration of a node in the group of `a` and `b`, whose peer is at `address`.
 fn config(bench: &mut Bench, name: &'static str, address: SocketAddr) -> Config {
     let mut config = bench.config(name);
-    let me = u16::from(name == "b");
-    config.settings = Arc::new(crate::causal::driver::settings(
-        Profile::Framed,
-        &["a", "b"],
-        me,
-    ));
+    let group = Group::new(["a", "b"].map(Name::new)).expect("a group");
+    let me = group.node(name).expect("a member");
+    config.settings = Arc::new(Settings::new(group, me));
     config.peers.remove("c");
     for peer in config.peers.values_mut() {
         peer.address = address.to_string();

@@ -10,9 +10,7 @@ use std::sync::Arc;
 use common::soak;
 use concord_node::{Context, Node, Nodes};
 use concord_systems::causal::replica::{Defect, Replica, Store, Update};
-use concord_systems::causal::{
-    self, Clock, FramedRequest, Group, Name, Profile, Settings, Strategies,
-};
+use concord_systems::causal::{self, FramedRequest, Group, Name, Settings};
 use data_encoding::BASE64;
 
 use super::Topology::{self, Line, Mesh, Ring};
@@ -42,13 +40,10 @@ impl fmt::Debug for Member {
 
 fn settings(context: &Context<Member>) -> Arc<Settings> {
     let names = NAMES[..context.nodes()].iter().copied();
-    Arc::new(Settings {
-        profile: Profile::Framed,
-        group: Group::new(names.map(Name::new)).unwrap(),
-        me: causal::Node(context.node() as u16),
-        initial: Clock::zero(context.nodes()),
-        strategies: Strategies::CORRECT,
-    })
+    Arc::new(Settings::new(
+        Group::new(names.map(Name::new)).unwrap(),
+        causal::Node(context.node() as u16),
+    ))
 }
 
 fn send(to: usize, update: &Update, context: &mut Context<Member>) {

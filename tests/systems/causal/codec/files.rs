@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use common::cases;
-use concord_systems::causal::text::Error;
-use concord_systems::causal::{Name, Profile, areas, clock_file, orset_file};
+use concord_systems::causal::Name;
+use concord_systems::causal::replay::text::Error;
+use concord_systems::causal::replay::{Profile, areas, clock_file, orset_file};
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
 

@@ -9,8 +9,9 @@ mod generated;
 mod round_trips;
 
 use bytes::Bytes;
-use concord_systems::causal::text::{Action, Operation, Triple};
-use concord_systems::causal::{Name, Pair};
+use concord_systems::causal::Name;
+use concord_systems::causal::orset::Pair;
+use concord_systems::causal::replay::text::{Action, Operation, Triple};
 
 const WORDS: [&str; 7] = [
     "create", "delete", "append", "expunge", "store", "rename", "copy",

@@ -88,13 +88,6 @@ pub(crate) struct Store {
     add_content: Bytes,
 }
 
-/// The protobuf message `BinMsgs`.
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct Bulk {
-    #[prost(bytes = "bytes", tag = "1")]
-    pub(crate) data: Bytes,
-}
-
 /// The protobuf message `Conf`.
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct Confirmation {

@@ -1,8 +1,10 @@
 //! Valid encodings for each decoder.
 
 use bytes::Bytes;
-use concord_systems::causal::text::{self, Action, Line, Operation, Triple};
-use concord_systems::causal::{Name, Pair, areas, base64, clock_file, framed, orset_file};
+use concord_systems::causal::orset::Pair;
+use concord_systems::causal::replay::text::{self, Action, Line, Operation, Triple};
+use concord_systems::causal::replay::{areas, base64, clock_file, orset_file};
+use concord_systems::causal::{Name, framed};
 use proptest::prelude::*;
 
 use super::super::framed::msg;
@@ -15,9 +17,6 @@ pub(crate) fn valid(target: &str) -> BoxedStrategy<Vec<u8>> {
         "payload" => any_operation().prop_map(|made| formatted(&made)).boxed(),
         "msg" => msg().prop_map(|msg| msg.encode().into()).boxed(),
         "frames" => frames().boxed(),
-        "bulk" => contents()
-            .prop_map(|data| framed::encode_bulk(&data).into())
-            .boxed(),
         "confirmation" => prop_oneof![Just(0), 1..300_u32, any::<u32>()]
             .prop_map(|status| framed::encode_confirmation(status).into())
             .boxed(),

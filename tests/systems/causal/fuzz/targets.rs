@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use common::decoders::{Outcome, Target};
+use concord_systems::causal::Name;
 use concord_systems::causal::framed::{self, Msg, Reason};
-use concord_systems::causal::text::{self, Operation};
-use concord_systems::causal::{Name, Profile, areas, base64, clock_file, orset_file};
+use concord_systems::causal::replay::text::{self, Operation};
+use concord_systems::causal::replay::{Profile, areas, base64, clock_file, orset_file};
 use prost::Message;
 
 use super::super::framed::peer;
@@ -142,13 +143,6 @@ pub(crate) const TARGETS: &[Target] = &[
         judge: frames,
         codes: &["invalid_frame_length", "truncated_frame"],
         alphabet: b";;0123459ab",
-        cost: 1,
-    },
-    Target {
-        name: "bulk",
-        judge: bulk,
-        codes: &["invalid_protobuf"],
-        alphabet: b"\x0a\x0a\x00\x01\x02\x03\x10\x80\xff\x0b",
         cost: 1,
     },
     Target {
@@ -343,19 +337,6 @@ fn frames(raw: &[u8]) -> Outcome {
     let again: Vec<u8> = bodies.iter().flat_map(|body| framed::frame(body)).collect();
     assert!(again.len() <= raw.len());
     assert_eq!(framed::unframe(&again.into()), Ok(bodies));
-    Ok(())
-}
-
-fn bulk(raw: &[u8]) -> Outcome {
-    let theirs = peer::Bulk::decode(raw);
-    let data = match framed::decode_bulk(&Bytes::copy_from_slice(raw)) {
-        Ok(data) => data,
-        Err(error) => return refused(raw, &error, theirs.is_err()),
-    };
-    within(raw, [&data[..]]);
-    let again = framed::encode_bulk(&data);
-    assert_eq!(framed::decode_bulk(&again).as_ref(), Ok(&data));
-    assert_eq!(Ok(peer::Bulk { data }), theirs);
     Ok(())
 }
 

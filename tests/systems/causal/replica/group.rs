@@ -1,11 +1,18 @@
 //! Replicas of the group a, b, c, which exchange updates in memory.
 
-use concord_systems::causal::FramedRequest;
-use concord_systems::causal::replica::{Replica, Store, Update};
+use std::sync::Arc;
 
-use super::settings;
+use concord_systems::causal::replica::{Replica, Store, Update};
+use concord_systems::causal::{FramedRequest, Group, Name, Settings};
 
 pub(super) const NAMES: [&str; 3] = ["a", "b", "c"];
+
+/// Returns the settings of the member `me`.
+pub(crate) fn settings(me: &str) -> Arc<Settings> {
+    let group = Group::new(NAMES.map(Name::new)).unwrap();
+    let me = group.node(me).unwrap();
+    Arc::new(Settings::new(group, me))
+}
 
 pub(super) fn start(name: &str, store: Option<&Store>, incarnation: u64) -> Replica {
     let settings = settings(name);

@@ -2,7 +2,6 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 mod group;
-mod mixed;
 mod transfers;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,16 +9,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use common::{full, seed, sized, soak};
-use concord_systems::causal::replica::{MessageId, Replica, Store, Update};
-use concord_systems::causal::{
-    BACKLOG, Clock, Disk, FramedRequest, Name, Node, Profile, Settings, State, SubmitError,
-};
+use concord_systems::causal::replica::{BACKLOG, MessageId, Replica, Store, Update};
+use concord_systems::causal::{Clock, FramedRequest, Name, Node, Settings, SubmitError};
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use crate::members::settings;
-use group::{NAMES, create, exchange, start};
+use group::{NAMES, create, exchange, settings, start};
 
 /// Draws from two mailboxes and two tags, so that operations conflict.
 fn random_request(rng: &mut ChaCha8Rng) -> FramedRequest {
@@ -254,19 +250,31 @@ fn a_peer_beyond_the_backlog_gets_a_snapshot() {
 
 #[test]
 fn submit_after_the_maximum_sequence_number_overflows() {
-    let largest = Profile::Framed.largest();
+    let largest = u64::from(u32::MAX);
     let settings = Arc::new(Settings {
         initial: Clock::from_entries([largest - 1, 0, 0]),
         ..Settings::clone(&settings("a"))
     });
-    let recovered = State::recover(Arc::clone(&settings), Disk::new(&settings), &mut Vec::new());
-    let store = Store::migrate(&recovered.unwrap().0, &[]).unwrap();
+    let store = Store::initial(&settings).unwrap();
     let mut a = Replica::new(settings, store, 1);
     assert_eq!(a.submit(&create("M")).unwrap().0.seq, largest);
     assert_eq!(
         a.submit(&create("N")),
         Err(SubmitError::ClockOverflow(largest))
     );
+}
+
+/// Journals and checkpoints still hold the reports that were stored for peers of storage format 2.
+#[test]
+fn report_with_the_field_legacy_is_applied() {
+    let head = [0x12, 5, 0x0a, 1, b'b', 0x18, 1];
+    let legacy = [0x21, 7, 0, 0, 0, 0, 0, 0, 0];
+    let report = [&[0x0a, 1, b'b'][..], &head, &legacy].concat();
+    let update = [&[0x12, report.len() as u8][..], &report].concat();
+    let mut a = start("a", None, 1);
+    a.apply(Update::from_bytes(&update.into()).unwrap())
+        .unwrap();
+    assert!(a.store().is_behind(Node(1)));
 }
 
 #[test]

@@ -3,15 +3,15 @@
 use bytes::Bytes;
 use common::{seed, sized};
 use concord_systems::causal::replica::transfer::{
-    Connection, MAX_WINDOW, MIN_WINDOW, Packet, Transfers,
+    Connection, MAX_WINDOW, MIN_WINDOW, Pace, Packet, Transfers,
 };
-use concord_systems::causal::replica::{Replica, Store, Update};
-use concord_systems::causal::{BACKLOG, FramedRequest};
+use concord_systems::causal::replica::{BACKLOG, Replica, Store, UpdateError};
+use concord_systems::causal::{FramedRequest, Node};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
+use super::group::settings;
 use super::{NAMES, create, exchange, random_request, start};
-use crate::members::settings;
 
 /// The size of the mails of [`source`].
 const STATE_BYTES: usize = 200_000;
@@ -84,7 +84,7 @@ impl Host {
             if carried > quota {
                 break;
             }
-            connection.record(&request, &reply, false);
+            connection.record(&request, &reply, Pace::Fast);
             next = self.receive(&reply, connection.window());
         }
         self.transfers.disconnected(connection.peer());
@@ -193,7 +193,11 @@ fn window_grows_with_fast_pieces_and_shrinks_with_slow_ones() {
     let mut request = b.transfers.request(&b.replica, &connection);
     for (round, window) in [1280, 1600, 2000, 2500, 1250, 1024].into_iter().enumerate() {
         let reply = a.receive(&request, MAX_WINDOW).unwrap();
-        assert!(connection.record(&request, &reply, round >= 4));
+        assert!(connection.record(
+            &request,
+            &reply,
+            if round < 4 { Pace::Fast } else { Pace::Slow }
+        ));
         assert_eq!(connection.window(), window);
         request = b.receive(&reply, window).unwrap();
     }
@@ -227,26 +231,12 @@ fn only_the_transfers_of_a_silent_peer_expire() {
 }
 
 #[test]
-fn peer_without_transfers_gets_whole_updates_whichever_node_dials() {
-    let as_packet = |update: Update| Packet::from_bytes(&update.to_bytes()).unwrap();
-    for does_a_dial in [false, true] {
-        let mut a = source(BACKLOG);
-        let mut b = start("b", None, 1);
-        let mut next = if does_a_dial {
-            let connection = Connection::new(b.settings().me, MIN_WINDOW);
-            Some(a.transfers.request(&a.replica, &connection))
-        } else {
-            a.receive(&as_packet(b.probe(a.replica.settings().me)), MIN_WINDOW)
-        };
-        for _ in 0..2 {
-            let Some(packet) = next else { break };
-            let (_, answer) = b
-                .receive(Update::from_bytes(&packet.to_bytes()).unwrap())
-                .unwrap();
-            next = answer.and_then(|answer| a.receive(&as_packet(answer), MIN_WINDOW));
-        }
-        assert!(Host::new(b).equals(&a));
-    }
+fn update_of_a_release_without_transfers_is_refused() {
+    let update = start("b", None, 1).probe(Node(0));
+    assert_eq!(
+        Packet::from_bytes(&update.to_bytes()),
+        Err(UpdateError::EarlierRelease)
+    );
 }
 
 #[test]

@@ -6,11 +6,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use concord_systems::causal::framed::{self, Create, Msg};
-use concord_systems::causal::text;
-use concord_systems::causal::{
-    Change, Clock, Contents, Disk, Dot, FramedRequest, Group, Input, LogName, Name, Node, Output,
-    Profile, Recovered, Request, Set, Settings, State, Strategies, TextRequest, UserSets, Write,
+use concord_systems::causal::orset::Contents;
+use concord_systems::causal::replay::{
+    Change, Disk, Dot, Input, LogName, Output, Profile, Recovered, Request, Set, Settings, State,
+    Strategies, TextRequest, UserSets, Write, text,
 };
+use concord_systems::causal::{Clock, FramedRequest, Group, Name, Node};
 use concord_systems::machine::Machine;
 use concord_systems::map::SortedMap;
 use serde_json::{Map, Value, json};

@@ -10,17 +10,14 @@ use proptest::test_runner::RngSeed;
 use super::*;
 use crate::replica::canonical;
 use crate::replica::waiting::Queued as _;
-use crate::{Group, Profile, Strategies, framed};
+use crate::{Group, framed};
 
 /// Returns the settings of member 0 of four.
 fn settings() -> Settings {
-    Settings {
-        profile: Profile::Framed,
-        group: Group::new(["a", "ab", "b", "c"].map(Name::new)).unwrap(),
-        me: Node(0),
-        initial: Clock::zero(4),
-        strategies: Strategies::CORRECT,
-    }
+    Settings::new(
+        Group::new(["a", "ab", "b", "c"].map(Name::new)).unwrap(),
+        Node(0),
+    )
 }
 
 fn id(member: u16, incarnation: u64, seq: u64) -> MessageId {
@@ -59,8 +56,8 @@ fn canonical_decoder_accepts_written_records_and_matches_the_general_one() {
         id(3, 9, u32::MAX.into()),
     ];
     let full = Message::new(&settings, id(1, 8, 301), &forked, payload).record;
-    let legacy = framed::Msg::decode(&full).unwrap().encode();
-    let samples = [full, legacy, message(id(3, 0, 1), &[]).record];
+    let plain = framed::Msg::decode(&full).unwrap().encode();
+    let samples = [full, plain, message(id(3, 0, 1), &[]).record];
     let accepts = |settings: &Settings, record: &[u8]| {
         let Some(message) = canonical::decode(settings, record) else {
             return false;
@@ -77,11 +74,6 @@ fn canonical_decoder_accepts_written_records_and_matches_the_general_one() {
             accepts(&settings, &record);
         }
     }
-    let text = Settings {
-        profile: Profile::Text,
-        ..settings
-    };
-    assert!(!accepts(&text, &samples[0]));
 }
 
 #[test]
@@ -177,8 +169,7 @@ proptest! {
             }
             let peer = &mut store.peers[usize::from(1 + choice % 3)];
             match kind {
-                6 => peer.legacy = peer.legacy.xor(Some(1)),
-                7 => peer.confirmed = picked.into(),
+                6 | 7 => peer.confirmed = picked.into(),
                 _ => peer.heads = picked.into(),
             }
             let mut expected = store.clone();

@@ -11,6 +11,14 @@ pub const MIN_WINDOW: usize = 1 << 10;
 /// The maximum size of a piece, in bytes.
 pub const MAX_WINDOW: usize = 4 << 20;
 
+/// How long a round trip took.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Pace {
+    Fast,
+    /// A much longer round trip would time out.
+    Slow,
+}
+
 /// The dialer's state of a connection.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Connection {
@@ -47,11 +55,11 @@ impl Connection {
         self.incarnation.is_some()
     }
 
-    /// Records a round trip, which `is_slow` if a much longer one would time out. Returns whether it carried a piece.
-    pub fn record(&mut self, request: &Packet, reply: &Packet, is_slow: bool) -> bool {
+    /// Records a round trip, and returns whether it carried a piece.
+    pub fn record(&mut self, request: &Packet, reply: &Packet, pace: Pace) -> bool {
         self.incarnation = Some(reply.update.incarnation());
         let carried = request.trailer.piece.len().max(reply.trailer.piece.len());
-        if is_slow {
+        if pace == Pace::Slow {
             self.window = self.min_window.max(self.window / 2);
         } else if carried >= self.window / 2 {
             // A break loses the piece in flight, so a piece has at most a quarter of the bytes that have got through.

@@ -18,7 +18,7 @@ mod packet;
 use std::mem;
 
 use bytes::Bytes;
-pub use connection::{Connection, MAX_WINDOW, MIN_WINDOW};
+pub use connection::{Connection, MAX_WINDOW, MIN_WINDOW, Pace};
 use inbox::Inbox;
 use outbox::Outbox;
 pub use packet::Packet;
@@ -86,12 +86,6 @@ impl Transfers {
     ) -> Result<(Option<Commit>, Option<Packet>), UpdateError> {
         let Packet { update, trailer } = packet;
         let peer = update.peer(replica.settings())?;
-        // An earlier release takes only whole updates.
-        if trailer.window == 0 {
-            let (commit, answer) = replica.receive(update)?;
-            self.follow_commit(replica, commit.as_ref());
-            return Ok((commit, answer.map(|update| Packet::new(update, 0))));
-        }
         let kind = update.kind()?;
         // The channel is taken out, so that the peer's messages are not queued for itself, and an error discards it.
         let mut channel = self.take(peer, update.incarnation());

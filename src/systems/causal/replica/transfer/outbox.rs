@@ -103,7 +103,7 @@ impl Outbox {
         if self.part.is_none() && self.queue.is_empty() {
             return;
         }
-        let missing = replica.store.missing(&replica.settings, peer);
+        let missing = replica.store.missing(peer);
         let may_lack = |id: &MessageId| {
             let precedes = |first: &MessageId| first.origin() == id.origin() && first.seq <= id.seq;
             // `missing` covers only the messages that are delivered here.

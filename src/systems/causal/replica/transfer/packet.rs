@@ -5,7 +5,7 @@ use prost::Message as _;
 
 use crate::replica::{Update, UpdateError, wire};
 
-/// A request or reply on a connection. Earlier releases read it as its update.
+/// A request or reply on a connection.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Packet {
     pub(super) update: Update,
@@ -15,7 +15,7 @@ pub struct Packet {
 /// The protobuf fields that a packet appends to `Update`.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub(super) struct Trailer {
-    /// The maximum size of a piece on this connection, or 0 if the sender or the receiver runs an earlier release.
+    /// The maximum size of a piece on this connection. Only earlier releases omit it.
     #[prost(uint32, tag = "5")]
     pub(super) window: u32,
     /// The digest of the part that the packet's sender is receiving.
@@ -68,14 +68,16 @@ impl Packet {
         bytes.into()
     }
 
-    /// Decodes a packet, or an update of an earlier release.
+    /// Decodes a packet.
     ///
     /// # Errors
-    /// If the bytes are not valid protobuf.
+    /// If the bytes are not valid protobuf, or come from an earlier release.
     pub fn from_bytes(bytes: &Bytes) -> Result<Self, UpdateError> {
-        Ok(Self {
-            update: Update::from_bytes(bytes)?,
-            trailer: wire::decode(bytes)?,
-        })
+        let update = Update::from_bytes(bytes)?;
+        let trailer: Trailer = wire::decode(bytes)?;
+        if trailer.window == 0 {
+            return Err(UpdateError::EarlierRelease);
+        }
+        Ok(Self { update, trailer })
     }
 }
