@@ -62,6 +62,7 @@ const BESIDE: &[&str] = &[
     "index",
     "trace",
     "replay",
+    "migration",
     "strategy",
     "faulty",
     "tests",

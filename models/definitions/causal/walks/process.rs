@@ -503,7 +503,7 @@ impl Process {
             SENDS_MISSING,
             update.is_request() == (kind == Kind::Request)
                 && update.peer(settings) == Err(UpdateError::FromSelf)
-                && update.incarnation() == incarnation,
+                && update.incarnation() == Some(incarnation),
             "the {kind:?} has the wrong kind or sender"
         );
         let messages = ledger.identify(self.log, &mut update.messages().iter())?;

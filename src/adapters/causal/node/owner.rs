@@ -168,7 +168,7 @@ impl OwnerState {
         let is_lost = self.was_empty && commit.is_some_and(|commit| commit.update.has_snapshot());
         self.report_loss(shared, own_before, is_lost);
         self.contacts[peer.index()] = Contact::Heard(Instant::now());
-        if self.incarnations[peer.index()].hear(incarnation) {
+        if incarnation.is_some_and(|number| self.incarnations[peer.index()].hear(number)) {
             let peer = shared.settings.group.name(peer);
             (shared.tell)(Event::Duplicate { peer });
         }

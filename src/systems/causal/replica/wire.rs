@@ -165,9 +165,9 @@ impl Update {
         peer(settings, name)
     }
 
-    /// Returns the incarnation of the peer that sent the update, or 0 if it has no sender.
-    pub fn incarnation(&self) -> u64 {
-        (self.0.sender.as_ref()).map_or(0, |sender| sender.incarnation)
+    /// Returns the incarnation of the peer that sent the update, unless the update is a local one.
+    pub fn incarnation(&self) -> Option<u64> {
+        self.0.sender.as_ref().map(|sender| sender.incarnation)
     }
 
     /// Returns whether the update expects a reply.

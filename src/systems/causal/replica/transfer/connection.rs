@@ -57,7 +57,7 @@ impl Connection {
 
     /// Records a round trip, and returns whether it carried a piece.
     pub fn record(&mut self, request: &Packet, reply: &Packet, pace: Pace) -> bool {
-        self.incarnation = Some(reply.update.incarnation());
+        self.incarnation = reply.update.incarnation();
         let carried = request.trailer.piece.len().max(reply.trailer.piece.len());
         if pace == Pace::Slow {
             self.window = self.min_window.max(self.window / 2);

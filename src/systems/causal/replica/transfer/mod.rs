@@ -86,9 +86,12 @@ impl Transfers {
     ) -> Result<(Option<Commit>, Option<Packet>), UpdateError> {
         let Packet { update, trailer } = packet;
         let peer = update.peer(replica.settings())?;
+        let incarnation = update
+            .incarnation()
+            .ok_or(UpdateError::Inconsistent("sender"))?;
         let kind = update.kind()?;
         // The channel is taken out, so that the peer's messages are not queued for itself, and an error discards it.
-        let mut channel = self.take(peer, update.incarnation());
+        let mut channel = self.take(peer, incarnation);
         let commit = replica.apply(channel.inbox.receive(update, &trailer)?)?;
         self.follow_commit(replica, commit.as_ref());
         if kind == Kind::Request {
