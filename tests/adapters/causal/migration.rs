@@ -191,7 +191,7 @@ fn migrated_members_converge_and_their_traces_agree() {
     }
 }
 
-/// The journal is synced after the logs, so a crash can cut it anywhere.
+/// The logs still have every message since the checkpoint, so even a journal that was cut short loses none.
 #[test]
 fn messages_that_the_journal_lacks_are_delivered_from_the_logs() {
     let whole = saved("format2", "b");

@@ -9,7 +9,7 @@ use super::{joined, node, routine};
 /// Runs a submit, a delivery, and another submit while the request queue is full.
 #[test]
 fn concurrent_operations_and_delivery_terminate() {
-    explore("causal: handing over", 6_300, Some(2), || {
+    explore("causal: handing over", 6_100, Some(2), || {
         let (shell, owner) = node(1);
         let (first, first_ticket) = answer();
         shell.post(Request::Submit(first)).expect("it is open");

@@ -11,7 +11,7 @@ use super::{joined, node, routine};
 
 #[test]
 fn two_callers_each_get_their_own_answer() {
-    reach("causal: two callers", 5_500, Some(2), || {
+    reach("causal: two callers", 5_100, Some(2), || {
         let (shell, owner) = node(1);
         let callers = [(); 2].map(|()| routine(&shell, |shell| shell.ask(Request::Submit)));
         drop(shell);
@@ -26,7 +26,7 @@ fn two_callers_each_get_their_own_answer() {
 /// A caller may continue without waiting for answers, and its requests are served in order.
 #[test]
 fn requests_of_one_caller_stay_in_order() {
-    explore("causal: one caller", 920, Some(3), || {
+    explore("causal: one caller", 800, Some(3), || {
         let (shell, owner) = node(1);
         let caller = routine(&shell, |shell| {
             let tickets = [(); 2].map(|()| {
@@ -48,7 +48,7 @@ fn request_racing_with_close_is_rejected_or_answered() {
     let seen = Arc::clone(&refused);
     reach(
         "causal: a request and the close",
-        5_000,
+        4_500,
         Some(3),
         move || {
             let (shell, owner) = node(1);
@@ -106,7 +106,7 @@ fn owner_failure_unblocks_all_callers() {
 
 #[test]
 fn request_with_a_dropped_ticket_is_still_served() {
-    explore("causal: a dropped ticket", 6_000, None, || {
+    explore("causal: a dropped ticket", 3_800, None, || {
         let (shell, owner) = node(1);
         let caller = routine(&shell, |shell| {
             let (answer, ticket) = super::shell::answer();

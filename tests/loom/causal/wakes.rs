@@ -59,7 +59,7 @@ fn wake_up_before_the_work_deadlocks() {
 /// Runs a caller, a peer's sender and the owner.
 #[test]
 fn all_submitted_messages_are_confirmed() {
-    explore("causal: submit and send", 6_500, Some(2), || {
+    explore("causal: submit and send", 6_100, Some(2), || {
         let (shell, owner) = node(1);
         let caller = routine(&shell, |shell| shell.ask(Request::Submit));
         let sender = routine(&shell, |shell| {
@@ -76,7 +76,7 @@ fn all_submitted_messages_are_confirmed() {
 /// The routine ends regardless of other wake-ups.
 #[test]
 fn close_terminates_a_routine_waiting_for_a_wakeup() {
-    explore("causal: a wake-up and the close", 270, None, || {
+    explore("causal: a wake-up and the close", 800, None, || {
         let (shell, _owner) = node(1);
         let waiting = routine(&shell, |shell| {
             while shell.sender(0).wait() {}

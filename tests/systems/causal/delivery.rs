@@ -325,7 +325,7 @@ fn index_matches_linear_scan_on_all_small_logs() {
             }
         }
     }
-    assert_eq!(runs, 32 * (messages.len() as u64).pow(length));
+    assert_eq!(runs, 16 * (messages.len() as u64).pow(length));
 }
 
 #[derive(Clone, Debug)]

@@ -60,14 +60,15 @@ pub(in crate::process) fn read(
     files.check_send_log(&send_log, &state, &sent)?;
 
     let records = 1 + (sent.len() + received.len()) as u64;
-    for (record, message) in sent {
-        // A submit wrote its message to the log first, so a crash may have kept it out of the journal.
-        if message.seq() > state.clock.get(settings.me) {
-            state.deliver(&message);
-        }
-        state.sent.push(record);
-    }
     state.received = received.into_iter().map(|(record, _)| record).collect();
+    for (record, message) in sent {
+        if message.seq() <= state.clock.get(settings.me) {
+            state.sent.push(record);
+        } else {
+            // A submit wrote its message to the log first, so a crash may have kept it out of the journal.
+            state.received.push(record);
+        }
+    }
     let store = state.into_store(settings).map_err(|error| {
         let expected = "a state that can be migrated";
         files

@@ -26,7 +26,7 @@ pub(crate) struct EarlierState {
     sets: SortedMap<Name, Set<MessageId>>,
     /// The node's latest messages, in order.
     pub(crate) sent: Vec<Bytes>,
-    /// The received messages that are not yet delivered, and the annotations.
+    /// The messages that are not yet delivered, and the annotations.
     pub(crate) received: Vec<Bytes>,
 }
 
