@@ -17,7 +17,7 @@ use super::network::Network;
 
 const HEARTBEAT_MS: u64 = 5_000;
 
-/// How the `causal` replicas of [`simulate_nodes`](super::simulate_nodes) differ from nodes.
+/// How the `causal` replicas of [`simulate`](super::simulate) differ from nodes.
 pub const CAUSAL_RESTRICTION: &str =
     "heartbeats: to one peer about every 5 s; nodes send to every peer twice a second";
 

@@ -114,10 +114,6 @@ impl<T> Published<T> {
 #[derive(Debug)]
 pub struct Loaded<T>(arc_swap::Guard<Arc<T>>);
 
-/// Earlier name of [`Loaded`].
-#[deprecated(note = "use `Loaded`")]
-pub type Held<T> = Loaded<T>;
-
 impl<T> Deref for Loaded<T> {
     type Target = T;
 
