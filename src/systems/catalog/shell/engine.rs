@@ -56,7 +56,7 @@ impl SharedEngine {
         Self::with_defects(settings, options, Strategies::CORRECT)
     }
 
-    /// The loom tests, which compile this file into their own crate, pass a defective way of counting.
+    /// The tests of interleavings, which compile this file into their own crate, pass a defective way of counting.
     pub(crate) fn with_defects(
         settings: Settings,
         options: EngineOptions,

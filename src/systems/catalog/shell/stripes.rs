@@ -31,7 +31,7 @@ impl Strategies {
 
 /// How a thread increments an access counter that it shares with other threads.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[allow(dead_code, reason = "only the loom tests choose the bug")]
+#[allow(dead_code, reason = "only the tests of interleavings choose the bug")]
 pub(crate) enum Counting {
     /// The count is incremented atomically.
     Add,
@@ -41,7 +41,7 @@ pub(crate) enum Counting {
 
 /// How a route's per-thread counters are summed while other threads change them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[allow(dead_code, reason = "only the loom tests choose the bug")]
+#[allow(dead_code, reason = "only the tests of interleavings choose the bug")]
 pub(crate) enum Collect {
     /// The sum is repeated until no concurrent reset of the load has overlapped it.
     Double,
