@@ -115,9 +115,6 @@ impl Rerun {
                 if let Some(doubt) = found.doubt(registry, &reproduction) {
                     console.warning(format_args!("{file}: {doubt}"));
                 }
-                if let Some(caveat) = found.subject.as_ref().and_then(|it| it.caveat()) {
-                    console.note(format_args!("{file}: {caveat}"));
-                }
                 let property = &found.saved.counterexample.property;
                 match rechecks.remove(&index) {
                     Some(Recheck::Violated) => reproduction = Reproduction::OtherPath,
@@ -133,9 +130,11 @@ impl Rerun {
                     Some(Recheck::Fixed) | None => {}
                 }
             }
+            let subject = found.as_ref().ok().and_then(|it| it.subject.as_ref());
+            let caveat = subject.and_then(|it| it.caveat());
             match self.format {
                 Format::Json => {
-                    console.print_line(&reproduction.document(&file))?;
+                    console.print_line(&reproduction.document(&file, caveat))?;
                     if let Some(message) = reproduction.message() {
                         console.note(format_args!("{file}: {message}"));
                     }
@@ -147,6 +146,9 @@ impl Rerun {
                     console.print(
                         Abbreviations::of(steps, None).apply(&self.verdict(&file, &reproduction)),
                     )?;
+                    if let Some(caveat) = caveat {
+                        console.print(format!("  {caveat}\n"))?;
+                    }
                     // Steps that no longer violate the property would read like a failure.
                     let is_fixed = reproduction.verdict() == RerunVerdict::NotReproduced;
                     let is_outdated = is_fixed || reproduction == Reproduction::OtherPath;

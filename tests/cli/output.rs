@@ -163,14 +163,13 @@ fn every_verdict_on_upstreams_design_says_so() {
         "list counter/reads",
         "simulate counter/reads --walks 1",
         "validate counter/replicated -",
+        &format!("rerun {}", out.display()),
     ] {
         for format in ["human", "json"] {
             let ran = run(&format!("{arguments} --format {format}"));
             assert!(ran.output.contains(CAVEAT), "{ran:?}");
         }
     }
-    let rerun = run(&format!("rerun {}", out.display()));
-    assert!(rerun.errors.contains(CAVEAT), "{rerun:?}");
     let html = page.display();
     run(&format!("report counter/reads@torn_read --html {html}"));
     assert!(std::fs::read_to_string(&page).unwrap().contains(CAVEAT));

@@ -94,6 +94,7 @@ impl Rerun {
         Document {
             schema: "concord.rerun/1",
             file,
+            caveat: None,
             verdict: self.verdict,
             step: self.step,
             result: None,
@@ -202,10 +203,11 @@ impl Reproduction {
     }
 
     /// Returns the `concord.rerun/1` document for a file.
-    pub fn document<'a>(&self, file: &'a str) -> impl Serialize + use<'a> {
+    pub fn document<'a>(&self, file: &'a str, caveat: Option<&'a str>) -> impl Serialize + use<'a> {
         Document {
             schema: "concord.rerun/1",
             file,
+            caveat,
             verdict: self.verdict(),
             step: self.step(),
             result: Some(match self {
@@ -254,6 +256,8 @@ impl From<Rerun> for Reproduction {
 struct Document<'a> {
     schema: &'static str,
     file: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    caveat: Option<&'a str>,
     verdict: RerunVerdict,
     step: Option<usize>,
     #[serde(skip_serializing_if = "Option::is_none")]

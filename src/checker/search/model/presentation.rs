@@ -77,7 +77,9 @@ impl Description<'_> {
             Some(_) if value.is_number() && !self.schema().is_strict => position(),
             Some(model) => model.decode(value).map(RecordedAction::Value),
         };
-        decoded.map_err(|error| format!("{value} is not an action of the model: {error}"))
+        decoded.map_err(|error| {
+            format!("{value} is not an action of the model, which may have changed: {error}")
+        })
     }
 
     /// Returns the digest that identifies a state in saved files.
