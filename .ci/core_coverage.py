@@ -21,7 +21,7 @@ ROOT = Path(__file__).resolve().parent.parent
 SYSTEMS = ["broadcast", "catalog", "causal", "counter", "pullsync"]
 # The files and folders of a system that are not part of its current core.
 EXCLUDED = {
-    *("reference", "replay", "migration", "compat", "trace", "tests"),
+    *("reference", "replay", "migration", "trace", "tests"),
     *("defect", "faulty", "strategy"),
     # Loom checks the shells and their helpers.
     *("shell", "index"),

@@ -3,7 +3,7 @@
 //!
 //! Guarantee: no thread waits forever for another (`progress` in spec 8). Requests posted before the close are
 //! answered, waiters are notified when the owner exits, and no wake-up is lost. Assumption: the owner keeps taking
-//! requests until it sees the close, and waits for no other thread. See spec 6.7 and 10. The loom tests compile these files directly.
+//! requests until it sees the close, and waits for no other thread. See spec 6.7 and 10. The tests of interleavings compile these files directly.
 //!
 //! Only the [`Owner`] thread accesses the core, so the core needs no lock. All other threads use the [`Shell`]:
 //!
