@@ -49,7 +49,8 @@ proptest! {
 /// Returns whether some random run on a chain of nodes fails with these strategies.
 fn is_found_out(how: Strategies) -> bool {
     let mut runner = TestRunner::deterministic();
-    (0..2000).any(|seed| {
+    // A regressing cursor, the rarest of these bugs, shows in about one run of 700.
+    (0..20_000).any(|seed| {
         let acts = acts().new_tree(&mut runner).expect("acts can be drawn");
         run(&CHAIN, how, &acts.current(), seed).is_err()
     })

@@ -33,7 +33,7 @@ const SUITE: Suite = Suite {
     codes: CODES,
     answers: &["no_line", "no_base64"],
     folder: "tests/systems/causal/corpus",
-    rounds: (1_000, 33_000),
+    rounds: (1_100, 36_000),
 };
 
 #[test]

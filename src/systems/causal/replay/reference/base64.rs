@@ -17,7 +17,7 @@ pub fn encoded_len(raw: usize) -> usize {
 /// CR and LF are ignored anywhere. Padding is mandatory and must end the text. Unused trailing bits may be set.
 ///
 /// ```
-/// use concord_causal::base64::decode;
+/// use concord_causal::replay::base64::decode;
 /// assert_eq!(decode("aG\r\nk=").as_deref(), Some(&b"hi"[..]));
 /// assert_eq!(decode("TR=\n=").as_deref(), Some(&b"M"[..]));
 /// assert_eq!(decode("TQ"), None);
