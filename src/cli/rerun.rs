@@ -111,6 +111,7 @@ impl Rerun {
         ) in replays.into_iter().enumerate()
         {
             let file = files[index].to_string_lossy();
+            let mut inconclusive = None;
             if let Ok(found) = &found {
                 if let Some(doubt) = found.doubt(registry, &reproduction) {
                     console.warning(format_args!("{file}: {doubt}"));
@@ -126,6 +127,7 @@ impl Rerun {
                         console.note(format_args!(
                             "{file}: the search for other steps was inconclusive: {why}"
                         ));
+                        inconclusive = Some(why);
                     }
                     Some(Recheck::Fixed) | None => {}
                 }
@@ -134,7 +136,7 @@ impl Rerun {
             let caveat = subject.and_then(|it| it.caveat());
             match self.format {
                 Format::Json => {
-                    console.print_line(&reproduction.document(&file, caveat))?;
+                    console.print_line(&reproduction.document(&file, caveat, inconclusive))?;
                     if let Some(message) = reproduction.message() {
                         console.note(format_args!("{file}: {message}"));
                     }

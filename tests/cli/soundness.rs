@@ -198,12 +198,10 @@ fn rerun_is_inconclusive_if_its_search_reaches_the_timeout() {
     command(&models(4), &format!("check --out {folder}"), 1, "");
     let rerun = format!("rerun {folder} --expect holds");
     command(&models(100), &rerun, 0, "no longer violated");
-    command(
-        &models(100),
-        &format!("{rerun} --timeout 0.000000001"),
-        3,
-        "was inconclusive",
-    );
+    let cut = format!("{rerun} --timeout 0.000000001");
+    command(&models(100), &cut, 3, "was inconclusive");
+    let document = command(&models(100), &format!("{cut} --format json"), 3, "").document();
+    assert!(document["inconclusive"].is_string(), "{document}");
 }
 
 #[test]

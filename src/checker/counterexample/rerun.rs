@@ -95,6 +95,7 @@ impl Rerun {
             schema: "concord.rerun/1",
             file,
             caveat: None,
+            inconclusive: None,
             verdict: self.verdict,
             step: self.step,
             result: None,
@@ -202,12 +203,18 @@ impl Reproduction {
         }
     }
 
-    /// Returns the `concord.rerun/1` document for a file.
-    pub fn document<'a>(&self, file: &'a str, caveat: Option<&'a str>) -> impl Serialize + use<'a> {
+    /// Returns the `concord.rerun/1` document for a file. `inconclusive` is the reason why a fix is not confirmed.
+    pub fn document<'a>(
+        &self,
+        file: &'a str,
+        caveat: Option<&'a str>,
+        inconclusive: Option<String>,
+    ) -> impl Serialize + use<'a> {
         Document {
             schema: "concord.rerun/1",
             file,
             caveat,
+            inconclusive,
             verdict: self.verdict(),
             step: self.step(),
             result: Some(match self {
@@ -258,6 +265,8 @@ struct Document<'a> {
     file: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     caveat: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    inconclusive: Option<String>,
     verdict: RerunVerdict,
     step: Option<usize>,
     #[serde(skip_serializing_if = "Option::is_none")]
