@@ -175,10 +175,6 @@ impl Table for Storage {
 /// Returns a store key without its node and generation. It must agree with the core's `prefix_of`, which takes text:
 /// validating each key of a fold as UTF-8 would cost more than this search.
 fn counter_prefix(key: &[u8]) -> &[u8] {
-    let mut slashes = key
-        .iter()
-        .enumerate()
-        .rev()
-        .filter(|(_, byte)| **byte == b'/');
-    slashes.nth(1).map_or(key, |(slash, _)| &key[..=slash])
+    let mut slashes = memchr::memrchr_iter(b'/', key);
+    slashes.nth(1).map_or(key, |slash| &key[..=slash])
 }

@@ -17,8 +17,11 @@ pub(crate) const FORMAT: &str = "format";
 pub(super) const CLUSTER: &str = "cluster";
 
 /// The suffix of the format name for a file with [runs](super::runs). It makes older releases, which would overlook the
-/// runs, reject the file.
-const WITH_RUNS: &str = ", with runs";
+/// runs or misread their compressed chunks, reject the file.
+const WITH_RUNS: &str = ", with compressed runs";
+
+/// The suffix that the storage formats up to 6 gave a file with runs.
+const WITH_PLAIN_RUNS: &str = ", with runs";
 
 /// The suffix of the format name for a file whose entries may have no blocks. It makes older releases, which would
 /// never replicate these entries, reject the file.
@@ -148,6 +151,7 @@ pub(crate) fn is_format(found: &str, expected: &str) -> bool {
     suffixes.is_some_and(|suffixes| {
         suffixes
             .replacen(WITH_RUNS, "", 1)
+            .replacen(WITH_PLAIN_RUNS, "", 1)
             .replacen(PRUNED, "", 1)
             .replacen(WITH_LOG, "", 1)
             .is_empty()

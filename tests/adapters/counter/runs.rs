@@ -174,7 +174,7 @@ fn write_volume_of_a_fold_is_independent_of_stored_keys() {
     );
 }
 
-/// A release without runs would silently miss the counts stored in them.
+/// An earlier release would silently miss the counts in runs, or take their compressed chunks for damage.
 #[test]
 fn format_string_marks_files_with_runs() {
     let folder = tempfile::tempdir().expect("a folder");
@@ -188,6 +188,6 @@ fn format_string_marks_files_with_runs() {
     };
     let formats = [31, 32, 32].map(|keys| format_after(keys).expect("it is intact"));
     let plain = "concord/1 replicated store, text/sha-256, pruned";
-    let with_runs = &format!("{plain}, with runs");
+    let with_runs = &format!("{plain}, with compressed runs");
     assert_eq!(formats, [plain, with_runs, with_runs]);
 }

@@ -2,58 +2,37 @@
 //!
 //! A chunk's key is its run number and its last record key, so a record can only be in the first chunk at or after its
 //! key. Inside, keys and values alternate, each with a four-byte length prefix. Numbers are big-endian.
+//!
+//! A chunk is stored in LZ4's block format if that makes it smaller. A counter's entries repeat their writers' names,
+//! so they shrink to a fraction, and so does the work of every merge of runs.
 
-use std::ops::{Deref, Range};
-
-use redb::AccessGuard;
+use std::ops::Range;
 
 use super::{Filters, ReadableRuns, RunTable};
 use crate::database::salvage::Gap;
 
-/// The part of a redb page that its one chunk and that chunk's key cannot use.
-const PAGE_OVERHEAD: usize = 32;
+/// The capacity of a chunk with its key. Even a chunk that does not shrink then fits into a redb page of 16 KiB.
+const ROOM: usize = (16 << 10) - 32;
+
+/// The first byte of a compressed chunk, which is followed by its plain size. No length prefix begins with it, because
+/// a value in redb has at most 3 GiB.
+const COMPRESSED: u8 = 0xff;
+
+/// The factor by which LZ4 can shrink its input at most.
+const MAX_RATIO: usize = 255;
 
 /// The size of a length prefix, in bytes.
 const LENGTH: usize = 4;
 
-/// The bytes of a chunk. A stored one stays in redb's cache, since a lookup reads only a small part of it.
-pub(super) enum Chunk<'a> {
-    Stored(AccessGuard<'a, &'static [u8]>),
-    Owned(Vec<u8>),
-}
-
-impl Deref for Chunk<'_> {
-    type Target = [u8];
-
-    fn deref(&self) -> &[u8] {
-        match self {
-            Self::Stored(guard) => guard.value(),
-            Self::Owned(bytes) => bytes,
-        }
-    }
-}
-
 /// A builder that packs sorted records into chunks.
+#[derive(Default)]
 pub(super) struct Chunks {
-    /// The capacity of a chunk with its key.
-    room: usize,
     /// The encoded chunks, each with the byte range of its last key.
     chunks: Vec<(Vec<u8>, Range<usize>)>,
     bytes: usize,
 }
 
 impl Chunks {
-    /// Creates a builder whose chunks each fill a page of redb. A table with filters is one for lookups, each of which
-    /// reads a whole chunk. Otherwise larger pages are cheaper.
-    pub(super) fn new(filters: Option<&Filters>) -> Self {
-        let page = if filters.is_some() { 4 << 10 } else { 16 << 10 };
-        Self {
-            room: page - PAGE_OVERHEAD,
-            chunks: Vec::new(),
-            bytes: 0,
-        }
-    }
-
     pub(super) fn bytes(&self) -> usize {
         self.bytes
     }
@@ -61,13 +40,13 @@ impl Chunks {
     /// Returns whether this record fits into the current chunk.
     pub(super) fn has_room(&self, key: &[u8], value: &[u8]) -> bool {
         let last = self.chunks.last();
-        last.is_some_and(|(chunk, _)| chunk.len() + size(key, value) + key.len() <= self.room)
+        last.is_some_and(|(chunk, _)| chunk.len() + size(key, value) + key.len() <= ROOM)
     }
 
     /// Appends a record, whose key must be greater than all previous keys.
     pub(super) fn push(&mut self, key: &[u8], value: &[u8]) {
         if !self.has_room(key, value) {
-            self.chunks.push((Vec::with_capacity(self.room), 0..0));
+            self.chunks.push((Vec::with_capacity(ROOM), 0..0));
         }
         if let Some((chunk, last)) = self.chunks.last_mut() {
             *last = put(key, chunk);
@@ -85,10 +64,37 @@ impl Chunks {
     ) -> Result<(), redb::Error> {
         for (chunk, last) in &self.chunks {
             filters.inspect(|filters| filters.add(run, chunk));
-            table.insert(&*name(run, &chunk[last.clone()]), chunk.as_slice())?;
+            table.insert(
+                &*name(run, &chunk[last.clone()]),
+                compress(chunk).as_deref().unwrap_or(chunk),
+            )?;
         }
         Ok(())
     }
+}
+
+/// Returns the compressed form of a chunk, if that is smaller.
+fn compress(chunk: &[u8]) -> Option<Vec<u8>> {
+    let size = u32::try_from(chunk.len()).ok()?.to_be_bytes();
+    let compressed = [&[COMPRESSED], &size[..], &lz4_flex::block::compress(chunk)].concat();
+    (compressed.len() < chunk.len()).then_some(compressed)
+}
+
+/// Returns the records of a stored chunk.
+pub(super) fn decompress(stored: &[u8]) -> Result<Vec<u8>, redb::Error> {
+    let [COMPRESSED, rest @ ..] = stored else {
+        return Ok(stored.to_vec());
+    };
+    let chunk = rest.split_first_chunk().and_then(|(size, block)| {
+        let size = u32::from_be_bytes(*size) as usize;
+        // A false size must not allocate gigabytes.
+        if size / MAX_RATIO > block.len() {
+            return None;
+        }
+        let chunk = lz4_flex::block::decompress(block, size).ok()?;
+        (chunk.len() == size).then_some(chunk)
+    });
+    chunk.ok_or_else(|| redb::Error::Corrupted("a chunk of a run cannot be decompressed".into()))
 }
 
 /// Returns a chunk that holds one record.
@@ -100,12 +106,11 @@ pub(super) fn of_record(key: &[u8], value: &[u8]) -> Vec<u8> {
 }
 
 /// Returns the number of records in a row of a run table. The manifest's row has an empty key, and no records.
-pub(crate) fn chunk_len(key: &[u8], chunk: &[u8]) -> u64 {
+pub(crate) fn chunk_len(key: &[u8], stored: &[u8]) -> u64 {
     if key.is_empty() {
-        0
-    } else {
-        records(chunk).count() as u64
+        return 0;
     }
+    decompress(stored).map_or(0, |chunk| records(&chunk).count() as u64)
 }
 
 /// Returns the positions of a chunk's records, up to the first that is malformed.
@@ -119,9 +124,9 @@ pub(super) fn of_run<'t, T: ReadableRuns>(
     table: &'t T,
     run: u64,
     first: &[u8],
-) -> Result<impl Iterator<Item = Result<Chunk<'t>, redb::Error>> + use<'t, T>, redb::Error> {
+) -> Result<impl Iterator<Item = Result<Vec<u8>, redb::Error>> + use<'t, T>, redb::Error> {
     let chunks = table.range(&*name(run, first)..&*end(run))?;
-    Ok(chunks.map(|chunk| Ok(Chunk::Stored(chunk?.1))))
+    Ok(chunks.map(|chunk| decompress(chunk?.1.value())))
 }
 
 /// Looks up a key in a run.
@@ -226,6 +231,45 @@ fn part(chunk: &[u8], start: usize) -> Option<Range<usize>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn repetitive() -> Vec<u8> {
+        let records = [b"a", b"b"].map(|key| of_record(key, &[7; 40]));
+        records.concat()
+    }
+
+    /// Stores must open in later releases.
+    #[test]
+    fn plain_and_compressed_chunks_are_read() -> Result<(), redb::Error> {
+        // LZ4's sequences are ten literals and a match, five and a match, and five last literals.
+        let compressed = [
+            &b"\xff\0\0\0\x62"[..],
+            b"\xaf\0\0\0\x01a\0\0\0\x28\x07\x01\0\x14",
+            b"\x5f\0\0\0\x01b\x31\0\x14",
+            b"\x50\x07\x07\x07\x07\x07",
+        ];
+        for stored in [repetitive(), compressed.concat()] {
+            assert_eq!(decompress(&stored)?, repetitive());
+            assert_eq!(chunk_len(b"name", &stored), 2);
+        }
+        Ok(())
+    }
+
+    #[test]
+    fn chunk_is_compressed_only_if_it_shrinks() {
+        assert!(compress(&repetitive()).is_some());
+        assert_eq!(compress(&of_record(b"a", b"one")), None);
+    }
+
+    #[test]
+    fn fuzz_compressed_chunks() {
+        crate::fuzzer(compress(&repetitive())).run(|stored| {
+            let Ok(chunk) = decompress(stored) else {
+                return false;
+            };
+            assert!(chunk.len() <= MAX_RATIO * stored.len());
+            true
+        });
+    }
 
     #[test]
     fn fuzz_chunks() {

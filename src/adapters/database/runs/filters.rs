@@ -57,13 +57,16 @@ impl Filters {
 
     /// Adds the keys of a chunk to the filter of its run, if that has one.
     pub(super) fn add(&self, run: u64, chunk: &[u8]) {
+        let hashes = chunk::records(chunk).map(|record| {
+            let key = &chunk[record.key];
+            let group = (self.group)(key);
+            let is_own = key[group.len()..] == self.own_suffix;
+            xxh3_64(if is_own { key } else { group })
+        });
+        // In a loop of their own, the cache misses of the insertions overlap.
+        let hashes = Vec::from_iter(hashes);
         if let Some(filter) = locked(&self.by_run).get_mut(&run) {
-            for record in chunk::records(chunk) {
-                let key = &chunk[record.key];
-                let group = (self.group)(key);
-                let is_own = key[group.len()..] == self.own_suffix;
-                filter.insert(xxh3_64(if is_own { key } else { group }));
-            }
+            hashes.into_iter().for_each(|hash| filter.insert(hash));
         }
     }
 

@@ -21,8 +21,8 @@ use redb::{
 };
 
 use super::schema::{Table, note_runs, renew};
+use chunk::Chunks;
 pub(super) use chunk::chunk_len;
-use chunk::{Chunk, Chunks};
 pub(crate) use filters::Filters;
 use manifest::{Manifest, Merge};
 use name::ChunkName;
@@ -114,7 +114,7 @@ impl<V: Value + 'static> Tiered<V> {
             return Ok(());
         }
         let may_outrank = !self.is_constant && tree.first()?.is_some();
-        let mut chunks = Chunks::new(filters);
+        let mut chunks = Chunks::default();
         for (key, value) in first.into_iter().chain(records) {
             if may_outrank {
                 tree.remove(key.as_ref())?;
@@ -179,7 +179,7 @@ fn advance(
     for run in &merge.inputs {
         inputs.add(chunk::of_run(table, *run, &first)?, &first)?;
     }
-    let mut merged = Chunks::new(filters);
+    let mut merged = Chunks::default();
     while let Some((key, value)) = inputs.record()
         && (merged.bytes() < share || merged.has_room(key, value))
     {
@@ -230,10 +230,7 @@ impl<V: Value + 'static> Reader<V> {
         let records = self.tree.range(first..)?.map(|record| {
             let (key, value) = record?;
             let value = value.value();
-            Ok(Chunk::Owned(chunk::of_record(
-                key.value(),
-                V::as_bytes(&value).as_ref(),
-            )))
+            Ok(chunk::of_record(key.value(), V::as_bytes(&value).as_ref()))
         });
         scan.add(records, first)?;
         if let Some((manifest, table)) = &self.runs {

@@ -32,14 +32,15 @@ impl<V: Value + 'static> Tiered<V> {
             self.write(to, std::mem::take(&mut slice))
         };
         let mut manifest = None;
-        let chunk_gaps = from.visit(self.runs.name(), &mut |name, chunk| {
+        let chunk_gaps = from.visit(self.runs.name(), &mut |name, stored| {
             if name == manifest::KEY {
-                manifest = Manifest::decode(chunk);
+                manifest = Manifest::decode(stored);
                 return Ok(());
             }
+            let chunk = chunk::decompress(stored)?;
             let mut start = 0;
             while start < chunk.len() {
-                let RecordSpan { key, value } = RecordSpan::at(chunk, start)?;
+                let RecordSpan { key, value } = RecordSpan::at(&chunk, start)?;
                 start = value.end;
                 copy(&chunk[key], &chunk[value])?;
             }

@@ -1,6 +1,6 @@
 //! Merges the records of several runs into one sorted sequence.
 
-use super::chunk::{Chunk, RecordSpan};
+use super::chunk::RecordSpan;
 
 /// A cursor over records in key order. For duplicate keys, the source that was added first wins.
 #[derive(Default)]
@@ -11,16 +11,16 @@ pub(crate) struct Scan<'a> {
 
 struct Cursor<'a> {
     rank: usize,
-    chunk: Chunk<'a>,
+    chunk: Vec<u8>,
     place: RecordSpan,
-    rest: Box<dyn Iterator<Item = Result<Chunk<'a>, redb::Error>> + 'a>,
+    rest: Box<dyn Iterator<Item = Result<Vec<u8>, redb::Error>> + 'a>,
 }
 
 impl<'a> Scan<'a> {
     /// Adds the records of `chunks` at or after key `first` to the scan. Call it before the first `advance`.
     pub(super) fn add(
         &mut self,
-        mut chunks: impl Iterator<Item = Result<Chunk<'a>, redb::Error>> + 'a,
+        mut chunks: impl Iterator<Item = Result<Vec<u8>, redb::Error>> + 'a,
         first: &[u8],
     ) -> Result<(), redb::Error> {
         if let Some(chunk) = chunks.next().transpose()? {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use proptest::prelude::*;
 use redb::backends::InMemoryBackend;
 use redb::{Database, ReadableDatabase, ReadableTableMetadata};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::*;
 use crate::database::salvage::{Gap, Salvage};
@@ -41,7 +42,11 @@ fn scanned(table: &Reader<&'static [u8]>, first: &[u8]) -> Result<Vec<Record>, r
 fn scattered(write: usize, keys: usize) -> Vec<Record> {
     let record = |at: usize| {
         let key = (at * 7_919 % keys).to_be_bytes();
-        (key.to_vec(), write.to_be_bytes().repeat(25))
+        // Half of a value is noise, so that the compressed chunks still spread over many pages.
+        let noise =
+            (0..12).flat_map(|word| xxh3_64_with_seed(&at.to_be_bytes(), word).to_be_bytes());
+        let value = write.to_be_bytes().repeat(13).into_iter().chain(noise);
+        (key.to_vec(), value.collect())
     };
     (write * MANY..(write + 1) * MANY).map(record).collect()
 }
@@ -182,10 +187,11 @@ fn renewed_table_is_empty() {
 #[test]
 fn corrupt_manifest_or_chunk_is_an_error() {
     let manifest_without_inputs = [0, 1, 1].map(u64::to_be_bytes).concat();
-    let cases: [(&[u8], &[u8]); 4] = [
+    let cases: [(&[u8], &[u8]); 5] = [
         (b"", b"short"),
         (b"", &manifest_without_inputs),
         (&[0; 8], b""),
+        (&[0; 8], b"\x7f\xff\xff\xffkey"),
         (&[0; 8], b"\xff\xff\xff\xffkey"),
     ];
     for (key, value) in cases {
