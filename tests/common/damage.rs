@@ -6,6 +6,7 @@ use std::io::{Seek as _, SeekFrom, Write as _};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
+use rand::distr::Alphanumeric;
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
@@ -166,4 +167,12 @@ fn overwrite(kind: Kind, file: &Path, start: usize, replacement: &[u8]) -> Damag
         file: file.to_owned(),
         bytes: start..start + replacement.len(),
     }
+}
+
+/// Returns random letters and digits. Compression leaves them as they are, so a test can find them in a store's file.
+pub fn incompressible(seed: usize, length: usize) -> String {
+    let mut random = ChaCha8Rng::seed_from_u64(seed as u64);
+    (0..length)
+        .map(|_| char::from(random.sample(Alphanumeric)))
+        .collect()
 }

@@ -8,6 +8,7 @@ use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
 use std::sync::mpsc::{Receiver, channel};
 
+use common::damage::incompressible;
 use common::served::until;
 use concord_adapters::counter::{
     CallError, Config, Event, Node, NodeError, Options, PostError, RequestError,
@@ -25,7 +26,7 @@ use super::node::{config, start};
 const KEYS: usize = 400;
 
 fn key(number: usize) -> String {
-    format!("/key{number:03}{}", "-".repeat(200))
+    format!("/key{number:03}{}", incompressible(number, 200))
 }
 
 fn options(on_damage: OnDamage) -> Options {
@@ -55,6 +56,8 @@ fn start_with(
 
 /// Flips a bit in every copy of `text` in a file.
 fn damage(file: &Path, text: &str) {
+    // Both ends of a long key resemble those of its neighbors, so only its middle is stored literally.
+    let text = text.get(100..112).unwrap_or(text);
     let mut bytes = fs::read(file).unwrap();
     let windows = bytes.windows(text.len()).enumerate();
     let found = windows.filter(|(_, window)| *window == text.as_bytes());

@@ -11,6 +11,7 @@ use std::process::Command;
 use std::thread;
 use std::time::Duration;
 
+use common::damage::incompressible;
 use common::resp::{Client, encode};
 use common::served::{Node, scrape, until};
 use concord::adapters::{Durability, Offline, SharedCounter};
@@ -505,7 +506,7 @@ fn transaction_that_needs_a_lost_key_changes_no_intact_key() {
     let folder = TempDir::new().unwrap();
     let served = Served::start(&folder, &[]);
     // Long keys spread over many chunks, so that the damage leaves some intact.
-    let key = |number: usize| format!("key{number:03}{}", "x".repeat(1000));
+    let key = |number: usize| format!("key{number:03}{}", incompressible(number, 1000));
     let counts = Vec::from_iter((0..200).map(|number| format!("INCR {}", key(number))));
     exec(
         &mut served.client(),
@@ -514,8 +515,9 @@ fn transaction_that_needs_a_lost_key_changes_no_intact_key() {
     served.node.signal("-TERM");
     let path = folder.path().join("a");
     let mut bytes = fs::read(&path).unwrap();
+    let middle = &key(100).into_bytes()[500..512];
     for offset in 0..bytes.len() {
-        if bytes[offset] == b'1' && bytes[offset..].starts_with(b"100xxx") {
+        if bytes[offset] == middle[0] && bytes[offset..].starts_with(middle) {
             bytes[offset] = b'?';
         }
     }
