@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use concord_systems::causal::process::Directory;
-use concord_systems::causal::process::layout::{self, CHECKPOINT};
+use concord_systems::causal::process::layout::{self, CHECKPOINT, JOURNAL_NEW};
 use concord_systems::causal::{Clock, Name};
 
 use super::expected::{Change, Expected};
@@ -64,6 +64,8 @@ pub(super) struct Disk {
     displaced: Vec<(Name, Option<File>)>,
     /// Whether a sync of the names failed, after which no sync writes them until they change again.
     are_names_forgotten: bool,
+    /// Copies from before those syncs of the running operation at which a power loss could have reordered the names.
+    before_syncs: Vec<Disk>,
     /// The generation of the journal that was created last.
     generation: u64,
     /// The checkpoint that the current one has replaced.
@@ -148,12 +150,21 @@ impl Disk {
     }
 
     /// Returns whether a power loss can undo the names of the state's files in another order than they changed.
-    pub(super) fn may_reorder_names(&self) -> bool {
+    fn may_reorder_names(&self) -> bool {
         let names = self.files.iter().map(|(name, _)| name);
         names
             .filter(|name| layout::is_data(name) && self.is_displaced(name))
             .count()
             > 1
+    }
+
+    /// Takes the states of the last operation, including its final one, in which a power loss could reorder the names.
+    pub(super) fn take_reorderable_states(&mut self) -> Vec<Self> {
+        let mut states = mem::take(&mut self.before_syncs);
+        if self.may_reorder_names() {
+            states.push(self.copy());
+        }
+        states
     }
 
     pub(super) fn is_durable(&self) -> bool {
@@ -301,6 +312,7 @@ impl Disk {
     pub(super) fn copy(&self) -> Self {
         Self {
             fault: None,
+            before_syncs: Vec::new(),
             ..self.clone()
         }
     }
@@ -397,7 +409,8 @@ impl Directory for Disk {
         file.bytes = Bytes::copy_from_slice(content);
         file.is_forgotten = false;
         file.is_new = true;
-        let mut journal = generation.map(|_| Journal::labeled(file.bytes.clone()));
+        let is_journal = generation.is_some() || name == JOURNAL_NEW;
+        let mut journal = is_journal.then(|| Journal::labeled(file.bytes.clone()));
         if result.is_err() {
             file.bytes.truncate(content.len() / 2);
             journal
@@ -449,6 +462,7 @@ impl Directory for Disk {
         self.operate()?;
         let file = self.rebind(from, None).ok_or(ErrorKind::NotFound)?;
         let replaced = self.rebind(to, Some(file));
+        self.generation = layout::generation_of(to).unwrap_or(self.generation);
         if to == CHECKPOINT {
             self.previous_checkpoint = replaced;
         }
@@ -462,6 +476,9 @@ impl Directory for Disk {
     }
 
     fn sync_names(&mut self) -> io::Result<()> {
+        if self.may_reorder_names() {
+            self.before_syncs.push(self.copy());
+        }
         let result = self.operate();
         self.are_names_forgotten |= result.is_err();
         if !self.are_names_forgotten {

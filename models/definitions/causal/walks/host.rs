@@ -105,7 +105,7 @@ impl Host {
         let has_grown = known != disk.confirmed;
         disk.confirmed = known;
         if has_grown && disk.has_unsynced_data() {
-            check_power_loss(ledger, &process.driver, u8::MAX)?;
+            check_power_loss(ledger, self.disk(), &self.settings, u8::MAX)?;
         }
         Ok(())
     }

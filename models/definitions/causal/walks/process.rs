@@ -171,13 +171,13 @@ impl Process {
         self.check_failure(result.as_ref().err())?;
         let disk = self.driver.directory_mut();
         let has_written = disk.describe_files(&self.expected, floor.as_ref());
-        if self.has_failed {
-            // A random power loss would rarely follow the one failure at which the order matters.
-            if disk.may_reorder_names() {
-                for mask in POWER_LOSSES {
-                    check_power_loss(ledger, &self.driver, mask)?;
-                }
+        // A random power loss would rarely strike at the one operation at which the order matters.
+        for disk in disk.take_reorderable_states() {
+            for mask in POWER_LOSSES {
+                check_power_loss(ledger, &disk, self.replica().settings(), mask)?;
             }
+        }
+        if self.has_failed {
             return Ok(());
         }
         let actual = self.driver.floor();

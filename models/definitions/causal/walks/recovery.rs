@@ -11,7 +11,6 @@ use concord_systems::causal::{Clock, Settings};
 use super::disk::{Disk, Loss};
 use super::expected::Expected;
 use super::ledger::{Ledger, MAX_MEMBERS, Messages};
-use super::process::Driver;
 use super::properties::{DETECTS_DAMAGE, NO_LOSS};
 use crate::sampled::{Violation, Witnessed, require};
 
@@ -108,15 +107,16 @@ pub(super) fn check_floor_is_reached(
     Ok(())
 }
 
-/// Checks the recovery of a copy of the process's disk, after the power loss `mask`.
+/// Checks the recovery of a copy of a disk, after the power loss `mask`.
 pub(super) fn check_power_loss(
     ledger: &Ledger,
-    driver: &Driver,
+    disk: &Disk,
+    settings: &Settings,
     mask: u8,
 ) -> Result<(), Violation> {
-    let mut copy = driver.directory().copy();
+    let mut copy = disk.copy();
     copy.lose_power(mask);
-    let settings = Arc::new(driver.replica().settings().clone());
+    let settings = Arc::new(settings.clone());
     recover(ledger, &mut copy, &settings, Parameters::NODE).map(drop)
 }
 

@@ -18,7 +18,7 @@ use crate::sampled::{Violation, Witnessed, require};
 use crate::shared::Shared;
 
 /// The number of operations on files that a checkpoint takes.
-const CHECKPOINT_OPERATIONS: u8 = 12;
+const CHECKPOINT_OPERATIONS: u8 = 13;
 
 /// The number of operations that a failure can be aimed at. A start also keeps evidence before its checkpoint.
 pub(super) const AIMED_OPERATIONS: u8 = CHECKPOINT_OPERATIONS + 6;

@@ -72,7 +72,7 @@ pub trait Directory {
     /// Makes the names of all files durable.
     ///
     /// # Errors
-    /// If the file system fails.
+    /// If the file system fails. Later syncs may then skip the unsynced names until these change again.
     fn sync_names(&mut self) -> io::Result<()>;
 
     /// Makes a durable copy of all files before a repair replaces them, and returns its location. By default, each

@@ -4,6 +4,8 @@
 pub const CHECKPOINT: &str = "checkpoint";
 /// A checkpoint before its rename.
 pub const CHECKPOINT_NEW: &str = "checkpoint.new";
+/// A journal before its rename.
+pub const JOURNAL_NEW: &str = "journal.new";
 /// The incarnations that a node of storage format 2 has met.
 const INCARNATIONS: &str = "incarnations";
 /// The next version of [`INCARNATIONS`] before its rename.

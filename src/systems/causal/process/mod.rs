@@ -341,9 +341,7 @@ impl<D: Directory> Process<D> {
         let bytes = entry.len() as u64 - 1;
         let announced = environment.before_checkpoint(Position { generation, bytes });
         announced.inspect_err(|_| self.writer.stop())?;
-        // The journal comes first, because a checkpoint without its journal counts as damaged.
-        self.writer.create(&layout::journal(generation), &entry)?;
-        (self.writer).checkpoint(&content, &settings.group, store.clock())?;
+        (self.writer).checkpoint(generation, &entry, &content, &settings.group, store.clock())?;
         self.header = header;
         self.label_bytes = bytes;
         self.journal_bytes = bytes;

@@ -6,7 +6,7 @@ use crate::{Clock, Group};
 
 use super::directory::Directory;
 use super::error::Error;
-use super::layout::{CHECKPOINT, CHECKPOINT_NEW, CLOCK, CLOCK_NEW};
+use super::layout::{self, CHECKPOINT, CHECKPOINT_NEW, CLOCK, CLOCK_NEW, JOURNAL_NEW};
 use super::reader::path;
 
 /// Returns the content of the clock file (spec 5).
@@ -87,15 +87,18 @@ impl<D: Directory> Writer<D> {
         self.run(file, "replaced", 0, Directory::sync_names)
     }
 
-    /// Replaces the checkpoint file, and then the clock file (spec 5). The files of the checkpoint's generation must
-    /// already exist.
+    /// Writes a generation's journal with its first `entry`, then its checkpoint, and then the clock file (spec 5).
     pub(super) fn checkpoint(
         &mut self,
+        generation: u64,
+        entry: &[u8],
         content: &[u8],
         group: &Group,
         clock: &Clock,
     ) -> Result<(), Error> {
-        self.run(CHECKPOINT, "prepared", 0, Directory::sync_names)?;
+        // The journal comes first, because a checkpoint without its journal counts as damaged. It needs the rename: a
+        // failed sync may have left a journal of this generation, whose name no sync writes until it changes again.
+        self.replace(&layout::journal(generation), JOURNAL_NEW, entry)?;
         self.replace(CHECKPOINT, CHECKPOINT_NEW, content)?;
         let text = clock_text(group, clock);
         self.replace(CLOCK, CLOCK_NEW, text.as_bytes())
