@@ -15,6 +15,7 @@ pub mod integrity;
 mod merkle;
 mod net;
 pub mod peers;
+mod private;
 pub mod pullsync;
 pub mod resp;
 mod stats;

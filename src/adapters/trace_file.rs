@@ -6,9 +6,16 @@ use std::path::Path;
 
 use crate::database::file::sync_name;
 use crate::integrity::{Event, evidence_path};
+use crate::private;
 
 /// The number of bytes per read while searching backwards for a line end.
 const BLOCK: u64 = 1 << 16;
+
+/// Opens a file of a trace for reading and writing, and creates it if it is missing.
+pub(crate) fn open(path: &Path) -> io::Result<File> {
+    let mut options = private::file();
+    options.read(true).create(true).truncate(false).open(path)
+}
 
 /// Returns the offset after the last line end in the first `len` bytes.
 pub(crate) fn after_last_line(file: &mut File, len: u64) -> io::Result<u64> {

@@ -3,8 +3,10 @@
 use std::fs;
 use std::io::{self, Write as _};
 use std::net::{TcpListener, TcpStream};
-use std::path::PathBuf;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::SystemTime;
 
 use common::resp::Client;
 use common::served::{Node, PATIENCE, scrape, until};
@@ -194,6 +196,76 @@ fn maximum_of_clients_fits_the_hard_limit_of_open_files() {
         let reply = client.words("CONFIG GET maxclients");
         assert_eq!(reply[1] != "900", is_lowered, "{limit}: {reply}");
         assert_eq!(node.complaints().contains("ulimit -n"), is_lowered);
+    }
+}
+
+/// Returns the paths of all files and directories below `folder`.
+fn paths_below(folder: &Path) -> Vec<PathBuf> {
+    let mut paths = Vec::new();
+    for entry in fs::read_dir(folder).unwrap() {
+        let path = entry.unwrap().path();
+        if path.is_dir() {
+            paths.extend(paths_below(&path));
+        }
+        paths.push(path);
+    }
+    paths
+}
+
+#[test]
+fn all_that_a_node_creates_is_private() {
+    for (kind, flags, file) in [
+        (Kind::Counter, "--trace a/trace", "a/store"),
+        (Kind::Causal, "--trace a/trace", "a/x/y/store/clock"),
+        (Kind::Pullsync, "", "a/store"),
+    ] {
+        let home = Home::new(kind);
+        let given = paths_below(&home.path("a"));
+        let run = |flags: &str, number| {
+            let mut node = home.start("a", "umask 0", flags);
+            node.ready();
+            home.write(&mut node, number);
+            node.close();
+        };
+        run(flags, 1);
+        let mut bytes = fs::read(home.path(file)).unwrap();
+        bytes[0] ^= 1;
+        fs::write(home.path(file), bytes).unwrap();
+        run(&format!("{flags} --accept-loss"), 2);
+
+        let mut created = paths_below(&home.path("a"));
+        created.retain(|path| !given.contains(path) && !path.ends_with("errors"));
+        assert!(created.iter().any(|path| path.ends_with("store.damaged.1")));
+        for path in created {
+            let mode = path.metadata().unwrap().permissions().mode();
+            assert_eq!(mode & 0o077, 0, "{} has {mode:o}", path.display());
+        }
+    }
+}
+
+/// After a failed sync, the system may count a directory as written until it changes again.
+#[test]
+fn start_changes_a_directory_whose_last_sync_may_have_failed() {
+    for kind in [Kind::Counter, Kind::Causal, Kind::Pullsync] {
+        let home = Home::new(kind);
+        let run = |setup: &str| {
+            let mut node = home.start("a", setup, "");
+            node.ready();
+            node.close();
+        };
+        let folder = if kind == Kind::Causal {
+            fs::create_dir_all(home.path("a/x/y/store")).unwrap();
+            "a/x/y"
+        } else {
+            run("true");
+            "a"
+        };
+        let names = || fs::read_dir(home.path(folder)).unwrap().count();
+        let before = names();
+        run(&format!("TZ=UTC touch -t 197001010000 {folder}"));
+        let changed = home.path(folder).metadata().unwrap().modified().unwrap();
+        assert_ne!(changed, SystemTime::UNIX_EPOCH);
+        assert_eq!(names(), before);
     }
 }
 

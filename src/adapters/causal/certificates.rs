@@ -1,6 +1,6 @@
 //! Generates TLS certificates for a group: one root, and one certificate per node.
 
-use std::fs::File;
+use std::fs::{DirBuilder, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
@@ -11,6 +11,7 @@ use rcgen::{
 use thiserror::Error;
 
 use crate::database::file::{create_folder, sync_name};
+use crate::private;
 
 /// Why certificates could not be generated.
 #[derive(Debug, Error)]
@@ -116,7 +117,8 @@ pub fn write_certificates(folder: &Path, names: &[String]) -> Result<(), Certifi
         return Err(CertificateError::Name { name });
     }
     let authority = Authority::new()?;
-    create_folder(folder).map_err(unwritten(folder))?;
+    // Clients that run as other users need the root, so only the keys are private.
+    create_folder(folder, &mut DirBuilder::new()).map_err(unwritten(folder))?;
     let root = folder.join("root.pem");
     write(&root, &authority.certificate(), false)?;
     for name in names {
@@ -156,16 +158,12 @@ fn as_host(name: &str) -> Option<String> {
 }
 
 fn write(path: &Path, text: &str, is_secret: bool) -> Result<(), CertificateError> {
-    let mut options = File::options();
-    options.write(true).create_new(true);
-    #[cfg(unix)]
-    if is_secret {
-        use std::os::unix::fs::OpenOptionsExt as _;
-        options.mode(0o600);
-    }
-    #[cfg(not(unix))]
-    let _ = is_secret;
-    let written = options.open(path).and_then(|mut file| {
+    let created = if is_secret {
+        private::file().create_new(true).open(path)
+    } else {
+        File::create_new(path)
+    };
+    let written = created.and_then(|mut file| {
         file.write_all(text.as_bytes())?;
         file.sync_all()
     });

@@ -12,6 +12,7 @@ use super::error::StoreError;
 use crate::database::file::{create_folder, sync_folder};
 use crate::file_lock::{LockedFile, TryLock};
 use crate::integrity::evidence_path;
+use crate::private;
 
 /// The name of the lock file that marks the directory as in use.
 const LOCK: &str = "lock";
@@ -36,11 +37,10 @@ impl Folder {
             let file = path.display().to_string();
             move |source| StoreError::unchanged(file, task, source)
         };
-        create_folder(&path).map_err(failed("created"))?;
-        let lock = File::options()
+        create_folder(&path, &mut private::folder()).map_err(failed("created"))?;
+        let lock = private::file()
             .create(true)
             .truncate(false)
-            .write(true)
             .open(path.join(LOCK))
             .map_err(failed("locked"))?;
         let lock = lock_directory(&path, lock, File::try_lock)?;
@@ -93,14 +93,6 @@ impl Folder {
     }
 }
 
-/// Removes a symbolic link, if the path is one, so that a new file of that name leaves the link's target unchanged.
-pub(super) fn remove_link(path: &Path) -> io::Result<()> {
-    if path.is_symlink() {
-        fs::remove_file(path)?;
-    }
-    Ok(())
-}
-
 fn lock_directory(path: &Path, file: File, try_lock: TryLock) -> Result<LockedFile, StoreError> {
     let directory = path.display().to_string();
     LockedFile::new(file, try_lock).map_err(|error| match error {
@@ -133,8 +125,11 @@ impl Directory for Folder {
     fn create(&mut self, file: &str, content: &[u8]) -> io::Result<()> {
         self.open.remove(file);
         let path = self.path.join(file);
-        remove_link(&path)?;
-        File::create(path)?;
+        // A leftover would keep its mode, and a link would lead to another file.
+        if path.symlink_metadata().is_ok() {
+            fs::remove_file(&path)?;
+        }
+        private::file().create_new(true).open(path)?;
         self.append(file, content)
     }
 
@@ -172,7 +167,7 @@ impl Directory for Folder {
     /// Copies the files to a new directory `PATH.damaged.N`, or within this one if its parent is not writable.
     fn keep_evidence(&mut self) -> io::Result<PathBuf> {
         let evidence = evidence_path(&fs::canonicalize(&self.path)?);
-        if fs::create_dir(&evidence).is_err() {
+        if private::folder().create(&evidence).is_err() {
             return copy_in_place(self);
         }
         for name in self.files()?.iter().filter(|name| layout::is_data(name)) {

@@ -22,7 +22,6 @@ use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::directory::remove_link;
 use super::error::StoreError;
 use crate::integrity::Event;
 use crate::trace_file::{self, Contents, after_last_line, has_header};
@@ -147,7 +146,7 @@ impl Recorder {
         let mut recorder = Self {
             node: settings.group.name(settings.me).to_string(),
             path: path.to_owned(),
-            trace: open(path).map_err(failed)?,
+            trace: trace_file::open(path).map_err(failed)?,
             intent: open_intent(&beside(path)).map_err(failed)?,
             len: 0,
             limit_at: 0,
@@ -473,18 +472,12 @@ fn beside(trace: &Path) -> PathBuf {
     name.into()
 }
 
-fn open(path: &Path) -> io::Result<File> {
-    let mut options = File::options();
-    options.read(true).write(true).create(true).truncate(false);
-    options.open(path)
-}
-
 /// Opens the intent file. It follows a symbolic link only to an intent, which the recovery needs.
 fn open_intent(path: &Path) -> io::Result<File> {
-    if !path.is_file() || read_intent(&fs::read(path)?).is_none() {
-        remove_link(path)?;
+    if path.is_symlink() && (!path.is_file() || read_intent(&fs::read(path)?).is_none()) {
+        fs::remove_file(path)?;
     }
-    open(path)
+    trace_file::open(path)
 }
 
 fn read_intent(file: &[u8]) -> Option<Intent> {

@@ -1,7 +1,7 @@
 //! Opens database files. A file is created atomically, and verified before it is modified.
 
 use std::any::Any;
-use std::fs::{self, File};
+use std::fs::{self, DirBuilder, File};
 use std::io::{self, ErrorKind, Read};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
@@ -199,11 +199,19 @@ fn open_file<K: Kind>(path: &Path, name: String, kind: &K) -> Result<Opened<K::O
     let storage = file_storage(file).map_err(|error| refused(&name, error, kind))?;
     let opened = unpanicked(|| start(&name, storage, kind, false));
     let opened = opened.unwrap_or_else(|found| Err(damaged(&name, found, kind)))?;
-    sync_name(path).map_err(|source| io_error(name, "synced", source))?;
+    sync_name_again(path).map_err(|source| io_error(name, "synced", source))?;
     Ok(opened)
 }
 
-/// Makes the name of an existing file durable, in case the process that created or rebuilt the file failed to.
+/// Makes the name of an existing file durable, even if the process that created or rebuilt the file failed to.
+fn sync_name_again(path: &Path) -> io::Result<()> {
+    // After a failed sync, the system may count a directory as written until it changes again. A store must also open
+    // in a directory that is full or not ours, so the change may fail.
+    drop(fs::canonicalize(path).and_then(|path| temporary_file(folder_of(&path))));
+    sync_name(path)
+}
+
+/// Makes the name of an existing file durable.
 pub(crate) fn sync_name(path: &Path) -> io::Result<()> {
     use ErrorKind::{InvalidInput, PermissionDenied, ReadOnlyFilesystem, Unsupported};
 
@@ -223,26 +231,33 @@ pub(crate) fn sync_name(path: &Path) -> io::Result<()> {
 }
 
 /// Creates a directory and its missing parents, and makes their names durable.
-pub(crate) fn create_folder(path: &Path) -> io::Result<()> {
+pub(crate) fn create_folder(path: &Path, builder: &mut DirBuilder) -> io::Result<()> {
     // The parent of a single name is empty, and stands for the current directory.
     let folder = Path::new(".").join(path);
     if !folder.is_dir() {
         if let Some(parent) = path.parent() {
-            create_folder(parent)?;
+            create_folder(parent, builder)?;
         }
-        fs::create_dir_all(&folder)?;
+        // A recursive builder accepts a directory that another process has just created.
+        builder.recursive(true).create(&folder)?;
+    } else if fs::read_dir(&folder).is_ok_and(|mut names| names.next().is_none()) {
+        // An earlier process may have created the directory, and then failed to sync its name.
+        return sync_name_again(&folder);
     }
-    // The deepest existing directory needs this too: an earlier process may have died right after creating it.
     sync_name(&folder)
+}
+
+/// Creates a private file `.concord-*`, which is removed when it is dropped.
+fn temporary_file(folder: &Path) -> io::Result<NamedTempFile> {
+    tempfile::Builder::new()
+        .prefix(".concord-")
+        .tempfile_in(folder)
 }
 
 /// Creates the database under a temporary name and renames it, unless another process created the file first.
 fn create<K: Kind>(path: &Path, name: String, kind: &K) -> Result<Opened<K::Opened>, Error> {
     let failed = |source| io_error(name.clone(), "made", source);
-    let temporary = tempfile::Builder::new()
-        .prefix(".concord-")
-        .tempfile_in(folder_of(path))
-        .map_err(failed)?;
+    let temporary = temporary_file(folder_of(path)).map_err(failed)?;
     let (made, temporary) = create_in(temporary, &name, kind)?;
     match TempPath::persist_noclobber(temporary, path) {
         Ok(()) => {

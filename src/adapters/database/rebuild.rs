@@ -73,7 +73,6 @@ pub(crate) fn rebuild<K: Kind>(
             .map_or(Ok(()), Err)
     });
     let replaced = written.and_then(|()| {
-        fs::set_permissions(&temporary, path.metadata()?.permissions())?;
         let evidence = keep_evidence(path)?;
         // On Windows, only the standard library's rename replaces a file that is still open.
         #[cfg(windows)]

@@ -62,9 +62,7 @@ impl Recorder {
     /// Opens or creates a node's trace file. If the file has earlier steps and `has_store` is false, records the loss
     /// of the store, or of a part of it.
     pub(super) fn open(path: &Path, node: &str, has_store: bool) -> io::Result<Self> {
-        let mut options = File::options();
-        let options = options.read(true).write(true).create(true).truncate(false);
-        let mut trace = options.open(path)?;
+        let mut trace = trace_file::open(path)?;
         let header = header(node);
         let len = trace.metadata()?.len();
         let end = after_last_line(&mut trace, len)?;
