@@ -27,6 +27,17 @@ pub struct Channel<M> {
     pub(super) counts: Counts,
     /// The number of dropped messages that have been reported to consumers.
     told: u64,
+    /// The losses of the transport that have not been reported, oldest first; at most one more than `capacity`.
+    #[serde(skip_serializing_if = "VecDeque::is_empty")]
+    gaps: VecDeque<Gap>,
+}
+
+/// Messages that the transport has lost at one place of the stream.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
+struct Gap {
+    /// The number of messages that were appended before the loss.
+    after: u64,
+    lost: u64,
 }
 
 /// A set of ready cases, of which a call takes one, as in Go's `select`.
@@ -94,6 +105,7 @@ impl<M> Channel<M> {
                 rejected: 0,
             },
             told: 0,
+            gaps: VecDeque::new(),
         }
     }
 
@@ -135,6 +147,36 @@ impl<M> Channel<M> {
     /// Cancels the parent context (step X of the spec). Every parked Next call must then be woken.
     pub fn cancel(&mut self) {
         self.cancelled = true;
+    }
+
+    /// Records that the transport has lost `count` messages (BRC-10). They count as missed before the next message that
+    /// is appended.
+    pub fn record_loss(&mut self, count: u64) {
+        // Joining the gaps before the oldest message bounds their number while no consumer takes any.
+        let departed = self.departed();
+        let lost = self.take_gaps_before(departed + 1);
+        if lost > 0 {
+            let after = departed;
+            self.gaps.push_front(Gap { after, lost });
+        }
+        let after = departed + self.pending.len() as u64;
+        match self.gaps.back_mut() {
+            Some(gap) if gap.after == after => gap.lost = gap.lost.saturating_add(count),
+            _ => self.gaps.push_back(Gap { after, lost: count }),
+        }
+    }
+
+    /// Returns the number of messages that have left the queue.
+    const fn departed(&self) -> u64 {
+        self.counts.returned + self.counts.dropped
+    }
+
+    /// Removes the gaps before the message with this number, counted from 1, and returns their sum.
+    #[cold]
+    fn take_gaps_before(&mut self, number: u64) -> u64 {
+        let count = self.gaps.partition_point(|gap| gap.after < number);
+        let gaps = self.gaps.drain(..count);
+        gaps.fold(0, |sum, gap| sum.saturating_add(gap.lost))
     }
 
     /// Takes the mutex if it is free.
@@ -219,14 +261,17 @@ impl<M> Channel<M> {
         (message, self.tell())
     }
 
-    /// Returns the number of dropped messages not yet reported, and marks them as reported.
+    /// Returns the number of dropped or lost messages before the one just taken, and marks them as reported.
     fn tell(&mut self) -> u64 {
         match self.strategies.losses {
             Losses::Silent => 0,
             Losses::Told => {
                 let missed = self.counts.dropped - self.told;
                 self.told = self.counts.dropped;
-                missed
+                if self.gaps.is_empty() {
+                    return missed;
+                }
+                missed.saturating_add(self.take_gaps_before(self.departed()))
             }
         }
     }

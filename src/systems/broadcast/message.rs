@@ -47,12 +47,13 @@ impl Receipt {
     }
 }
 
-/// A message from an [`Inbox`](crate::Inbox), and the number of messages that were dropped before it.
+/// A message from an [`Inbox`](crate::Inbox), and the number of messages that were dropped or lost before it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Dequeued<M> {
     /// The oldest message of the queue.
     pub message: M,
-    /// The number of messages dropped since any consumer took the previous one.
+    /// The number of messages that the inbox dropped, or the transport lost, between the previous message that any
+    /// consumer took and this one.
     pub missed: u64,
 }
 
@@ -62,7 +63,7 @@ pub struct Taken<M> {
     /// The message. Absent only with `Drained::NoMessage`, on a closed queue without
     /// messages.
     pub message: Option<M>,
-    /// The number of messages dropped since the previous one was taken; 0 with `Losses::Silent`.
+    /// The number of messages dropped or lost since the previous one; 0 with `Losses::Silent`.
     pub missed: u64,
 }
 

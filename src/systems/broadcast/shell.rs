@@ -53,6 +53,21 @@ pub trait PubSub<M> {
         handler: Box<dyn Fn(M) + Send + Sync>,
     ) -> Result<(), Self::Error>;
 
+    /// Subscribes like [`PubSub::subscribe`], and passes the number of messages that the transport has lost to
+    /// `on_loss`, before it passes on a later message of their publisher. By default, no loss is reported.
+    ///
+    /// # Errors
+    /// If subscribing fails. Neither function is then ever called.
+    fn subscribe_with_losses(
+        &self,
+        topic: &str,
+        handler: Box<dyn Fn(M) + Send + Sync>,
+        on_loss: Box<dyn Fn(u64) + Send + Sync>,
+    ) -> Result<(), Self::Error> {
+        drop(on_loss);
+        self.subscribe(topic, handler)
+    }
+
     /// Publishes a message on `topic`. Success does not guarantee delivery.
     ///
     /// # Errors
@@ -78,7 +93,9 @@ impl<P: PubSub<M>, M: Send + 'static> Broadcaster<P, M> {
         let handler = move |message| {
             intake.receive(message);
         };
-        publisher.subscribe(TOPIC, Box::new(handler))?;
+        let losses = inbox.clone();
+        let on_loss = move |count| losses.record_loss(count);
+        publisher.subscribe_with_losses(TOPIC, Box::new(handler), Box::new(on_loss))?;
         Ok(Self { publisher, inbox })
     }
 }
@@ -277,6 +294,12 @@ impl<M> Inbox<M> {
                 }
             }
         }
+    }
+
+    /// Records that the transport has lost `count` messages (BRC-10). They count as `missed` before the next message
+    /// that is queued, and not before those that are already pending.
+    pub fn record_loss(&self, count: u64) {
+        self.lock().channel.record_loss(count);
     }
 
     /// Takes the oldest message, and waits for one if there is none. Cancel-safe: dropping the future takes none.

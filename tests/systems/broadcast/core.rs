@@ -352,6 +352,7 @@ fn renamed_input(input: Input<u8>) -> Input<String> {
         }
         Input::Next { call } => Input::Next { call },
         Input::Cancel => Input::Cancel,
+        Input::Lost { count } => Input::Lost { count },
         Input::Signal { call, reason } => Input::Signal { call, reason },
         Input::Published { call, ok } => Input::Published { call, ok },
         Input::Withdraw { call } => Input::Withdraw { call },

@@ -38,6 +38,35 @@ fn full_inbox_drops_the_oldest_message_and_reports_it() {
 }
 
 #[test]
+fn losses_of_the_transport_come_with_the_first_message_after_them() {
+    let inbox = inbox(2);
+    let take = || {
+        let taken = inbox.blocking_take().expect("one is pending");
+        (taken.message, taken.missed)
+    };
+    inbox.receive(1);
+    inbox.record_loss(2);
+    inbox.record_loss(1);
+    inbox.receive(5);
+    assert_eq!([take(), take()], [(1, 0), (5, 3)]);
+
+    // A dropped message passes on the losses before it.
+    for message in [7, 9, 11, 13] {
+        inbox.record_loss(1);
+        inbox.receive(message);
+    }
+    assert_eq!([take(), take()], [(11, 5), (13, 1)]);
+
+    // The counts come from peers.
+    inbox.record_loss(u64::MAX);
+    for message in [1, 2, 3] {
+        inbox.record_loss(1);
+        inbox.receive(message);
+    }
+    assert_eq!([take(), take()], [(2, u64::MAX), (3, 1)]);
+}
+
+#[test]
 fn pending_messages_are_delivered_before_end_of_stream() {
     let inbox = inbox(2);
     inbox.receive(1);

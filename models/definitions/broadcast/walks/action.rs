@@ -15,6 +15,7 @@ pub(super) const KINDS: &[(&str, u32)] = &[
     ("published", 20),
     ("signal", 20),
     ("withdraw", 20),
+    ("lose", 20),
     ("cancel", 3),
 ];
 
@@ -32,9 +33,13 @@ pub(super) enum Step {
     Receive,
     Next,
     Broadcast,
-    Published { ok: bool },
+    Published {
+        ok: bool,
+    },
     Signal(Reason),
     Withdraw,
+    /// The transport reports this number of lost messages.
+    Lose(u8),
     Cancel,
 }
 
@@ -48,6 +53,7 @@ impl Step {
             Step::Published { .. } => "published",
             Step::Signal(_) => "signal",
             Step::Withdraw => "withdraw",
+            Step::Lose(_) => "lose",
             Step::Cancel => "cancel",
         }
     }
@@ -64,6 +70,7 @@ impl Display for Action {
             Step::Published { ok: false } => write!(f, "fails to publish"),
             Step::Signal(reason) => write!(f, "gets the signal `{reason}`"),
             Step::Withdraw => write!(f, "tries to abandon its call"),
+            Step::Lose(count) => write!(f, "reports a loss of {count}"),
             Step::Cancel => write!(f, "cancels the broadcaster"),
         }
     }

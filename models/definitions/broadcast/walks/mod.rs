@@ -94,7 +94,7 @@ impl World for Process {
     const WITNESSES: &'static [(&'static str, &'static str)] = &[
         (
             "several_missed",
-            "A Next call reported several dropped messages.",
+            "A Next call reported several missed messages.",
         ),
         (
             "drained_after_close",
@@ -133,7 +133,14 @@ impl World for Process {
     fn actions(&self, actions: &mut Vec<Action>) {
         for (thread, call) in (0..).zip(&self.threads) {
             let steps: &[Step] = match call {
-                Thread::Idle => &[Step::Receive, Step::Next, Step::Broadcast, Step::Cancel],
+                Thread::Idle => &[
+                    Step::Receive,
+                    Step::Next,
+                    Step::Broadcast,
+                    Step::Lose(1),
+                    Step::Lose(3),
+                    Step::Cancel,
+                ],
                 Thread::Next { signal: None } => &[
                     Step::Withdraw,
                     Step::Signal(Reason::Cancelled),
@@ -251,6 +258,11 @@ impl Process {
             Step::Advance(choice) => Input::Advance { call, choice },
             Step::Published { ok } => Input::Published { call, ok },
             Step::Withdraw => Input::Withdraw { call },
+            Step::Lose(count) => {
+                let count = count.into();
+                self.queue.lose(count);
+                Input::Lost { count }
+            }
             Step::Cancel => Input::Cancel,
         }
     }

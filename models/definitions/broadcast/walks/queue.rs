@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::hash::{Hash, Hasher};
+use std::mem;
 
 use concord_systems::broadcast::Counts;
 use concord_systems::broadcast::call::Taken;
@@ -15,8 +16,12 @@ pub(super) struct Queue {
     pub(super) capacity: usize,
     pub(super) messages: VecDeque<u32>,
     pub(super) counts: Counts,
-    /// The number of messages dropped since one was last taken.
+    /// The number of messages that were dropped, or lost before a dropped one, since one was last taken.
     pub(super) missed: u64,
+    /// The number of messages that the transport lost just before each queued one.
+    pub(super) lost_before: VecDeque<u64>,
+    /// The number of messages that the transport has lost since the last append.
+    pub(super) lost: u64,
     pub(super) taken: Shared<Vec<u32>>,
 }
 
@@ -24,6 +29,7 @@ pub(super) struct Queue {
 impl Hash for Queue {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         (self.capacity, &self.messages, self.counts, self.missed).hash(hasher);
+        (&self.lost_before, self.lost).hash(hasher);
     }
 }
 
@@ -35,7 +41,12 @@ impl Queue {
             "message {message} is appended to a full queue"
         );
         self.messages.push_back(message);
+        self.lost_before.push_back(mem::take(&mut self.lost));
         Ok(())
+    }
+
+    pub(super) const fn lose(&mut self, count: u64) {
+        self.lost += count;
     }
 
     pub(super) fn drop_oldest(&mut self, dropped: Option<u32>) -> Result<(), Violation> {
@@ -52,11 +63,11 @@ impl Queue {
     pub(super) fn take(&mut self, Taken { message, missed }: Taken<u32>) -> Result<(), Violation> {
         self.remove(message, "returned")?;
         self.taken.extend(message);
-        let expected = std::mem::take(&mut self.missed);
+        let expected = mem::take(&mut self.missed);
         require!(
             ACCOUNTING,
             missed == expected,
-            "Next reports {missed} dropped messages instead of {expected}"
+            "Next reports {missed} missed messages instead of {expected}"
         );
         self.counts.returned += 1;
         Ok(())
@@ -72,6 +83,7 @@ impl Queue {
             self.messages
         );
         self.messages.pop_front();
+        self.missed += self.lost_before.pop_front().unwrap_or(0);
         Ok(())
     }
 }

@@ -19,6 +19,8 @@ pub enum Input<M> {
     Broadcast { call: CallId, message: M },
     /// Cancels the broadcaster's parent context (step X of the spec). Idempotent.
     Cancel,
+    /// The transport has lost this number of messages (BRC-10).
+    Lost { count: u64 },
     /// The caller of a Next call gives up, because it was cancelled or its deadline passed.
     Signal { call: CallId, reason: Reason },
     /// The transport finished publishing the message of a Broadcast call.

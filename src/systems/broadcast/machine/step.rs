@@ -48,6 +48,7 @@ pub(super) fn apply<M: Clone>(
             core.channel_mut().cancel();
             core.change_nexts(Next::wake);
         }
+        Input::Lost { count } => core.channel_mut().record_loss(count),
         Input::Signal { call, reason } => signal(core, call, reason),
         Input::Published { call, ok } => published(core, call, ok, outputs),
         Input::Withdraw { call } => withdraw(core, call),
