@@ -10,11 +10,12 @@
 //! One bad peer does not stop the others. A subscriber is disconnected if it reads nothing for [`STALL`], or if it keeps
 //! other subscribers waiting for that long in total before it has caught up. A publisher that is silent for three times
 //! [`HEARTBEAT`] is disconnected. A publisher that is down, at the start or later, is subscribed to once it answers.
-//! Messages that a subscriber misses without a connection are neither repeated nor counted.
+//! Messages that a subscriber misses without a connection are not repeated, but a broadcaster counts them as `missed`.
 //!
-//! Peers are trusted: they are not authenticated, and a message may have any size.
+//! Peers are not authenticated, so all addresses must be loopback addresses, unless [`Options`] asks for
+//! [`Access::Open`]. The options also limit the number of subscribers and the size of a message.
 //!
-//! Source: `docs/spec/broadcast.md`, BRC-3 and BRC-4; RFC 29 of ZeroMQ for publish and subscribe.
+//! Source: `docs/spec/broadcast.md`, BRC-3, BRC-4, BRC-9 and BRC-10; RFC 29 of ZeroMQ for publish and subscribe.
 //!
 //! # Example
 //!
@@ -46,12 +47,14 @@
 //! # }
 //! ```
 
+mod losses;
 mod start;
 mod subscribers;
 mod zmtp;
 
 use std::fmt;
 use std::io::{self, BufReader, Write as _};
+use std::iter;
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 use std::thread::{JoinHandle, sleep};
@@ -60,9 +63,11 @@ use std::time::{Duration, Instant};
 use concord_systems::broadcast::PubSub;
 use thiserror::Error;
 
+use crate::net::dialer::require_loopback;
 use crate::net::listener::{Listener, Service};
 use crate::net::sockets::{Permit, Sockets};
 use crate::threads::{Stop, join_all, locked, spawn};
+use losses::{Cursor, POSITION, Position};
 use start::Start;
 use subscribers::{Subscribers, prepare};
 
@@ -73,16 +78,72 @@ pub const HEARTBEAT: Duration = Duration::from_secs(2);
 /// then disconnected.
 pub const STALL: Duration = Duration::from_secs(5);
 
+/// The maximum size of a topic, in bytes.
+pub const MAX_TOPIC: usize = zmtp::MAX_CONTROL - 1;
+
 /// The heartbeat topic. Other ZeroMQ publishers do not use it, and may stay silent indefinitely.
-const ALIVE: &str = "\0concord/alive";
+const ALIVE: &[u8] = b"\0concord/alive";
 
 /// The initial and the maximum pause between attempts to reach a peer. The pause doubles after each failure.
 const PAUSES: [Duration; 2] = [Duration::from_millis(20), Duration::from_secs(1)];
+
+/// The addresses that a transport may use.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Access {
+    /// The listener and all peers must have loopback addresses.
+    Loopback,
+    /// Any address is allowed. Whoever can reach the listener can read all publications, and nothing is encrypted.
+    Open,
+}
+
+/// The limits of a transport.
+///
+/// ```
+/// use concord_adapters::gossip::{Access, Options};
+///
+/// let trusted_network = Options { access: Access::Open, ..Options::default() };
+/// assert_eq!(trusted_network.connections, 256);
+/// ```
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Options {
+    /// [`Access::Loopback`] by default.
+    pub access: Access,
+    /// The maximum number of incoming connections, 256 by default. A further one replaces one in its handshake, or is
+    /// closed. Each takes two threads and three file descriptors.
+    pub connections: usize,
+    /// The maximum size of a message in bytes, 64 MiB by default. A larger one cannot be published, and ends the
+    /// connection on which it arrives.
+    pub message_bytes: usize,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self {
+            access: Access::Loopback,
+            connections: 256,
+            message_bytes: 64 << 20,
+        }
+    }
+}
 
 /// An error opening or using a transport.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum GossipError {
+    /// The listener or a peer has an address that [`Access::Loopback`] does not allow.
+    #[error(
+        "{address} is not a loopback address, and gossip does not authenticate its peers; on a trusted network, \
+         pass `Access::Open` to `Gossip::open_with`; nothing was opened"
+    )]
+    NotLoopback { address: SocketAddr },
+    /// A message exceeds [`Options::message_bytes`], or a topic exceeds [`MAX_TOPIC`].
+    #[error("the {part} has {size} bytes, expected at most {limit}; nothing was sent")]
+    TooLarge {
+        /// Either `"message"` or `"topic"`.
+        part: &'static str,
+        size: usize,
+        limit: usize,
+    },
     /// The listener or its thread could not be set up.
     #[error("{address}: could not listen: {source}; nothing was opened")]
     Listen { address: String, source: io::Error },
@@ -115,6 +176,7 @@ pub struct Gossip {
 
 struct Shared {
     peers: Box<[SocketAddr]>,
+    message_bytes: usize,
     subscribers: Arc<Subscribers>,
     outgoing: Arc<Sockets>,
     stop: Stop,
@@ -134,23 +196,46 @@ impl Gossip {
     /// within `patience`.
     ///
     /// # Errors
-    /// If the listener cannot be served.
+    /// If an address is not a loopback address, or the listener cannot be served.
     pub fn open(
         listener: TcpListener,
         peers: impl Into<Box<[SocketAddr]>>,
         patience: Duration,
     ) -> Result<Self, GossipError> {
+        Self::open_with(listener, peers, patience, Options::default())
+    }
+
+    /// Like [`Gossip::open`], with other limits than the default ones.
+    ///
+    /// # Errors
+    /// If `options` does not allow an address, or the listener cannot be served.
+    pub fn open_with(
+        listener: TcpListener,
+        peers: impl Into<Box<[SocketAddr]>>,
+        patience: Duration,
+        options: Options,
+    ) -> Result<Self, GossipError> {
         let failed =
             |address: String| move |source: io::Error| GossipError::Listen { address, source };
         let address = listener.local_addr();
         let address = address.map_err(failed("the listener".to_owned()))?;
+        let peers: Box<[SocketAddr]> = peers.into();
+        let mut addresses = iter::once(&address).chain(&peers);
+        if options.access == Access::Loopback
+            && let Some(&address) = addresses.find(|address| require_loopback(address).is_err())
+        {
+            return Err(GossipError::NotLoopback { address });
+        }
+        let incarnation = getrandom::u64().map_err(io::Error::from);
+        let incarnation = incarnation.map_err(failed(address.to_string()))?;
         let shared = Arc::new(Shared {
-            peers: peers.into(),
-            subscribers: Arc::default(),
+            peers,
+            message_bytes: options.message_bytes,
+            subscribers: Arc::new(Subscribers::new(incarnation)),
             outgoing: Sockets::new(usize::MAX),
             stop: Stop::default(),
         });
-        let listener = Listener::start(listener, usize::MAX, shared.clone());
+        let listener = Listener::start(listener, options.connections, shared.clone());
         Ok(Self {
             shared,
             listener: listener.map_err(failed(address.to_string()))?,
@@ -164,8 +249,8 @@ impl Gossip {
         self.listener.address
     }
 
-    /// Waits until `topic` has at least `count` subscribers. Returns `false` if the timeout `patience` expires first. A
-    /// message reaches only the subscribers that exist when it is published.
+    /// Waits until `topic` has at least `count` subscribers, including ZeroMQ subscribers of a prefix. Returns `false` if
+    /// the timeout `patience` expires first. A message reaches only the subscribers that exist when it is published.
     pub fn wait_for_subscribers(&self, topic: &str, count: u64, patience: Duration) -> bool {
         let begun = Instant::now();
         while self.shared.subscribers.count(topic) < count {
@@ -205,6 +290,18 @@ impl PubSub<Vec<u8>> for Gossip {
     ///
     /// `handler` blocks its peer's connection, so it must return immediately and must not call this transport.
     fn subscribe(&self, topic: &str, handler: Box<Handler>) -> Result<(), GossipError> {
+        self.subscribe_with_losses(topic, handler, Box::new(drop))
+    }
+
+    /// Reports the messages that a peer has published while it was not connected. If their number is unknown, as after
+    /// a crash of the peer, or if it is a ZeroMQ socket, reports at least one.
+    fn subscribe_with_losses(
+        &self,
+        topic: &str,
+        handler: Box<Handler>,
+        on_loss: Box<LossHandler>,
+    ) -> Result<(), GossipError> {
+        check_size("topic", topic.len(), MAX_TOPIC)?;
         let shared = &self.shared;
         if shared.stop.is_set() {
             return Err(closed(topic));
@@ -223,7 +320,11 @@ impl PubSub<Vec<u8>> for Gossip {
             }
         };
         let start = Arc::new(Start::new(shared.peers.len(), self.patience));
-        let handler: Arc<Handler> = handler.into();
+        let subscription = Arc::new(Subscription {
+            topic: topic.to_owned(),
+            handler,
+            on_loss,
+        });
         {
             // No thread may call the handler before all have started, and before `close` can join them.
             let mut threads = locked(&self.threads);
@@ -231,10 +332,9 @@ impl PubSub<Vec<u8>> for Gossip {
             for (index, &peer) in shared.peers.iter().enumerate() {
                 let shared = Arc::clone(shared);
                 let start = Arc::clone(&start);
-                let topic = topic.to_owned();
-                let handler = Arc::clone(&handler);
+                let subscription = Arc::clone(&subscription);
                 let thread = spawn("subscription", move || {
-                    shared.listen(index, &topic, &start, &*handler);
+                    shared.listen(index, &subscription, &start);
                 });
                 progress.has_failed = thread.is_err();
                 threads.push(thread.map_err(|source| failed(peer, source))?);
@@ -247,11 +347,20 @@ impl PubSub<Vec<u8>> for Gossip {
     /// Queues a message for all current subscribers, if any. Blocks while one of their queues is full, which delays
     /// the other subscribers by at most [`STALL`].
     fn publish(&self, topic: &str, message: Vec<u8>) -> Result<(), GossipError> {
+        check_size("topic", topic.len(), MAX_TOPIC)?;
+        check_size("message", message.len(), self.shared.message_bytes)?;
         match self.shared.subscribers.publish(topic, &message) {
             true => Ok(()),
             false => Err(closed(topic)),
         }
     }
+}
+
+fn check_size(part: &'static str, size: usize, limit: usize) -> Result<(), GossipError> {
+    if size > limit {
+        return Err(GossipError::TooLarge { part, size, limit });
+    }
+    Ok(())
 }
 
 fn closed(topic: &str) -> GossipError {
@@ -261,6 +370,15 @@ fn closed(topic: &str) -> GossipError {
 
 /// The callback for the messages of a subscription.
 type Handler = dyn Fn(Vec<u8>) + Send + Sync;
+
+/// The callback for the number of messages that a subscription has lost.
+type LossHandler = dyn Fn(u64) + Send + Sync;
+
+struct Subscription {
+    topic: String,
+    handler: Box<Handler>,
+    on_loss: Box<LossHandler>,
+}
 
 /// A connection to a publisher, and the permit that counts it among the open sockets.
 type Publisher = (TcpStream, Permit);
@@ -275,9 +393,9 @@ impl Service for Shared {
         sockets.admit(socket)
     }
 
-    fn serve(&self, socket: TcpStream, _: SocketAddr, _: &Permit) {
+    fn serve(&self, socket: TcpStream, _: SocketAddr, permit: &Permit) {
         // A subscriber whose connection fails subscribes again.
-        let _ = self.subscribers.serve(socket);
+        let _ = self.subscribers.serve(socket, permit);
     }
 
     fn rejected(&self, _: SocketAddr, _: io::Error) {
@@ -295,7 +413,8 @@ impl Shared {
         prepare(&socket, left)?;
         let permit = self.outgoing.admit(&socket)?;
         zmtp::shake_hands(&mut socket, "SUB", ["PUB", "XPUB"])?;
-        let topics = [topic, ALIVE].map(|topic| [b"\x01", topic.as_bytes()].concat());
+        // The request for positions comes first, so that the position precedes the topic's first message.
+        let topics = [POSITION, topic.as_bytes(), ALIVE].map(|topic| [b"\x01", topic].concat());
         let subscriptions = topics.map(|topic| zmtp::message(&[&topic]));
         socket.write_all(&subscriptions.concat())?;
         // No timeout until the first heartbeat: this publisher may never send any.
@@ -303,16 +422,20 @@ impl Shared {
         Ok((socket, permit))
     }
 
-    /// Passes the messages of the peer with this index to `handler`, and dials it as often as needed. Ends if the start
-    /// fails or the transport is closed.
-    fn listen(&self, index: usize, topic: &str, start: &Start, handler: &Handler) {
+    /// Passes the messages of the peer with this index to a subscription, and dials it as often as needed. Ends if the
+    /// start fails or the transport is closed.
+    fn listen(&self, index: usize, subscription: &Subscription, start: &Start) {
         let [shortest, longest] = PAUSES;
         let mut pause = shortest;
+        let mut cursor = Cursor::Joining;
         while let Some(timeout) = start.next_timeout() {
-            let attempt = self.subscribe(self.peers[index], topic, timeout);
+            let attempt = self.subscribe(self.peers[index], &subscription.topic, timeout);
+            if matches!(cursor, Cursor::Joining) && start.progress().has_succeeded {
+                cursor = Cursor::BeforeFirst;
+            }
             if let Some((socket, _permit)) = start.record(index, attempt) {
                 // Any error only means that the connection has ended.
-                let _ = pass_on(&socket, topic, handler);
+                let _ = subscription.pass_on(&socket, self.message_bytes, &mut cursor);
                 pause = shortest;
             }
             if !self.stop.pause(pause) {
@@ -324,32 +447,46 @@ impl Shared {
     }
 }
 
-/// Passes every message on `topic` to `handler` until the connection ends.
-fn pass_on(socket: &TcpStream, topic: &str, handler: &Handler) -> io::Result<()> {
-    let mut from = BufReader::with_capacity(1 << 16, socket);
-    let reply = |pong: &[u8]| {
-        // A publisher that has closed may have left messages, so reading goes on. Nothing may follow half a frame.
-        let mut socket = socket;
-        if socket.write_all(pong).is_err() {
-            let _ = socket.shutdown(Shutdown::Write);
-        }
-    };
-    loop {
-        let first = zmtp::receive(&mut from, reply)?;
-        let mut message = None;
-        let (mut parts, mut has_more) = (1, first.has_more);
-        while has_more {
-            let part = zmtp::receive(&mut from, reply)?;
-            (parts, has_more) = (parts + 1, part.has_more);
-            message = Some(part.body);
-        }
-        match message {
-            // ZeroMQ subscriptions match by prefix, so compare the whole topic.
-            Some(message) if parts == 2 && first.body == topic.as_bytes() => handler(message),
-            None if first.body == ALIVE.as_bytes() => {
-                socket.set_read_timeout(Some(3 * HEARTBEAT))?;
+impl Subscription {
+    /// Passes on the losses before a connection, and then its messages until it ends or one exceeds `limit`.
+    fn pass_on(&self, socket: &TcpStream, limit: usize, cursor: &mut Cursor) -> io::Result<()> {
+        let mut from = BufReader::with_capacity(1 << 16, socket);
+        let reply = |pong: &[u8]| {
+            // A publisher that has closed may have left messages, so reading goes on. Nothing may follow half a frame.
+            let mut socket = socket;
+            if socket.write_all(pong).is_err() {
+                let _ = socket.shutdown(Shutdown::Write);
             }
-            _ => {}
+        };
+        let mut has_resumed = false;
+        loop {
+            let first = zmtp::receive(&mut from, zmtp::MAX_CONTROL, reply)?;
+            // ZeroMQ subscriptions match by prefix, so compare the whole topic.
+            let is_wanted = first.has_more && first.body == self.topic.as_bytes();
+            let position = Position::decode(&first.body).filter(|_| !first.has_more);
+            if !has_resumed && (is_wanted || position.is_some()) {
+                has_resumed = true;
+                match cursor.resume(position) {
+                    0 => {}
+                    lost => (self.on_loss)(lost),
+                }
+            }
+            let mut message = None;
+            let (mut parts, mut has_more) = (1_u64, first.has_more);
+            while has_more {
+                let part = zmtp::receive(&mut from, limit, reply)?;
+                (parts, has_more) = (parts + 1, part.has_more);
+                message = Some(part.body);
+            }
+            match message {
+                Some(message) if parts == 2 && is_wanted => {
+                    cursor.advance();
+                    (self.handler)(message);
+                }
+                None if first.body == ALIVE => socket.set_read_timeout(Some(3 * HEARTBEAT))?,
+                None if first.body == POSITION && has_resumed => *cursor = Cursor::BeforeFirst,
+                _ => {}
+            }
         }
     }
 }

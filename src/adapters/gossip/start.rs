@@ -24,6 +24,8 @@ pub(super) struct Progress {
     /// The result of the latest attempt at each peer.
     attempts: Vec<Option<io::Result<()>>>,
     has_answer: bool,
+    /// Whether the caller was told that it has subscribed.
+    pub(super) has_succeeded: bool,
     /// Whether the caller got an error. No message may then reach its handler.
     pub(super) has_failed: bool,
 }
@@ -36,6 +38,7 @@ impl Start {
             progress: Mutex::new(Progress {
                 attempts: (0..peers).map(|_| None).collect(),
                 has_answer: false,
+                has_succeeded: false,
                 has_failed: false,
             }),
             changed: Condvar::new(),
@@ -94,6 +97,7 @@ impl Start {
         });
         let mut progress = wait_while(progress, self.timeout, |progress| !progress.has_answer);
         if progress.has_answer {
+            progress.has_succeeded = true;
             return Ok(());
         }
         progress.has_failed = true;

@@ -6,12 +6,16 @@ use std::net::TcpStream;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use super::losses::{POSITION, Published};
 use super::{ALIVE, HEARTBEAT, STALL, zmtp};
-use crate::net::sockets::shut_down;
+use crate::net::sockets::{Permit, shut_down};
 use crate::threads::{locked, spawn};
 
 /// The size of a subscriber's queue, in bytes, above which publications block.
 const ROOM: usize = 4 << 20;
+
+/// The maximum memory for one subscriber's topics, in bytes.
+const MAX_TOPIC_BYTES: usize = 1 << 20;
 
 /// The maximum size of one write, in bytes.
 const SLICE: usize = 64 << 10;
@@ -22,7 +26,6 @@ const TICK: Duration = Duration::from_millis(50);
 /// The timeout of one write. Windows cannot use a socket again after a timeout.
 const WRITE_TIMEOUT: Duration = if cfg!(windows) { STALL } else { TICK };
 
-#[derive(Default)]
 pub(super) struct Subscribers {
     state: Mutex<State>,
     /// Notified when a queue or the set of subscribers changes, and on close.
@@ -33,12 +36,17 @@ pub(super) struct Subscribers {
 struct State {
     queues: BTreeMap<u64, Queue>,
     next: u64,
+    published: Published,
     is_closed: bool,
 }
 
 #[derive(Default)]
 struct Queue {
     topics: Vec<Vec<u8>>,
+    topic_bytes: usize,
+    wants_heartbeats: bool,
+    /// Whether the subscriber has asked for positions, as only this transport does.
+    is_native: bool,
     /// The queued messages, framed and concatenated.
     waiting: Vec<u8>,
     /// Whether the writer has taken bytes that it has not yet written.
@@ -48,8 +56,50 @@ struct Queue {
 }
 
 impl Queue {
+    /// Returns whether the subscriber takes this topic. ZeroMQ subscribes to prefixes, and this transport to whole topics.
     fn wants(&self, topic: &[u8]) -> bool {
-        self.topics.iter().any(|wanted| topic.starts_with(wanted))
+        self.topics.iter().any(|wanted| {
+            topic.starts_with(wanted) && (!self.is_native || topic.len() == wanted.len())
+        })
+    }
+
+    /// Handles a request: byte 1 and a topic to subscribe, byte 0 and a topic to unsubscribe. Returns whether the
+    /// subscriber is still within its limits.
+    fn handle(&mut self, request: &[u8], published: &Published) -> bool {
+        let size = |topic: &[u8]| size_of::<Vec<u8>>() + topic.len();
+        match request {
+            [1, topic @ ..] if topic == POSITION => self.is_native = true,
+            [1, topic @ ..] if topic == ALIVE => {
+                self.wants_heartbeats = true;
+                // Send a heartbeat immediately, which turns on the subscriber's timeout.
+                self.answer(&zmtp::message(&[ALIVE]));
+            }
+            [0, topic @ ..] if topic == ALIVE => self.wants_heartbeats = false,
+            [1, topic @ ..] => {
+                self.topics.push(topic.to_vec());
+                self.topic_bytes += size(topic);
+                if self.is_native
+                    && let Some(position) = published.position(topic)
+                {
+                    self.answer(&zmtp::message(&[&position.encode()]));
+                }
+            }
+            [0, topic @ ..] => {
+                if let Some(at) = self.topics.iter().position(|known| known == topic) {
+                    self.topics.swap_remove(at);
+                    self.topic_bytes -= size(topic);
+                }
+            }
+            _ => {}
+        }
+        self.topic_bytes <= MAX_TOPIC_BYTES
+    }
+
+    /// Queues the answer to a request, unless the queue is full, which a peer that never reads could otherwise grow.
+    fn answer(&mut self, answer: &[u8]) {
+        if !self.is_full() {
+            self.waiting.extend(answer);
+        }
     }
 
     fn is_full(&self) -> bool {
@@ -90,11 +140,21 @@ impl State {
 }
 
 impl Subscribers {
-    /// Returns the number of subscriptions to exactly this topic.
+    pub(super) fn new(incarnation: u64) -> Self {
+        Self {
+            state: Mutex::new(State {
+                published: Published::new(incarnation),
+                ..State::default()
+            }),
+            changed: Condvar::new(),
+        }
+    }
+
+    /// Returns the number of subscribers that a publication on this topic would reach.
     pub(super) fn count(&self, topic: &str) -> u64 {
         let state = locked(&self.state);
-        let topics = state.queues.values().flat_map(|queue| &queue.topics);
-        topics.filter(|found| *found == topic.as_bytes()).count() as u64
+        let queues = state.queues.values();
+        queues.filter(|queue| queue.wants(topic.as_bytes())).count() as u64
     }
 
     /// Queues a message for all matching subscribers, then waits until there is room for the next. Returns `false` if
@@ -105,6 +165,7 @@ impl Subscribers {
         if state.is_closed {
             return false;
         }
+        state.published.record(topic.as_bytes());
         let mut left = Vec::new();
         for (number, queue) in &mut state.queues {
             if queue.wants(topic.as_bytes()) {
@@ -125,6 +186,10 @@ impl Subscribers {
     pub(super) fn close(&self) {
         let mut state = locked(&self.state);
         state.is_closed = true;
+        // A subscriber that reads this far has missed nothing, so this publisher's successor need not report a loss.
+        for queue in state.queues.values_mut().filter(|queue| queue.is_native) {
+            queue.waiting.extend(zmtp::message(&[POSITION]));
+        }
         self.changed.notify_all();
         let has_subscribers = |state: &mut State| !state.queues.is_empty();
         drop(
@@ -134,8 +199,13 @@ impl Subscribers {
     }
 
     /// Serves a subscriber until it disconnects or is too slow, or the transport is closed.
-    pub(super) fn serve(self: &Arc<Self>, mut socket: TcpStream) -> io::Result<()> {
+    pub(super) fn serve(
+        self: &Arc<Self>,
+        mut socket: TcpStream,
+        permit: &Permit,
+    ) -> io::Result<()> {
         zmtp::shake_hands(&mut socket, "XPUB", ["SUB", "XSUB"])?;
+        permit.establish();
         socket.set_read_timeout(None)?;
         socket.set_write_timeout(Some(WRITE_TIMEOUT))?;
         let hearing = Arc::clone(self);
@@ -162,41 +232,31 @@ impl Subscribers {
         served
     }
 
-    /// Reads a subscriber's requests: byte 1 and a topic to subscribe, byte 0 and a topic to unsubscribe.
+    /// Reads a subscriber's requests until it disconnects or exceeds a limit.
     fn hear(&self, number: u64, from: &TcpStream) {
         let mut from = BufReader::new(from);
-        while let Ok(frame) = zmtp::receive(&mut from, |pong| self.reply(number, pong)) {
-            let mut state = locked(&self.state);
-            let (Some(queue), Some((said, topic))) =
-                (state.queues.get_mut(&number), frame.body.split_first())
-            else {
+        let reply = |pong: &[u8]| self.reply(number, pong);
+        while let Ok(frame) = zmtp::receive(&mut from, zmtp::MAX_CONTROL, reply) {
+            // One lock covers a subscription and its position, so no publication comes between them.
+            let state = &mut *locked(&self.state);
+            if state.is_closed {
                 continue;
-            };
-            match said {
-                1 => {
-                    queue.topics.push(topic.to_vec());
-                    if topic == ALIVE.as_bytes() {
-                        // Send a heartbeat immediately, which turns on the subscriber's timeout.
-                        queue.waiting.extend(zmtp::message(&[topic]));
-                        self.changed.notify_all();
-                    }
-                }
-                0 => {
-                    let at = queue.topics.iter().position(|known| known == topic);
-                    at.map(|at| queue.topics.remove(at));
-                }
-                _ => {}
             }
+            let Some(queue) = state.queues.get_mut(&number) else {
+                return;
+            };
+            if !queue.handle(&frame.body, &state.published) {
+                return;
+            }
+            self.changed.notify_all();
         }
     }
 
     /// Queues the reply to a heartbeat. A full queue needs none, because any traffic counts as a sign of life.
     fn reply(&self, number: u64, pong: &[u8]) {
         let mut state = locked(&self.state);
-        if let Some(queue) = state.queues.get_mut(&number)
-            && !queue.is_full()
-        {
-            queue.waiting.extend(pong);
+        if let Some(queue) = state.queues.get_mut(&number) {
+            queue.answer(pong);
             self.changed.notify_all();
         }
     }
@@ -246,8 +306,7 @@ impl Subscribers {
         let waiting = std::mem::take(&mut queue.waiting);
         queue.is_writing = true;
         if waiting.is_empty() {
-            let says = queue.wants(ALIVE.as_bytes());
-            let alive = says.then(|| zmtp::message(&[ALIVE.as_bytes()]));
+            let alive = queue.wants_heartbeats.then(|| zmtp::message(&[ALIVE]));
             return (!is_closed).then(|| alive.unwrap_or_default());
         }
         self.changed.notify_all();
@@ -283,7 +342,7 @@ mod tests {
             topics: vec![Vec::new()],
             waiting: vec![0; size],
             is_writing: size > 0,
-            delay: Duration::ZERO,
+            ..Queue::default()
         };
         State {
             queues: (0..).zip(sizes.iter().map(queue)).collect(),

@@ -10,6 +10,9 @@ const MORE: u8 = 1;
 const LONG: u8 = 2;
 const COMMAND: u8 = 4;
 
+/// The maximum size of a command or a subscription, in bytes.
+pub(super) const MAX_CONTROL: usize = 64 << 10;
+
 /// The maximum number of bytes of a PING's context that the PONG reply echoes.
 const MAX_CONTEXT: usize = 16;
 
@@ -54,10 +57,15 @@ pub(super) fn message(parts: &[&[u8]]) -> Vec<u8> {
     out
 }
 
-/// Returns the next part of a message. Passes a PONG to `reply` for each PING before it, and skips other commands.
-pub(super) fn receive(from: &mut impl Read, mut reply: impl FnMut(&[u8])) -> io::Result<Frame> {
+/// Returns the next part of a message, or fails if it exceeds `limit`. Passes a PONG to `reply` for each PING before it,
+/// and skips other commands.
+pub(super) fn receive(
+    from: &mut impl Read,
+    limit: usize,
+    mut reply: impl FnMut(&[u8]),
+) -> io::Result<Frame> {
     loop {
-        let frame = read(from)?;
+        let frame = read(from, limit)?;
         if !frame.is_command {
             return Ok(frame);
         }
@@ -71,8 +79,9 @@ pub(super) fn receive(from: &mut impl Read, mut reply: impl FnMut(&[u8])) -> io:
     }
 }
 
-/// Reads the next frame. Memory grows with the bytes received, not with the declared length.
-fn read(from: &mut impl Read) -> io::Result<Frame> {
+/// Reads a command, or a part of at most `limit` bytes. Memory grows with the bytes received, not with the declared
+/// length.
+fn read(from: &mut impl Read, limit: usize) -> io::Result<Frame> {
     let mut flags = [0];
     from.read_exact(&mut flags)?;
     let [flags] = flags;
@@ -85,12 +94,17 @@ fn read(from: &mut impl Read) -> io::Result<Frame> {
         from.read_exact(&mut long)?;
         u64::from_be_bytes(long)
     };
+    let is_command = flags & COMMAND != 0;
+    let limit = if is_command { MAX_CONTROL } else { limit };
+    if length > limit as u64 {
+        return Err(malformed("it sends a frame that is too large"));
+    }
     let mut body = Vec::new();
     if from.take(length).read_to_end(&mut body)? as u64 != length {
         return Err(ErrorKind::UnexpectedEof.into());
     }
     Ok(Frame {
-        is_command: flags & COMMAND != 0,
+        is_command,
         has_more: flags & MORE != 0,
         body,
     })
@@ -116,7 +130,7 @@ pub(super) fn shake_hands(
     }
     let Frame {
         is_command, body, ..
-    } = read(socket)?;
+    } = read(socket, 0)?;
     let properties = body.strip_prefix(b"\x05READY").filter(|_| is_command);
     let kind = properties.and_then(|properties| find("socket-type", properties));
     match kind.is_some_and(|kind| others.iter().any(|other| other.as_bytes() == kind)) {
@@ -161,12 +175,12 @@ mod tests {
         let message = message(&parts);
         let mut from = message.as_slice();
         for (at, part) in parts.iter().enumerate() {
-            let frame = read(&mut from).expect("it is whole");
+            let frame = read(&mut from, 300).expect("it is whole");
             assert_eq!(frame.body, *part);
             assert_eq!((frame.is_command, frame.has_more), (false, at < 2));
         }
-        assert!(read(&mut from).is_err());
-        assert!(read(&mut &message[..4]).is_err());
+        assert!(read(&mut from, 300).is_err());
+        assert!(read(&mut &message[..4], 300).is_err());
     }
 
     #[test]
@@ -185,12 +199,12 @@ mod tests {
         let sample = [&ping[..], &message(&[b"topic", &[7; 300]])].concat();
         crate::fuzzer([sample]).run(|mut bytes| {
             while !bytes.is_empty() {
-                let check = |mut pong: &[u8]| assert!(read(&mut pong).unwrap().body.len() <= 21);
-                let Ok(frame) = receive(&mut bytes, check) else {
+                let check = |mut pong: &[u8]| assert!(read(&mut pong, 0).unwrap().body.len() <= 21);
+                let Ok(frame) = receive(&mut bytes, usize::MAX, check) else {
                     return false;
                 };
                 let encoded = message(&[&frame.body]);
-                assert_eq!(read(&mut &*encoded).unwrap().body, frame.body);
+                assert_eq!(read(&mut &*encoded, usize::MAX).unwrap().body, frame.body);
             }
             true
         });

@@ -7,14 +7,14 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
-use concord_adapters::gossip::Gossip;
+use concord_adapters::gossip::{Gossip, HEARTBEAT};
 use concord_systems::broadcast::PubSub as _;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Frame flags.
 pub(super) const LAST: u8 = 0;
-const MORE: u8 = 1;
+pub(super) const MORE: u8 = 1;
 const COMMAND: u8 = 4;
 
 pub(super) struct Peer(pub(super) TcpStream);
@@ -38,7 +38,7 @@ impl Peer {
         self.0.write_all(&frame).unwrap();
     }
 
-    fn receive(&mut self) -> (u8, Vec<u8>) {
+    pub(super) fn receive(&mut self) -> (u8, Vec<u8>) {
         let mut head = [0; 2];
         self.0.read_exact(&mut head).unwrap();
         let mut body = vec![0; head[1].into()];
@@ -78,6 +78,36 @@ fn a_publisher_answers_heartbeats() {
 }
 
 #[test]
+fn a_subscriber_of_a_prefix_is_counted_and_gets_only_publications() {
+    let node = Gossip::open(listener(), [], TIMEOUT).unwrap();
+    let peers = [&b"\x01"[..], b"\x01to"].map(|subscription| {
+        let mut peer = Peer::greet(TcpStream::connect(node.address()).unwrap(), b"SUB");
+        peer.send(LAST, subscription);
+        peer.send(LAST, subscription);
+        peer
+    });
+    assert!(node.wait_for_subscribers("topic", 2, TIMEOUT));
+    // No further subscriber comes, and a heartbeat is due meanwhile.
+    assert!(!node.wait_for_subscribers("topic", 3, HEARTBEAT + HEARTBEAT / 4));
+    node.publish("topic", b"news".to_vec()).unwrap();
+    node.close();
+    for mut peer in peers {
+        assert_eq!(peer.receive(), (MORE, b"topic".to_vec()));
+        assert_eq!(peer.receive(), (LAST, b"news".to_vec()));
+        assert_eq!(peer.0.read(&mut [0]).unwrap(), 0);
+    }
+}
+
+#[test]
+fn a_node_counts_only_as_a_subscriber_of_its_whole_topic() {
+    let publisher = Gossip::open(listener(), [], TIMEOUT).unwrap();
+    let node = Gossip::open(listener(), [publisher.address()], TIMEOUT).unwrap();
+    node.subscribe("to", Box::new(drop)).unwrap();
+    assert!(publisher.wait_for_subscribers("to", 1, TIMEOUT));
+    assert!(!publisher.wait_for_subscribers("topic", 1, Duration::ZERO));
+}
+
+#[test]
 fn a_subscriber_answers_heartbeats_even_within_a_message() {
     let publisher = listener();
     let node = Gossip::open(listener(), [publisher.local_addr().unwrap()], TIMEOUT).unwrap();
@@ -86,6 +116,7 @@ fn a_subscriber_answers_heartbeats_even_within_a_message() {
     let handler = move |message| drop(sender.send(message));
     node.subscribe("topic", Box::new(handler)).unwrap();
     let mut peer = greeted.join().unwrap();
+    assert_eq!(peer.receive(), (LAST, b"\x01\0concord/position".to_vec()));
     assert_eq!(peer.receive(), (LAST, b"\x01topic".to_vec()));
     assert_eq!(peer.receive(), (LAST, b"\x01\0concord/alive".to_vec()));
     peer.exchange_commands();

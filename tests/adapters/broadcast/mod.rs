@@ -5,3 +5,5 @@ mod bad_peers;
 mod burst;
 mod gossip;
 mod heartbeats;
+mod limits;
+mod losses;
