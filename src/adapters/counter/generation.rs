@@ -16,6 +16,8 @@ use crate::error::Error;
 pub(super) struct Opened {
     pub(super) store: Store,
     pub(super) generation: Generation,
+    /// The secret of the hash tables. The generation would not do, since `status` and traces show it.
+    pub(super) hash_seed: u128,
     /// Whether an earlier process wrote under `generation`.
     pub(super) is_resumed: bool,
     /// The generation that the store records, if resuming was requested.
@@ -36,8 +38,9 @@ pub(super) fn open(
 ) -> Result<Opened, OpenError> {
     // These come first, so that their failure leaves no file behind (C-13).
     fit(node).map_err(OpenError::Node)?;
-    let mut fresh = [0; 16];
-    getrandom::fill(&mut fresh).map_err(OpenError::Random)?;
+    let mut random = [[0; 16]; 2];
+    getrandom::fill(random.as_flattened_mut()).map_err(OpenError::Random)?;
+    let [fresh, hash_seed] = random;
     let mut store = open_store(path).map_err(OpenError::Database)?;
     // This precedes the migration and the redemption, so that a refusal leaves the store and its ticket as they are.
     let cluster = join_cluster(&mut store, cluster)?;
@@ -51,6 +54,7 @@ pub(super) fn open(
     Ok(Opened {
         store,
         generation: recorded.filter(|_| is_resumed).unwrap_or(Generation(fresh)),
+        hash_seed: u128::from_le_bytes(hash_seed),
         is_resumed,
         recorded,
         wants_ticket,

@@ -146,6 +146,7 @@ impl SharedCounter {
         let mut config = Config::new(node, opened.generation);
         config.max_pending_bytes = config.max_pending_bytes.max(memory.queue(peers));
         config.is_resumed = opened.is_resumed;
+        config.hash_seed = opened.hash_seed;
         let options = Options {
             issues_ticket: opened.wants_ticket,
             ..Options::new(config)
@@ -174,7 +175,7 @@ impl SharedCounter {
             },
             ..options
         };
-        let live = Live::new();
+        let live = Live::with_hash_seed(options.config.hash_seed);
         let process = Process::open(store, options, live.clone());
         let process = process.map_err(OpenError::Database)?;
         let staging = Arc::clone(&process.staging);

@@ -32,7 +32,8 @@ pub(super) struct Storage {
 
 impl Storage {
     pub(super) fn new(disk: Store, config: &Config, memory: Memory) -> Self {
-        let filters = Filters::new(memory.filters(), counter_prefix, config.writer().as_bytes());
+        let (writer, seed) = (config.writer(), config.hash_seed as u64);
+        let filters = Filters::new(memory.filters(), counter_prefix, writer.as_bytes(), seed);
         Self {
             snapshot: OnceCell::new(),
             filters: Arc::new(filters),

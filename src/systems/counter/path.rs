@@ -1,10 +1,11 @@
 //! The *path* of a counter is its key in normal form (CTR-2), without the leading slash. All hash tables store paths.
 
 use std::borrow::Cow;
-use std::hash::{BuildHasher as _, Hasher as _};
+use std::hash::{BuildHasher, Hasher};
 
 use concord_merkle::key::norm;
-use foldhash::fast::FixedState;
+use foldhash::SharedSeed;
+use foldhash::fast::{FixedState, FoldHasher};
 
 /// Removes the leading slash of a key, if it has one. For the usual spellings, the result is the path.
 #[inline(always)]
@@ -34,12 +35,53 @@ pub(crate) fn respelled(key: &str) -> Option<String> {
     Some(normal)
 }
 
-/// Hashes a path. Unlike `Hash` for `str`, this appends no terminator.
-#[inline(always)]
-pub(crate) fn hash(hasher: &FixedState, path: &[u8]) -> u64 {
-    let mut hasher = hasher.build_hasher();
-    hasher.write(path);
-    hasher.finish()
+/// The hash function of a table whose keys clients choose. They cannot make keys collide without knowing its seed.
+///
+/// Foldhash multiplies two parts of a key, each mixed with a secret. Its `FixedState` seeds only one of them, so a
+/// key whose other part cancels the public one has the hash 0 under every seed.
+#[derive(Clone, Debug)]
+pub(crate) struct KeyHasher {
+    state: u64,
+    secrets: SharedSeed,
+}
+
+impl KeyHasher {
+    pub(crate) fn new(seed: u128) -> Self {
+        let [state, secrets] = [0, 1].map(|part| FixedState::with_seed(part).hash_one(seed));
+        Self {
+            state,
+            secrets: SharedSeed::from_u64(secrets),
+        }
+    }
+
+    /// Hashes a path. Unlike `Hash` for `str`, this appends no terminator.
+    #[inline(always)]
+    pub(crate) fn hash(&self, path: &[u8]) -> u64 {
+        let mut hasher = FoldHasher::with_seed(self.state, &self.secrets);
+        hasher.write(path);
+        hasher.finish()
+    }
+}
+
+impl Hasher for KeyHasher {
+    #[inline]
+    fn write(&mut self, bytes: &[u8]) {
+        self.state = self.hash(bytes);
+    }
+
+    #[inline]
+    fn finish(&self) -> u64 {
+        self.state
+    }
+}
+
+impl BuildHasher for KeyHasher {
+    type Hasher = Self;
+
+    #[inline]
+    fn build_hasher(&self) -> Self {
+        self.clone()
+    }
 }
 
 /// Compares two paths like `==`, but without calling `memcmp` for common lengths.

@@ -9,7 +9,6 @@ mod key_map;
 mod stored;
 
 use std::collections::BTreeMap;
-use std::hash::BuildHasher as _;
 
 pub use delta::{CounterDelta, EntryError};
 use delta::{Entry, Writer};
@@ -18,6 +17,7 @@ use hashbrown::HashMap;
 use key_map::{KeyId, KeyMap, Row};
 
 use crate::keys::saturate;
+use crate::path::KeyHasher;
 use crate::transfer::Version;
 use crate::{Direction, Generation};
 
@@ -101,10 +101,10 @@ impl PnCounters {
 
     fn of(writer: Writer) -> Self {
         // Clients that choose keys cannot predict a random generation, and no result depends on the hashes.
-        let hasher = FixedState::with_seed(FixedState::default().hash_one(writer.generation));
+        let seed = u128::from_le_bytes(writer.generation.0);
         Self {
-            counters: KeyMap::new(hasher.clone()),
-            others: HashMap::with_hasher(hasher),
+            counters: KeyMap::new(KeyHasher::new(seed)),
+            others: HashMap::with_hasher(FixedState::with_seed(seed as u64)),
             writer_ids: BTreeMap::from([(writer.clone(), OWN)]),
             writers: vec![writer],
             changed: Vec::new(),

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 
 use concord_systems::counter::transfer::Filter;
-use xxhash_rust::xxh3::xxh3_64;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::{Scan, chunk};
 use crate::threads::locked;
@@ -25,6 +25,8 @@ pub(crate) struct Filters {
     /// Returns a key without its last part.
     group: fn(&[u8]) -> &[u8],
     own_suffix: Vec<u8>,
+    /// Keeps clients from choosing keys for which every filter matches.
+    seed: u64,
 }
 
 /// The search for one group in the runs, newest first.
@@ -36,12 +38,18 @@ pub(super) struct Lookup<'a> {
 }
 
 impl Filters {
-    pub(crate) fn new(max_bytes: usize, group: fn(&[u8]) -> &[u8], own_suffix: &[u8]) -> Self {
+    pub(crate) fn new(
+        max_bytes: usize,
+        group: fn(&[u8]) -> &[u8],
+        own_suffix: &[u8],
+        seed: u64,
+    ) -> Self {
         Self {
             by_run: Mutex::default(),
             max_bytes,
             group,
             own_suffix: own_suffix.to_vec(),
+            seed,
         }
     }
 
@@ -61,7 +69,7 @@ impl Filters {
             let key = &chunk[record.key];
             let group = (self.group)(key);
             let is_own = key[group.len()..] == self.own_suffix;
-            xxh3_64(if is_own { key } else { group })
+            xxh3_64_with_seed(if is_own { key } else { group }, self.seed)
         });
         // In a loop of their own, the cache misses of the insertions overlap.
         let hashes = Vec::from_iter(hashes);
@@ -78,8 +86,8 @@ impl Filters {
         let own_key = [group, &self.own_suffix].concat();
         Lookup {
             filters: self,
-            group_hash: xxh3_64(group),
-            own_hash: xxh3_64(&own_key),
+            group_hash: xxh3_64_with_seed(group, self.seed),
+            own_hash: xxh3_64_with_seed(&own_key, self.seed),
             own_key,
         }
     }

@@ -101,7 +101,7 @@ fn filters_skip_most_runs_but_none_with_a_current_record() {
     const KEYS: usize = 2_000;
     // A group is two consecutive numbers, of which the odd one has the own suffix.
     let key = |number: usize| [&(number / 2).to_be_bytes()[..], &[number as u8 % 2]].concat();
-    let new_filters = |max_bytes| Filters::new(max_bytes, |key| &key[..8], &[1]);
+    let new_filters = |max_bytes| Filters::new(max_bytes, |key| &key[..8], &[1], 0);
     let database = database();
     let mut filters = new_filters(1 << 20);
     let mut map = BTreeMap::new();

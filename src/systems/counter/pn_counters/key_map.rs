@@ -1,10 +1,9 @@
 //! A hash map that normalizes and numbers its keys.
 
-use foldhash::fast::FixedState;
 use hashbrown::HashTable;
 use smol_str::SmolStr;
 
-use crate::path;
+use crate::path::{self, KeyHasher};
 
 /// The position of a key in the order of insertion.
 pub(super) type KeyId = u32;
@@ -16,7 +15,7 @@ pub(super) struct KeyMap<V> {
     rows: HashTable<Row<V>>,
     /// The keys by id, in normal form without the leading slash.
     keys: Vec<SmolStr>,
-    hasher: FixedState,
+    hasher: KeyHasher,
 }
 
 #[derive(Clone)]
@@ -27,7 +26,7 @@ pub(super) struct Row<V> {
 }
 
 impl<V: Default> KeyMap<V> {
-    pub(super) const fn new(hasher: FixedState) -> Self {
+    pub(super) const fn new(hasher: KeyHasher) -> Self {
         Self {
             rows: HashTable::new(),
             keys: Vec::new(),
@@ -74,7 +73,7 @@ impl<V: Default> KeyMap<V> {
 fn insert<'a, V: Default>(
     rows: &'a mut HashTable<Row<V>>,
     keys: &mut Vec<SmolStr>,
-    hasher: &FixedState,
+    hasher: &KeyHasher,
     key: &str,
 ) -> &'a mut Row<V> {
     let key = normal(key);
@@ -90,8 +89,8 @@ fn insert<'a, V: Default>(
 }
 
 #[inline(always)]
-fn hash(hasher: &FixedState, key: &str) -> u64 {
-    path::hash(hasher, key.as_bytes())
+fn hash(hasher: &KeyHasher, key: &str) -> u64 {
+    hasher.hash(key.as_bytes())
 }
 
 #[cold]

@@ -16,13 +16,11 @@ mod staging;
 mod storage;
 mod store;
 
-use std::hash::BuildHasher as _;
 use std::ops::ControlFlow;
 
 pub use alerts::Alerts;
 pub use budget::Budget;
 pub use error::{Applied, Error};
-use foldhash::fast::FixedState;
 use hashbrown::HashMap;
 pub use listing::{Cursor, Page};
 pub use memory::MemoryStore;
@@ -34,6 +32,7 @@ pub use store::{Action, Append, Fold, Store};
 // Loom compiles this module beside its own copy of the shell.
 use super::shell::{Counted, Live};
 use crate::keys::saturate;
+use crate::path::KeyHasher;
 use crate::sync::Arc;
 use crate::transfer::{Cache, Config, Entries, Record, Replica, Summary, Table, Ticket, Version};
 use crate::{DataKey, Direction};
@@ -125,7 +124,7 @@ pub struct Process<S: Store> {
     budget: Budget,
     syncs: SyncPolicy,
     /// The part of each handle's and writer's total that is already in the cache.
-    committed: HashMap<Sum, u64, FixedState>,
+    committed: HashMap<Sum, u64, KeyHasher>,
     /// The actions of users that the next commit writes.
     staged_actions: Vec<Action>,
     has_counted: bool,
@@ -160,8 +159,7 @@ impl<S: Store> Process<S> {
     /// Handles and writers count in `live`.
     pub fn open(store: S, options: Options, live: Live) -> std::result::Result<Self, S::Error> {
         let Options { budget, syncs, .. } = options;
-        // Clients that choose keys cannot predict a random generation.
-        let seed = FixedState::default().hash_one(options.config.generation);
+        let hasher = KeyHasher::new(options.config.hash_seed);
         let storage = Storage::new(store);
         let mut replica = Replica::new(options.config);
         let alerts = Alerts::default();
@@ -184,7 +182,7 @@ impl<S: Store> Process<S> {
             staging: Arc::new(Staging::new(cache, budget.staged, alerts, live)),
             budget,
             syncs,
-            committed: HashMap::with_hasher(FixedState::with_seed(seed)),
+            committed: HashMap::with_hasher(hasher),
             staged_actions: Vec::new(),
             has_counted: false,
             misses: 0,

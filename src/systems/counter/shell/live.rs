@@ -6,7 +6,8 @@ use super::cell::Cell;
 use super::counts::Counts;
 use super::flush::{Flush, Flushed};
 use super::handle::{Handle, LocalHandle, Reader};
-use super::writer::{Lane, Writer, hash};
+use super::writer::{Lane, Writer};
+use crate::path::KeyHasher;
 use crate::sync::{Arc, Mutex, lock};
 use crate::{DataKey, Direction, path};
 
@@ -32,6 +33,7 @@ pub struct Live {
 
 #[derive(Debug)]
 struct Shared {
+    hasher: KeyHasher,
     table: Mutex<Table>,
     flushed: Mutex<Flushed>,
     /// The key caches of dropped writers, which new writers reuse.
@@ -54,9 +56,15 @@ impl Default for Live {
 }
 
 impl Live {
-    /// Creates an empty set of counts (CTR-12).
+    /// Creates an empty set of counts (CTR-12), for keys that the program itself chooses.
     pub fn new() -> Self {
+        Self::with_hash_seed(0)
+    }
+
+    /// Like [`Self::new`], for keys that clients choose. A random `seed` keeps them from making these collide.
+    pub fn with_hash_seed(seed: u128) -> Self {
         let shared = Shared {
+            hasher: KeyHasher::new(seed),
             counts: Arc::new(Counts::default()),
             table: Mutex::new(Table::default()),
             flushed: Mutex::new(Flushed::default()),
@@ -130,6 +138,10 @@ impl Live {
         Flush::new(self, lock(&self.shared.flushed))
     }
 
+    pub(super) fn hasher(&self) -> &KeyHasher {
+        &self.shared.hasher
+    }
+
     pub(super) fn counts(&self) -> &Counts {
         &self.shared.counts
     }
@@ -140,14 +152,14 @@ impl Live {
 
     /// Returns the in-memory counts of the counter `key`, creating them if needed.
     pub(super) fn cell(&self, key: &DataKey) -> Arc<Cell> {
-        let hash = hash(path::strip(key.as_str()));
-        lock(&self.shared.table).intern(key, hash, &self.shared.counts)
+        let hash = self.hasher().hash(path::strip(key.as_str()).as_bytes());
+        lock(&self.shared.table).intern(key, hash, &self.shared)
     }
 
     /// Returns the in-memory counts of a key in any spelling, if it has any.
     fn find(&self, name: &str) -> Option<Arc<Cell>> {
         let find = |path: &str| {
-            let hash = hash(path);
+            let hash = self.hasher().hash(path.as_bytes());
             lock(&self.shared.table).find(path, hash)
         };
         // Stored keys are in normal form, so a key that is found needs no normalization.
@@ -171,15 +183,16 @@ impl Table {
         Some(Arc::clone(&self.cells[*at]))
     }
 
-    fn intern(&mut self, key: &DataKey, hash_of_key: u64, counts: &Arc<Counts>) -> Arc<Cell> {
+    fn intern(&mut self, key: &DataKey, hash_of_key: u64, shared: &Shared) -> Arc<Cell> {
         self.find(path::strip(key.as_str()), hash_of_key)
             .unwrap_or_else(|| {
                 let place = self.cells.len();
-                let cell = Cell::new(key.clone(), place, Arc::clone(counts));
+                let cell = Cell::new(key.clone(), place, Arc::clone(&shared.counts));
                 let cell = Arc::new(cell);
                 self.cells.push(Arc::clone(&cell));
                 let cells = &self.cells;
-                let hash_of = |at: &usize| hash(path::strip(cells[*at].key.as_str()));
+                let path = |at: usize| path::strip(cells[at].key.as_str());
+                let hash_of = |at: &usize| shared.hasher.hash(path(*at).as_bytes());
                 self.index.insert_unique(hash_of_key, place, hash_of);
                 cell
             })

@@ -1,11 +1,11 @@
 //! A per-thread writer that increments and decrements counters by key.
 
-use foldhash::fast::FixedState;
 use hashbrown::HashTable;
 use smol_str::SmolStr;
 
 use super::live::Live;
 use super::single::{Arena, Single};
+use crate::path::KeyHasher;
 use crate::sync::on_drop;
 use crate::{DataKey, Direction, path};
 
@@ -20,6 +20,8 @@ const SPELLINGS_PER_KEY: usize = 4;
 #[derive(Debug)]
 pub struct Writer {
     live: Live,
+    /// A copy of the table's, which saves an indirection.
+    hasher: KeyHasher,
     lane: Lane,
 }
 
@@ -43,7 +45,8 @@ struct Spelling {
 impl Writer {
     pub(super) fn new(live: Live) -> Self {
         let lane = live.take_lane();
-        Self { live, lane }
+        let hasher = live.hasher().clone();
+        Self { live, hasher, lane }
     }
 
     /// Counts an increment of `key`.
@@ -62,7 +65,8 @@ impl Writer {
     fn bump(&mut self, direction: Direction, key: &str) {
         let text = path::strip(key);
         let is_match = |known: &Spelling| path::is_same(known.text.as_bytes(), text.as_bytes());
-        let known = self.lane.spellings.find(hash(text), is_match);
+        let hash = self.hasher.hash(text.as_bytes());
+        let known = self.lane.spellings.find(hash, is_match);
         match known.map(|known| &known.counts[direction as usize]) {
             Some(Some(count)) => count.add_one(),
             _ => self.bump_new(direction, text),
@@ -77,7 +81,7 @@ impl Writer {
             arena,
         } = &mut self.lane;
         let path = path::of(text);
-        let counts = counts_of(spellings, &path);
+        let counts = counts_of(spellings, &self.hasher, &path);
         *keys += usize::from(counts.iter().all(Option::is_none));
         let count = counts[direction as usize].get_or_insert_with(|| {
             let cell = self.live.cell(&DataKey::new(&path));
@@ -87,7 +91,7 @@ impl Writer {
         if path != text {
             let count = count.clone();
             if spellings.len() < SPELLINGS_PER_KEY * *keys {
-                counts_of(spellings, text)[direction as usize] = Some(count);
+                counts_of(spellings, &self.hasher, text)[direction as usize] = Some(count);
             }
         }
     }
@@ -96,12 +100,13 @@ impl Writer {
 /// Returns the counts of a spelling, which is added if it is new.
 fn counts_of<'a>(
     spellings: &'a mut HashTable<Spelling>,
+    hasher: &KeyHasher,
     text: &str,
 ) -> &'a mut [Option<Single>; 2] {
     let entry = spellings.entry(
-        hash(text),
+        hasher.hash(text.as_bytes()),
         |known| known.text == text,
-        |known| hash(&known.text),
+        |known| hasher.hash(known.text.as_bytes()),
     );
     let new = || Spelling {
         text: text.into(),
@@ -115,10 +120,4 @@ impl Drop for Writer {
         let lane = std::mem::take(&mut self.lane);
         on_drop(|| self.live.leave_lane(lane));
     }
-}
-
-/// Returns the hash that all tables of the shell use for a path.
-#[inline(always)]
-pub(super) fn hash(path: &str) -> u64 {
-    path::hash(&FixedState::default(), path.as_bytes())
 }

@@ -137,13 +137,12 @@ pub struct Published {
 impl Cache {
     /// Creates an empty cache. Pass every stored entry to [`Cache::preload`], and then call [`Cache::end_preload`].
     pub fn new(config: &Config, capacity: Capacity) -> Self {
-        // A random seed keeps clients from choosing keys that collide.
-        let seed = u128::from_le_bytes(config.generation.0) as u64;
+        let seed = config.hash_seed;
         Self {
             writer: config.writer(),
             capacity,
             slots: Slots::new(seed),
-            peer_versions: PeerVersions::new(seed, capacity.counters, capacity.bytes),
+            peer_versions: PeerVersions::new(seed as u64, capacity.counters, capacity.bytes),
             is_forked: false,
             hand: 0,
             staged: Vec::new(),

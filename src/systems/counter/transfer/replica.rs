@@ -49,6 +49,10 @@ pub struct Config {
     pub generation: Generation,
     /// Whether an earlier process wrote under this generation: see [`Ticket`](super::Ticket).
     pub is_resumed: bool,
+    /// The secret of the hash tables, without which clients cannot choose keys that collide. No result depends on it.
+    /// The default is the generation, so draw another if clients can learn that.
+    #[serde(skip)]
+    pub hash_seed: u128,
     /// The size, in bytes, at which a page of entries in a transfer is full.
     pub page_bytes: usize,
     /// The maximum number of entries that one range digest covers.
@@ -74,6 +78,7 @@ impl Config {
             node: node.into(),
             generation,
             is_resumed: false,
+            hash_seed: u128::from_le_bytes(generation.0),
             page_bytes: 1 << 19,
             range_len: 64,
             coarse_len: 1024,

@@ -2,11 +2,10 @@
 
 use std::ops::{Index, IndexMut, Range};
 
-use foldhash::fast::FixedState;
 use hashbrown::HashTable;
 
 use super::slot::Slot;
-use crate::path;
+use crate::path::{self, KeyHasher};
 
 /// The memory of a short counter: its slot, and its share of an index that is half full.
 pub(super) const SLOT_BYTES: usize = size_of::<Slot>() + 12;
@@ -20,7 +19,7 @@ const MIGRATED_TOGETHER: usize = 32;
 
 #[derive(Clone, Debug)]
 pub(super) struct Slots {
-    hasher: FixedState,
+    hasher: KeyHasher,
     /// The positions of the used slots, by the hash of their path.
     index: HashTable<u32>,
     /// The previous index, which still has the positions in `unmigrated`. It is empty once there are none.
@@ -33,9 +32,9 @@ pub(super) struct Slots {
 }
 
 impl Slots {
-    pub(super) fn new(seed: u64) -> Self {
+    pub(super) fn new(seed: u128) -> Self {
         Self {
-            hasher: FixedState::with_seed(seed),
+            hasher: KeyHasher::new(seed),
             index: HashTable::new(),
             old_index: HashTable::new(),
             unmigrated: 0..0,
@@ -69,7 +68,7 @@ impl Slots {
 
     #[inline]
     pub(super) fn hash(&self, path: &[u8]) -> u64 {
-        path::hash(&self.hasher, path)
+        self.hasher.hash(path)
     }
 
     #[inline(always)]
@@ -193,7 +192,7 @@ impl IndexMut<u32> for Slots {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::VecDeque;
+    use std::collections::{BTreeSet, VecDeque};
 
     use super::*;
 
@@ -221,6 +220,31 @@ mod tests {
         }
         let heap_bytes: usize = slots.iter().map(|(_, slot)| slot.heap_bytes()).sum();
         assert!(heap_bytes > 0 && heap_bytes == slots.heap_bytes());
+    }
+
+    /// Each word is a factor of some multiplication, which is 0 if the word equals the secret that it is mixed with.
+    #[test]
+    fn public_constants_of_foldhash_make_no_keys_collide() {
+        const CONSTANTS: [u64; 2] = [0xc0ac_29b7_c97c_50dd, 0x3f84_d5b5_b547_0917];
+        for (seed, constant, words) in (0..3).flat_map(|seed| {
+            CONSTANTS
+                .into_iter()
+                .flat_map(move |constant| [2, 4, 16, 40].map(|words| (seed, constant, words)))
+        }) {
+            let slots = Slots::new(seed);
+            let hashes = (0..1000).map(|number| {
+                let mut key = vec![constant.to_ne_bytes(); words];
+                key[0] = u64::to_ne_bytes(number);
+                slots.hash(key.as_flattened())
+            });
+            // A table takes the position from the low bits.
+            let positions = BTreeSet::from_iter(hashes.map(|hash| hash % 1024));
+            assert!(
+                positions.len() > 300,
+                "{seed} {constant:x} {words}: {}",
+                positions.len()
+            );
+        }
     }
 
     #[test]
