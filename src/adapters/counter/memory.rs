@@ -23,6 +23,11 @@ impl Memory {
         self.0 / 16
     }
 
+    /// Returns the total size of the digests of coarse ranges.
+    pub(super) fn digests(self) -> usize {
+        self.0 / 32
+    }
+
     /// Returns the size of the queue for each of this many peers.
     pub(super) fn queue(self, peers: usize) -> usize {
         self.0 / 8 / peers.max(2)

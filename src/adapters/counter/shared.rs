@@ -166,7 +166,7 @@ impl SharedCounter {
         let store = Storage::new(disk, &options.config, memory);
         let signals = Arc::clone(&store.signals);
         let failed_write = Arc::clone(&store.failed_write);
-        let options = Options {
+        let mut options = Options {
             budget: memory.budget(),
             syncs: match durability {
                 Durability::EachIncrement => SyncPolicy::EachCount,
@@ -175,6 +175,7 @@ impl SharedCounter {
             },
             ..options
         };
+        options.config.max_digest_bytes = memory.digests();
         let live = Live::with_hash_seed(options.config.hash_seed);
         let process = Process::open(store, options, live.clone());
         let process = process.map_err(OpenError::Database)?;

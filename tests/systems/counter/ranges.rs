@@ -48,6 +48,23 @@ fn pass_costs_in_proportion_to_the_difference() {
 }
 
 #[test]
+fn kept_digests_stay_within_their_memory_and_reuse_it() {
+    let [mut a, mut b] = pair(|config| {
+        config.coarse_len = 1;
+        config.max_digest_bytes = 2500;
+    });
+    for _ in 0..3 {
+        // These counts outdate every digest.
+        a.replica.stop_sending(1);
+        a.count(0..100);
+        reconnect(&mut a, &mut b);
+        assert!(a.table.entries == b.table.entries);
+        assert_eq!(a.replica.kept_digests().count(), 10);
+        assert!(b.replica.kept_digests().count() <= 10);
+    }
+}
+
+#[test]
 fn message_has_a_bounded_number_and_size_of_coarse_ranges() {
     for (page_bytes, expected) in [(1 << 20, [256, 44]), (1010, [11, 10])] {
         let [mut a, mut b] = pair(|config| {

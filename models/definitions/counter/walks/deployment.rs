@@ -142,6 +142,10 @@ impl Deployment {
         config.page_bytes = (3 * self.scale - 1) * ENTRY_BYTES;
         config.range_len = self.scale;
         config.coarse_len = 1 + self.scale as u64;
+        // The other nodes keep all their digests, so that an outdated one shows.
+        if node == 1 {
+            config.max_digest_bytes = 4 * self.scale * ENTRY_BYTES;
+        }
         config.max_pending_bytes = 2 * self.scale * ENTRY_BYTES;
         config.message_bytes = self.scale * ENTRY_BYTES;
         config.max_depth = self.nodes as u8;

@@ -58,6 +58,7 @@ pub(super) const INVARIANTS: &[Requirement] = &[
     PUBLISHES_IN_TIME,
     SINGLE_WRITER,
     COMPARISONS_ARE_EXACT,
+    DIGESTS_ARE_BOUNDED,
     COMPLETE_HAS_ALL,
     SENDS_EVERY_CHANGE,
     SENT_ONCE,
@@ -96,6 +97,11 @@ pub(super) const COMPARISONS_ARE_EXACT: Requirement = Requirement {
     name: "comparisons_are_exact",
     ids: "CTR-23 CTR-37 CTR-39",
     statement: comparison!("A summary or a range differs exactly if its entries do."),
+};
+pub(super) const DIGESTS_ARE_BOUNDED: Requirement = Requirement {
+    name: "digests_are_bounded",
+    ids: "CTR-39",
+    statement: "The keys of the digests that a node keeps fit into the memory that it has for them.",
 };
 pub(super) const COMPLETE_HAS_ALL: Requirement = Requirement {
     name: "complete_has_all",

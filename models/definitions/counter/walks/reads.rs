@@ -173,6 +173,18 @@ impl Node {
             self.name(),
             unsent.peek()
         );
+        for replica in [&sender, &fresh] {
+            let ranges = replica.kept_digests();
+            let bytes: usize = ranges
+                .map(|range| range.first.len() + range.last.len())
+                .sum();
+            ensure!(
+                DIGESTS_ARE_BOUNDED,
+                bytes <= replica.config().max_digest_bytes,
+                "after a pass, {} keeps digests with {bytes} bytes of keys",
+                self.name()
+            );
+        }
         Ok(())
     }
 

@@ -16,9 +16,19 @@ use super::message::{Digester, RangeDigest};
 use super::replica::Config;
 use super::table::Table;
 
-/// The known digests of disjoint ranges, by their last key.
+/// The known digests of disjoint ranges.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
-pub(super) struct CoarseRanges(SortedMap<String, RangeDigest>);
+#[serde(transparent)]
+pub(super) struct CoarseRanges {
+    by_last: SortedMap<String, RangeDigest>,
+    #[serde(skip)]
+    bytes: usize,
+}
+
+/// Returns the approximate memory of a known range, whose last key is also its key in the map.
+fn size(range: &RangeDigest) -> usize {
+    size_of::<(String, RangeDigest)>() + range.first.len() + 2 * range.last.len()
+}
 
 /// Returns the least key that is greater than `key`.
 pub(super) fn successor(key: &str) -> String {
@@ -27,12 +37,18 @@ pub(super) fn successor(key: &str) -> String {
 
 impl CoarseRanges {
     pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.by_last.is_empty()
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &RangeDigest> {
+        self.by_last.values()
     }
 
     /// Returns the first known range that has keys at or after `first`.
     fn known_from(&self, first: &str) -> Option<&RangeDigest> {
-        let mut later = self.0.iter_within(Bound::Included(first), Bound::Unbounded);
+        let mut later = self
+            .by_last
+            .iter_within(Bound::Included(first), Bound::Unbounded);
         later.next().map(|(_, range)| range)
     }
 
@@ -44,7 +60,9 @@ impl CoarseRanges {
     /// Forgets the digests that cover any key from `first` to `last`.
     fn forget(&mut self, first: &str, last: &str) {
         while let Some(range) = self.known_from(first).filter(|range| *range.first <= *last) {
-            self.0.remove(&range.last.clone());
+            let (last, bytes) = (range.last.clone(), size(range));
+            self.by_last.remove(&last);
+            self.bytes -= bytes;
         }
     }
 
@@ -90,7 +108,11 @@ impl CoarseRanges {
         // The range at the end of the table is not kept, since new keys would extend it.
         if has_ended {
             self.forget(first, &last);
-            self.0.insert(last, range.clone());
+            // Passes read the ranges in order, so evicting one for another would leave none for the next pass.
+            if self.bytes + size(&range) <= config.max_digest_bytes {
+                self.bytes += size(&range);
+                self.by_last.insert(last, range.clone());
+            }
         }
         Ok((range.len > 0).then_some(range))
     }

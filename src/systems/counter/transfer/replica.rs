@@ -60,6 +60,9 @@ pub struct Config {
     /// The mean number of entries in a coarse range, with which a replica that has a summary begins a pass (CTR-39).
     #[serde(skip)]
     pub coarse_len: u64,
+    /// The maximum memory, in bytes, for the digests of coarse ranges. Each pass reads the other ranges again.
+    #[serde(skip)]
+    pub max_digest_bytes: usize,
     /// The maximum size, in bytes, of the queue of unsent changes for one peer.
     pub max_pending_bytes: usize,
     /// The size, in bytes, at which a message with changes is full.
@@ -82,6 +85,7 @@ impl Config {
             page_bytes: 1 << 19,
             range_len: 64,
             coarse_len: 1024,
+            max_digest_bytes: 8 << 20,
             max_pending_bytes: 1 << 20,
             message_bytes: 2 << 20,
             max_depth: 16,
@@ -218,6 +222,11 @@ impl Replica {
     /// Returns the replica's identity and limits.
     pub fn config(&self) -> &Config {
         &self.config
+    }
+
+    /// Returns the coarse ranges whose digests the replica keeps (CTR-39).
+    pub fn kept_digests(&self) -> impl Iterator<Item = &RangeDigest> {
+        self.coarse.iter()
     }
 
     /// Returns whether this process has committed an increment or a decrement.
