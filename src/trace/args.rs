@@ -54,6 +54,15 @@ pub(crate) fn object<'a>(
     }
 }
 
+/// Returns the start of a text that an error quotes.
+pub fn excerpt(text: &str) -> Cow<'_, str> {
+    const MAX_CHARS: usize = 100;
+    match text.char_indices().nth(MAX_CHARS) {
+        Some((end, _)) => format!("{}...", &text[..end]).into(),
+        None => text.into(),
+    }
+}
+
 fn unexpected(field: String, found: &Value, wanted: &str) -> Flaw {
     let found = match found {
         Value::Number(number) if number.is_f64() && number.as_f64() >= Some(INEXACT) => {
@@ -89,7 +98,7 @@ impl<'a> Args<'a> {
 
     /// Returns the path of the member `name`, as errors show it.
     pub fn field(&self, name: &str) -> String {
-        format!("{}.{name}", self.path)
+        format!("{}.{}", self.path, excerpt(name))
     }
 
     /// Creates a parse error for the member `name`.
@@ -216,6 +225,21 @@ impl<'a> Args<'a> {
         }
     }
 
+    /// Rejects any member that is not among the `known` ones.
+    ///
+    /// # Errors
+    /// For the first unknown member. The error lists the known ones.
+    pub fn only(&self, known: &[&str]) -> Result<(), Flaw> {
+        let mut names = self.members.keys();
+        let Some(name) = names.find(|name| !known.contains(&name.as_str())) else {
+            return Ok(());
+        };
+        Err(match known {
+            [] => self.flaw(name, "unknown, expected no member"),
+            _ => self.flaw(name, format!("unknown, expected only {}", known.join(", "))),
+        })
+    }
+
     /// Reads a required boolean.
     ///
     /// # Errors
@@ -269,7 +293,7 @@ impl<'a> Args<'a> {
     ) -> Result<Vec<(&'a str, T)>, Flaw> {
         let members = self.members.iter().map(|(name, value)| {
             let unread = || {
-                let wanted = format!("{wanted} under \"{name}\"");
+                let wanted = format!("{wanted} under \"{}\"", excerpt(name));
                 unexpected(self.path.to_string(), value, &wanted)
             };
             Ok((name.as_str(), read(value).ok_or_else(unread)?))
@@ -399,7 +423,7 @@ impl<'a> Args<'a> {
     fn decode(&self, name: &str, text: &str) -> Result<Vec<u8>, Flaw> {
         HEXLOWER.decode(text.as_bytes()).map_err(|_| {
             let wanted = "an even number of lower-case hex digits";
-            self.flaw(name, format!("\"{text}\", expected {wanted}"))
+            self.flaw(name, format!("\"{}\", expected {wanted}", excerpt(text)))
         })
     }
 
@@ -416,7 +440,10 @@ impl<'a> Args<'a> {
             .ok_or_else(|| {
                 let names: Vec<&str> = choices.iter().map(|(choice, _)| *choice).collect();
                 let names = names.join(", ");
-                self.flaw(name, format!("\"{text}\", expected one of {names}"))
+                self.flaw(
+                    name,
+                    format!("\"{}\", expected one of {names}", excerpt(text)),
+                )
             })
     }
 
@@ -434,6 +461,7 @@ impl<'a> Args<'a> {
 
     /// Returns the parse error for a step whose operation is not in the vocabulary.
     pub fn unknown_op(op: &str) -> Flaw {
+        let op = excerpt(op);
         Flaw::of("op", format!("\"{op}\" is not an operation of this system"))
     }
 }

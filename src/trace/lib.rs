@@ -33,7 +33,7 @@ use std::io::{self, BufRead, Seek, SeekFrom};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-pub use args::{Args, Exact, Integer};
+pub use args::{Args, Exact, Integer, excerpt};
 pub use defects::{Defect, Injection, Reference, References};
 pub use line::JsonLines;
 pub use lines::LONGEST_LINE;

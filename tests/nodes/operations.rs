@@ -1,4 +1,4 @@
-//! The behaviour that all kinds of node share: limits of descriptors, rotation of roots, and files after a power loss.
+//! The behaviour that all kinds of node share: limits of descriptors and requests, rotation of roots, and files after a power loss.
 
 use std::fs;
 use std::io::{self, Write as _};
@@ -180,6 +180,113 @@ fn leaked_connections_keep_out_neither_store_nor_scrape_nor_peer() {
             // The last checkpoint opens files.
             a.close();
         }
+    }
+}
+
+#[test]
+fn errors_name_unknown_input_and_quote_only_its_start() {
+    let long = "\u{7f}é".repeat(20_000);
+    for kind in [Kind::Counter, Kind::Causal, Kind::Pullsync] {
+        let home = Home::new(kind);
+        let mut node = home.start("a", "true", "");
+        node.ready();
+        let mut requests = vec![
+            (json!({"op": long}), "op: "),
+            (json!({"op": "status", "by": 1}), "by: unknown"),
+            (json!({"op": "status", &long: 1}), "unknown"),
+        ];
+        let mut add =
+            |op: &str, args: Value, text| requests.push((json!({"op": op, "args": args}), text));
+        match kind {
+            Kind::Counter => {
+                add("status", json!({&long: 1}), "unknown");
+                add("read", json!({"key": format!("{long}/")}), "normal form");
+            }
+            Kind::Causal => {
+                add("status", json!({&long: 1}), "unknown");
+                add("clock", json!({"node": "a"}), "args.node: unknown");
+                add(
+                    "values",
+                    json!({"user": "u", "box": "m"}),
+                    "args.box: unknown",
+                );
+                let create = json!({"user": "u", "mailbox": "m", "add_tag": "t", "tag": "t"});
+                add("create", create.clone(), "args.add_tag: unknown");
+                add(
+                    "send",
+                    json!({"operation": "create", "create": create}),
+                    "args.create.tag: unknown",
+                );
+                add(
+                    "delete",
+                    json!({"user": "u", "mailbox": long}),
+                    "is not there",
+                );
+            }
+            Kind::Pullsync => {
+                add("get", json!({"address": long}), "hex digits");
+                add("upload", json!({"file": long}), "too long");
+            }
+        }
+        for (request, text) in requests {
+            node.say(&request.to_string());
+            let response = node.hear();
+            let message = response["message"].as_str().unwrap();
+            assert!(message.contains(text) && message.len() < 700, "{message}");
+        }
+        home.await_writes(&mut node, 0);
+    }
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn request_takes_at_most_ten_times_its_size_in_memory() {
+    const BYTES: usize = 8 << 20;
+    let peak_bytes = |node: &Node| -> usize {
+        let status = fs::read_to_string(format!("/proc/{}/status", node.id())).unwrap();
+        let (_, rest) = status.split_once("VmHWM:").unwrap();
+        rest.split_whitespace()
+            .next()
+            .unwrap()
+            .parse::<usize>()
+            .unwrap()
+            << 10
+    };
+    let fill = |item: &str, bytes: usize| item.repeat(bytes / item.len());
+    let list = |items: String| format!(r#""status","args":{{"x":[{items}0]}}"#);
+    let append = |tag: &str, content: &str| {
+        format!(
+            r#""append","args":{{"user":"u","mailbox":"1","tag":"{tag}","content":"{content}"}}"#
+        )
+    };
+    let padded = format!(r#"{{"a":"{}"}},"#, fill("a", 170));
+    for (kind, request) in [
+        (
+            Kind::Counter,
+            list(fill(r#"{"a":0},"#, 1 << 20)) + &fill(" ", 1 << 19),
+        ),
+        (Kind::Pullsync, list(fill(r#"{"a":0},"#, BYTES))),
+        (Kind::Pullsync, list(fill(&padded, BYTES))),
+        (Kind::Pullsync, format!(r#""{}""#, fill("\u{7f}", BYTES))),
+        (Kind::Causal, list(fill("0,", BYTES))),
+        (Kind::Causal, append("t", &fill("ab", BYTES))),
+        (Kind::Causal, append(&fill("t", BYTES), "")),
+    ] {
+        let home = Home::new(kind);
+        // Otherwise huge pages would round the measurement up, and the time of each release would affect it.
+        let mut node = home.start(
+            "a",
+            "export MIMALLOC_ALLOW_THP=0 MIMALLOC_PURGE_DELAY=-1",
+            "",
+        );
+        node.ready();
+        home.write(&mut node, 1);
+        let before = peak_bytes(&node);
+        node.say(&format!(r#"{{"op":{request}}}"#));
+        node.hear_line();
+        node.ask("status", &json!({}));
+        let growth = peak_bytes(&node) - before;
+        assert!(growth <= 10 * request.len(), "{growth}: {request:.80}");
     }
 }
 

@@ -32,19 +32,24 @@ impl Replies {
         self.bytes.extend_from_slice(b"\r\n");
     }
 
-    /// Writes an integer. One above the protocol's maximum of 2^63 - 1 becomes a string of its digits.
+    /// Writes an integer. One beyond the protocol's signed 64 bits becomes a string of its digits.
     #[inline]
-    pub fn integer(&mut self, number: u64) {
-        if i64::try_from(number).is_ok() {
-            self.header(b':', number);
-        } else {
-            self.digits(number);
+    pub fn integer(&mut self, number: impl Into<i128>) {
+        let number = number.into();
+        match i64::try_from(number) {
+            Ok(short) => self.line(b':', itoa::Buffer::new().format(short).as_bytes()),
+            Err(_) => self.digits(number),
         }
     }
 
     /// Writes a number as a bulk string.
-    pub fn digits(&mut self, number: u64) {
-        self.bulk(itoa::Buffer::new().format(number));
+    pub fn digits(&mut self, number: impl Into<i128>) {
+        let number = number.into();
+        // Formatting 128 bits takes several times as long.
+        match i64::try_from(number) {
+            Ok(short) => self.bulk(itoa::Buffer::new().format(short)),
+            Err(_) => self.bulk(itoa::Buffer::new().format(number)),
+        }
     }
 
     /// Writes a bulk string.
@@ -115,5 +120,20 @@ impl Replies {
         self.bytes.push(kind);
         self.bytes.extend_from_slice(text);
         self.bytes.extend_from_slice(b"\r\n");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn integer_beyond_64_signed_bits_becomes_a_string() {
+        let mut replies = Replies::default();
+        replies.integer(i64::MIN);
+        replies.integer(i128::from(i64::MIN) - 1);
+        replies.integer(1_u64 << 63);
+        let expected = ":-9223372036854775808\r\n$20\r\n-9223372036854775809\r\n$19\r\n9223372036854775808\r\n";
+        assert_eq!(replies.bytes, expected.as_bytes());
     }
 }

@@ -21,7 +21,11 @@ use crate::adapters::causal::{
 };
 use crate::systems::causal::trace::{self, Asked, Look};
 use crate::systems::causal::{Group, Name, Settings};
-use crate::systems::replay::Answer;
+use crate::systems::replay::{self, Answer};
+
+/// The maximum size of all names in a request. A name takes twice the memory of a content with as many hex digits, so
+/// longer ones would exceed ten times the request's size.
+const MAX_NAME_BYTES: usize = 256 << 10;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -258,7 +262,15 @@ impl From<RequestError> for Failure {
 
 fn perform(requests: &Requests, op: &str, args: &Map<String, Value>) -> Result<Value, Failure> {
     if op == "status" {
+        replay::Args::new("args", args).only(&[])?;
         return status(requests);
+    }
+    if name_bytes(args) > MAX_NAME_BYTES {
+        let max = MAX_NAME_BYTES >> 10;
+        let message = format!(
+            "the names and tags of the request exceed {max} KiB in all; nothing was changed"
+        );
+        return Err(Failure::new("too_large", message));
     }
     match Asked::read(op, args)? {
         Asked::Look(look) => Ok(response(requests.look(look)?)),
@@ -270,6 +282,17 @@ fn perform(requests: &Requests, op: &str, args: &Map<String, Value>) -> Result<V
             Err(error) => Err(Failure::new(error.code(), error)),
         },
     }
+}
+
+/// Returns the size of all strings among these arguments, except the contents of mails.
+fn name_bytes(args: &Map<String, Value>) -> usize {
+    let sizes = args.iter().map(|(field, value)| match value {
+        Value::String(name) if !matches!(&**field, "content" | "add_content") => name.len(),
+        Value::Array(names) => names.iter().filter_map(Value::as_str).map(str::len).sum(),
+        Value::Object(fields) => name_bytes(fields),
+        _ => 0,
+    });
+    sizes.sum()
 }
 
 /// Returns the response to `status`: a summary of the node's clock, logs and peers.

@@ -7,12 +7,14 @@ macro_rules! diagnose {
     };
 }
 
+mod abridged;
 mod causal;
 mod counter;
 mod descriptors;
 mod health;
 mod metrics;
 mod pullsync;
+mod request;
 mod serving;
 mod supervisor;
 mod verify;

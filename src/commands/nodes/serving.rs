@@ -1,7 +1,7 @@
 //! The request loop of a node process: one JSON request per line, one response per line, and a graceful shutdown.
 
-use std::collections::BTreeSet;
-use std::io::{self, BufRead, BufReader, Read};
+use std::fmt::Display;
+use std::io::{self, BufReader};
 use std::net::{SocketAddr, TcpListener};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
@@ -14,13 +14,15 @@ use concord_cli::internal::on_signal;
 use concord_cli::{Console, exit};
 use serde_json::{Map, Value, json};
 
+use super::abridged::abridged;
 use super::health::Health;
 use super::metrics::Metrics;
+use super::request::{next_line, parse};
 use super::supervisor::{Running, Supervisor};
 use crate::systems::replay::{Answer, Flaw, LONGEST_LINE};
 
-/// The maximum number of distinct warnings about requests that are reported.
-const MAX_WARNINGS: usize = 100;
+/// The size of the responses at which a group ends.
+const MAX_GROUP_BYTES: usize = 1 << 20;
 
 pub(super) const DAMAGED: &str =
     "the store is damaged and is being opened again; a write may or may not have been applied";
@@ -30,17 +32,15 @@ pub(super) trait Handler: Send + 'static {
     /// The maximum number of requests that are performed before their responses are written.
     const MAX_GROUP: usize = 1;
 
+    /// The maximum size of a request, in bytes. It is a multiple of 1 MiB.
+    const MAX_REQUEST: usize = LONGEST_LINE;
+
     /// Performs a request. Its response is written only after the next [`Handler::flush`] has succeeded.
     fn perform(&mut self, op: &str, args: &Map<String, Value>) -> Result<Value, Failure>;
 
     /// Makes the performed requests durable. A failure ends the node.
     fn flush(&mut self) -> Result<(), Failure> {
         Ok(())
-    }
-
-    /// Returns the warnings since the last call. Each distinct one is reported once.
-    fn take_warnings(&mut self) -> Vec<String> {
-        Vec::new()
     }
 }
 
@@ -63,8 +63,8 @@ pub(super) struct Failure {
 
 impl Failure {
     /// Creates a non-fatal failure with a machine-readable code and a human-readable message.
-    pub(super) fn new(code: &'static str, message: impl ToString) -> Self {
-        let message = message.to_string();
+    pub(super) fn new(code: &'static str, message: impl Display) -> Self {
+        let message = abridged(&message);
         Self {
             code,
             message,
@@ -84,7 +84,10 @@ impl Failure {
 
 impl From<Flaw> for Failure {
     fn from(flaw: Flaw) -> Self {
-        Self::new("invalid_request", format!("{flaw}; nothing was changed"))
+        Self::new(
+            "invalid_request",
+            format_args!("{flaw}; nothing was changed"),
+        )
     }
 }
 
@@ -189,9 +192,8 @@ fn answer_requests<H: Handler>(
         interrupt: Arc::clone(&console.interrupt),
         ..*console
     };
-    let mut warned = BTreeSet::new();
     let mut read_line = || {
-        let line = next_line(&mut input).context("cannot read the requests");
+        let line = next_line(&mut input, H::MAX_REQUEST).context("cannot read the requests");
         let has_more = input.buffer().trim_ascii_start().contains(&b'\n');
         line.map(|line| Some((line?, has_more)))
     };
@@ -204,11 +206,6 @@ fn answer_requests<H: Handler>(
         // Once a shutdown has begun, its last commit may not cover these requests, so they must not be acknowledged.
         if node.is_shutting_down() {
             await_exit();
-        }
-        for warning in group.warnings {
-            if warned.len() < MAX_WARNINGS && warned.insert(warning.clone()) {
-                console.warning(warning);
-            }
         }
         console.print_json(&String::from_utf8_lossy(&group.responses))?;
         if let Some(failure) = group.fatal {
@@ -226,7 +223,6 @@ type Line = (Result<Vec<u8>, Failure>, bool);
 #[derive(Default)]
 struct Group {
     responses: Vec<u8>,
-    warnings: Vec<String>,
     fatal: Option<Failure>,
 }
 
@@ -241,7 +237,7 @@ fn perform_group<H: Handler>(
     let mut len = 0;
     let mut next = Some(first);
     while let Some((line, has_more)) = next.take() {
-        let request = line.and_then(|line| read(&line, &mut group.warnings));
+        let request = line.and_then(|line| parse(&line));
         match request.and_then(|(op, args)| handler.perform(&op, &args)) {
             Ok(response) => push_line(&mut group.responses, &response),
             Err(_) if health.is_stopped() => push_damaged(&mut group.responses),
@@ -249,7 +245,8 @@ fn perform_group<H: Handler>(
             Err(failure) => push_line(&mut group.responses, &failure.response()),
         }
         len += 1;
-        if has_more && len < H::MAX_GROUP && group.fatal.is_none() && !health.is_stopped() {
+        let has_room = len < H::MAX_GROUP && group.responses.len() < MAX_GROUP_BYTES;
+        if has_more && has_room && group.fatal.is_none() && !health.is_stopped() {
             next = read_line()?;
         }
     }
@@ -267,7 +264,6 @@ fn perform_group<H: Handler>(
     if let Some(failure) = &group.fatal {
         push_line(&mut group.responses, &failure.response());
     }
-    group.warnings.extend(handler.take_warnings());
     Ok(group)
 }
 
@@ -283,29 +279,9 @@ fn push_line(lines: &mut Vec<u8>, response: &Value) {
 /// Converts an answer to its JSON response.
 pub(super) fn response(answer: Answer) -> Value {
     match answer {
-        Answer::Returns(value) => json!({ "returns": value }),
+        // `json!` would copy the value.
+        Answer::Returns(value) => Value::from_iter([("returns", value)]),
         Answer::Fails(code) => json!({ "fails": code }),
-    }
-}
-
-/// Parses a request line into its operation and arguments. Adds a warning for each other field.
-fn read(line: &[u8], warnings: &mut Vec<String>) -> Result<(String, Map<String, Value>), Failure> {
-    let mut request = match serde_json::from_slice(line) {
-        Ok(Value::Object(request)) => request,
-        Ok(_) => return Err(Flaw::of_line("expected a JSON object").into()),
-        Err(error) => return Err(Flaw::of_line(format!("not JSON: {error}")).into()),
-    };
-    let Some(Value::String(op)) = request.remove("op") else {
-        return Err(Flaw::of("op", "missing or not a string").into());
-    };
-    let args = request.remove("args");
-    warnings.extend(request.keys().take(MAX_WARNINGS).map(|field| {
-        format!("ignoring the unknown field {field:?} of a request; arguments belong in \"args\"")
-    }));
-    match args {
-        Some(Value::Object(args)) => Ok((op, args)),
-        None | Some(Value::Null) => Ok((op, Map::new())),
-        Some(_) => Err(Flaw::of("args", "expected an object").into()),
     }
 }
 
@@ -321,61 +297,4 @@ fn stop_on_signal<H: Handler>(node: Arc<Supervisor<H>>) -> Result<()> {
         }
     };
     on_signal(stop)
-}
-
-/// Returns the next line that is not blank. The rest of an oversized line is skipped, not buffered.
-fn next_line(input: &mut dyn BufRead) -> io::Result<Option<Result<Vec<u8>, Failure>>> {
-    const TOO_LONG: &str = "the request exceeds the maximum of 64 MiB; nothing was changed";
-    loop {
-        let mut line = Vec::new();
-        // Leaves room for CRLF.
-        let mut capped = Read::take(&mut *input, LONGEST_LINE as u64 + 2);
-        capped.read_until(b'\n', &mut line)?;
-        let is_complete = line.ends_with(b"\n");
-        if !is_complete && line.len() > LONGEST_LINE {
-            drop(line);
-            input.skip_until(b'\n')?;
-            return Ok(Some(Err(Failure::new("too_large", TOO_LONG))));
-        }
-        let is_blank = line.trim_ascii().is_empty();
-        if !is_blank || !is_complete {
-            return Ok((!is_blank).then_some(Ok(line)));
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn reader_returns_whole_lines_and_skips_blank_ones() {
-        let text = format!("one\n\r\n  \n{}\nlast", "x".repeat(40_000));
-        let mut input = text.as_bytes();
-        let mut read = Vec::new();
-        while let Some(line) = next_line(&mut input).expect("memory does not fail") {
-            let line = line.ok().expect("none is too long");
-            read.push(line.trim_ascii().len());
-        }
-        assert_eq!(read, [3, 40_000, 4]);
-    }
-
-    #[test]
-    fn oversized_line_is_rejected_without_buffering() {
-        let long = io::repeat(b'x').take(2 * LONGEST_LINE as u64);
-        let mut input = BufReader::new(long.chain(&b"\nnext"[..]));
-        let refused = next_line(&mut input).expect("memory does not fail");
-        assert!(matches!(refused, Some(Err(failure)) if failure.code == "too_large"));
-        assert!(input.capacity() < LONGEST_LINE);
-        let next = next_line(&mut input).expect("memory does not fail");
-        assert!(matches!(next, Some(Ok(line)) if line == b"next"));
-    }
-
-    #[test]
-    fn fuzz_requests() {
-        let sample = "{\"op\":\"increment\",\"args\":{\"key\":\"é\",\"by\":2}}\r\n";
-        fuzzer::Fuzzer::new([sample]).run(
-            |mut bytes| matches!(next_line(&mut bytes), Ok(Some(Ok(line))) if read(&line, &mut Vec::new()).is_ok()),
-        );
-    }
 }

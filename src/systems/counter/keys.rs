@@ -30,7 +30,7 @@ use data_encoding::HEXLOWER;
 use serde::de::{Error as _, Unexpected};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::path::is_normal;
+use crate::path::{is_normal, strip};
 
 /// The maximum amount of one increment or decrement on a node. It keeps a few mistaken requests from exhausting a sum
 /// (CTR-30).
@@ -94,10 +94,44 @@ impl DataKey {
         Self(norm(key).into())
     }
 
+    /// Like [`DataKey::new`], but keeps different keys apart: only the leading slash is optional.
+    ///
+    /// ```
+    /// use concord_counter::DataKey;
+    ///
+    /// assert_eq!(DataKey::parse("likes/bob"), DataKey::parse("/likes/bob"));
+    /// let error = DataKey::parse("likes/bob/../alice").unwrap_err();
+    /// assert_eq!(error.normal.as_str(), "/likes/alice");
+    /// ```
+    ///
+    /// # Errors
+    /// If a segment of `key` is empty, `.` or `..`.
+    pub fn parse(key: &str) -> Result<Self, KeyError> {
+        let normal = Self::new(key);
+        if normal.0[1..] == *strip(key) {
+            Ok(normal)
+        } else {
+            Err(KeyError { normal })
+        }
+    }
+
     /// Returns the key in normal form.
     pub fn as_str(&self) -> &str {
         &self.0
     }
+}
+
+/// The error for a key that is not in normal form (CTR-2).
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[error(
+    "the key is not in its normal form {:?}, which has its earlier counts; escape ids that may be empty, contain `/`, \
+     or be `.` or `..`; nothing was changed",
+    normal.as_str()
+)]
+#[non_exhaustive]
+pub struct KeyError {
+    /// The normal form of the key.
+    pub normal: DataKey,
 }
 
 /// A key compares and hashes like its string.
@@ -300,6 +334,7 @@ mod tests {
         fn path_is_the_normal_form_without_its_slash(key in "[ké./]{0,8}") {
             prop_assert_eq!(format!("/{}", path::of(&key)), norm(&key));
             prop_assert_eq!(is_normal(&key), path::of(&key) == key);
+            prop_assert_eq!(DataKey::parse(&key).is_ok(), is_normal(strip(&key)));
         }
 
         #[test]

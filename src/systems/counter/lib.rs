@@ -37,7 +37,7 @@ pub mod wal;
 use concord_base::sync;
 
 #[doc(inline)]
-pub use keys::{DataKey, Direction, Generation, MAX_AMOUNT};
+pub use keys::{DataKey, Direction, Generation, KeyError, MAX_AMOUNT};
 pub use pn_counters::{CounterDelta, EntryError, OverflowError, PnCounters};
 #[doc(inline)]
 pub use process::Process;

@@ -157,7 +157,7 @@ fn threads_read_their_own_counts_while_others_commit_and_evict() {
                     let own = format!("{thread}/{key}");
                     assert_eq!(
                         requests.stage_and_read(Direction::Incr, &own, 1).unwrap(),
-                        round
+                        i128::from(round)
                     );
                     requests
                         .stage(Direction::Incr, &format!("shared/{key}"), 1)
@@ -234,7 +234,7 @@ fn flushed_counts_survive_a_kill_across_evictions_and_checkpoints() {
                         requests
                             .stage_and_read(Direction::Incr, &key(number), 1)
                             .unwrap(),
-                        expected[number]
+                        i128::from(expected[number])
                     );
                 }
                 requests.flush().unwrap();

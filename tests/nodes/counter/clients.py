@@ -63,6 +63,7 @@ class Clients(unittest.TestCase):
                 [client.incr(key), client.incrby(key, 9), client.decr(key)], [1, 10, 9]
             )
             self.assertEqual(client.mget(key, "absent"), [b"9", None])
+            self.assertEqual([client.decrby(key, 11), client.get(key)], [-2, b"-2"])
             self.assertEqual(client.info()["server_name"], "concord")
             self.assertEqual(client.config_get("appendonly"), {"appendonly": "yes"})
             with self.assertRaisesRegex(redis.ResponseError, "unknown command 'SET'"):

@@ -22,8 +22,8 @@ from typing import NamedTuple
 Reply = bytes | list["Reply"]
 Address = tuple[str, int] | str
 
-# These keys start so high that no decrement takes them below 0, where a counter is clamped.
-HIGH_KEYS = [b"high", b"", b"/high//\xfe"]
+# These keys exist from the start, since an amount of 0 creates a key only in Valkey.
+STORED_KEYS = [b"stored", b"", b"/stored//\xfe"]
 KEY_BYTES = b"abA/.%-]^\\* \"'\r\n\0\xfe"
 PATTERN_BYTES = b"aabbA/**??[[]]^-\\"
 NOT_INTEGERS = [b"", b" 1", b"1 ", b"1.0", b"1e3", b"0x1", b"-", b"--1", b"9223372036854775808"]
@@ -45,7 +45,6 @@ IGNORED = [b"\r\n", b"\n", b" \t\r\n", b"*0\r\n", b"*-1\r\n", b"*-92233720368547
 
 # Requests, with the start of the node's last reply and of Valkey's. They leave different values.
 DIFFERENCES = [
-    (b"DECR low", b":0", b":-1"),
     (b"INCRBY none 0\nEXISTS none", b":0", b":1"),
     (b"INCRBY big 1099511627777", b"-ERR amount", b":1099511627777"),
     *((b"INCRBY n " + amount, b":", b"-ERR value is not") for amount in [b"+1", b"01", b"-0"]),
@@ -79,7 +78,7 @@ class Generator(random.Random):
 
     def key(self) -> bytes:
         # Few keys, so that one call of SCAN returns all of them.
-        return self.choice([self.text(KEY_BYTES, 2), self.text(b"ab/", 4), *HIGH_KEYS[:1]])
+        return self.choice([self.text(KEY_BYTES, 2), self.text(b"ab/", 4), *STORED_KEYS[:1]])
 
     def cased(self, word: bytes) -> bytes:
         mixed = bytes(self.choice([*bytes([byte]).lower(), byte]) for byte in word)
@@ -106,7 +105,7 @@ class Generator(random.Random):
 
     def valid(self) -> list[bytes]:
         """Returns a command that a transaction queues. It may still fail when it runs."""
-        high, keys = self.choice(HIGH_KEYS), [self.key() for _ in range(self.randint(1, 4))]
+        stored, keys = self.choice(STORED_KEYS), [self.key() for _ in range(self.randint(1, 4))]
         amount = b"%d" % self.randint(-1000, 1000)
         settings = [b"appendonly", b"AppendFsync", b"appendf[s]*", b"SAVE", b"databas?s", b"none"]
         settings += [b"MAXCLIENT?", b"timeout", b"maxmemory-policy", b"sav\\e"]
@@ -115,8 +114,8 @@ class Generator(random.Random):
                 [b"INCR", self.key()],
                 [b"INCRBY", self.key(), b"%d" % self.randint(1, 1 << 40)],
                 [b"DECRBY", self.key(), b"%d" % -self.randint(1, 1000)],
-                [b"DECR", high],
-                [self.choice([b"INCRBY", b"DECRBY"]), high, amount],
+                [b"DECR", self.key()],
+                [self.choice([b"INCRBY", b"DECRBY"]), stored, amount],
                 [self.choice([b"INCRBY", b"DECRBY"]), self.key(), self.choice(NOT_INTEGERS)],
                 [b"GET", self.key()],
                 [b"MGET", *keys],
@@ -202,7 +201,8 @@ class Generator(random.Random):
             requests.append(Request(data, data))
             if self.random() < 0.03:
                 spelling, number = self.choice([(b"+1", b"1"), (b"01", b"1"), (b"-0", b"0")])
-                requests.append(Request(*(b"INCRBY high %s\n" % it for it in [spelling, number])))
+                lines = (b"INCRBY stored %s\n" % it for it in [spelling, number])
+                requests.append(Request(*lines))
             if self.random() < 0.05:
                 ignored = self.choice(IGNORED)
                 requests.append(Request(ignored, ignored))
@@ -285,9 +285,7 @@ def compare(node: Address, valkey: Address, seed: int, sessions: int) -> int:
     """Exits at the first difference. Returns the number of replies."""
     generator, count = Generator(seed), 0
     for address in (node, valkey):
-        exchange(
-            address, [*(array([b"INCRBY", key, b"%d" % 2**40]) for key in HIGH_KEYS), b"QUIT\n"]
-        )
+        exchange(address, [*(array([b"INCR", key]) for key in STORED_KEYS), b"QUIT\n"])
     for number in range(sessions):
         requests = generator.session()
         found = exchange(node, split([request.node for request in requests], generator))

@@ -1,4 +1,4 @@
-//! Requests to a node as a process: amounts, unknown arguments, and pipelining.
+//! Requests to a node as a process: amounts, keys, unknown arguments, and pipelining.
 
 #![allow(clippy::unwrap_used, reason = "a test may fail there")]
 
@@ -58,7 +58,7 @@ fn amounts_are_counted_and_committed() {
             json!(null),
             json!(2.0),
         ] {
-            node.ask("increment", &json!({"key": "/k/", "by": by}));
+            node.ask("increment", &json!({"key": "/k", "by": by}));
         }
         node.ask("decrement", &json!({"key": "k", "by": 3}));
         for by in [json!(-1), json!(1.5), json!("5"), json!(MAX_AMOUNT + 1)] {
@@ -87,52 +87,70 @@ fn amounts_are_counted_and_committed() {
     }
 }
 
-#[test]
-fn each_unknown_argument_is_reported_once() {
-    let folder = TempDir::new().unwrap();
-    let (mut node, _) = start(folder.path(), &[]);
-    for _ in 0..2 {
-        node.ask("increment", &json!({"key": "k", "amount": 5}));
-        node.ask("view", &json!({"tweet": "t", "by": 5}));
-    }
-    node.close();
-    let errors = fs::read_to_string(folder.path().join("errors")).unwrap();
-    let expected = "warning: ignoring the unknown argument \"amount\" of `increment`; expected key, by\n\
-                    warning: ignoring the unknown argument \"by\" of `view`; expected tweet\n";
-    assert_eq!(errors, expected);
+/// Returns the message with which the node refuses a request as invalid.
+#[track_caller]
+fn refusal(node: &mut Node, op: &str, args: &Value) -> String {
+    node.tell(op, args);
+    let response = node.hear();
+    assert_eq!(response["fails"], "invalid_request", "{op} {args}");
+    response["message"].as_str().unwrap().to_owned()
 }
 
 #[test]
-fn field_beside_args_is_reported_once() {
+fn unknown_argument_is_refused_and_counts_nothing() {
     let folder = TempDir::new().unwrap();
     let (mut node, _) = start(folder.path(), &[]);
-    for _ in 0..2 {
-        node.say(r#"{"op":"increment","args":{"key":"k"},"by":5}"#);
-        node.hear();
-    }
-    assert_eq!(node.ask("read", &json!({"key": "k"})), 2);
-    let expected =
-        "warning: ignoring the unknown field \"by\" of a request; arguments belong in \"args\"\n";
-    assert_eq!(node.complaints(), expected);
+    assert_eq!(
+        refusal(&mut node, "increment", &json!({"key": "k", "amount": 5})),
+        "args.amount: unknown, expected only key, by; nothing was changed"
+    );
+    refusal(&mut node, "view", &json!({"tweet": "t", "by": 5}));
+    refusal(&mut node, "commit", &json!({"key": null}));
+    assert_eq!(node.ask("read", &json!({"key": "k"})), 0);
+    assert_eq!(node.ask("tweet_stats", &json!({"tweet": "t"}))["views"], 0);
     node.close();
 }
 
 #[test]
-fn normalized_keys_are_reported_up_to_a_limit() {
+fn key_that_is_not_in_normal_form_is_refused_with_that_form() {
+    for is_traced in [true, false] {
+        let folder = TempDir::new().unwrap();
+        let mut command = Command::new(env!("CARGO_BIN_EXE_concord"));
+        command.current_dir(folder.path());
+        command.args("counter node --name a --listen 127.0.0.1:0 --store a".split(' '));
+        command.args(is_traced.then_some("--trace=trace"));
+        let mut node = Node::start("a", command, folder.path().join("errors"));
+        node.ready();
+        // The counter is cached only in the second round.
+        for (count, spelling) in [(1, "a/b"), (2, "/a/b")] {
+            for key in ["a//b", "a/b/", "//a/b", "/a/./b", "a/c/../b", "../a/b"] {
+                for op in ["increment", "decrement", "read"] {
+                    let message = refusal(&mut node, op, &json!({"key": key}));
+                    assert!(message.contains(r#"normal form "/a/b""#), "{message}");
+                }
+            }
+            node.ask("increment", &json!({"key": spelling}));
+            assert_eq!(node.ask("read", &json!({"key": "a/b"})), count);
+        }
+        for key in ["/", "a.b/..c", "a/..."] {
+            node.ask("increment", &json!({"key": key}));
+            assert_eq!(node.ask("read", &json!({"key": key})), 1);
+        }
+        node.close();
+        if is_traced {
+            trace(folder.path());
+        }
+    }
+}
+
+#[test]
+fn longest_ids_fit_into_a_request_in_any_encoding() {
     let folder = TempDir::new().unwrap();
     let (mut node, _) = start(folder.path(), &[]);
-    for key in [
-        "k", "/k", "/", "a.b/..c", "a//b", "a//b", "a/b/", "/a/./b", "a/c/../b",
-    ] {
-        node.ask("increment", &json!({"key": key}));
-    }
-    let warnings = node.complaints();
-    assert_eq!(warnings.lines().count(), 4, "{warnings}");
-    assert_eq!(warnings.matches("names the counter \"/a/b\"").count(), 4);
-    for number in 0..20 {
-        node.ask("read", &json!({"key": format!("{number}/")}));
-    }
-    assert_eq!(node.complaints().lines().count(), 10);
+    let [root, parent, id] = ["\u{1}", "\u{2}", "\u{3}"].map(|letter| letter.repeat(1 << 16));
+    node.ask("reply", &json!({"root": root, "parent": parent, "id": id}));
+    node.tell("read", &json!({"key": "k".repeat(2 << 20)}));
+    assert_eq!(node.hear()["fails"], "too_large");
     node.close();
 }
 

@@ -80,11 +80,11 @@ fn commands_count_read_and_survive_a_kill() {
         ("DECR a", json!(10)),
         ("DECRBY a -5", json!(15)),
         ("INCRBY a -1", json!(14)),
-        ("DECRBY likes/t1 2", json!(0)),
+        ("DECRBY likes/t1 2", json!(-2)),
         ("INCRBY likes/t1 3", json!(1)),
-        ("DECR zero", json!(0)),
+        ("DECR low", json!(-1)),
         ("INCRBY none 0", json!(0)),
-        ("MGET a none zero likes", json!(["14", null, "0", null])),
+        ("MGET a none low likes", json!(["14", null, "-1", null])),
         ("PING", json!("PONG")),
         ("PING x", json!("x")),
         ("CONFIG GET appendf*", json!(["appendfsync", "always"])),
@@ -112,6 +112,27 @@ fn commands_count_read_and_survive_a_kill() {
         replay(io::Cursor::new(trace)).unwrap().outcome,
         Outcome::Conforms
     );
+}
+
+#[test]
+fn redis_clients_get_the_signed_value_and_read_clamps_it() {
+    for flags in [&[][..], &["--trace", "trace"], &["--cache", "1"]] {
+        let folder = TempDir::new().unwrap();
+        let mut served = Served::start(&folder, flags);
+        let mut client = served.client();
+        assert_eq!(client.words("INCRBY stock 2"), 2);
+        for expected in [1, 0, -1, -2] {
+            assert_eq!(client.words("DECR stock"), expected, "{flags:?}");
+            client.words("INCR other");
+            assert_eq!(client.words("GET stock"), expected.to_string());
+        }
+        assert_eq!(served.node.ask("read", &json!({"key": "stock"})), 0);
+        assert_eq!(client.words("INCR stock"), -1);
+        if let Ok(trace) = fs::read(folder.path().join("trace")) {
+            let replayed = replay(io::Cursor::new(trace)).unwrap();
+            assert_eq!(replayed.outcome, Outcome::Conforms);
+        }
+    }
 }
 
 #[test]
@@ -357,13 +378,13 @@ fn transaction_counts_only_at_exec_and_survives_a_kill() {
     let error = json!({"error": "ERR value is not an integer or out of range"});
     assert_eq!(
         client.words("EXEC"),
-        json!([1, 2, error, 0, 2, 2, ["0", ["a", "b"]]])
+        json!([1, 2, error, -1, 2, 2, ["0", ["a", "b"]]])
     );
     served.node.kill();
     let served = Served::start(&folder, &[]);
     assert_eq!(
         served.client().words("MGET a b never"),
-        json!(["2", "0", null])
+        json!(["2", "-1", null])
     );
 }
 

@@ -320,12 +320,12 @@ fn default_cache_has_room_for_a_million_keys_with_two_peers() {
 }
 
 #[test]
-fn cached_counter_is_found_in_every_spelling() {
+fn cached_counter_is_found_only_in_normal_form() {
     let mut fixture = Fixture::new(10, 1000);
     fixture.add("a/b", 1);
     let found =
         ["a/b", "/a/b", "//a/b/", "a/./c/../b", "a", "a//"].map(|key| fixture.is_cached(key));
-    assert_eq!(found, [true, true, true, true, false, false]);
+    assert_eq!(found, [true, true, false, false, false, false]);
 }
 
 #[test]

@@ -100,6 +100,16 @@ proptest! {
 
 /// Uses more threads than slots; some threads end before others begin.
 #[test]
+fn reader_has_the_difference_that_its_value_clamps() {
+    let live = Live::with_hash_seed(7);
+    for (sums, difference) in [([5, 2], 3), ([2, 5], -3), ([1 << 65, 0], 1 << 65)] {
+        let key = DataKey::new(&format!("{sums:?}"));
+        live.load(&key, sums);
+        assert_eq!(live.reader(&key).difference(), difference);
+    }
+}
+
+#[test]
 fn concurrent_increments_are_not_lost() {
     const THREADS: u64 = 8;
     let times = soak(20_000, 2_000_000);

@@ -113,6 +113,12 @@ impl Node {
             if let Some(sums) = self.cached_sums(path) {
                 self.check_sums(path, sums)?;
             }
+            let other = format!("x/../{path}");
+            ensure!(
+                READS_ARE_EXACT,
+                self.cached_sums(&other).is_none() && DataKey::parse(&other).is_err(),
+                "{name} takes the key {other} for /{path}"
+            );
         }
         (0..self.deployment.keys).try_for_each(|key| self.read(path(key)).map(drop))
     }

@@ -170,18 +170,18 @@ impl Recorder {
         Ok(done)
     }
 
-    /// Runs a read, and records its result. A counter without counts has the value 0.
+    /// Runs a read, and records its result with the clamp that a replay applies.
     pub(super) fn read<E>(
         &self,
         key: &str,
-        read: impl FnOnce() -> Result<Option<u64>, E>,
-    ) -> io::Result<Result<Option<u64>, E>> {
+        read: impl FnOnce() -> Result<Option<i128>, E>,
+    ) -> io::Result<Result<Option<i128>, E>> {
         let mut writing = locked(&self.writing);
         let found = match read() {
             Ok(found) => found,
             failed => return Ok(failed),
         };
-        let value = found.unwrap_or(0);
+        let value = super::requests::clamped(found);
         let args = json!({"key": key, "node": self.node});
         writing.write(&format!("{},\"returns\":{value}}}\n", line("read", &args)))?;
         Ok(Ok(found))

@@ -5,7 +5,7 @@ use std::sync::{Arc, MutexGuard};
 
 use concord_systems::counter::keys::saturate;
 use concord_systems::counter::process::{self, Cursor, Page, Staging, Sum};
-use concord_systems::counter::{DataKey, Direction, MAX_AMOUNT};
+use concord_systems::counter::{DataKey, Direction, KeyError, MAX_AMOUNT};
 use concord_systems::stats::{Op, Returns};
 use serde_json::{Value, json};
 use thiserror::Error;
@@ -33,6 +33,8 @@ pub enum RequestError {
     /// The amount is above [`MAX_AMOUNT`].
     #[error("amount {0} is above the maximum of {MAX_AMOUNT}; nothing was changed")]
     Amount(u64),
+    #[error(transparent)]
+    Key(#[from] KeyError),
 }
 
 impl From<process::Error<crate::error::Error>> for RequestError {
@@ -45,7 +47,7 @@ impl From<process::Error<crate::error::Error>> for RequestError {
 /// a commit. To let several requests share one commit, [stage](Requests::stage) them and then [flush](Requests::flush).
 ///
 /// Requests use the node's [cache](super::Options::cache), so neither their cost nor the node's memory grows with the
-/// number of keys.
+/// number of keys. A key must be [in normal form](DataKey::parse), or its request fails with [`RequestError::Key`].
 #[derive(Debug)]
 pub struct Requests {
     pub(super) recorded: TracedCounter,
@@ -160,15 +162,16 @@ impl Requests {
         self.recorded.read(key)
     }
 
-    /// Like [`Requests::read`], but returns `None` for a counter without counts.
+    /// Like [`Requests::read`], but returns the signed value, or `None` for a counter without counts.
     ///
     /// # Errors
     /// As [`Requests::read`].
-    pub fn get(&self, key: &str) -> Result<Option<u64>, RequestError> {
+    pub fn get(&self, key: &str) -> Result<Option<i128>, RequestError> {
         self.recorded.get(key)
     }
 
-    /// Like [`Requests::stage`], and returns the counter's new value. Changes nothing if a repair keeps it unknown.
+    /// Like [`Requests::stage`], and returns the counter's new signed value. Changes nothing if a repair keeps it
+    /// unknown.
     ///
     /// # Errors
     /// As [`Requests::stage`] and [`Requests::read`].
@@ -177,19 +180,19 @@ impl Requests {
         direction: Direction,
         key: &str,
         amount: u64,
-    ) -> Result<u64, RequestError> {
+    ) -> Result<i128, RequestError> {
         let counter = &self.recorded.counter;
         counter.ensure_readable(key)?;
         // This is the path of a Redis client, so it looks the key up only once.
         if amount <= MAX_AMOUNT
             && self.recorded.trace.is_none()
-            && let Some([incr, decr]) = counter.staging.try_add_and_read((direction, key), amount)
+            && let Some(sums) = counter.staging.try_add_and_read((direction, key), amount)
         {
             self.note_staged();
-            return Ok(saturate(incr.saturating_sub(decr)));
+            return Ok(difference(sums));
         }
         self.stage(direction, key, amount)?;
-        self.read(key)
+        Ok(self.get(key)?.unwrap_or(0))
     }
 
     /// Takes back an amount that was staged in the [transaction](SharedCounter::atomically) in progress.
@@ -330,8 +333,9 @@ impl SharedCounter {
         if self.staging.try_add((direction, key), amount) {
             return Ok(());
         }
+        // The cache has only keys in normal form, so a hit needs no such check.
+        let sum = (direction, DataKey::parse(key)?);
         self.make_room()?;
-        let sum = (direction, DataKey::new(key));
         let mut engine = self.locked();
         engine.admit(&sum, amount)?;
         Ok(engine.stage(Some((sum, amount)), None)?)
@@ -345,21 +349,21 @@ impl SharedCounter {
         Ok(())
     }
 
-    /// Returns the value of a counter, or `None` if it has no counts. Unlike `try_read`, it does not pin the key in
-    /// memory.
+    /// Returns the signed value of a counter, or `None` if it has no counts. Unlike `try_read`, it does not pin the key
+    /// in memory.
     #[inline]
-    fn get(&self, key: &str) -> Result<Option<u64>, CallError> {
+    fn get(&self, key: &str) -> Result<Option<i128>, RequestError> {
         self.ensure_readable(key)?;
         if self.staging.is_live(key) {
-            let reader = self.know(key)?;
-            let value = reader.value();
-            return Ok((value > 0 || reader.sum(Direction::Decr) > 0).then_some(value));
+            let reader = self.know(DataKey::parse(key)?.as_str())?;
+            let value = reader.difference();
+            return Ok((value != 0 || reader.sum(Direction::Decr) > 0).then_some(value));
         }
-        let [incr, decr] = match self.staging.try_read(key) {
+        let sums = match self.staging.try_read(key) {
             Some(sums) => sums,
-            None => self.locked().sums(&DataKey::new(key))?,
+            None => self.locked().sums(&DataKey::parse(key)?)?,
         };
-        Ok((incr > 0 || decr > 0).then(|| saturate(incr.saturating_sub(decr))))
+        Ok((sums != [0; 2]).then(|| difference(sums)))
     }
 }
 
@@ -386,17 +390,16 @@ impl TracedCounter {
         }
     }
 
-    /// Checks that the counter is running, and that the count would not overflow.
+    /// Checks that the key is in normal form, that the counter is running, and that the count would not overflow.
     pub(super) fn admit(
         &self,
         direction: Direction,
         key: &str,
         amount: u64,
     ) -> Result<(), RequestError> {
+        let sum = (direction, DataKey::parse(key)?);
         if self.counter.staging.alerts.has_any() {
-            self.counter
-                .locked()
-                .admit(&(direction, DataKey::new(key)), amount)?;
+            self.counter.locked().admit(&sum, amount)?;
         }
         Ok(())
     }
@@ -443,15 +446,26 @@ impl TracedCounter {
     }
 
     pub(super) fn read(&self, key: &str) -> Result<u64, RequestError> {
-        Ok(self.get(key)?.unwrap_or(0))
+        Ok(clamped(self.get(key)?))
     }
 
-    fn get(&self, key: &str) -> Result<Option<u64>, RequestError> {
+    fn get(&self, key: &str) -> Result<Option<i128>, RequestError> {
         match &self.trace {
-            Some(trace) => Ok(trace.read(key, || self.counter.get(key))??),
-            None => Ok(self.counter.get(key)?),
+            Some(trace) => trace.read(key, || self.counter.get(key))?,
+            None => self.counter.get(key),
         }
     }
+}
+
+#[inline]
+fn difference([incr, decr]: [u128; 2]) -> i128 {
+    incr.cast_signed() - decr.cast_signed()
+}
+
+/// Returns the result of `read` for a counter with this signed value, or without counts (CTR-9).
+#[inline]
+pub(super) fn clamped(value: Option<i128>) -> u64 {
+    saturate(value.unwrap_or(0).max(0).cast_unsigned())
 }
 
 fn op_name(direction: Direction) -> &'static str {

@@ -53,7 +53,7 @@ Standard input has one request per line: {\"op\":\"increment\",\"args\":{\"key\"
   reply, delete_reply   root, parent, id
   view, tweet_stats     tweet
   status
-Keys are paths: `a//b/` and `a/c/../b` both name the counter `/a/b`.
+Keys are paths such as `a/b`. The leading slash is optional, and no segment may be empty, `.` or `..`.
 Each request is answered by one line: {\"returns\":...} or {\"fails\":\"code\",\"message\":...}. The first
 line is {\"ready\":{\"name\":...,\"listen\":...}}. The node shuts down gracefully at the end of the input
 and when it is interrupted or terminated. It exits with code 70 if its disk is full.

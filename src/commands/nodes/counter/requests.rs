@@ -1,6 +1,5 @@
 //! Parses and performs the client requests to a counter node.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -11,7 +10,7 @@ use crate::adapters::counter::{
     CallError, Node, PostError, Posts, RequestError, Requests, SharedCounter,
 };
 use crate::commands::nodes::serving::{Failure, Handler};
-use crate::systems::counter::{DataKey, Direction, MAX_AMOUNT};
+use crate::systems::counter::{Direction, MAX_AMOUNT};
 use crate::systems::replay::{Args, Flaw};
 use crate::systems::stats::{Op, Returns};
 
@@ -40,9 +39,6 @@ pub(super) const READ: usize = 3;
 /// The maximum length of a key or an id, in bytes.
 pub(super) const MAX_KEY: usize = 1 << 16;
 
-/// The maximum number of distinct keys whose normalization is reported.
-const MAX_KEY_WARNINGS: usize = 10;
-
 pub(super) struct CounterHandler {
     name: String,
     pub(super) counter: Arc<SharedCounter>,
@@ -51,20 +47,20 @@ pub(super) struct CounterHandler {
     answered: RequestMetrics,
     /// The successful requests since the last flush, each as the index of its operation and its start time.
     pub(super) group: Vec<(usize, Instant)>,
-    warnings: Vec<String>,
-    /// The warnings about normalized keys so far.
-    key_warnings: BTreeSet<String>,
 }
 
 impl Handler for CounterHandler {
     const MAX_GROUP: usize = 4096;
+    // Three ids of the maximum length fit, even if JSON takes six bytes for each of theirs.
+    const MAX_REQUEST: usize = 2 << 20;
 
     fn perform(&mut self, op: &str, args: &Map<String, Value>) -> Result<Value, Failure> {
         let begun = Instant::now();
         let index = OPERATIONS.iter().position(|(known, _)| *known == op);
         let index = index.ok_or_else(|| Args::unknown_op(op))?;
-        self.check_arguments(OPERATIONS[index], args);
-        let returned = self.run(op, &Args::new("args", args));
+        let args = Args::new("args", args);
+        args.only(OPERATIONS[index].1)?;
+        let returned = self.run(op, &args);
         let returned = returned.map_err(|failure| self.explain(failure))?;
         self.group.push((index, begun));
         Ok(Value::Object(Map::from_iter([(
@@ -79,10 +75,6 @@ impl Handler for CounterHandler {
         self.group.clear();
         Ok(())
     }
-
-    fn take_warnings(&mut self) -> Vec<String> {
-        std::mem::take(&mut self.warnings)
-    }
 }
 
 impl CounterHandler {
@@ -94,8 +86,6 @@ impl CounterHandler {
             posts: node.posts()?,
             answered,
             group: Vec::new(),
-            warnings: Vec::new(),
-            key_warnings: BTreeSet::new(),
         })
     }
 
@@ -111,43 +101,13 @@ impl CounterHandler {
         cause.unwrap_or(failure).ending(true)
     }
 
-    /// Warns about each unknown argument of an operation.
-    fn check_arguments(&mut self, (op, known): (&str, &[&str]), args: &Map<String, Value>) {
-        for name in args.keys().filter(|name| !known.contains(&name.as_str())) {
-            let expected = if known.is_empty() {
-                "none".to_owned()
-            } else {
-                known.join(", ")
-            };
-            self.warnings.push(format!(
-                "ignoring the unknown argument {name:?} of `{op}`; expected {expected}"
-            ));
-        }
-    }
-
-    /// Reads the key of a request. Warns if its normal form differs by more than a leading slash (CTR-2).
-    fn key<'a>(&mut self, args: &Args<'a>) -> Result<&'a str, Flaw> {
-        let key = bounded(args, "key")?;
-        if self.key_warnings.len() < MAX_KEY_WARNINGS && has_redundant_segment(key) {
-            let [given, normal] =
-                [key, DataKey::new(key).as_str()].map(|key| format!("{key:.100}"));
-            let warning = format!(
-                "the key {given:?} names the counter {normal:?}: keys are paths, so escape `/` and `.` in ids"
-            );
-            if self.key_warnings.insert(warning.clone()) {
-                self.warnings.push(warning);
-            }
-        }
-        Ok(key)
-    }
-
     fn run(&mut self, op: &str, args: &Args<'_>) -> Result<Value, Failure> {
         match op {
             "increment" => self.count(Direction::Incr, args)?,
             "decrement" => self.count(Direction::Decr, args)?,
             "commit" => self.requests.commit()?,
             "read" => {
-                let key = self.key(args)?;
+                let key = bounded(args, "key")?;
                 return Ok(self.requests.read(key)?.into());
             }
             "status" => return Ok(self.status()),
@@ -171,7 +131,7 @@ impl CounterHandler {
 
     fn count(&mut self, direction: Direction, args: &Args<'_>) -> Result<(), Failure> {
         let amount = args.optional_u64("by", 0..=MAX_AMOUNT)?.unwrap_or(1);
-        let key = self.key(args)?;
+        let key = bounded(args, "key")?;
         Ok(self.requests.stage(direction, key, amount)?)
     }
 
@@ -195,13 +155,6 @@ fn bounded<'a>(args: &Args<'a>, name: &str) -> Result<&'a str, Flaw> {
         0..=MAX_KEY => Ok(text),
         bytes => Err(args.flaw(name, format!("{bytes} bytes, expected at most {MAX_KEY}"))),
     }
-}
-
-/// Returns whether normalization removes a segment of `key`.
-fn has_redundant_segment(key: &str) -> bool {
-    let path = key.strip_prefix('/').unwrap_or(key).as_bytes();
-    let mut segments = path.split(|byte| *byte == b'/');
-    key != "/" && segments.any(|segment| matches!(segment, b"" | b"." | b".."))
 }
 
 /// Reads a user's action on a post.
@@ -250,6 +203,7 @@ impl From<RequestError> for Failure {
         match error {
             // Later requests would be missing from the trace.
             RequestError::Trace(_) => Self::new("trace_failed", error).ending(true),
+            RequestError::Key(_) => Self::new("invalid_request", format_args!("args.key: {error}")),
             RequestError::Call(CallError::Overflow) => Self::new("overflow", error),
             RequestError::Call(CallError::Repairing) => Self::new("repairing", error),
             _ => Self::new("write_failed", error),

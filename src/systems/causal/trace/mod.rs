@@ -55,15 +55,54 @@ impl Asked {
     /// Parses a submit or a query.
     ///
     /// # Errors
-    /// If `op` is neither a submit nor a query, or an argument is invalid. The error names the field.
+    /// If `op` is neither a submit nor a query, or an argument is invalid or unknown. The error names the field.
     pub fn read(op: &str, args: &Map<String, Value>) -> Result<Self, Flaw> {
         let args = Args::new("args", args);
+        check_names(op, &args)?;
         if let Some(parse) = submit_parser(op) {
             return parse(&args).map(Self::Submit);
         }
         let parse = look_parser(op).ok_or_else(|| Args::unknown_op(op))?;
         parse(&args).map(Self::Look)
     }
+}
+
+/// Rejects the unknown arguments of a client's request. A trace may have further ones, so the parsers ignore them.
+fn check_names(op: &str, args: &Args<'_>) -> Result<(), Flaw> {
+    const SUB_MESSAGES: [(&str, &[&str]); 5] = [
+        ("create", &["user", "mailbox", "add_tag"]),
+        ("delete", &["user", "mailbox", "rmv_tags", "rmv_mails"]),
+        ("append", &["user", "mailbox", "add_tag", "add_content"]),
+        ("expunge", &["user", "mailbox", "rmv_tag", "add_tag"]),
+        (
+            "store",
+            &["user", "mailbox", "rmv_tag", "add_tag", "add_content"],
+        ),
+    ];
+    args.only(match op {
+        "send" => &[
+            "operation",
+            "create",
+            "delete",
+            "append",
+            "expunge",
+            "store",
+        ],
+        "create" => &["user", "mailbox", "tag"],
+        "delete" | "values" => &["user", "mailbox"],
+        "append" => &["user", "mailbox", "tag", "content"],
+        "expunge" => &["user", "mailbox", "rmv_tag", "add_tag"],
+        "store" => &["user", "mailbox", "rmv_tag", "add_tag", "content"],
+        "orset" => &["user"],
+        "clock" | "log" | "send_log" => &[],
+        _ => return Err(Args::unknown_op(op)),
+    })?;
+    for (name, known) in SUB_MESSAGES {
+        if let Some(fields) = args.optional_object(name)? {
+            fields.only(known)?;
+        }
+    }
+    Ok(())
 }
 
 pub(crate) fn submit_parser(op: &str) -> Option<Parser<FramedRequest>> {
@@ -194,11 +233,10 @@ impl Look {
 
 /// Returns the result of a successful submit.
 pub fn submitted(group: &Group, submitted: &Submitted) -> Answer {
-    Answer::Returns(json!({
-        "seq": submitted.seq,
-        "clock": json::clock(group, &submitted.clock),
-        "wire": hex(&submitted.wire),
-    }))
+    let mut result = json!({"seq": submitted.seq, "clock": json::clock(group, &submitted.clock)});
+    // `json!` would copy the message.
+    result["wire"] = hex(&submitted.wire);
+    Answer::Returns(result)
 }
 
 /// Returns the result of the trace operation `update`: the delivered messages, the count of waiting ones, and the

@@ -84,7 +84,7 @@ impl Cell {
         loop {
             let incr = self.incr.sum();
             if incr >= CAP {
-                return self.exact_value();
+                return saturate(self.difference().max(0).cast_unsigned());
             }
             let again = self.decr.sum();
             if again == decr {
@@ -94,14 +94,24 @@ impl Cell {
         }
     }
 
-    /// Like [`Self::value`], with exact sums: subtracting from a capped sum would give too low a value.
+    /// Like [`Self::value`], without the clamp.
+    pub(super) fn signed_value(&self) -> i128 {
+        // The fence of `value` also covers the exact sums.
+        match self.value() {
+            0 | u64::MAX => self.difference(),
+            value => value.into(),
+        }
+    }
+
+    /// Like [`Self::value`], without the clamp and with exact sums: subtracting from a capped sum would give too low a
+    /// value.
     #[cold]
-    fn exact_value(&self) -> u64 {
+    fn difference(&self) -> i128 {
         loop {
             let decr = self.decr.exact_sum();
             let incr = self.incr.exact_sum();
             if self.decr.exact_sum() == decr {
-                return saturate(incr.saturating_sub(decr));
+                return incr.cast_signed() - decr.cast_signed();
             }
         }
     }

@@ -96,6 +96,11 @@ impl Reader {
         self.cell.side(direction).saturating_sum()
     }
 
+    /// Like [`Self::value`], but returns the exact difference of the two sums. Takes a lock where that value is clamped.
+    pub fn difference(&self) -> i128 {
+        self.cell.signed_value()
+    }
+
     /// Returns the value of the counter at some instant during the call (CTR-9, CTR-10). Lock-free and without
     /// allocation. Linear in the number of threads that count this key concurrently, at most 16, and independent of the
     /// number of sub-counters. Takes a lock only if the sum of the increments has reached 2^63.

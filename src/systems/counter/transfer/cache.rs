@@ -340,21 +340,15 @@ impl Cache {
         self.unpublished_bytes
     }
 
-    /// Returns a cached counter, by its key in any spelling.
+    /// Returns a cached counter, by its key in normal form. The leading slash is optional.
     #[inline(always)]
     pub fn get(&mut self, key: &str) -> Option<Cached<'_>> {
-        let found = self.slots.find(path::strip(key));
-        let position = found.or_else(|| self.find_respelled(key))?;
+        let position = self.slots.find(path::strip(key))?;
         self.slots[position].note_use();
         Some(Cached {
             cache: self,
             position,
         })
-    }
-
-    #[cold]
-    fn find_respelled(&self, key: &str) -> Option<u32> {
-        self.slots.find(&path::respelled(key)?)
     }
 
     /// Returns a counter, after adding it to the cache if necessary, even if that [is full](Cache::is_full).

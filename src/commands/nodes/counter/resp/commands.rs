@@ -196,7 +196,7 @@ impl Service {
                 }
             }
             Command::Exists => {
-                let mut found = 0;
+                let mut found = 0_u64;
                 for key in arguments {
                     found += u64::from(self.get(node, key)?.is_some());
                 }
@@ -337,7 +337,7 @@ impl Service {
         node: &mut CounterHandler,
         key: &[u8],
         (direction, amount): (Direction, u64),
-    ) -> Result<u64, Refusal> {
+    ) -> Result<i128, Refusal> {
         let operation = match direction {
             Direction::Incr => INCREMENT,
             Direction::Decr => DECREMENT,
@@ -348,7 +348,7 @@ impl Service {
         Ok(value)
     }
 
-    fn get(&self, node: &mut CounterHandler, key: &[u8]) -> Result<Option<u64>, Refusal> {
+    fn get(&self, node: &mut CounterHandler, key: &[u8]) -> Result<Option<i128>, Refusal> {
         let value = node.requests.get(&keys::path(bounded(key)?))?;
         node.group.push((READ, self.round_began));
         Ok(value)
@@ -411,7 +411,7 @@ pub(super) fn integer(text: &[u8]) -> Result<i128, Refusal> {
     Ok(number.into())
 }
 
-fn write_value(value: Option<u64>, replies: &mut Replies) {
+fn write_value(value: Option<i128>, replies: &mut Replies) {
     match value {
         Some(value) => replies.digits(value),
         None => replies.null(),
