@@ -97,9 +97,8 @@ fn requests_match_a_map_across_evictions_folds_merges_and_restarts() {
                 rng.random_range(0..10),
                 "x".repeat(rng.random_range(0..20))
             );
-            let count = expected
-                .entry(DataKey::new(&key).as_str().to_owned())
-                .or_default();
+            let key = DataKey::new(&key).as_str().to_owned();
+            let count = expected.entry(key.clone()).or_default();
             let requests = &mut requests[rng.random_range(0..2)];
             match rng.random_range(0..20) {
                 0 => requests.commit().unwrap(),
