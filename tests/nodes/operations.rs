@@ -277,7 +277,11 @@ fn request_takes_at_most_ten_times_its_size_in_memory() {
         let mut node = home.start(
             "a",
             "export MIMALLOC_ALLOW_THP=0 MIMALLOC_PURGE_DELAY=-1",
-            "",
+            if kind == Kind::Causal {
+                "--trace trace"
+            } else {
+                ""
+            },
         );
         node.ready();
         home.write(&mut node, 1);

@@ -186,8 +186,7 @@ impl Recorder {
             args,
             mark,
         };
-        let body = serde_json::to_vec(&intent)
-            .expect("integers, strings and JSON values always serialize");
+        let body = encode(&intent);
         let head = format!("{:08x} {}\n", crc32fast::hash(&body), body.len());
         let limit = limit_line(mark);
         let line = [head.as_bytes(), &body, b"\n", limit.as_bytes()].concat();
@@ -380,7 +379,7 @@ impl Recorder {
             returns,
             fails,
         };
-        let mut line = serde_json::to_vec(&step).expect("strings and JSON values always serialize");
+        let mut line = encode(&step);
         line.push(b'\n');
         self.write(&line)
     }
@@ -487,6 +486,30 @@ fn read_intent(file: &[u8]) -> Option<Intent> {
     let body = file[end + 1..].get(..len.parse().ok()?)?;
     let fits = u32::from_str_radix(sum, 16) == Ok(crc32fast::hash(body));
     serde_json::from_slice(body).ok().filter(|_| fits)
+}
+
+/// Encodes a value as JSON, with room for a line end. It is measured first, because a growing buffer would leave
+/// several copies of a large mail in memory.
+fn encode(value: &impl serde::Serialize) -> Vec<u8> {
+    struct Length(usize);
+
+    impl io::Write for Length {
+        fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+            self.0 += bytes.len();
+            Ok(bytes.len())
+        }
+
+        fn flush(&mut self) -> io::Result<()> {
+            Ok(())
+        }
+    }
+
+    const SERIALIZES: &str = "integers, strings and JSON values always serialize";
+    let mut length = Length(0);
+    serde_json::to_writer(&mut length, value).expect(SERIALIZES);
+    let mut json = Vec::with_capacity(length.0 + 1);
+    serde_json::to_writer(&mut json, value).expect(SERIALIZES);
+    json
 }
 
 #[cfg(test)]
