@@ -213,13 +213,11 @@ fn pullsync(trial: Trial) -> Traffic {
         )
     };
     let mut source = start(folder.path(), &words("1"), &link);
-    // Half of the chunks fall into bin 0, which is never pulled.
-    let content = Vec::from_iter((0..2 * trial.size / 8).flat_map(u64::to_le_bytes));
+    let content = Vec::from_iter((0..trial.size / 8).flat_map(u64::to_le_bytes));
     fs::write(folder.path().join("content"), content).expect("a new file");
     source.ask("upload", &json!({"file": "content"}));
     let status = source.ask("status", &json!({}));
-    let number = |field: &str| status[field].as_u64().expect("a number");
-    let chunks = number("chunks") - number("not_pulled");
+    let chunks = status["chunks"].as_u64().expect("a number");
     let words = format!("{} --peer {}", words("3"), link.address());
     trial.run(
         &[&link],

@@ -19,8 +19,7 @@ use super::engine::Driver;
 use super::network::Network;
 use super::topology::neighbours;
 
-/// The number of leading zero bits of all overlays and chunks. Bin 0 is never synced (spec 9.1), so this is the largest
-/// neighbourhood.
+/// The number of leading zero bits of all overlays and chunks, and the depth of all nodes.
 const DEPTH: u8 = 1;
 const PAYLOAD_BYTES: usize = 256;
 /// The value of every byte of the only postage stamp, and thus of its batch id.

@@ -278,7 +278,7 @@ impl System for Causal {
     }
 }
 
-/// Each write uploads a chunk. Bin 0 is never pulled, so all overlays and addresses begin with the bit 0.
+/// Each write uploads a chunk.
 #[derive(Clone)]
 pub(crate) struct Pullsync {
     /// The chunk of each write.
@@ -292,29 +292,24 @@ struct Chunk {
     address: Address,
     payload: String,
     data: String,
+    batch: String,
 }
 
-/// Chunks of bin 0.
+/// Chunks of a batch that no node accepts from a peer.
 static LOCAL_CHUNKS: LazyLock<Vec<Chunk>> = LazyLock::new(|| {
-    let chunks = (0..LOCAL_RECORDS).map(|index| Chunk::mine(&format!("local {index}"), 1));
+    let chunks = (0..LOCAL_RECORDS).map(|index| Chunk::new(&format!("local {index}"), 1));
     chunks.collect()
 });
 
 impl Chunk {
-    /// Returns a chunk that begins with `text`, and whose address begins with `first_bit`.
-    fn mine(text: &str, first_bit: u8) -> Self {
-        let mut nonce = 0;
-        loop {
-            let payload = format!("{text} {nonce}").into_bytes();
-            let (address, data) = chunk::new(&payload).expect("the payload fits a chunk");
-            if address.0[0] >> 7 == first_bit {
-                return Self {
-                    address,
-                    payload: HEXLOWER.encode(&payload),
-                    data: HEXLOWER.encode(&data),
-                };
-            }
-            nonce += 1;
+    /// Returns the chunk of `text`, for the batch whose bytes are all `batch`. The default batch has the byte 0.
+    fn new(text: &str, batch: u8) -> Self {
+        let (address, data) = chunk::new(text.as_bytes()).expect("the payload fits a chunk");
+        Self {
+            address,
+            payload: HEXLOWER.encode(text.as_bytes()),
+            data: HEXLOWER.encode(&data),
+            batch: HEXLOWER.encode(&[batch; 32]),
         }
     }
 
@@ -323,10 +318,9 @@ impl Chunk {
         ask_all(node, "get", addresses)
     }
 
-    /// Returns whether `found` is this chunk, with the blank stamp of the default batch.
+    /// Returns whether `found` is this chunk, with a blank stamp of its batch.
     fn matches(&self, found: &Value) -> bool {
-        let is_blank = |stamp: &str| stamp.bytes().all(|digit| digit == b'0');
-        found["data"] == self.data && found["stamp"].as_str().is_some_and(is_blank)
+        found["data"] == self.data && found["stamp"] == format!("{:0<194}", self.batch)
     }
 }
 
@@ -354,7 +348,7 @@ impl System for Pullsync {
     }
 
     fn write(&mut self, id: WriteId) -> (&'static str, Value) {
-        let chunk = Chunk::mine(&format!("{id}{}", self.padding), 0);
+        let chunk = Chunk::new(&format!("{id}{}", self.padding), 0);
         let args = json!({"payload": chunk.payload});
         self.chunks.push(chunk);
         ("upload", args)
@@ -374,6 +368,9 @@ impl System for Pullsync {
                 Some(_) => view.surplus += 1,
             }
         }
+        let local = Chunk::get_all(node, &LOCAL_CHUNKS)?.into_iter();
+        let local = local.filter(|found| found.as_ref().is_none_or(Value::is_object));
+        let local = local.count();
         // A repair between the requests may have dropped chunks, so the smaller of two statuses counts.
         let statuses = status.into_iter().chain(ask(node, "status", json!({}))?);
         let surpluses = statuses.map(|status| {
@@ -383,8 +380,8 @@ impl System for Pullsync {
                 let cursors = status["cursors"].as_array().expect("a cursor for each bin");
                 held = held.max(cursors.iter().map(number).sum());
             }
-            let explained = (view.counts.len() + view.unknown.len()) as u64;
-            held.saturating_sub(explained + number(&status["not_pulled"]))
+            let explained = (view.counts.len() + view.unknown.len() + local) as u64;
+            held.saturating_sub(explained)
         });
         view.surplus += surpluses.min().filter(|_| !view.is_repairing).unwrap_or(0);
         Ok(view)
@@ -392,7 +389,10 @@ impl System for Pullsync {
 
     fn write_local(node: &mut Node) {
         for chunk in &*LOCAL_CHUNKS {
-            node.ask("upload", &json!({"payload": chunk.payload}));
+            node.ask(
+                "upload",
+                &json!({"payload": chunk.payload, "batch": chunk.batch}),
+            );
         }
     }
 

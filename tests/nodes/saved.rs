@@ -6,7 +6,7 @@ use std::net::TcpListener;
 use std::process::{Command, Stdio};
 
 use common::saved;
-use common::served::Node;
+use common::served::{Node, until};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -167,4 +167,38 @@ fn pullsync_stores_of_every_format_keep_their_chunks() {
             stores.check("pullsync", name, &store, &flags, upload);
         }
     }
+}
+
+#[test]
+fn upgraded_pullsync_nodes_pull_bin_0_and_evict_no_earlier_chunk() {
+    let stores = Stores::unpack("pullsync/format2");
+    let start = |name: &'static str, flags: &str| {
+        let overlay = name.repeat(64);
+        let words = format!("pullsync node --overlay {overlay} --store {name}.redb{flags}");
+        Node::start(name, stores.command(&words), stores.home.path().join(name))
+    };
+    let mut a = start("a", "");
+    let listen = a.ready()["listen"].take();
+    let status = a.ask("status", &json!({}));
+    assert_ne!(status["cursors"][0], 0, "{status}");
+    let gets = stores.expected["a"].iter().filter(|(op, ..)| op == "get");
+    let addresses = Value::from_iter(gets.map(|(_, args, _)| args["address"].clone()));
+    assert_ne!(addresses, json!([]));
+    let evicted = a.ask("evict", &json!({"addresses": addresses}));
+    assert_eq!(evicted["skipped"], addresses);
+
+    let mut b = start("b", &format!(" --peer {}", listen.as_str().unwrap()));
+    b.ready();
+    until(|| {
+        let [ours, theirs] =
+            [&mut a, &mut b].map(|node| node.ask("status", &json!({}))["indexed"].take());
+        (ours == theirs)
+            .then_some(())
+            .ok_or(format!("{ours} and {theirs}"))
+    });
+    [a, b].into_iter().for_each(Node::close);
+
+    // Earlier releases refuse a format name that they do not know.
+    let file = fs::read(stores.home.path().join("a.redb")).unwrap();
+    assert!(String::from_utf8_lossy(&file).contains(", with marked uploads"));
 }

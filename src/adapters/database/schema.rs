@@ -30,6 +30,10 @@ const PRUNED: &str = ", pruned";
 /// The suffix of the format name while a file has a [log](super::log).
 const WITH_LOG: &str = ", with log";
 
+/// The suffix of the format name for a chunk store that tells uploads from other chunks. It makes older releases reject
+/// the file, which would keep stale marks of evictable chunks, and stale interval sets of bin 0.
+const WITH_UPLOADS: &str = ", with marked uploads";
+
 /// A mapping from a replica's durable state (its disk image) and its writes to database tables. A schema can delegate
 /// part of its image to another schema, as long as their table names differ. The record `format` of the table `meta` is
 /// reserved.
@@ -124,6 +128,11 @@ pub(super) fn note_no_log(to: &WriteTransaction) -> Result<(), redb::Error> {
     change_format(to, |format| Some(format.replacen(WITH_LOG, "", 1)))
 }
 
+/// Records in the file's format name that its uploads are marked, so that older releases reject it.
+pub(crate) fn note_uploads(to: &WriteTransaction) -> Result<(), redb::Error> {
+    note(to, WITH_UPLOADS)
+}
+
 fn note(to: &WriteTransaction, suffix: &str) -> Result<(), redb::Error> {
     change_format(to, |format| {
         (!format.contains(suffix)).then(|| format + suffix)
@@ -150,6 +159,7 @@ pub(crate) fn is_format(found: &str, expected: &str) -> bool {
     let suffixes = found.strip_prefix(expected);
     suffixes.is_some_and(|suffixes| {
         suffixes
+            .replacen(WITH_UPLOADS, "", 1)
             .replacen(WITH_RUNS, "", 1)
             .replacen(WITH_PLAIN_RUNS, "", 1)
             .replacen(PRUNED, "", 1)

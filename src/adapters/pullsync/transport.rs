@@ -309,6 +309,11 @@ impl Opener {
     /// # Errors
     /// If the connection has ended.
     pub async fn open(&self, protocol: Protocol) -> Result<Stream, TransportError> {
+        self.open_with_id(protocol_id(protocol)).await
+    }
+
+    /// Opens a stream like [`Opener::open`], for a protocol that the core need not know.
+    pub(super) async fn open_with_id(&self, id: &str) -> Result<Stream, TransportError> {
         let room = Arc::clone(&self.room).acquire_owned().await;
         let room = room.map_err(|_| TransportError::Ended)?;
         let (ask, asked) = oneshot::channel();
@@ -317,7 +322,7 @@ impl Opener {
         let opened = asked.await.map_err(|_| TransportError::Ended)?;
         let mut stream = Stream::new(opened, room, self.ended.clone());
         stream.deliveries = Arc::clone(&self.deliveries);
-        let line = [protocol_id(protocol), "\n"].concat();
+        let line = [id, "\n"].concat();
         stream.write_all(line.as_bytes()).await?;
         Ok(stream)
     }

@@ -5,6 +5,8 @@ use std::fmt::Debug;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
+use crate::limits::STAMP_SIZE;
+
 /// Why a storage operation had no effect.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, thiserror::Error)]
 #[serde(untagged)]
@@ -16,6 +18,9 @@ pub enum StoreError {
     /// serial to exceed.
     #[error("{0}; nothing was changed")]
     Superseded(Box<str>),
+    /// A put was refused, because a stamp has this number of bytes, with which no peer would accept its chunk.
+    #[error("a stamp of {0} bytes, expected {STAMP_SIZE}; nothing was changed")]
+    InvalidStamp(usize),
 }
 
 impl StoreError {

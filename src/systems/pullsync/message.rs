@@ -135,7 +135,7 @@ pub enum Input<S: Space> {
     },
     /// Garbage-collects a chunk.
     Delete { address: S::Address },
-    /// Evicts synced chunks: deletes all interval sets, then the chunks, and restarts the active bins (spec 9.5).
+    /// Deletes all interval sets, then those of the chunks that are no uploads, and restarts the active bins (spec 9.5).
     Evict { addresses: Vec<S::Address> },
     /// Reports a topology change, or triggers a retry (spec 9.1). If the depth decreases, the interval sets of bins
     /// below the old depth are deleted first (spec 9.5). Ignored once the node is closed.
@@ -209,8 +209,8 @@ pub enum Output<S: Space> {
     Placed(Result<Vec<Placed>, StoreError>),
     /// Answers [`Input::Delete`] with whether the chunk existed.
     Deleted(Result<bool, StoreError>),
-    /// Answers [`Input::Evict`] with whether the eviction succeeded.
-    Evicted(Result<(), StoreError>),
+    /// Answers [`Input::Evict`] with the uploads that it has skipped.
+    Evicted(Result<Vec<S::Address>, StoreError>),
     /// An exchange stored chunks in the pull index (the hook of spec 7, rule 7e).
     Received {
         /// The chunks' addresses, in delivery order.
@@ -265,4 +265,7 @@ pub enum Failure {
     /// The exchange was aborted because its worker was stopped (spec 9.4, step 5).
     #[error("the worker was stopped")]
     Stopped,
+    /// The exchange left some chunks to another peer that was delivering them, and stored the others (spec 7.1).
+    #[error("another peer is delivering some of the chunks")]
+    Postponed,
 }

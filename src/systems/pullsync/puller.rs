@@ -34,8 +34,8 @@ pub struct Puller<S: Space> {
 /// A peer from which ranges are pulled.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 struct Tracked {
-    /// One cursor per bin, or `None` until they are fetched. No bin is active before that. A live page with a bad
-    /// record raises its bin's cursor.
+    /// One cursor per bin, or `None` until they are fetched. No bin is active before that. A live page that is postponed
+    /// or has a bad record raises its bin's cursor.
     cursors: Option<Vec<u64>>,
     /// The bins that are being pulled from the peer, each with the states of its two workers.
     bins: SortedMap<u8, Workers>,
@@ -45,6 +45,9 @@ struct Tracked {
 struct Workers {
     hist: WorkerState,
     live: WorkerState,
+    /// The topmost ID of the highest page that the historical worker has postponed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    postponed: Option<u64>,
 }
 
 /// The state of a worker.
@@ -54,7 +57,7 @@ pub enum WorkerState {
     Running,
     /// The worker has nothing left to request. It is not restarted while its bin stays active.
     Finished,
-    /// The worker's last exchange failed. The next topology change restarts it.
+    /// The worker's last exchange failed, or it has passed over IDs. The next topology change restarts it.
     Failed,
 }
 
@@ -359,9 +362,9 @@ impl<S: Space> Puller<S> {
                 .any(|(.., state)| state == WorkerState::Failed)
     }
 
-    /// Returns the bins to sync at the current depth. Bin 0 is never synced.
-    fn wanted(&self) -> std::ops::Range<u8> {
-        self.depth.max(1)..self.bins
+    /// Returns the bins to sync at the current depth.
+    const fn wanted(&self) -> std::ops::Range<u8> {
+        self.depth..self.bins
     }
 
     /// Stops tracking all peers outside `near`, and returns them.
@@ -441,6 +444,7 @@ impl Workers {
     const FAILED: Self = Self {
         hist: WorkerState::Failed,
         live: WorkerState::Failed,
+        postponed: None,
     };
 
     const fn state(self, worker: Worker) -> WorkerState {

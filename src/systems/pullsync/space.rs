@@ -9,8 +9,9 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use super::chunk;
-use super::limits::{HASH_SIZE, STAMP_SIZE};
+use super::limits::{HASH_SIZE, MAX_MESSAGE, STAMP_SIZE};
+use super::message::Message;
+use super::{chunk, wire};
 
 /// The identifier types and validity checks over which the protocol is generic.
 pub trait Space:
@@ -63,6 +64,11 @@ pub trait Space:
     /// Returns the bytes of a chunk's data, from which its fingerprint is computed (spec 3.4).
     fn data_bytes(_data: &Self::Data) -> &[u8] {
         &[]
+    }
+
+    /// Returns whether a delivery fits into one message (spec 6). That of a valid chunk with well-formed stamps does.
+    fn fits(_delivery: &Delivery<Self>) -> bool {
+        true
     }
 }
 
@@ -166,6 +172,10 @@ impl Space for Real {
 
     fn data_bytes(data: &Bytes) -> &[u8] {
         data
+    }
+
+    fn fits(delivery: &Delivery<Self>) -> bool {
+        wire::Message::untyped(Message::Delivery(delivery.clone())).encoded_len() <= MAX_MESSAGE
     }
 }
 

@@ -429,7 +429,7 @@ choices! {
     }
     /// The handling of an offer whose chunks another peer is delivering.
     Overlap {
-        /// The answer to the offer waits for the other peer (spec 7.1).
+        /// The chunks are left to the other peer (spec 7.1).
         Deferred,
         /// The chunks are fetched from both peers (D21).
         Fetched,

@@ -36,6 +36,7 @@ const CACHE: usize = 1 << 16;
 enum Call {
     Has(Address),
     Chunk(Address),
+    IsUpload(Address),
     Scan(u8, u64, u64, usize),
     Cursors,
     Put(Mode, Vec<Chunk<Real>>),
@@ -59,6 +60,7 @@ fn answer(storage: &mut impl Storage<Real>, call: &Call) -> String {
     match call {
         Call::Has(address) => told(storage.has(address)),
         Call::Chunk(address) => told(storage.chunk(address)),
+        Call::IsUpload(address) => told(storage.is_upload(address)),
         Call::Scan(bin, from, to, limit) => told(storage.scan(*bin, *from, *to, *limit)),
         Call::Cursors => told(storage.cursors()),
         Call::Put(mode, chunks) => told(storage.put(*mode, chunks)),
@@ -137,6 +139,7 @@ fn call() -> impl Strategy<Value = Call> {
         2 => address().prop_map(Call::Chunk),
         3 => (bin(), number(), number(), 1..4_usize)
             .prop_map(|(bin, from, to, limit)| Call::Scan(bin, from, to, limit)),
+        4 => address().prop_map(Call::IsUpload),
         1 => Just(Call::Cursors),
         12 => (mode(), vec(chunk(), 0..4)).prop_map(|(mode, chunks)| Call::Put(mode, chunks)),
         4 => address().prop_map(Call::OtherStamps),
@@ -270,7 +273,13 @@ fn first_release_store_opens_and_gains_epochs_and_stamps() {
     store.close().expect("it did not fail");
     let redb = redb::Database::open(&file).expect("a database");
     let to = redb.begin_write().expect("nobody else writes");
-    for name in ["epochs", "epochs of peers", "batches", "stamps"] {
+    for name in [
+        "epochs",
+        "epochs of peers",
+        "batches",
+        "stamps",
+        "evictable",
+    ] {
         let tables = to.list_tables().expect("readable");
         let later = tables.into_iter().find(|table| table.name() == name);
         if let Some(later) = later {
@@ -283,6 +292,7 @@ fn first_release_store_opens_and_gains_epochs_and_stamps() {
     let mut store = open(&file);
     assert_eq!(store.chunk(&chunks[0].address), Ok(Some(chunks[0].clone())));
     assert_eq!((store.held(), store.indexed()), (Ok(2), Ok(2)));
+    assert_eq!(store.is_upload(&chunks[0].address), Ok(true));
     assert_eq!(
         (store.entries()[7], store.cursors().expect("readable")[7]),
         (2, 3)

@@ -12,7 +12,7 @@ use crate::pullsync::strategy::Strategies;
 use crate::pullsync::{Chunk, Disk, Message, Mode, Process, Settings, SmallData, Storage};
 use crate::tasks::finish;
 
-/// A space with two bins: bin 0, which is never synced, and the bin under test.
+/// A space with two bins: bin 0, which is below the depth, and the bin under test.
 pub(crate) type SmallSpace = crate::pullsync::Small<2>;
 pub(crate) type SmallShell = Shell<SmallSpace, Disk<SmallSpace>>;
 pub(crate) type SmallReader = Reader<SmallSpace, Disk<SmallSpace>>;
@@ -41,7 +41,11 @@ pub(crate) fn node(
     let mut disk = Disk::new(0, core);
     let held: Vec<_> = (0..chunks).map(chunk).collect();
     disk.put(Mode::Upload, &held).expect("it does not fail");
-    let started = Process::start(&mut disk, settings, NonZeroU64::MIN, Options::default());
+    let options = Options {
+        depth: BIN,
+        ..Options::default()
+    };
+    let started = Process::start(&mut disk, settings, NonZeroU64::MIN, options);
     let (process, _) = started.expect("it does not fail");
     Shell::new(process, disk, how)
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::Command;
 
 use common::served::{Node, until};
-use concord::systems::pullsync::limits::{BINS, MAX};
+use concord::systems::pullsync::limits::{BINS, MAX, MAX_MESSAGE};
 use concord::systems::pullsync::{Address, Chunk, Mode, Real, Storage as _, chunk};
 use serde_json::{Value, json};
 
@@ -22,7 +22,7 @@ fn indexed(home: &Home) -> Vec<Chunk<Real>> {
     chunks.map(|chunk| chunk.expect("held")).collect()
 }
 
-/// Fills the source, lets the puller copy its chunks, and stops both. The puller has them in bin 0.
+/// Fills the source, lets the puller copy its chunks, and stops both.
 fn replicate(home: &Home, count: u64) -> Vec<Chunk<Real>> {
     let (mut source, listen) = home.source();
     generate(&mut source, count, 1);
@@ -117,10 +117,14 @@ fn repair_survives_a_restart_and_fetches_from_unpulled_bins() {
             source.kill();
         }
     });
-    let mut source = home.start("source", SOURCE, &["--peer", &peer]);
+    // At this depth, the node pulls nothing from its peer.
+    let mut source = home.start("source", SOURCE, &["--peer", &peer, "--depth", "1"]);
     source.ready();
     says(&source, "the store is repaired");
     assert_eq!(source.ask("status", &json!({}))["repairing"], false);
+    let restored = json!([chunks[0].address]);
+    let evicted = source.ask("evict", &json!({"addresses": restored}));
+    assert_eq!(evicted["skipped"], restored, "it is still an upload");
     assert_serves(&mut source, &chunks);
     assert!(!source.complaints().contains("still missing"));
     generate(&mut source, 5, 2);
@@ -253,6 +257,29 @@ fn invalid_chunk_fails_verification_and_does_not_stall_the_puller() {
     holds(&mut puller, 59);
     let interval = puller.ask("interval", &json!({"peer": SOURCE, "bin": 1}));
     assert_eq!(interval["set"], "1;1,3;5,1o", "all IDs but 4 are sealed");
+}
+
+#[test]
+fn records_that_exceed_a_message_do_not_stall_the_puller() {
+    let home = Home::new();
+    let stamp = [[7; 32].as_slice(), &[0; 65]].concat();
+    let chunks = (0_u32..).map(|seed| chunk::new(&seed.to_le_bytes()).expect("a short payload"));
+    let chunks = chunks.filter(|(address, _)| chunk::proximity(&SOURCE, address) == 0);
+    let chunks = chunks.take(10).map(|(address, data)| Chunk::<Real> {
+        address,
+        data,
+        stamp: stamp.clone().into(),
+    });
+    let mut chunks: Vec<_> = chunks.collect();
+    chunks[0].stamp = vec![7; MAX_MESSAGE].into();
+    chunks[5].data = vec![7; MAX_MESSAGE].into();
+    let put = home.left("source", SOURCE).put(Mode::Upload, &chunks);
+    put.expect("the store does not validate chunks");
+
+    let (_source, peer) = home.source();
+    let mut puller = home.start("puller", PULLER, &["--peer", &peer]);
+    puller.ready();
+    holds(&mut puller, 8);
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 mod damage;
 mod peers;
+mod requests;
 mod stores;
 
 use std::fs;
@@ -156,9 +157,8 @@ fn exchanges_that_wait_behind_others_on_a_slow_link_do_not_time_out() {
     [source, puller].into_iter().for_each(Node::close);
 }
 
-/// Generates chunks outside bin 0, which is never synced.
 fn generate(source: &mut Node, count: u64, seed: u64) {
-    let args = json!({"count": count, "seed": seed, "order": 1});
+    let args = json!({"count": count, "seed": seed});
     source.ask("generate", &args);
 }
 
@@ -182,7 +182,7 @@ fn replicated(source: &mut Node, puller: &mut Node, count: u64) -> Duration {
             let set = set.transpose().expect("a set");
             covers(set.as_ref(), cursor)
         };
-        let is_done = status["indexed"] == count && (1..BINS).all(is_sealed);
+        let is_done = status["indexed"] == count && (0..BINS).all(is_sealed);
         is_done.then_some(()).ok_or_else(|| status.to_string())
     });
     begun.elapsed()
@@ -199,8 +199,7 @@ fn check(home: &Home, count: u64) {
     let puller = home.left("puller", PULLER);
     let cursors = source.cursors().expect("readable");
     assert_eq!(cursors.iter().sum::<u64>(), count, "chunks of the source");
-    assert_eq!(cursors[0], 0, "none was made for bin 0");
-    for bin in 1..BINS {
+    for bin in 0..BINS {
         let cursor = cursors[usize::from(bin)];
         let entries = source
             .scan(bin, 1, MAX, usize::MAX)
@@ -375,7 +374,7 @@ fn multipart_upload_round_trips_and_bad_requests_fail() {
     );
     assert_eq!(
         node.ask("evict", &json!({"addresses": [address]})),
-        Value::Null
+        json!({"skipped": []})
     );
     let cases = [
         ("get", json!({"address": address}), "not_found"),

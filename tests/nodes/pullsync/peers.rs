@@ -22,7 +22,7 @@ fn publication(payload: usize, batch: &str, serial: u8) -> Value {
     json!({"mode": "upload", "chunks": [{"address": SIGNED, "data": data, "stamp": stamp}]})
 }
 
-/// Starts a node that has [`SIGNED`] in a pulled bin, and returns it with its address. Its name is a hex digit.
+/// Starts a node, and returns it with its address. Its name is a hex digit.
 fn start(home: &Home, name: &'static str, batches: &[&str], arguments: &[&str]) -> (Node, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_concord"));
     command.args(["pullsync", "node", "--overlay", &format!("4{name:0>63}")]);
@@ -97,7 +97,7 @@ fn chunk_of_two_batches_passes_through_peers_that_accept_either() {
     [a, b, c].into_iter().for_each(Node::close);
 }
 
-/// Generates chunks outside bin 0, which are the same at every node of [`start`].
+/// Starts a node with chunks that are the same at every node.
 fn filled(home: &Home, name: &'static str, count: u64) -> (Node, String) {
     let (mut node, listen) = start(home, name, &[BATCH], &[]);
     generate(&mut node, count, 1);
@@ -114,7 +114,7 @@ fn joining_node_downloads_each_chunk_about_once() {
     let (mut joining, _) = start(&home, "e", &[BATCH], &arguments);
     let status = until(|| {
         let status = joining.ask("status", &json!({}));
-        let is_done = |peer: &Value| peer["finished"] == BINS - 1;
+        let is_done = |peer: &Value| peer["finished"] == BINS;
         let done = status["peers"]
             .as_array()
             .unwrap()
@@ -151,4 +151,63 @@ fn stalled_peer_keeps_no_chunk_from_arriving() {
     for node in [joining, stalling, healthy] {
         node.kill();
     }
+}
+
+#[test]
+fn chunks_of_a_fast_peer_arrive_before_a_slow_peer_has_delivered_the_common_ones() {
+    let (common, own) = (600, 20);
+    let home = Home::new();
+    let (slow, to_slow) = filled(&home, "a", common);
+    let (mut fast, to_fast) = filled(&home, "b", common);
+    let payload = String::from_iter((0..own).map(|number| format!("{number:08192x}")));
+    let addresses = fast.ask("upload", &json!({"payload": payload}))["addresses"].take();
+    // The slow peer never stalls, but needs more than a minute for its chunks.
+    let proxy = Proxy::throttled(to_slow.parse().unwrap(), Arc::new(AtomicU64::new(4_000)));
+    let link = Link::default();
+    let [to_slow, late] = [proxy.address(), link.address()].map(|address| address.to_string());
+    let arguments = ["--peer", &to_slow, "--peer", &late];
+    let (mut joining, _) = start(&home, "c", &[BATCH], &arguments);
+    holds(&mut joining, 1);
+    link.set_target(to_fast.parse().ok());
+    for address in addresses.as_array().unwrap() {
+        until(|| {
+            joining.tell("get", &json!({"address": address}));
+            let answer = joining.hear();
+            answer.get("returns").map(drop).ok_or(answer.to_string())
+        });
+    }
+    let status = joining.ask("status", &json!({}));
+    assert!(number(&status["chunks"]) < common + own, "{status}");
+    assert!(number(&status["exchanges"]["postponed"]) > 0, "{status}");
+    for node in [joining, slow, fast] {
+        node.kill();
+    }
+}
+
+#[test]
+fn not_pulled_counts_the_chunks_below_the_depth_and_no_versions() {
+    let home = Home::new();
+    let (mut a, to_a) = start(&home, "a", &[BATCH], &[]);
+    for serial in 1..=5 {
+        a.ask("put", &publication(1, BATCH, serial));
+    }
+    // The chunk is in bin 7.
+    let (mut b, _) = start(&home, "b", &[BATCH], &["--peer", &to_a, "--depth", "8"]);
+    let report = |a: &mut Node, b: &mut Node, count: u64| {
+        until(|| {
+            let own = a.ask("status", &json!({}))["not_pulled"].take();
+            let theirs = b.ask("status", &json!({}))["peers"][0]["not_pulled"].take();
+            let text = format!("{own} and {theirs}");
+            (own == count && theirs == count).then_some(()).ok_or(text)
+        });
+    };
+    report(&mut a, &mut b, 1);
+    a.ask("delete", &json!({"address": SIGNED}));
+    report(&mut a, &mut b, 0);
+    a.ask("put", &publication(1, BATCH, 6));
+    report(&mut a, &mut b, 1);
+    b.ask("depth", &json!({"depth": 0}));
+    report(&mut a, &mut b, 0);
+    returns(&mut b, 1);
+    [a, b].into_iter().for_each(Node::close);
 }

@@ -11,7 +11,9 @@ use serde_json::json;
 
 #[cfg(unix)]
 use super::BATCH;
-use super::{Home, PULLER, SOURCE, generate, number};
+#[cfg(unix)]
+use super::number;
+use super::{Home, PULLER, SOURCE, generate};
 
 pub(super) fn holds(node: &mut Node, count: u64) {
     until(|| {
@@ -137,23 +139,6 @@ fn chunks_of_a_rejected_batch_arrive_once_it_is_accepted() {
     assert_eq!(said.matches("--batch").count(), 1, "{said}");
 }
 
-#[test]
-fn status_reports_chunks_that_are_not_pulled() {
-    let home = Home::new();
-    let (mut source, listen) = home.source();
-    source.ask("generate", &json!({"count": 12, "seed": 1}));
-    let mut puller = home.start("puller", PULLER, &["--peer", &listen]);
-    puller.ready();
-    let status = source.ask("status", &json!({}));
-    let beyond = number(&status["not_pulled"]);
-    assert!((1..12).contains(&beyond), "{status}");
-    holds(&mut puller, 12 - beyond);
-    let status = puller.ask("status", &json!({}));
-    assert_eq!(status["peers"][0]["not_pulled"], beyond, "{status}");
-    puller.close();
-    source.close();
-}
-
 /// A node whose files cannot grow beyond 1 MB, as on a full disk.
 #[cfg(unix)]
 fn confined(home: &Home, name: &'static str, overlay: Address, arguments: &[&str]) -> Node {
@@ -200,10 +185,7 @@ fn node_exits_on_a_full_disk_and_recovers_with_space() {
     let mut puller = home.start("puller", PULLER, &["--peer", &listen]);
     puller.ready();
     let status: Value = source.ask("status", &json!({}));
-    holds(
-        &mut puller,
-        number(&status["indexed"]) - number(&status["not_pulled"]),
-    );
+    holds(&mut puller, number(&status["indexed"]));
     puller.close();
     source.close();
 }

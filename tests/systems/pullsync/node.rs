@@ -922,12 +922,14 @@ fn eviction_deletes_the_covering_interval_sets() {
             eviction,
             ..CORRECT
         });
-        rig.put(0x21);
+        let (mode, chunks) = (Mode::Sync, vec![chunk(0x21)]);
+        rig.step(Input::Put { mode, chunks });
+        rig.put(0x22);
         rig.seals(1, 3);
         rig.change(2, &[1]);
         assert_eq!(rig.cursor(1, 3)[1..], [open(1, live(4))]);
         let (stream, _) = rig.opened(1, live(4));
-        let addresses = vec![0x21];
+        let addresses = vec![0x21, 0x22];
         let outputs = rig.step(Input::Evict { addresses });
         let deleted = Output::Write(Write::Delete { address: 0x21 });
         let expected = match eviction {
@@ -939,11 +941,11 @@ fn eviction_deletes_the_covering_interval_sets() {
                 canceled(),
                 deleted,
                 Output::Sync,
-                Output::Evicted(Ok(())),
+                Output::Evicted(Ok(vec![0x22])),
                 open(1, hist(1, 3)),
                 open(1, live(4)),
             ],
-            Eviction::Kept => vec![deleted, Output::Sync, Output::Evicted(Ok(()))],
+            Eviction::Kept => vec![deleted, Output::Sync, Output::Evicted(Ok(vec![0x22]))],
         };
         assert_eq!(outputs, expected);
     }
@@ -982,6 +984,67 @@ fn partial_page_is_not_sealed() {
     }
 }
 
+/// Returns a node whose hist worker has requested 1..=5 from peer 1, while peer 3 is delivering the chunk 0x21.
+fn awaiting_another_peer() -> (Rig, Stream) {
+    let mut rig = Rig::new(CORRECT);
+    rig.change(2, &[1, 3]);
+    rig.cursor(3, 1);
+    let (slow, _) = rig.opened(3, hist(1, 1));
+    rig.message(slow, offer(1, &[0x21]));
+    rig.cursor(1, 5);
+    let (stream, _) = rig.opened(1, hist(1, 5));
+    (rig, stream)
+}
+
+#[test]
+fn worker_leaves_a_chunk_to_another_peer_and_waits_only_when_it_returns() {
+    let (mut rig, stream) = awaiting_another_peer();
+    let first_page = offer(2, &[0x21, 0x22]);
+    let outputs = rig.message(stream, first_page.clone());
+    assert_eq!(outputs, [send(stream, want(0b10))]);
+    let expected = [
+        written(Mode::Sync, &[0x22]),
+        Output::Sync,
+        Output::Received {
+            addresses: vec![0x22],
+        },
+        Output::Finish { stream },
+        exchanged(hist(1, 5), &[0x22], Err(Failure::Postponed)),
+        open(1, hist(3, 5)),
+    ];
+    assert_eq!(rig.message(stream, delivery(0x22)), expected);
+    let (stream, _) = rig.opened(1, hist(3, 5));
+    rig.message(stream, offer(5, &[0x23]));
+    rig.message(stream, delivery(0x23));
+    assert_eq!(rig.set().as_deref(), Some("1;3,5"));
+
+    assert_eq!(rig.change(2, &[1, 3]), [open(1, hist(1, 2))]);
+    let (stream, _) = rig.opened(1, hist(1, 2));
+    let waits = [Output::Arm { stream }];
+    assert_eq!(rig.message(stream, first_page), waits);
+    for _ in 0..3 {
+        assert_eq!(rig.step(Input::Idle { stream }), waits);
+    }
+    assert_eq!(rig.step(Input::Idle { stream }), [send(stream, want(0b01))]);
+    rig.message(stream, delivery(0x21));
+    assert_eq!(rig.set().as_deref(), Some("1;1,5"));
+}
+
+#[test]
+fn postponed_live_page_delays_neither_worker() {
+    let (mut rig, historical) = awaiting_another_peer();
+    let (stream, _) = rig.opened(1, live(6));
+    let expected = [
+        send(stream, want(0)),
+        Output::Finish { stream },
+        exchanged(live(6), &[], Err(Failure::Postponed)),
+        open(1, live(7)),
+    ];
+    assert_eq!(rig.message(stream, offer(6, &[0x21])), expected);
+    let outputs = rig.message(historical, offer(2, &[0x21, 0x22]));
+    assert_eq!(outputs, [send(historical, want(0b10))]);
+}
+
 #[test]
 fn eviction_keeps_received_chunks_except_evicted_ones() {
     let (mut rig, _) = Rig::delivering(CORRECT);
@@ -1003,6 +1066,9 @@ impl Storage<Net> for UnreadableSets {
     }
     fn chunk(&self, _: &u8) -> Result<Option<Chunk<Net>>, StoreError> {
         Ok(None)
+    }
+    fn is_upload(&self, _: &u8) -> Result<bool, StoreError> {
+        Ok(false)
     }
     fn scan(&self, bin: u8, from: u64, to: u64, limit: usize) -> Result<Scan<Net>, StoreError> {
         Unreadable.scan(bin, from, to, limit)

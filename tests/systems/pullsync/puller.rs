@@ -109,7 +109,7 @@ fn near_peers_are_tracked_and_their_cursors_fetched_in_order() {
 }
 
 #[test]
-fn workers_start_for_bins_from_the_depth_except_bin_0() {
+fn workers_start_for_bins_from_the_depth() {
     let (_, starts) = Rig::tracking(CORRECT);
     let bin_2 = [start(2, Hist, 1, 5), start(2, Live, 6, MAX)];
     let bin_3 = [start(3, Hist, 1, 9), start(3, Live, 10, MAX)];
@@ -122,7 +122,7 @@ fn workers_start_for_bins_from_the_depth_except_bin_0() {
         .iter()
         .map(|start| start.bin)
         .collect();
-    assert_eq!(bins, [1, 1, 2, 2, 3, 3]);
+    assert_eq!(bins, [0, 0, 1, 1, 2, 2, 3, 3]);
 
     let mut rig = Rig::new(CORRECT);
     rig.change(4, &[(7, 4)]);
@@ -340,11 +340,11 @@ fn sets_of_a_peer_that_lost_its_database_are_deleted() {
         let live = |bin, from| start(bin, Live, from, MAX);
         match lost_database {
             LostDatabase::Reset => {
-                assert_eq!(arrived.reset, [1, 3]);
+                assert_eq!(arrived.reset, [0, 1, 3]);
                 let starts = [live(2, 6), start(3, Hist, 1, 5), live(3, 6)];
                 assert_eq!(arrived.start, starts);
                 assert_eq!((rig.set(7, 1), rig.set(7, 3)), (None, None));
-                assert!(rig.set(7, 0).is_some() && rig.set(8, 3).is_some());
+                assert!(rig.set(7, 0).is_none() && rig.set(8, 3).is_some());
             }
             LostDatabase::Kept => {
                 assert_eq!(

@@ -221,7 +221,7 @@ fn output_of(output: Output<Net>) -> Output<Wide> {
         },
         Output::Placed(placed) => Output::Placed(placed),
         Output::Deleted(deleted) => Output::Deleted(deleted),
-        Output::Evicted(evicted) => Output::Evicted(evicted),
+        Output::Evicted(evicted) => Output::Evicted(evicted.map(|skipped| addresses_of(&skipped))),
         Output::Received { addresses } => Output::Received {
             addresses: addresses_of(&addresses),
         },

@@ -222,6 +222,9 @@ impl<S: Space> Storage<S> for Unreadable {
     fn chunk(&self, _: &S::Address) -> Result<Option<Chunk<S>>, StoreError> {
         unreadable()
     }
+    fn is_upload(&self, _: &S::Address) -> Result<bool, StoreError> {
+        unreadable()
+    }
     fn scan(&self, _: u8, _: u64, _: u64, _: usize) -> Result<Scan<S>, StoreError> {
         unreadable()
     }

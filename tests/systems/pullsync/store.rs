@@ -362,13 +362,15 @@ fn no_op_calls_record_no_writes() {
     let sizes = [
         recorder.act(|to| to.put(Mode::Sync, &both[..1])).1,
         recorder.act(|to| to.put(Mode::Sync, &both)).1,
+        // The first upload of a pulled chunk protects it from eviction.
+        recorder.act(|to| to.put(Mode::Upload, &both)).1,
         recorder.act(|to| to.put(Mode::Upload, &both)).1,
         recorder.act(|to| to.put(Mode::Cache, &both)).1,
         recorder.act(|to| to.put(Mode::Upload, &[])).1,
         recorder.act(|to| to.delete(&0x12)).1,
         recorder.act(|to| to.delete(&0x12)).1,
     ];
-    assert_eq!(sizes, [1, 1, 0, 0, 0, 1, 0]);
+    assert_eq!(sizes, [1, 1, 1, 0, 0, 0, 1, 0]);
     let (one, other) = (IntervalSet::new(1), IntervalSet::new(2));
     let sizes = [
         recorder.act(|to| to.set_intervals(&7, 1, &one)).1,

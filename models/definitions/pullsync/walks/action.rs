@@ -9,6 +9,7 @@ use concord_systems::pullsync::process::Opener;
 use concord_systems::pullsync::puller::Worker;
 use serde::{Deserialize, Serialize};
 
+use super::space::BINS;
 use crate::cluster::letter;
 
 /// The action kinds with their weights. A restart discards all exchanges, so it must be rarer than their steps.
@@ -138,6 +139,8 @@ pub(super) enum Pick {
 pub(super) enum Damage {
     Corrupt,
     Missing,
+    /// The record does not fit into a message.
+    Oversized,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -255,6 +258,8 @@ impl Lane {
             Opener::Node(Purpose::Fetch) => Lane::FETCH,
             Opener::Node(Purpose::Cancel { .. }) => Lane::CANCEL,
             Opener::Node(Purpose::Pull { bin, worker, .. }) => {
+                // The numbers of bin 0 are taken, so it follows the last bin.
+                let bin = if bin == 0 { BINS } else { bin };
                 Lane(2 * bin + u8::from(worker == Worker::Live))
             }
         }
@@ -468,8 +473,10 @@ impl Display for Lane {
             Lane::CANCEL => write!(f, "a cancel"),
             Lane::REPAIR => write!(f, "a repair"),
             Lane::FOREIGN => write!(f, "a foreign request"),
-            Lane(lane) if lane % 2 == 0 => write!(f, "a historical exchange in bin {}", lane / 2),
-            Lane(lane) => write!(f, "a live exchange in bin {}", lane / 2),
+            Lane(lane) if lane % 2 == 0 => {
+                write!(f, "a historical exchange in bin {}", lane / 2 % BINS)
+            }
+            Lane(lane) => write!(f, "a live exchange in bin {}", lane / 2 % BINS),
         }
     }
 }

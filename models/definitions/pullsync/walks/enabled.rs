@@ -43,6 +43,7 @@ const CALLS_ON_CHUNKS: &[Call] = &[
     Call::Damage(Pick::Middle, Damage::Corrupt),
     Call::Damage(Pick::Middle, Damage::Missing),
     Call::Damage(Pick::Newest, Damage::Missing),
+    Call::Damage(Pick::Oldest, Damage::Oversized),
 ];
 const LOSSES: [Loss; 3] = [
     Loss::OldestChunkAndPlaces,
@@ -151,7 +152,7 @@ impl Cluster {
 
     /// Returns the first stream whose idle timer runs.
     pub(super) fn timer(&self, node: u8) -> Option<u32> {
-        let mut streams = self.host(node).streams.0.iter();
+        let mut streams = self.host(node).streams.open.iter();
         streams.find_map(|(stream, open)| open.has_timer.then_some(*stream))
     }
 

@@ -1,7 +1,7 @@
 //! The oracle for one outgoing exchange (spec 7).
 
 use concord_systems::pullsync::error::Reason;
-use concord_systems::pullsync::message::{Exchanged, Purpose};
+use concord_systems::pullsync::message::{Exchanged, Failure, Purpose};
 use concord_systems::pullsync::puller::{Range, Worker};
 use concord_systems::pullsync::{Chunk, Message, Mode, Output};
 
@@ -28,6 +28,8 @@ pub(super) struct Outgoing {
     /// The topmost ID and the hashes of an offer whose answer the core has deferred.
     deferred: Option<(u64, Vec<u8>)>,
     outstanding: Vec<u8>,
+    /// Whether the want has omitted an absent chunk.
+    is_partial: bool,
     pub(super) kept: Vec<Chunk<Names>>,
     /// The ending that the current input requires.
     pub(super) due: Option<Ending>,
@@ -36,6 +38,8 @@ pub(super) struct Outgoing {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Ending {
     Complete,
+    /// The wanted chunks are stored, but others were left to another peer, so nothing is sealed (spec 7.1).
+    Postponed,
     /// The stream broke or the worker was stopped, so the accepted chunks are stored.
     Broken,
     /// The server broke the protocol, so no chunk is stored.
@@ -49,7 +53,9 @@ pub(super) enum Ending {
 #[derive(Default)]
 pub(super) struct Choices<'a> {
     is_deferred: bool,
-    /// The bits of the want, which may also select other versions of indexed chunks.
+    /// Whether the page is postponed. The want does not show that if it omits only other versions of indexed chunks.
+    is_postponed: bool,
+    /// The bits of the want, which may select other versions of indexed chunks, and omit chunks of other peers.
     want: &'a [u8],
 }
 
@@ -63,11 +69,15 @@ impl<'a> Choices<'a> {
                     message: Message::Want { bit_vector },
                     ..
                 } => choices.want = bit_vector,
-                _ => {}
+                other => choices.is_postponed |= is_postponement(other),
             }
         }
         choices
     }
+}
+
+pub(super) fn is_postponement(output: &Output<Names>) -> bool {
+    matches!(output, Output::Exchanged(report) if report.result == Err(Failure::Postponed))
 }
 
 impl Outgoing {
@@ -79,6 +89,7 @@ impl Outgoing {
             topmost: None,
             deferred: None,
             outstanding: Vec::new(),
+            is_partial: false,
             kept: Vec::new(),
             due: None,
         }
@@ -139,7 +150,11 @@ impl Outgoing {
             _ => self.due = Some(Ending::Broken),
         }
         if self.outstanding.is_empty() {
-            self.due.get_or_insert(Ending::Complete);
+            self.due
+                .get_or_insert(match self.is_partial || choices.is_postponed {
+                    true => Ending::Postponed,
+                    false => Ending::Complete,
+                });
         }
         reply
     }
@@ -164,10 +179,14 @@ impl Outgoing {
         for (index, address) in hashes.iter().enumerate() {
             let is_chosen =
                 (chosen.get(index / 8)).is_some_and(|byte| byte >> (index % 8) & 1 == 1);
-            if (is_chosen || !contents.is_indexed(*address)) && !self.outstanding.contains(address)
-            {
+            if self.outstanding.contains(address) {
+                continue;
+            }
+            if is_chosen {
                 bits[index / 8] |= 1 << (index % 8);
                 self.outstanding.push(*address);
+            } else if !contents.is_indexed(*address) {
+                self.is_partial = true;
             }
         }
         Message::Want {
@@ -186,11 +205,7 @@ impl Outgoing {
 
     /// Appends the writes that the due ending requires.
     pub(super) fn required_writes(&self, contents: &Contents, writes: &mut Vec<Write>) {
-        if matches!(
-            self.due,
-            Some(Ending::Complete | Ending::Broken | Ending::BadPage | Ending::Disconnected)
-        ) && !self.kept.is_empty()
-        {
+        if self.due.is_some_and(|due| due != Ending::Fatal) && !self.kept.is_empty() {
             writes.push(Write::Put(Mode::Sync, self.kept.clone()));
         }
         if let (Some(Ending::Complete), Some(topmost)) = (self.due, self.topmost) {
@@ -211,6 +226,7 @@ impl Outgoing {
         seen: &Observed<'_>,
     ) -> Result<bool, Violation> {
         let is_complete = self.due == Some(Ending::Complete);
+        let is_postponed = self.due == Some(Ending::Postponed);
         let is_right = match report.result {
             Ok(topmost) => {
                 is_complete
@@ -221,7 +237,8 @@ impl Outgoing {
                         .sealed(report.peer, report.bin)
                         .contains(&topmost)
             }
-            Err(_) => seen.has_failed || self.due.is_some() && !is_complete,
+            Err(Failure::Postponed) => is_postponed,
+            Err(_) => seen.has_failed || self.due.is_some() && !is_complete && !is_postponed,
         };
         require!(
             EXCHANGE_OUTCOME,
@@ -234,7 +251,7 @@ impl Outgoing {
                 if (peer, ruid) == (self.key.peer, self.ruid))
         });
         // After the last delivery or a disconnect, the server has no handler left to cancel.
-        let needs_cancel = !is_complete && self.due != Some(Ending::Disconnected);
+        let needs_cancel = !is_complete && !is_postponed && self.due != Some(Ending::Disconnected);
         require!(
             CANCELS_FAILURES,
             is_cancelled || !needs_cancel,

@@ -9,8 +9,9 @@ use concord_systems::pullsync::{Chunk, Input, Mode, Node, Output, Process, Setti
 
 use super::Cluster;
 use super::action::{Call, Operation, Pick, Publication, Restart};
+use super::exchange::is_postponement;
 use super::network::{host_of, other_end};
-use super::properties::{MATCHES_STORE, ONLY_VALID_STORED, UPLOADS_KEPT};
+use super::properties::{ONLY_VALID_STORED, UPLOADS_KEPT, UPLOADS_NOT_EVICTED};
 use super::pulling::{Cursors, Pulling};
 use super::serving::{PENDING_CANCELS, Serving};
 use super::space::{
@@ -58,6 +59,7 @@ pub(super) struct Observed<'a> {
 impl Observed<'_> {
     pub(super) fn evicts(&self, address: u8) -> bool {
         matches!(self.input, Input::Evict { addresses } if addresses.contains(&address))
+            && !self.store.contents.is_upload(address)
     }
 
     /// Returns whether the input may have removed a chunk's entry after an earlier write had completed a page.
@@ -168,7 +170,7 @@ pub(super) struct Oracles<'a> {
     witnessed: &'a mut Witnessed,
     /// Whether a client has asked for the step's put. Any other put stores the chunks of a peer.
     is_upload: bool,
-    /// Whether the core has written anything, or a fault has struck.
+    /// Whether the core has written anything or postponed a page, or a fault has struck.
     has_progressed: bool,
     trusted: Option<Trusted>,
 }
@@ -208,11 +210,15 @@ impl Oracles<'_> {
         if access.verdict.is_err() {
             return Ok(());
         }
+        if let Input::Evict { .. } = input {
+            check_uploads_stay(&old_store.contents, &access.store.contents)?;
+        }
         let writes = std::mem::take(&mut access.writes);
         let fault = access.struck.get();
         let required = self.pulling.follow(&input, &outputs, &old_store);
         let has_written = !writes.is_empty();
-        self.has_progressed |= has_written || fault.is_some();
+        self.has_progressed |=
+            has_written || fault.is_some() || outputs.iter().any(is_postponement);
         if access.has_crashed() {
             self.witnessed.record("crashed_between_writes", has_written);
             return Ok(());
@@ -387,16 +393,19 @@ impl Cluster {
                 history.deleted.push(*address);
                 history.ever_deleted.insert(*address, ());
             }
-            (process::Input::Evict { addresses }, Output::Evicted(Ok(()))) => {
-                let contents = &mut self.host_mut(node).store.contents;
+            (process::Input::Evict { addresses }, Output::Evicted(Ok(skipped))) => {
+                let host = self.host_mut(node);
+                let contents = &mut host.store.contents;
                 contents.history.deleted.clear();
-                let are_gone = addresses
-                    .iter()
-                    .all(|address| contents.chunk(*address).is_none());
+                let is_held = |address: &&u8| contents.chunk(**address).is_some();
+                // A rebuilt store cannot always know whether a returning chunk was an upload.
+                let may_be_upload =
+                    |address| host.was_replaced || contents.history.uploads.contains(address);
                 require!(
-                    MATCHES_STORE,
-                    are_gone,
-                    "a chunk of {addresses:?} survives its eviction"
+                    UPLOADS_NOT_EVICTED,
+                    addresses.iter().filter(is_held).eq(skipped)
+                        && skipped.iter().all(may_be_upload),
+                    "the eviction of {addresses:?} wrongly reports that it skips {skipped:?}"
                 );
             }
             _ => {}
@@ -515,6 +524,18 @@ impl Cluster {
         }
         chunks
     }
+}
+
+/// Checks that an eviction has deleted no upload.
+fn check_uploads_stay(before: &Contents, after: &Contents) -> Result<(), Violation> {
+    for address in before.history.uploads.keys() {
+        require!(
+            UPLOADS_NOT_EVICTED,
+            before.chunk(*address).is_none() || after.chunk(*address).is_some(),
+            "the upload of chunk {address} is evicted"
+        );
+    }
+    Ok(())
 }
 
 /// Checks the chunks of a put that does not come from a client.

@@ -172,6 +172,10 @@ impl World for Cluster {
         ),
         ("payload_replaced", "A pulled payload replaced another one."),
         (
+            "page_postponed",
+            "An exchange fetched some chunks, and left others to another peer.",
+        ),
+        (
             "deferred_then_fetched",
             "An exchange waited for another peer, and then fetched chunks itself.",
         ),

@@ -44,7 +44,7 @@ pub(super) const REQUESTS_MISSING_ONLY: Requirement = Requirement {
     name: "requests_missing_only",
     ids: "fetched_once wanted_subset_offered",
     statement: comparison!(
-        "A puller requests only unsealed IDs, and wants each offered chunk that it lacks once."
+        "A puller requests only unsealed IDs, and wants no offered chunk twice."
     ),
 };
 pub(super) const EXCHANGE_OUTCOME: Requirement = Requirement {
@@ -103,7 +103,7 @@ pub(super) const REGISTRY_EXACT: Requirement = Requirement {
 pub(super) const CODEC_ROUND_TRIP: Requirement = Requirement {
     name: "codec_round_trip",
     ids: "",
-    statement: "Every message is read from its frame as it was written.",
+    statement: "Every message fits into a frame, and is read from it as it was written.",
 };
 pub(super) const IDS_UNIQUE: Requirement = Requirement {
     name: "ids_unique",
@@ -121,6 +121,18 @@ pub(super) const UPLOADS_KEPT: Requirement = Requirement {
     name: "uploads_kept",
     ids: "uploads_kept",
     statement: "When a node acknowledges an upload, it holds the uploaded payload and a stamp of each uploaded batch.",
+};
+pub(super) const UPLOADS_NOT_EVICTED: Requirement = Requirement {
+    name: "uploads_not_evicted",
+    ids: "uploads_not_evicted",
+    statement: "An eviction deletes no upload, even one that a repair has restored, and lists the chunks that it skips. \
+        An undamaged store skips no others.",
+};
+pub(super) const SLOW_PEER_ISOLATED: Requirement = Requirement {
+    name: "slow_peer_isolated",
+    ids: "slow_peer_isolated",
+    statement: "A puller answers the first offer of an ID at once, and wants every absent chunk that no other peer is \
+        delivering.",
 };
 pub(super) const FETCHED_FROM_ONE_PEER: Requirement = Requirement {
     name: "fetched_from_one_peer",
@@ -175,7 +187,9 @@ pub(super) const INVARIANTS: &[Requirement] = &[
     IDS_UNIQUE,
     ONLY_VALID_STORED,
     UPLOADS_KEPT,
+    UPLOADS_NOT_EVICTED,
     FETCHED_FROM_ONE_PEER,
+    SLOW_PEER_ISOLATED,
     CHUNKS_SURVIVE,
     REPAIR_RESTORES,
 ];
@@ -236,8 +250,7 @@ impl Cluster {
                     self.check_seals(node, name, peer, 0..BINS)
                         .map_err(|violation| violation.text)?;
                     if !self.link(peer, node).is_stalled {
-                        (depth.max(1)..BINS)
-                            .try_for_each(|bin| self.is_sealed(node, name, peer, bin))?;
+                        (depth..BINS).try_for_each(|bin| self.is_sealed(node, name, peer, bin))?;
                     }
                 }
             }
@@ -281,11 +294,11 @@ impl Cluster {
                     continue;
                 }
                 let server = self.host(peer);
-                if running.worker == Worker::Hist || !server.streams.0.contains(stream) {
+                if running.worker == Worker::Hist || !server.streams.open.contains(stream) {
                     return Err(format!("at {}, {running:?} never ends", letter(node)));
                 }
             }
-            for (stream, open) in host.streams.0.iter() {
+            for (stream, open) in host.streams.open.iter() {
                 let mut exchanges = self.host(opener(*stream)).core().exchanges();
                 if !open.has_want && !exchanges.any(|(other, _)| other == stream) {
                     return Err(format!("at {}, {open:?} never ends", letter(node)));

@@ -2,7 +2,7 @@
 
 use concord_systems::map::FlatMap;
 use concord_systems::pullsync::epoch::Epoch;
-use concord_systems::pullsync::message::Purpose;
+use concord_systems::pullsync::message::{Exchanged, Failure, Purpose};
 use concord_systems::pullsync::puller::{Range, Worker, WorkerState};
 use concord_systems::pullsync::{Input, Message, Mode, Output};
 
@@ -249,12 +249,7 @@ impl Pulling {
         for output in seen.outputs {
             match *output {
                 Output::Exchanged(ref report) => {
-                    let exchange = self.end_exchange(WorkerKey {
-                        peer: report.peer,
-                        bin: report.bin,
-                        worker: report.worker,
-                    })?;
-                    let Some(exchange) = exchange else {
+                    let Some(exchange) = self.end_exchange(report)? else {
                         continue;
                     };
                     let is_cancelled = exchange.check_report(report, seen)?;
@@ -262,6 +257,10 @@ impl Pulling {
                     witnessed.record(
                         "partial_page_stored",
                         exchange.due == Some(Ending::Broken) && !exchange.kept.is_empty(),
+                    );
+                    witnessed.record(
+                        "page_postponed",
+                        exchange.due == Some(Ending::Postponed) && !exchange.kept.is_empty(),
                     );
                     witnessed.record(
                         "bad_page_bisected",
@@ -319,7 +318,12 @@ impl Pulling {
         self.check_workers(seen)
     }
 
-    fn end_exchange(&mut self, key: WorkerKey) -> Result<Option<Outgoing>, Violation> {
+    fn end_exchange(&mut self, report: &Exchanged<Names>) -> Result<Option<Outgoing>, Violation> {
+        let key = WorkerKey {
+            peer: report.peer,
+            bin: report.bin,
+            worker: report.worker,
+        };
         let stream = (self.exchanges.iter())
             .find_map(|(stream, exchange)| (exchange.key == key).then_some(*stream));
         require!(
@@ -330,9 +334,10 @@ impl Pulling {
         let Some(exchange) = stream.and_then(|stream| self.exchanges.remove(&stream)) else {
             return Ok(None);
         };
-        // The live worker leaves a bad page to the historical one.
-        if let (Worker::Live, Some(Ending::BadPage), Some(topmost)) =
-            (key.worker, exchange.due, exchange.topmost)
+        // The live worker leaves a bad or postponed page to the historical one.
+        if key.worker == Worker::Live
+            && (exchange.due == Some(Ending::BadPage) || report.result == Err(Failure::Postponed))
+            && let Some(topmost) = exchange.topmost
             && let Some(Cursors::Known(cursors)) = self.peers.get_mut(&key.peer)
         {
             cursors[usize::from(key.bin)] = topmost;
@@ -348,7 +353,7 @@ impl Pulling {
     fn cursor(&self, key: WorkerKey) -> Result<u64, Violation> {
         let cursors = self.peers.get(&key.peer);
         let cursor = match cursors {
-            Some(Cursors::Known(cursors)) if (self.depth.max(1)..BINS).contains(&key.bin) => {
+            Some(Cursors::Known(cursors)) if (self.depth..BINS).contains(&key.bin) => {
                 Some(cursors[usize::from(key.bin)])
             }
             _ => None,
@@ -436,7 +441,7 @@ impl Pulling {
             .values()
             .filter(|cursors| matches!(cursors, Cursors::Known(_)))
             .count();
-        let expected = 2 * known * (self.depth.max(1)..BINS).len();
+        let expected = 2 * known * (self.depth..BINS).len();
         require!(
             WORKERS_EXACT,
             count == expected,
@@ -472,6 +477,10 @@ impl Required {
         mut writes: Vec<Write>,
         seen: &Observed<'_>,
     ) -> Result<(), Violation> {
+        if let Input::Evict { .. } = seen.input {
+            self.writes
+                .retain(|write| !matches!(write, Write::Delete(address) if !seen.evicts(*address)));
+        }
         if seen.has_failed {
             if seen.stream().is_none() {
                 // The puts of several stopped exchanges fail independently.

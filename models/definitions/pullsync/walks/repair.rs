@@ -60,7 +60,7 @@ impl Cluster {
                 let highest_bin = bin.max(bin_at(host.store.overlay, address));
                 require!(
                     REPAIR_RESTORES,
-                    !has_address && highest_bin < host.process.depth().max(1),
+                    !has_address && highest_bin < host.process.depth(),
                     "{} has searched {} without fetching its lost chunk {address}",
                     letter(node),
                     letter(peer)

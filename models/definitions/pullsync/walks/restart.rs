@@ -57,7 +57,10 @@ impl Cluster {
             verdict?;
         }
         if restart == Restart::AcceptLoss {
-            host.store.contents.history.destroyed = Default::default();
+            let history = &mut host.store.contents.history;
+            for address in std::mem::take(&mut history.destroyed).keys() {
+                history.uploads.remove(address);
+            }
         }
 
         host.life += 1;
@@ -153,6 +156,7 @@ impl Store {
             filled.is_ok(),
             "the rebuild ends with {filled:?}"
         );
+        (new.history.uploads).clone_from(&self.contents.history.uploads);
         let destroyed = &mut new.history.destroyed;
         destroyed.clone_from(&self.contents.history.destroyed);
         if loss == Loss::LostTable {

@@ -8,7 +8,7 @@ use concord_systems::pullsync::{Input, Message, Output};
 
 use super::host::Observed;
 use super::properties::{ANSWERS_REQUESTS, DELIVERS_WANTED, MATCHES_STORE, REGISTRY_EXACT};
-use super::space::Names;
+use super::space::{Names, OVERSIZED};
 use crate::sampled::{Violation, Witnessed, require};
 
 /// The maximum number of pending cancels per peer.
@@ -315,6 +315,7 @@ impl Incoming {
                 let byte = want.get(index / 8).copied().unwrap_or(0);
                 if byte >> (index % 8) & 1 == 1 && !seen.removes(*address) {
                     let chunk = seen.store.read(*address);
+                    let chunk = chunk.filter(|chunk| chunk.data != OVERSIZED);
                     let stamps = contents.stamps.get(address).cloned().unwrap_or_default();
                     expected.extend(chunk.map(|chunk| {
                         Message::Delivery(Delivery {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use concord_systems::pullsync::limits::{HASH_SIZE, STAMP_SIZE};
+use concord_systems::pullsync::limits::{HASH_SIZE, MAX_MESSAGE, STAMP_SIZE};
 use concord_systems::pullsync::space::Delivery;
 use concord_systems::pullsync::{Address, Batches, Message, Real, Space, wire};
 use serde::Serialize;
@@ -31,6 +31,10 @@ pub(super) const PAYLOADS: u8 = 3;
 pub(super) const INVALID: u8 = 0x80;
 /// The bits that a damaged read sets in a chunk's data.
 pub(super) const CORRUPT: u8 = 0xc0;
+/// The data of a record that does not fit into a message. It is invalid too.
+pub(super) const OVERSIZED: u8 = 0xe0;
+/// The bytes that [`OVERSIZED`] stands for.
+static OVERSIZED_BYTES: [u8; MAX_MESSAGE] = [0; MAX_MESSAGE];
 /// The bytes that stand for batches and serials, in ascending order.
 const DIGITS: &[u8; 62] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 
@@ -82,6 +86,10 @@ impl Space for Names {
 
     fn data_bytes(data: &u8) -> &[u8] {
         std::slice::from_ref(data)
+    }
+
+    fn fits(delivery: &Delivery<Self>) -> bool {
+        Real::fits(&expanded_delivery(delivery))
     }
 }
 
@@ -179,16 +187,20 @@ fn expanded(message: Message<Names>) -> Message<Real> {
             fingerprints,
         },
         Message::Want { bit_vector } => Message::Want { bit_vector },
-        Message::Delivery(delivery) => Message::Delivery(Delivery {
-            address: delivery.address.map(address),
-            data: Bytes::from_static(if is_valid(delivery.data) {
-                b"valid"
-            } else {
-                b""
-            }),
-            stamp: stamp(delivery.stamp),
-            stamps: delivery.stamps.into_iter().map(stamp).collect(),
-        }),
+        Message::Delivery(delivery) => Message::Delivery(expanded_delivery(&delivery)),
         Message::Cancel { ruid } => Message::Cancel { ruid },
+    }
+}
+
+fn expanded_delivery(delivery: &Delivery<Names>) -> Delivery<Real> {
+    Delivery {
+        address: delivery.address.map(address),
+        data: Bytes::from_static(match delivery.data {
+            OVERSIZED => &OVERSIZED_BYTES,
+            data if is_valid(data) => b"valid",
+            _ => b"",
+        }),
+        stamp: stamp(delivery.stamp),
+        stamps: delivery.stamps.iter().copied().map(stamp).collect(),
     }
 }

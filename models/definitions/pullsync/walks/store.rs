@@ -14,7 +14,7 @@ use concord_systems::pullsync::{
 use super::action::{Damage, Fault, Operation};
 use super::host::Oracles;
 use super::properties::{IDS_UNIQUE, INTERVALS_NORMAL, MATCHES_STORE};
-use super::space::{CORRUPT, Names, batch, bin_at, is_valid, stamp_of};
+use super::space::{CORRUPT, Names, OVERSIZED, batch, bin_at, is_valid, stamp_of};
 use super::tables::{Contents, Refusal, Sealed};
 use super::versions::Summary;
 use crate::sampled::{Violation, require};
@@ -61,6 +61,10 @@ impl Store {
             None => Some(chunk),
             Some((_, Damage::Corrupt)) => Some(Chunk {
                 data: chunk.data | CORRUPT,
+                ..chunk
+            }),
+            Some((_, Damage::Oversized)) => Some(Chunk {
+                data: OVERSIZED,
                 ..chunk
             }),
             Some((_, Damage::Missing)) => None,
@@ -346,6 +350,10 @@ impl Storage<Names> for Access<'_> {
         Ok(self.store.read(*address))
     }
 
+    fn is_upload(&self, address: &u8) -> Result<bool, StoreError> {
+        Ok(self.attempt(Operation::Has)?.is_upload(*address))
+    }
+
     fn scan(&self, bin: u8, from: u64, to: u64, limit: usize) -> Result<Scan<Names>, StoreError> {
         let contents = self.attempt(Operation::Scan)?;
         let entries = contents.entries_from(bin, from);
@@ -368,6 +376,9 @@ impl Storage<Names> for Access<'_> {
         let history = &mut self.store.contents.history;
         for chunk in chunks {
             history.destroyed.remove(&chunk.address);
+            if mode == Mode::Upload {
+                history.uploads.insert(chunk.address, ());
+            }
             if mode != Mode::Cache {
                 history.deleted.retain(|address| *address != chunk.address);
             }
@@ -389,6 +400,7 @@ impl Storage<Names> for Access<'_> {
         if !before.is_repairing() {
             self.store.contents.history.destroyed.remove(address);
         }
+        self.store.contents.history.uploads.remove(address);
         self.writes.push(Write::Delete(*address));
         self.check(|store| store.check_delete(&before, *address, existed));
         Ok(existed)

@@ -2,10 +2,11 @@
 
 use concord_systems::map::FlatMap;
 use concord_systems::pullsync::error::Reason;
+use concord_systems::pullsync::message::Purpose;
 use concord_systems::pullsync::{Input, Message, Output};
 
 use super::host::Observed;
-use super::properties::{FETCHED_FROM_ONE_PEER, TOPMOST_BACKED};
+use super::properties::{FETCHED_FROM_ONE_PEER, SLOW_PEER_ISOLATED, TOPMOST_BACKED};
 use super::space::{Names, show_peer};
 use crate::sampled::{Violation, require};
 
@@ -13,7 +14,11 @@ use crate::sampled::{Violation, require};
 const TIMEOUT_PERIODS: u8 = 4;
 
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
-pub(super) struct Streams(pub(super) FlatMap<u32, Stream>);
+pub(super) struct Streams {
+    pub(super) open: FlatMap<u32, Stream>,
+    /// The highest ID whose offer the node has answered, by peer and bin.
+    answered: FlatMap<(u8, u8), u64>,
+}
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Stream {
@@ -25,8 +30,13 @@ pub(super) struct Stream {
     pub(super) has_timer: bool,
     /// The number of times that the timer has fired.
     periods: u8,
-    /// The chunks that the peer has offered.
+    /// The bin that the node has requested.
+    pulled: Option<u8>,
+    /// The chunks that the peer has offered, and the topmost ID of that offer.
     offered: Vec<u8>,
+    topmost: u64,
+    /// The chunks that the node has wanted. It stores them when the stream ends.
+    wanted: Vec<u8>,
     /// The chunks that the node has wanted, and has not received.
     awaited: Vec<u8>,
 }
@@ -37,11 +47,19 @@ impl Streams {
         let mut abandoned = Vec::new();
         match *input {
             Input::Accepted { peer, stream, .. } | Input::Opened { peer, stream, .. } => {
+                let pulled = match *input {
+                    Input::Opened {
+                        purpose: Purpose::Pull { bin, .. },
+                        ..
+                    } => Some(bin),
+                    _ => None,
+                };
                 let opened = Stream {
                     peer,
+                    pulled,
                     ..Stream::default()
                 };
-                self.0.insert(stream, opened);
+                self.open.insert(stream, opened);
             }
             Input::Message {
                 stream,
@@ -53,8 +71,16 @@ impl Streams {
             } => self.change(stream, |open| open.has_want = true),
             Input::Message {
                 stream,
-                message: Message::Offer { ref hashes, .. },
-            } => self.change(stream, |open| open.offered.clone_from(hashes)),
+                message:
+                    Message::Offer {
+                        topmost,
+                        ref hashes,
+                        ..
+                    },
+            } => self.change(stream, |open| {
+                open.offered.clone_from(hashes);
+                open.topmost = topmost;
+            }),
             Input::Message {
                 stream,
                 message: Message::Delivery(ref delivery),
@@ -70,9 +96,9 @@ impl Streams {
                 stream,
                 reason: Reason::Reset,
             } => {
-                self.0.remove(&stream);
+                self.open.remove(&stream);
             }
-            Input::Disconnected { peer } => self.0.retain(|stream, open| {
+            Input::Disconnected { peer } => self.open.retain(|stream, open| {
                 abandoned.extend((open.peer == peer).then_some(*stream));
                 open.peer != peer
             }),
@@ -82,7 +108,7 @@ impl Streams {
     }
 
     fn change(&mut self, stream: u32, change: impl FnOnce(&mut Stream)) {
-        if let Some(open) = self.0.get_mut(&stream) {
+        if let Some(open) = self.open.get_mut(&stream) {
             change(open);
         }
     }
@@ -91,9 +117,12 @@ impl Streams {
     pub(super) fn check(&mut self, seen: &Observed<'_>) -> Result<(), Violation> {
         for output in seen.outputs {
             match *output {
-                Output::Arm { stream } => self.change(stream, |open| open.has_timer = true),
+                Output::Arm { stream } => {
+                    self.check_wait(stream)?;
+                    self.change(stream, |open| open.has_timer = true);
+                }
                 Output::Finish { stream } | Output::Reset { stream } => {
-                    self.0.remove(&stream);
+                    self.open.remove(&stream);
                 }
                 Output::Send {
                     stream,
@@ -104,28 +133,49 @@ impl Streams {
                             ..
                         },
                 } => {
-                    if let Some(request) = self.0.get(&stream).and_then(|open| open.request) {
+                    if let Some(request) = self.open.get(&stream).and_then(|open| open.request) {
                         check_offer(request, topmost, hashes, seen)?;
                     }
                 }
                 Output::Send {
                     stream,
                     message: Message::Want { ref bit_vector },
-                } => self.check_want(stream, bit_vector)?,
+                } => self.check_want(stream, bit_vector, seen)?,
                 _ => {}
             }
         }
         Ok(())
     }
 
-    fn check_want(&mut self, stream: u32, bits: &[u8]) -> Result<(), Violation> {
-        let Some(own) = self.0.get(&stream) else {
+    /// Checks that an offer whose answer waits for a timer is not the first one of its IDs.
+    fn check_wait(&self, stream: u32) -> Result<(), Violation> {
+        if let Some(own) = self.open.get(&stream)
+            && let Some(bin) = own.pulled
+        {
+            require!(
+                SLOW_PEER_ISOLATED,
+                self.answered.get(&(own.peer, bin)) >= Some(&own.topmost),
+                "the first offer of ID {} in bin {bin} of {} waits as a whole",
+                own.topmost,
+                show_peer(own.peer)
+            );
+        }
+        Ok(())
+    }
+
+    fn check_want(
+        &mut self,
+        stream: u32,
+        bits: &[u8],
+        seen: &Observed<'_>,
+    ) -> Result<(), Violation> {
+        let Some(own) = self.open.get(&stream) else {
             return Ok(());
         };
         let mut wanted = Vec::new();
         for (index, address) in own.offered.iter().enumerate() {
+            let mut others = self.open.values().filter(|other| other.peer != own.peer);
             if (bits.get(index / 8)).is_some_and(|byte| byte >> (index % 8) & 1 == 1) {
-                let mut others = self.0.values().filter(|other| other.peer != own.peer);
                 require!(
                     FETCHED_FROM_ONE_PEER,
                     own.periods >= TIMEOUT_PERIODS
@@ -134,9 +184,25 @@ impl Streams {
                     show_peer(own.peer)
                 );
                 wanted.push(*address);
+            } else {
+                require!(
+                    SLOW_PEER_ISOLATED,
+                    wanted.contains(address)
+                        || seen.store.contents.is_indexed(*address)
+                        || others.any(|other| other.wanted.contains(address)),
+                    "chunk {address} is not wanted from {}, although no other peer is delivering it",
+                    show_peer(own.peer)
+                );
             }
         }
-        self.change(stream, |open| open.awaited = wanted);
+        if let Some(bin) = own.pulled {
+            let answered = self.answered.or_default((own.peer, bin));
+            *answered = own.topmost.max(*answered);
+        }
+        self.change(stream, |open| {
+            open.awaited.clone_from(&wanted);
+            open.wanted = wanted;
+        });
         Ok(())
     }
 }

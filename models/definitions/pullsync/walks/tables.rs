@@ -23,6 +23,7 @@ pub(super) struct Contents {
     pub(super) chunks: Vec<Chunk<Names>>,
     /// The further stamps of the chunks that have any.
     pub(super) stamps: FlatMap<u8, Vec<u8>>,
+    evictable: FlatSet<u8>,
     pub(super) index: FlatMap<Place, u8>,
     pub(super) places: FlatMap<u8, Place>,
     pub(super) cursors: [u64; BINS as usize],
@@ -44,6 +45,8 @@ pub(super) struct History {
     pub(super) deleted: Vec<u8>,
     /// The chunks that a client has deleted at any time, even if they have returned.
     pub(super) ever_deleted: FlatSet<u8>,
+    /// The chunks that a client has uploaded, and has neither deleted nor given up since.
+    pub(super) uploads: FlatSet<u8>,
     /// The indexed chunks that damage has destroyed, each with whether its address has survived.
     pub(super) destroyed: FlatMap<u8, bool>,
     pub(super) is_closed: bool,
@@ -63,6 +66,10 @@ impl Contents {
 
     pub(super) fn is_indexed(&self, address: u8) -> bool {
         self.places.contains(&address)
+    }
+
+    pub(super) fn is_upload(&self, address: u8) -> bool {
+        self.chunk(address).is_some() && !self.evictable.contains(&address)
     }
 
     pub(super) fn is_repairing(&self) -> bool {
@@ -140,6 +147,14 @@ impl Tables<Names> for Contents {
         let before = self.chunks.len();
         self.chunks.retain(|chunk| chunk.address != *address);
         Ok(self.chunks.len() < before)
+    }
+
+    fn set_evictable(&mut self, address: &u8, is_set: bool) -> Result<bool, Refusal> {
+        let former = match is_set {
+            true => self.evictable.insert(*address, ()),
+            false => self.evictable.remove(address),
+        };
+        Ok(former.is_some())
     }
 
     fn place(&mut self, address: &u8) -> Result<Option<Place>, Refusal> {
@@ -315,6 +330,7 @@ impl Salvage<Names, Contents> for Damaged<'_> {
             Table::Counters if self.entry.is_some() => return Ok(true),
             Table::Counters => to.cursors = file.cursors,
             Table::Epochs => to.epochs = file.epochs.clone(),
+            Table::Evictable => to.evictable.clone_from(&file.evictable),
             Table::Intervals => to.sets = file.sets.clone(),
             Table::Lost if self.loss == Loss::LostTable => {
                 to.lost = Some(Vec::new());

@@ -90,7 +90,7 @@ impl Cluster {
         link.is_reachable
             && !link.is_stalled
             && order(self.host(node).store.overlay, server.overlay) >= depth
-            && bin_at(server.overlay, address) >= depth.max(1)
+            && bin_at(server.overlay, address) >= depth
             && !server.is_bad(address)
     }
 

@@ -1,6 +1,5 @@
 //! Accepts, dials and serves connections.
 
-use std::future::pending;
 use std::sync::Arc;
 
 use concord_systems::pullsync::message::Protocol;
@@ -9,10 +8,11 @@ use concord_systems::pullsync::{Address, Real, process};
 use socket2::SockRef;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::{TcpListener, TcpStream, lookup_host};
-use tokio::select;
 use tokio::time::{Instant, sleep, timeout_at};
+use tokio::{join, select};
 
-use super::{Event, Shared, streams};
+use super::{Event, Shared, census, streams};
+use crate::net::dialer::require_loopback;
 use crate::net::sockets::{EVICTION_PAUSE, Sockets};
 use crate::net::tls::Peer;
 use crate::pullsync::task::boxed;
@@ -121,6 +121,10 @@ async fn reach(shared: &Shared, peer: &str) -> Result<Connection, TransportError
     let found = timeout_at(end, lookup_host(&peer.address)).await;
     let found = found.map_err(|_| TransportError::Late(patience))??;
     let addresses: Vec<_> = found.collect();
+    // The name may have resolved to nothing or to other addresses when the node started.
+    if shared.identity.is_none() && !shared.is_open {
+        addresses.iter().try_for_each(require_loopback)?;
+    }
     let socket = connect(&addresses, end.saturating_duration_since(Instant::now())).await?;
     establish(shared, socket, Some(&peer)).await
 }
@@ -156,16 +160,23 @@ async fn serve(
     let opener = connection.opener().clone();
     // Streams are accepted meanwhile, because the peer identifies this node too.
     let joining = async move {
-        let mut identified = loop {
-            match identify(&opener, peer, number).await {
-                Some(identified) => break identified,
-                None => sleep(shared.limits.pause).await,
+        let identifying = async {
+            loop {
+                match identify(&opener, peer, number).await {
+                    Some(identified) => break identified,
+                    None => sleep(shared.limits.pause).await,
+                }
             }
         };
+        // The status lists the peer from now on, and needs its census for that.
+        let (mut identified, ()) = join!(identifying, census::refresh(shared, &opener, number));
         identified.configured = configured;
-        locked(&shared.openers).insert(number, opener);
+        locked(&shared.openers).insert(number, opener.clone());
         let _ = shared.shell.connected(identified);
-        pending().await
+        loop {
+            sleep(census::PERIOD).await;
+            census::refresh(shared, &opener, number).await;
+        }
     };
     let accepting = async {
         loop {
@@ -187,6 +198,7 @@ async fn serve(
         connection.opener().drained(shared.limits.bounds).await;
     }
     let _ = shared.shell.disconnected(peer, number);
+    locked(&shared.censuses).remove(&number);
     // The close waits until every opener is dropped.
     locked(&shared.openers).remove(&number);
     connection.close().await;

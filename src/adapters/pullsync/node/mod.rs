@@ -11,6 +11,7 @@
 //! and for a cancel. By default, two messages that may legitimately be late have none: the offer of a live exchange,
 //! and the want after an offer. A cancel, disconnection or close ends these waits.
 
+mod census;
 mod links;
 mod pulling;
 mod streams;
@@ -45,6 +46,7 @@ use crate::integrity::{self, OnDamage};
 use crate::net::dialer::exposed;
 use crate::pullsync::task::boxed;
 use crate::threads::locked;
+use census::Census;
 
 pub use crate::net::tls::Identity;
 
@@ -79,6 +81,9 @@ pub struct Config {
 pub struct Options {
     /// The certificate for mutual TLS. Peers then need a certificate from the same root.
     pub identity: Option<Identity>,
+    /// Whether a node without an `identity` may use other addresses than loopback. Anyone who reaches it can then read
+    /// and write its chunks.
+    pub is_open: bool,
     /// The name of the node's cluster. A name that the store already has stays in effect without it.
     pub cluster: Option<ClusterName>,
     /// The reaction to a damaged store. A repair ends once all of [`Config::peers`] were asked for the lost chunks.
@@ -158,7 +163,7 @@ pub enum Event<'a> {
     },
     /// A connection to a peer was established.
     Connected { peer: Address },
-    /// The node uses this non-loopback address without TLS, so it trusts anyone who can reach it. Use certificates.
+    /// An [open](Options::is_open) node uses this non-loopback address, so it trusts anyone who can reach it. Use certificates.
     Exposed { address: &'a str },
     /// A peer's chunks were skipped, because their stamps belong to no accepted batch. Reported once per peer. Restart
     /// the node with their batch to fetch them.
@@ -194,6 +199,15 @@ pub enum NodeError {
     /// The store belongs to another cluster.
     #[error(transparent)]
     Cluster(#[from] ClusterError),
+    /// A non-loopback address is configured for a node that has no certificates, and is not [open](Options::is_open).
+    #[error(
+        "{address} is not a loopback address: remote peers need certificates (root, certificate and key), or an \
+         open node (--open), which trusts everyone; nothing was changed"
+    )]
+    Exposed {
+        /// The address of the listener or of a peer.
+        address: String,
+    },
 }
 
 /// A running node. [`Node::shutdown`] stops it gracefully; dropping it is equivalent to a crash.
@@ -213,12 +227,15 @@ struct Shared {
     overlay: Address,
     /// The node's TLS certificate and trusted root. With `None`, every peer is trusted.
     identity: Option<Identity>,
+    is_open: bool,
     cluster: Option<ClusterName>,
     /// The refusals of other clusters that were reported.
     refusals: Mutex<Vec<ClusterError>>,
     limits: Limits,
     /// The connections that the process knows, by number.
     openers: Mutex<BTreeMap<u64, Opener>>,
+    /// The latest census of the peer on each connection, by number. A peer of an earlier release reports none.
+    censuses: Mutex<BTreeMap<u64, Census>>,
     /// The next unused identifier for a stream or connection.
     numbers: AtomicU64,
     tally: Mutex<Tally>,
@@ -236,7 +253,8 @@ impl Node {
     /// Starts a node. `tell` receives its events on any thread; it must return quickly and must not call the node.
     ///
     /// # Errors
-    /// If the store or the listener cannot be used, or if the store belongs to another cluster.
+    /// If the store or the listener cannot be used, if the store belongs to another cluster, or if an address needs
+    /// certificates.
     pub fn start_with(
         config: Config,
         options: Options,
@@ -262,6 +280,9 @@ impl Node {
                     .filter_map(|peer| peer.split(',').next()),
             )
         {
+            if !options.is_open {
+                return Err(NodeError::Exposed { address });
+            }
             tell(Event::Exposed { address: &address });
         }
         config.listener.set_nonblocking(true)?;
@@ -299,10 +320,12 @@ impl Node {
             shell,
             overlay: config.overlay,
             identity: options.identity,
+            is_open: options.is_open,
             cluster,
             refusals: Mutex::default(),
             limits,
             openers: Mutex::default(),
+            censuses: Mutex::default(),
             numbers: AtomicU64::new(0),
             tally: Mutex::default(),
             rejected: Mutex::default(),
@@ -390,11 +413,16 @@ fn report_repair(missing: Missing, tell: &EventHandler) {
 }
 
 impl Requests {
-    /// Stores chunks without validating them. They are durable when this returns.
+    /// Stores chunks without validating their data. They are durable when this returns.
     ///
     /// # Errors
-    /// If the storage fails, or an upload [is superseded](StoreError::Superseded): nothing was put.
+    /// If the storage fails, a stamp [is invalid](StoreError::InvalidStamp), or an upload
+    /// [is superseded](StoreError::Superseded): nothing was put.
     pub fn put(&self, mode: Mode, chunks: Vec<Chunk<Real>>) -> Result<Vec<Placed>, Undone> {
+        let mut lengths = chunks.iter().map(|chunk| chunk.stamp.len());
+        if let Some(length) = lengths.find(|length| *length != limits::STAMP_SIZE) {
+            return Err(StoreError::InvalidStamp(length).into());
+        }
         self.0.shell.put(mode, chunks)
     }
 
@@ -407,11 +435,12 @@ impl Requests {
         self.0.shell.delete(address)
     }
 
-    /// Evicts synced chunks, and resets the interval sets so that they can be synced again (spec 9.5).
+    /// Evicts synced chunks, and resets the interval sets so that they can be synced again (spec 9.5). Skips uploads,
+    /// of which this node may have the only copy, and returns their addresses.
     ///
     /// # Errors
     /// If the storage fails. The interval sets are deleted before any chunk, and some chunks may remain.
-    pub fn evict(&self, addresses: Vec<Address>) -> Result<(), Undone> {
+    pub fn evict(&self, addresses: Vec<Address>) -> Result<Vec<Address>, Undone> {
         self.0.shell.evict(addresses)
     }
 

@@ -3,15 +3,16 @@
 use std::sync::Arc;
 
 use concord_systems::pullsync::error::{ExchangeError, SealError};
+use concord_systems::pullsync::limits::BINS;
 use concord_systems::pullsync::message::{Exchanged, Failure, Purpose};
 use concord_systems::pullsync::process::{Opener, Opening};
 use concord_systems::pullsync::puller::{CursorsError, WorkerState};
 use concord_systems::pullsync::shell::{Driver, Event as Task};
-use concord_systems::pullsync::{Address, Real, Storage, StoreError};
+use concord_systems::pullsync::{Address, Real, Space as _, Storage, StoreError};
 use serde::Serialize;
 use tokio::time::{sleep, timeout};
 
-use super::{Event, Shared, report_repair, streams};
+use super::{Census, Event, Shared, report_repair, streams};
 use crate::pullsync::store::{ChunkStore, Synced};
 use crate::pullsync::task::boxed;
 use crate::threads::locked;
@@ -25,6 +26,8 @@ pub struct Tally {
     pub failed: u64,
     /// The number of exchanges that were aborted because their worker was stopped.
     pub stopped: u64,
+    /// Exchanges that left chunks to another peer, and whose range is requested again.
+    pub postponed: u64,
     /// Chunks that were stored.
     pub stored: u64,
     /// Chunks whose stamp failed verification.
@@ -40,6 +43,8 @@ pub struct Status {
     pub chunks: u64,
     /// Number of chunks in the pull index.
     pub indexed: u64,
+    /// The number of indexed chunks that the depths of all connected peers exclude. 0 without a connected peer.
+    pub not_pulled: u64,
     /// The highest ID ever assigned in each bin.
     pub cursors: Vec<u64>,
     /// Counters of all chunks ever synced, including earlier runs.
@@ -61,6 +66,8 @@ pub struct Peer {
     pub overlay: Address,
     /// The highest ID in each of the peer's bins, once fetched.
     pub cursors: Option<Vec<u64>>,
+    /// The number of the peer's chunks in the bins below this node's depth, or `None` if the peer has not reported it.
+    pub not_pulled: Option<u64>,
     /// The number of running workers.
     pub running: usize,
     /// The number of workers with nothing left to pull.
@@ -155,6 +162,7 @@ impl Shared {
         match &exchanged.result {
             Ok(_) => tally.sealed += 1,
             Err(Failure::Stopped) => tally.stopped += 1,
+            Err(Failure::Postponed) => tally.postponed += 1,
             Err(_) => tally.failed += 1,
         }
         drop(tally);
@@ -179,6 +187,20 @@ impl Shared {
         let exchanges = *self.tally();
         self.shell.inspect(|process, store| {
             let node = process.node();
+            let depth = process.depth();
+            let censuses = locked(&self.censuses);
+            let census_of = |peer: &Address| {
+                let (_, connection) = process.peers().find(|(name, _)| name == peer)?;
+                censuses.get(&connection)
+            };
+            let lowest_bins = process.peers().map(|(peer, _)| match census_of(&peer) {
+                // A node pulls nothing from a peer whose proximity is below its depth.
+                Some(census) if census.depth > Real::proximity(&self.overlay, &peer) => BINS,
+                Some(census) => census.depth,
+                // Earlier releases never pull bin 0.
+                None => 1,
+            });
+            let not_pulled = Census::new(process, store).below(lowest_bins.min().unwrap_or(0));
             let peers = node.puller().tracked().map(|(overlay, cursors)| {
                 let in_state = |state| {
                     let workers = node.puller().workers();
@@ -189,6 +211,10 @@ impl Shared {
                 Peer {
                     overlay: *overlay,
                     cursors: cursors.map(<[u64]>::to_vec),
+                    not_pulled: match depth {
+                        0 => Some(0),
+                        _ => census_of(overlay).map(|census| census.below(depth)),
+                    },
                     running: in_state(WorkerState::Running),
                     finished: in_state(WorkerState::Finished),
                     failed: in_state(WorkerState::Failed),
@@ -201,9 +227,10 @@ impl Shared {
                 set: set.encode(),
             });
             Ok(Status {
-                depth: process.depth(),
+                depth,
                 chunks: store.held()?,
                 indexed: store.indexed()?,
+                not_pulled,
                 cursors: store.cursors()?,
                 synced: store.synced()?,
                 exchanges,

@@ -16,9 +16,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadHalf, WriteHalf, split};
 use tokio::select;
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::{Limits, Shared};
+use super::{Limits, Shared, census};
 use crate::pullsync::store::ChunkStore;
-use crate::pullsync::transport::{Stream, receive};
+use crate::pullsync::transport::{Stream, TransportError, receive};
 use crate::threads::locked;
 
 /// The messages of all exchanges since the node started.
@@ -58,9 +58,13 @@ enum WriterExit {
 /// Serves a stream that a peer opened.
 pub(super) async fn accepted(shared: Arc<Shared>, peer: Address, mut stream: Stream) {
     let limits = &shared.limits;
-    // A stream with an unknown protocol is reset.
-    let Ok(protocol) = stream.protocol(limits.bounds.patience).await else {
-        return;
+    let protocol = match stream.protocol(limits.bounds.patience).await {
+        Ok(protocol) => protocol,
+        Err(TransportError::Protocol { found }) if found == census::PROTOCOL_ID => {
+            return census::answer(&shared, stream).await;
+        }
+        // A stream with an unknown protocol is reset.
+        Err(_) => return,
     };
     if let Ok(routines) = shared.shell.accepted(peer, shared.next_number(), protocol) {
         serve(&shared, routines, stream, None).await;

@@ -1,12 +1,12 @@
 //! Brings the store of an earlier release to the current format.
 //!
 //! No record has ever changed its form, and releases have only added tables. A migration therefore adds the missing
-//! ones, and an earlier release can still open the result.
+//! ones. The table of evictable chunks starts empty, so the chunks of earlier formats count as uploads.
 
 use redb::{ReadableTable as _, TableHandle as _, WriteTransaction};
 
-use super::{CHUNKS, EPOCHS, MET, STAMPS};
-use crate::database::schema::Flaw;
+use super::{CHUNKS, EPOCHS, EVICTABLE, MET, STAMPS};
+use crate::database::schema::{Flaw, note_uploads};
 
 /// Migrates a store, and returns whether that has changed it.
 ///
@@ -15,12 +15,14 @@ use crate::database::schema::Flaw;
 pub(super) fn migrate(to: &WriteTransaction) -> Result<bool, Flaw> {
     let names = Vec::from_iter(to.list_tables()?.map(|table| table.name().to_owned()));
     let is_missing = |name: &str| !names.iter().any(|other| other == name);
-    let lacks_tables = [EPOCHS.name(), MET.name(), STAMPS.name()]
+    let lacks_tables = [EPOCHS.name(), MET.name(), STAMPS.name(), EVICTABLE.name()]
         .into_iter()
         .any(is_missing);
     // Only a write transaction creates a table when it opens it.
     to.open_table(EPOCHS)?;
     to.open_table(MET)?;
+    to.open_table(EVICTABLE)?;
+    note_uploads(to)?;
     Ok(remove_stale_stamps(to)? || lacks_tables)
 }
 

@@ -38,7 +38,7 @@ use smol_str::format_smolstr;
 use crate::cluster::ClusterName;
 use crate::database::file::{self, Kind, begin};
 use crate::database::monitor::Monitor;
-use crate::database::schema::{Flaw, read_cluster, write_cluster};
+use crate::database::schema::{Flaw, note_uploads, read_cluster, write_cluster};
 use crate::error::Error;
 use crate::integrity::Damage;
 use tables::{Reading, Writing, read_epochs, read_stamps};
@@ -59,6 +59,9 @@ const CHUNKS: TableDefinition<'_, &Hash, (&[u8], &[u8])> = TableDefinition::new(
 
 /// For each chunk that several batches have paid for, the stamp of its record and its further stamps, concatenated.
 const STAMPS: TableDefinition<'_, &Hash, (&[u8], &[u8])> = TableDefinition::new("stamps");
+
+/// The chunks that were only pulled or cached. All others count as uploads.
+const EVICTABLE: TableDefinition<'_, &Hash, ()> = TableDefinition::new("evictable");
 
 /// The pull index, by bin and bin ID.
 const INDEX: TableDefinition<'_, (u8, u64), &Hash> = TableDefinition::new("index");
@@ -410,6 +413,13 @@ impl Storage<Real> for ChunkStore {
         })
     }
 
+    fn is_upload(&self, address: &Address) -> Result<bool, StoreError> {
+        self.read(|from| {
+            let is_evictable = from.open_table(EVICTABLE)?.get(&address.0)?.is_some();
+            Ok(!is_evictable && from.open_table(CHUNKS)?.get(&address.0)?.is_some())
+        })
+    }
+
     fn scan(&self, bin: u8, from: u64, to: u64, limit: usize) -> Result<Scan<Real>, StoreError> {
         self.read(|tables| {
             let counters = tables.open_table(COUNTERS)?;
@@ -580,7 +590,8 @@ impl Kind for StoreFormat {
         to.open_table(STAMPS)?;
         to.open_table(EPOCHS)?;
         to.open_table(MET)?;
-        Ok(())
+        to.open_table(EVICTABLE)?;
+        note_uploads(to)
     }
 
     /// Other records are decoded on demand, because they may not fit in memory, and redb has verified their checksums.

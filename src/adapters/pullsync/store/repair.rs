@@ -10,8 +10,8 @@ use redb::{TableHandle as _, Value};
 
 use super::tables::{Reading, Writing, decode_listing, key_of};
 use super::{
-    CHUNKS, COUNTERS, ChunkStore, EPOCHS, Hash, INDEX, INTERVALS, LOST, PLACES, STAMPS, SYNCED,
-    StoreFormat,
+    CHUNKS, COUNTERS, ChunkStore, EPOCHS, EVICTABLE, Hash, INDEX, INTERVALS, LOST, PLACES, STAMPS,
+    SYNCED, StoreFormat,
 };
 use crate::database::rebuild::rebuild;
 use crate::database::salvage::{Gap, Salvage};
@@ -90,6 +90,7 @@ impl<'t> rebuild::Salvage<Real, Writing<'t>> for Salvage {
             Table::Chunks => CHUNKS.name(),
             Table::Counters => COUNTERS.name(),
             Table::Epochs => EPOCHS.name(),
+            Table::Evictable => EVICTABLE.name(),
             Table::Intervals => INTERVALS.name(),
             Table::Lost => LOST.name(),
             Table::Stamps => STAMPS.name(),
@@ -103,6 +104,7 @@ impl<'t> rebuild::Salvage<Real, Writing<'t>> for Salvage {
             Table::Chunks => self.copy(CHUNKS, to),
             Table::Counters => self.copy(COUNTERS, to),
             Table::Epochs => self.copy(EPOCHS, to),
+            Table::Evictable => self.copy(EVICTABLE, to),
             Table::Intervals => self.copy(INTERVALS, to),
             Table::Lost => self.copy(LOST, to),
             Table::Stamps => self.copy(STAMPS, to),

@@ -16,8 +16,8 @@ use redb::{
 };
 
 use super::{
-    AGAIN, BATCHES, Bins, CHUNKS, CLOSED_EPOCH, COUNTERS, EPOCHS, Hash, INDEX, INTERVALS, LOST,
-    MET, NEW, PLACES, STAMPS, SYNCED, flaw, owner,
+    AGAIN, BATCHES, Bins, CHUNKS, CLOSED_EPOCH, COUNTERS, EPOCHS, EVICTABLE, Hash, INDEX,
+    INTERVALS, LOST, MET, NEW, PLACES, STAMPS, SYNCED, flaw, owner,
 };
 use crate::database::schema::{Flaw, META};
 
@@ -98,6 +98,7 @@ pub(super) struct Writing<'t> {
     pub(super) to: &'t WriteTransaction,
     chunks: Lazy<'t, &'static Hash, (&'static [u8], &'static [u8])>,
     stamps: Lazy<'t, &'static Hash, (&'static [u8], &'static [u8])>,
+    evictable: Lazy<'t, &'static Hash, ()>,
     index: Lazy<'t, Place, &'static Hash>,
     places: Lazy<'t, &'static Hash, Place>,
     counters: Lazy<'t, u8, u64>,
@@ -109,6 +110,7 @@ impl<'t> Writing<'t> {
             to,
             chunks: Lazy::new(to, CHUNKS),
             stamps: Lazy::new(to, STAMPS),
+            evictable: Lazy::new(to, EVICTABLE),
             index: Lazy::new(to, INDEX),
             places: Lazy::new(to, PLACES),
             counters: Lazy::new(to, COUNTERS),
@@ -189,6 +191,15 @@ impl Tables<Real> for Writing<'_> {
     fn remove_chunk(&mut self, address: &Address) -> Result<bool, Flaw> {
         self.stamps.open()?.remove(&address.0)?;
         Ok(self.chunks.open()?.remove(&address.0)?.is_some())
+    }
+
+    fn set_evictable(&mut self, address: &Address, is_set: bool) -> Result<bool, Flaw> {
+        let table = self.evictable.open()?;
+        let former = match is_set {
+            true => table.insert(&address.0, ())?,
+            false => table.remove(&address.0)?,
+        };
+        Ok(former.is_some())
     }
 
     fn place(&mut self, address: &Address) -> Result<Option<Place>, Flaw> {

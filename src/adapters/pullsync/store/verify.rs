@@ -63,6 +63,7 @@ pub(crate) fn invalid_records(from: &ReadTransaction, format: &str) -> Result<Ve
 }
 
 fn overlay_of(format: &str) -> Option<Address> {
-    let overlay = HEXLOWER.decode(format.strip_prefix(FORMAT_PREFIX)?.as_bytes());
+    let digits = format.strip_prefix(FORMAT_PREFIX)?.split(',').next()?;
+    let overlay = HEXLOWER.decode(digits.as_bytes());
     overlay.ok()?.try_into().ok().map(Address)
 }

@@ -32,6 +32,7 @@ pub(super) fn gather(requests: &Requests) -> Vec<Metric> {
                 ("sealed", exchanges.sealed),
                 ("failed", exchanges.failed),
                 ("stopped", exchanges.stopped),
+                ("postponed", exchanges.postponed),
             ],
         ),
         Metric::each(
@@ -87,7 +88,7 @@ pub(super) fn gather(requests: &Requests) -> Vec<Metric> {
 /// bins that this node pulls.
 fn lag(peer: &Peer, depth: u8, sets: &[Intervals]) -> u64 {
     let cursors = peer.cursors.iter().flatten().zip(0..);
-    let pulled = cursors.filter(|(_, bin)| *bin >= depth.max(1));
+    let pulled = cursors.filter(|(_, bin)| *bin >= depth);
     let missing = pulled.map(|(cursor, bin)| {
         let mut sets = sets.iter();
         let set = sets.find(|set| set.peer == peer.overlay && set.bin == bin);
@@ -110,6 +111,7 @@ mod tests {
         let peer = Peer {
             overlay,
             cursors: Some(vec![9, 5, 4, 3]),
+            not_pulled: Some(0),
             running: 0,
             finished: 0,
             failed: 0,
@@ -122,8 +124,8 @@ mod tests {
             bin: 1,
             set: set.encode(),
         };
-        assert_eq!(lag(&peer, 0, &[]), 12);
+        assert_eq!(lag(&peer, 0, &[]), 21);
         assert_eq!(lag(&peer, 3, &[]), 3);
-        assert_eq!(lag(&peer, 0, &[set]), 8);
+        assert_eq!(lag(&peer, 0, &[set]), 17);
     }
 }

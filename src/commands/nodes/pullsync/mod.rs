@@ -40,22 +40,21 @@ Standard input has one request per line: {\"op\":\"upload\",\"args\":{\"file\":\
   upload    payload or file, batch: cut into chunks of 4096 bytes, stamped with the batch
   generate  count, seed, order, batch: `count` new chunks with proximity of at least `order`
   get, delete  address
-  evict     addresses: deletes chunks, also uploaded ones, and pulls them again if a peer has them
+  evict     addresses: deletes chunks and pulls them again; skips uploads, and lists them
   depth     depth: bins below it are not pulled
   interval  peer, bin
   cursors, status
-Byte strings are in hex. An upload without `batch` uses the first --batch. Peers never pull bin 0,
-which holds about half of all chunks: `status` counts them as not_pulled, and `generate` with order
-1 avoids them. Of two payloads for one address, the one whose stamp has the higher serial (the 65
-bytes after the batch) wins, and an upload that loses fails with `superseded`.
+Byte strings are in hex. An upload without `batch` uses the first --batch. A stamp has 97 bytes.
+Of two payloads for one address, the one whose stamp has the higher serial (the 65 bytes after the
+batch) wins, and an upload that loses fails with `superseded`.
 
 Each request is answered by one line: {\"returns\":...} or {\"fails\":\"code\",\"message\":...}. The first
 line is {\"ready\":{\"overlay\":...,\"listen\":...}}. The node shuts down gracefully at the end of the
 input and when it is interrupted or terminated. It exits with code 70 if its disk is full.
 
-Without --ca, --cert and --key peers are not authenticated: every client is trusted. With them,
-peers must present a certificate under a root in --ca. `concord causal certificates`
-generates these files.";
+Without --ca, --cert and --key peers are not authenticated, and only loopback addresses are allowed
+unless --open is given. With them, peers must present a certificate under a root in --ca.
+`concord causal certificates` generates these files.";
 
 /// The default postage batch, so that nodes without `--batch` accept each other's uploads.
 const USUAL_BATCH: [u8; 32] = [0; 32];
@@ -88,7 +87,7 @@ pub(crate) struct NodeArguments {
     #[arg(long = "peer", value_name = "HOST:PORT[,SERVER_NAME]")]
     peers: Vec<String>,
 
-    /// Do not pull chunks in bins below this depth. Bin 0 is never pulled.
+    /// Do not pull chunks in bins below this depth. Bin 0 has about half of all chunks.
     #[arg(long, value_name = "DEPTH", default_value_t = 0)]
     #[arg(value_parser = clap::value_parser!(u8).range(..i64::from(BINS)))]
     depth: u8,
@@ -112,6 +111,11 @@ pub(crate) struct NodeArguments {
     /// arrive on the same connection.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
     live_deadline: Option<Duration>,
+
+    /// Allow other addresses than loopback without certificates. Anyone who reaches the node can then read and write
+    /// its chunks.
+    #[arg(long, conflicts_with = "ca")]
+    open: bool,
 
     #[command(flatten)]
     certificates: Certificates,
@@ -171,6 +175,7 @@ impl NodeArguments {
         let batch = self.batches[0];
         let mut options = Options::default();
         options.identity = self.certificates.identity()?;
+        options.is_open = self.open;
         options.cluster = self.store_options.cluster.clone();
         options.on_damage = self.store_options.on_damage(!self.peers.is_empty());
         let config = self.config(listener, max_links);
@@ -261,7 +266,7 @@ fn warn_unrestored(unrestored: &Unrestored) {
     };
     diagnose!(
         "warning: chunks of the damaged store that are still missing: {chunks}{more}; peers cannot restore chunks \
-         that they never pulled (bin 0, below their depth, cached) or whose batch this node does not accept, so \
+         that they never pulled (below their depth, cached) or whose batch this node does not accept, so \
          upload those again"
     );
 }

@@ -40,6 +40,7 @@ impl From<StoreError> for Failure {
         match error {
             StoreError::Failed(_) => Self::new("store_failed", error),
             StoreError::Superseded(_) => Self::new("superseded", error),
+            StoreError::InvalidStamp(_) => Self::new("invalid_stamp", error),
         }
     }
 }
@@ -52,30 +53,51 @@ pub(super) fn perform(
     op: &str,
     args: &Args<'_>,
 ) -> Result<Value, Failure> {
+    let only = |names| refuse_others(args, names);
+    let address = || only(&["address"]).and_then(|()| args.array("address").map(Address));
     match op {
-        "put" => put(requests, args),
-        "upload" => upload(requests, stamp(args, batch)?, args),
-        "generate" => generate(requests, overlay, stamp(args, batch)?, args),
-        "get" => get(requests, args.array("address").map(Address)?),
-        "delete" => delete(requests, args.array("address").map(Address)?),
+        "put" => {
+            only(&["mode", "chunks"])?;
+            put(requests, args)
+        }
+        "upload" => {
+            only(&["file", "payload", "batch"])?;
+            upload(requests, stamp(args, batch)?, args)
+        }
+        "generate" => {
+            only(&["count", "seed", "order", "batch"])?;
+            generate(requests, overlay, stamp(args, batch)?, args)
+        }
+        "get" => get(requests, address()?),
+        "delete" => delete(requests, address()?),
         "evict" => {
+            only(&["addresses"])?;
             let addresses = args.arrays("addresses")?.into_iter().map(Address);
-            requests.evict(addresses.collect())?;
-            Ok(Value::Null)
+            Ok(json!({"skipped": requests.evict(addresses.collect())?}))
         }
         "depth" => {
+            only(&["depth"])?;
             requests.set_depth(args.integer("depth", 0..=BINS - 1)?);
             Ok(Value::Null)
         }
         "interval" => {
+            only(&["peer", "bin"])?;
             let peer = args.array("peer").map(Address)?;
             let bin = args.integer("bin", 0..=BINS - 1)?;
             let set = requests.inspect(|store| store.intervals(&peer, bin))?;
             let set = set.map(|set| set.encode());
             Ok(json!({"key": interval_key(&peer, bin.into()), "set": set}))
         }
-        "cursors" => Ok(json!(requests.inspect(Storage::cursors)?)),
-        "status" => status(requests),
+        "cursors" => {
+            only(&[])?;
+            Ok(json!(requests.inspect(Storage::cursors)?))
+        }
+        "status" => {
+            only(&[])?;
+            let mut status = json!(requests.status()?);
+            status["repairing"] = requests.inspect(ChunkStore::is_repairing).into();
+            Ok(status)
+        }
         _ => {
             let flaw = Flaw::of(
                 "op",
@@ -86,20 +108,12 @@ pub(super) fn perform(
     }
 }
 
-/// Returns the node's status. Its `not_pulled` counts explain why two nodes differ: this node's chunks that no peer
-/// pulls, and each peer's chunks that this node does not pull.
-fn status(requests: &Requests) -> Result<Value, Failure> {
-    let status = requests.status()?;
-    let mut told = json!(status);
-    told["not_pulled"] = requests.inspect(|store| store.entries()[0]).into();
-    told["repairing"] = requests.inspect(ChunkStore::is_repairing).into();
-    let bins = usize::from(status.depth.max(1));
-    for (peer, at) in status.peers.iter().zip(0..) {
-        let cursors = peer.cursors.iter().flatten();
-        let beyond: u64 = cursors.take(bins).sum();
-        told["peers"][at]["not_pulled"] = beyond.into();
-    }
-    Ok(told)
+/// Fails if an argument is not among `names`. A misspelled one would otherwise leave its default in effect.
+fn refuse_others(args: &Args<'_>, names: &[&'static str]) -> Result<(), Flaw> {
+    args.exactly(|known| {
+        let mut names = names.iter();
+        names.try_for_each(|name| known.read(name, |_, _| Ok(())))
+    })
 }
 
 fn put(requests: &Requests, args: &Args<'_>) -> Result<Value, Failure> {
@@ -111,6 +125,7 @@ fn put(requests: &Requests, args: &Args<'_>) -> Result<Value, Failure> {
     let mode = args.choice("mode", MODES)?;
     let mut chunks = Vec::new();
     for args in args.objects("chunks")? {
+        refuse_others(&args, &["address", "data", "stamp"])?;
         let chunk = Chunk::<Real> {
             address: args.array("address").map(Address)?,
             data: args.hex("data")?.into(),
@@ -164,6 +179,10 @@ fn stamp(args: &Args<'_>, batch: [u8; 32]) -> Result<Bytes, Failure> {
 /// root chunk that references them.
 fn upload(requests: &Requests, stamp: Bytes, args: &Args<'_>) -> Result<Value, Failure> {
     let mut payload: Box<dyn Read> = match args.optional_string("file")? {
+        Some(_) if args.optional_string("payload")?.is_some() => {
+            let flaw = args.flaw("payload", "given with a file, expected only one of them");
+            return Err(flaw.into());
+        }
         Some(file) => Box::new(File::open(file).map_err(|error| unread(file, &error))?),
         None => Box::new(std::io::Cursor::new(args.hex("payload")?)),
     };

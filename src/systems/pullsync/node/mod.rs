@@ -85,6 +85,9 @@ pub struct Running<S: Space> {
     /// The offer, while its answer waits for other peers.
     #[serde(skip_serializing_if = "Option::is_none")]
     deferred: Option<Box<Unanswered<S>>>,
+    /// Whether the want has left chunks to another peer, so that the range must not be sealed.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_partial: bool,
 }
 
 /// The environment of a step: a storage and a sink for outputs.
@@ -366,11 +369,19 @@ impl<S: Space> Node<S> {
     }
 }
 
-/// Deletes evicted chunks, and emits the result as `Output::Evicted`.
+/// Deletes evicted chunks, and emits the result as `Output::Evicted`. An upload stays, because no peer may have it yet.
 fn delete<S: Space>(host: &mut impl Host<S>, addresses: &[S::Address]) {
-    let mut addresses = addresses.iter();
-    let evicted = addresses.try_for_each(|address| host.storage().delete(address).map(drop));
-    host.emit(Output::Evicted(evicted));
+    let storage = host.storage();
+    let mut skipped = Vec::new();
+    let evicted = addresses.iter().try_for_each(|address| {
+        if storage.is_upload(address)? {
+            skipped.push(*address);
+        } else {
+            storage.delete(address)?;
+        }
+        Ok(())
+    });
+    host.emit(Output::Evicted(evicted.map(|()| skipped)));
 }
 
 /// Resets a failed stream, unless the peer already did (spec 6).

@@ -1,5 +1,7 @@
 //! Outgoing streams: cursor fetches, exchanges and cancels (spec 7 and 9).
 
+use concord_base::map::SortedSet;
+
 use super::deferral::Unanswered;
 use super::{Host, Node, Running, WorkerKey, failed, faulty, reset_unless_reset};
 use crate::epoch::Epoch;
@@ -229,6 +231,7 @@ impl<S: Space> Node<S> {
                     exchange,
                     early,
                     deferred: None,
+                    is_partial: false,
                 };
                 self.exchanges.insert(stream, running);
                 return;
@@ -261,10 +264,25 @@ impl<S: Space> Node<S> {
         };
         let peer = running.peer;
         let topmost = offer.topmost;
+        // A page is postponed only once, because a stalled peer would otherwise keep its chunks from ever arriving.
+        let is_repeated = self.puller.has_postponed(&peer, running.bin, topmost);
+        let left_to_others = match is_repeated {
+            true => SortedSet::new(),
+            false => self.in_flight(peer, &offer.hashes),
+        };
+        let mut is_partial = false;
         // The exchange itself advances only if the offer is answered now.
         let mut exchange = running.exchange.clone();
         let has = has_offered(host.storage(), &offer.hashes, &offer.fingerprints);
-        let offered = match exchange.offer(topmost, &offer.hashes, has, self.how()) {
+        let is_skipped = |address: &S::Address| {
+            let is_held = has(address)?;
+            let is_left = !is_held && left_to_others.contains(address);
+            is_partial |= is_left;
+            Ok(is_held || is_left)
+        };
+        let offered = exchange.offer(topmost, &offer.hashes, is_skipped, self.how());
+        drop(has);
+        let offered = match offered {
             Ok(offered) => offered,
             // A plain retry would meet the same record again.
             Err(error @ ExchangeError::ZeroAddress(_)) => {
@@ -272,13 +290,14 @@ impl<S: Space> Node<S> {
             }
             Err(error) => return self.break_off(host, stream, Cause::Error(error)),
         };
-        let is_deferred = self.defers(peer, &mut offer, exchange.outstanding());
+        let is_deferred = is_repeated && self.defers(peer, &mut offer, exchange.outstanding());
         let running = self.exchanges.get_mut(&stream).expect("it was found above");
         if is_deferred {
             running.deferred = Some(Box::new(offer));
             return host.emit(Output::Arm { stream });
         }
         running.exchange = exchange;
+        running.is_partial = is_partial;
         if let Some(want) = offered.want {
             let bit_vector = want.to_bytes();
             let message = Message::Want { bit_vector };
@@ -362,7 +381,7 @@ impl<S: Space> Node<S> {
         }
     }
 
-    /// Stores a complete page, seals its range and continues the worker (spec 7, rule 9, and 9.4).
+    /// Stores a complete page, seals or postpones its range, and continues the worker (spec 7, rule 9, and 9.4).
     fn complete(&mut self, host: &mut impl Host<S>, stream: S::Stream, complete: Complete<S>) {
         let Complete {
             topmost,
@@ -382,20 +401,31 @@ impl<S: Space> Node<S> {
             return;
         };
         host.emit(Output::Finish { stream });
-        // Rejected chunks do not prevent the seal. Otherwise one unverifiable stamp would block the bin forever.
-        let sealed = self.seal(host, &running, topmost);
-        let succeeded = sealed.is_ok();
+        let is_partial = running.is_partial;
+        let result = if is_partial {
+            Err(Failure::Postponed)
+        } else {
+            // Rejected chunks do not prevent the seal. Otherwise one unverifiable stamp would block the bin forever.
+            self.seal(host, &running, topmost).map_err(Failure::Seal)
+        };
+        let is_sealed = result.is_ok();
         let end = ExchangeEnd {
             stored,
             rejected,
-            result: sealed.map_err(Failure::Seal),
+            result,
         };
         let (peer, bin, worker) = running.place();
         host.emit(Output::Exchanged(running.exchanged(end)));
-        if succeeded {
-            self.go_on(host, (peer, bin, worker), topmost);
-        } else {
-            self.puller.worker_done(peer, bin, worker, Outcome::Failed);
+        if is_sealed {
+            return self.go_on(host, (peer, bin, worker), topmost);
+        }
+        let puller = &mut self.puller;
+        puller.worker_done(peer, bin, worker, Outcome::Failed);
+        if is_partial {
+            match puller.postpone(host.storage(), peer, bin, worker, topmost) {
+                Ok(starts) => self.open(host, starts),
+                Err(error) => host.emit(failed(error)),
+            }
         }
     }
 

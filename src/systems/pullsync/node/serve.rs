@@ -117,8 +117,11 @@ impl<S: Space> Node<S> {
             let Ok(delivery) = delivery_of(host.storage(), chunk) else {
                 return self.fail(host, stream);
             };
-            let message = Message::Delivery(delivery);
-            host.emit(Output::Send { stream, message });
+            // A failed write would reset the stream at every retry. The puller gets past a chunk that is left out.
+            if S::fits(&delivery) {
+                let message = Message::Delivery(delivery);
+                host.emit(Output::Send { stream, message });
+            }
         }
         self.finish(host, stream);
     }

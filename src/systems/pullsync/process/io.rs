@@ -14,7 +14,7 @@ pub enum Input<S: Space> {
     Put { mode: Mode, chunks: Vec<Chunk<S>> },
     /// A client deletes a chunk.
     Delete { address: S::Address },
-    /// A client deletes chunks that are to be pulled again (spec 9.5).
+    /// A client deletes chunks that are to be pulled again. Uploads are skipped (spec 9.5).
     Evict { addresses: Vec<S::Address> },
     /// A client sets the depth, below which bins are not pulled.
     SetDepth(u8),

@@ -10,6 +10,7 @@ pub enum Table {
     Chunks,
     Counters,
     Epochs,
+    Evictable,
     Intervals,
     Lost,
     Stamps,
@@ -75,6 +76,7 @@ pub fn fill<S: Space, T: Tables<S>, O: Salvage<S, T>>(
     let has_lost_chunks = old.copy(Table::Chunks, to)?;
     let has_lost_addresses = old.copy(Table::Lost, to)?;
     old.copy(Table::Counters, to)?;
+    old.copy(Table::Evictable, to)?;
     old.copy(Table::Stamps, to)?;
     old.copy(Table::Synced, to)?;
 

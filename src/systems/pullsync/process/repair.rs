@@ -1,6 +1,6 @@
 //! Fetches the chunks that a rebuilt store has lost, and keeps their record until they return (spec 9.7).
 //!
-//! Pulling is not enough: a peer may hold this node's chunks in bin 0 or below the depth, which are never pulled. So a
+//! Pulling is not enough: a peer may hold this node's chunks in bins below the depth, which are not pulled. So a
 //! repair lists each peer's whole index with ordinary exchanges, wants only the lost chunks, and seals nothing.
 
 use std::mem;
@@ -31,7 +31,7 @@ impl<S: Space> Candidate<S> {
             return Ok(false);
         };
         // A lost chunk with an unknown address may be any that either node would pull from the other.
-        let is_plausible = listing == Listing::Partial && self.bin >= self.depth.max(1);
+        let is_plausible = listing == Listing::Partial && self.bin >= self.depth;
         Ok(is_plausible || losses.lists_lost(&self.address)?)
     }
 }

@@ -5,7 +5,7 @@
 
 use std::num::NonZeroU64;
 
-use super::{Commit, Done, LossRecord, Tables};
+use super::{Commit, Done, Listing, LossRecord, Tables};
 use crate::epoch::Epoch;
 use crate::interval::IntervalSet;
 use crate::limits::EPOCHS;
@@ -75,6 +75,8 @@ pub fn put<S: Space, T: Tables<S>>(
     let mut has_changed = false;
     let mut new = 0;
     let mut again = 0;
+    let repairing = tables.loss_record(LossRecord::Repairing)?;
+    let losses = repairing.or(tables.loss_record(LossRecord::Unrestored)?);
     for (version, count) in Version::group(mode, chunks) {
         let address = &version.chunk.address;
         let bin = S::bin(overlay, address);
@@ -84,6 +86,11 @@ pub fn put<S: Space, T: Tables<S>>(
             Mode::Upload | Mode::Sync => place.is_some(),
             Mode::Cache => tables.has_chunk(address)?,
         };
+        if mode == Mode::Upload {
+            has_changed |= tables.set_evictable(address, false)?;
+        } else if !exists && is_new(tables, losses, address)? {
+            tables.set_evictable(address, true)?;
+        }
         if !exists {
             tables.insert_version(&version)?;
             if mode != Mode::Cache {
@@ -116,6 +123,20 @@ pub fn put<S: Space, T: Tables<S>>(
     Ok(Commit::synced_if(has_changed).with(all))
 }
 
+/// Returns whether the store neither has a chunk nor may have lost it. A lost upload is still one when it returns.
+fn is_new<S: Space, T: Tables<S>>(
+    tables: &mut T,
+    losses: Option<Listing>,
+    address: &S::Address,
+) -> Result<bool, T::Error> {
+    let may_be_lost = match losses {
+        None => false,
+        Some(Listing::Partial) => true,
+        Some(Listing::Complete) => tables.lists_lost(address)?,
+    };
+    Ok(!may_be_lost && !tables.has_chunk(address)?)
+}
+
 /// Adds a chunk to the pull index under the next ID of its bin, and returns that ID.
 pub(super) fn enter<S: Space, T: Tables<S>>(
     tables: &mut T,
@@ -134,6 +155,7 @@ pub fn delete<S: Space, T: Tables<S>>(
     address: &S::Address,
 ) -> Result<Done<bool>, T::Error> {
     let existed = tables.remove_chunk(address)?;
+    tables.set_evictable(address, false)?;
     if let Some(place) = tables.place(address)? {
         tables.remove_entry(place, address)?;
     }

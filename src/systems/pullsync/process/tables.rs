@@ -84,6 +84,9 @@ pub trait Tables<S: Space>: Losses<S> {
     fn insert_version(&mut self, version: &Version<S>) -> Result<(), Self::Error>;
     /// Removes a chunk's data and stamps, and returns whether it existed.
     fn remove_chunk(&mut self, address: &S::Address) -> Result<bool, Self::Error>;
+    /// Sets or removes the mark that allows a chunk's eviction, and returns whether the address had it. A chunk without
+    /// the mark counts as an upload, so those of earlier formats and those whose mark is lost to damage are safe.
+    fn set_evictable(&mut self, address: &S::Address, is_set: bool) -> Result<bool, Self::Error>;
 
     fn place(&mut self, address: &S::Address) -> Result<Option<Place>, Self::Error>;
     fn has_entry(&mut self, place: Place) -> Result<bool, Self::Error>;

@@ -1,4 +1,4 @@
-//! Pulls past a record that a server cannot deliver intact (spec 9.4, step 6).
+//! Pulls past a record that a server cannot deliver intact (spec 9.4, step 6), and past a postponed page (spec 7.1).
 //!
 //! An offer does not say which ID a hash has, so the historical worker bisects the page until one ID is left, and
 //! passes over it. That ID stays unsealed, so every restart of the worker asks for it again. No other state is needed.
@@ -39,6 +39,36 @@ impl<S: Space> Puller<S> {
             worker,
             range,
         }])
+    }
+
+    /// Returns the workers to start after `worker` has ended without sealing its page up to `topmost`, because another
+    /// peer is delivering some of its chunks. The page is passed over like a bad record.
+    pub(crate) fn postpone(
+        &mut self,
+        storage: &impl Storage<S>,
+        peer: S::Peer,
+        bin: u8,
+        worker: Worker,
+        topmost: u64,
+    ) -> Result<Vec<Start<S>>, StoreError> {
+        let tracked = self.tracked.get_mut(&peer);
+        let workers = tracked.and_then(|tracked| tracked.bins.get_mut(&bin));
+        // The live worker's IDs do not count, because the historical one may have yet to reach lower ones.
+        if let (Some(workers), Worker::Hist) = (workers, worker) {
+            workers.postponed = Some(topmost);
+        }
+        let last = Range {
+            from: topmost,
+            to: topmost,
+        };
+        self.isolate(storage, peer, bin, worker, last)
+    }
+
+    /// Returns whether the historical worker has postponed a page up to `topmost` or beyond.
+    pub(crate) fn has_postponed(&self, peer: &S::Peer, bin: u8, topmost: u64) -> bool {
+        let tracked = self.tracked.get(peer);
+        let workers = tracked.and_then(|tracked| tracked.bins.get(&bin));
+        workers.is_some_and(|workers| workers.postponed >= Some(topmost))
     }
 
     /// Returns a worker's next range after it sealed up to `topmost`, or its outcome. A historical worker that has

@@ -22,7 +22,7 @@ pub(super) fn forget<S: Space>(
     let epochs = if follows { epochs } else { &[] };
     let met = storage.epoch_met(peer)?;
     let mut reset = Vec::new();
-    for (bin, cursor) in (0..).zip(cursors).skip(1) {
+    for (bin, cursor) in (0..).zip(cursors) {
         let same = unchanged(met, epochs, bin, *cursor).min(*cursor);
         let set = storage.intervals(peer, bin)?;
         if set.is_some_and(|set| set.last() > same) {

@@ -1,7 +1,7 @@
 //! Trace replay for `pullsync` (spec 12).
 //!
-//! Unless a trace's header asks for versions, its nodes follow upstream's design, which has none. Only this module runs
-//! that design.
+//! Unless a trace's header asks for versions, its nodes follow upstream's design, which has none. Unless it asks for bin 0,
+//! they leave that bin alone, as upstream does. Only this module runs that design.
 
 mod code;
 mod codec;
@@ -57,6 +57,8 @@ struct Settings {
     pending_cancels: usize,
     /// Whether the nodes merge versions (spec 3.4).
     has_versions: bool,
+    /// Whether the nodes pull bin 0 (spec 9.1).
+    pulls_bin_zero: bool,
 }
 
 /// One step of a trace.
@@ -79,6 +81,9 @@ impl Vocabulary for StepParser {
             pending_cancels: json::size(config.u64("pending_cancels")?),
             has_versions: config
                 .optional_choice("versions", &[("merged", ())])?
+                .is_some(),
+            pulls_bin_zero: config
+                .optional_choice("bin_zero", &[("pulled", ())])?
                 .is_some(),
         };
         let names = Names::default();

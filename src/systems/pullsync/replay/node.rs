@@ -27,6 +27,7 @@ pub(super) struct Replica {
     pub(super) batches: Batches,
     pub(super) max_page: usize,
     pub(super) has_versions: bool,
+    pub(super) pulls_bin_zero: bool,
     pub(super) disk: Disk<Real>,
     /// Copies of the disk, by their names in the trace.
     pub(super) copies: BTreeMap<SmolStr, Disk<Real>>,
@@ -58,12 +59,14 @@ impl Replica {
             bins,
             pending_cancels,
             has_versions,
+            pulls_bin_zero,
         } = settings;
         Self {
             overlay,
             batches,
             max_page,
             has_versions,
+            pulls_bin_zero,
             disk: Disk::of(overlay),
             copies: BTreeMap::new(),
             server: Server::new(max_page, pending_cancels, *HOW),

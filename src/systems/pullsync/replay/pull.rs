@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 use super::code;
 use super::json::{self, address, hex};
 use super::node::{Call, HOW, Read, Replica, call};
-use crate::error::SealError;
+use crate::epoch::Epoch;
+use crate::error::{SealError, StoreError};
 use crate::puller::{self, Arrived, Changed, CursorsError, Neighbour, Outcome, Worker};
 use crate::space::{Address, Real};
 use crate::store::{Storage, interval_key};
@@ -58,8 +59,8 @@ pub(super) fn reader(op: &str) -> Option<Read> {
         "puller_change" => |args, _| {
             let depth = args.u64("depth")?;
             let peers = neighbours(args, depth)?;
-            call(move |Replica { disk, puller, .. }| {
-                let change = puller.change(disk, narrow(depth), &peers);
+            call(move |node| {
+                let change = change(node, narrow(depth), peers);
                 Ok(Answer::Returns(changed(&change.map_err(code::store)?)))
             })
         },
@@ -68,8 +69,8 @@ pub(super) fn reader(op: &str) -> Option<Read> {
             let numbers = |args: &Args<'_>, field: &str| args.integers(field, 0..=u64::MAX);
             let cursors = args.nullable("cursors", numbers)?;
             let epochs = json::epochs(args)?;
-            call(move |Replica { disk, puller, .. }| {
-                match puller.cursors_since(disk, peer, cursors.as_deref(), &epochs) {
+            call(
+                move |node| match take_cursors(node, peer, cursors.as_deref(), &epochs) {
                     Ok(Arrived { reset, start }) => {
                         let start = json::starts(&start);
                         Ok(Answer::Returns(json!({"reset": reset, "start": start})))
@@ -78,8 +79,8 @@ pub(super) fn reader(op: &str) -> Option<Read> {
                         Ok(Answer::Fails("cursors_length_mismatch"))
                     }
                     Err(CursorsError::Store(error)) => Err(code::store(error)),
-                }
-            })
+                },
+            )
         },
         "worker_done" => |args, _| {
             let peer = address(args, "peer")?;
@@ -93,6 +94,40 @@ pub(super) fn reader(op: &str) -> Option<Read> {
         },
         _ => return None,
     })
+}
+
+fn change(
+    node: &mut Replica,
+    mut depth: u8,
+    mut peers: Vec<Neighbour<Real>>,
+) -> Result<Changed<Real>, StoreError> {
+    // Upstream's depth 0 has the bins of depth 1, and keeps every peer.
+    if depth == 0 && !node.pulls_bin_zero {
+        depth = 1;
+        for neighbour in &mut peers {
+            neighbour.order = neighbour.order.max(depth);
+        }
+    }
+    node.puller.change(&node.disk, depth, &peers)
+}
+
+fn take_cursors(
+    node: &mut Replica,
+    peer: Address,
+    cursors: Option<&[u64]>,
+    epochs: &[Epoch],
+) -> Result<Arrived<Real>, CursorsError> {
+    let Replica { disk, puller, .. } = node;
+    let set_of_bin_zero = disk.intervals(&peer, 0)?;
+    let mut arrived = puller.cursors_since(disk, peer, cursors, epochs)?;
+    // Upstream never deletes this set, which only the operations `seal` and `hist_next` can have written.
+    if let Some(set) = set_of_bin_zero
+        && !node.pulls_bin_zero
+    {
+        disk.set_intervals(&peer, 0, &set)?;
+        arrived.reset.retain(|bin| *bin != 0);
+    }
+    Ok(arrived)
 }
 
 fn next(args: &Args<'_>, worker: Worker) -> Result<Call, Flaw> {

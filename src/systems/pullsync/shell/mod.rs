@@ -171,11 +171,12 @@ impl<S: Space, D: Store<S>> Shell<S, D> {
         }
     }
 
-    /// Deletes synced chunks and all interval sets, so that the chunks can be pulled again (spec 9.5).
+    /// Deletes synced chunks and all interval sets, so that the chunks can be pulled again (spec 9.5). Skips
+    /// uploads, and returns their addresses.
     ///
     /// # Errors
     /// If the storage fails, or the node has ended.
-    pub fn evict(&self, addresses: Vec<S::Address>) -> Result<(), Undone> {
+    pub fn evict(&self, addresses: Vec<S::Address>) -> Result<Vec<S::Address>, Undone> {
         match self.0.ask(Input::Evict { addresses })? {
             Some(NodeOutput::Evicted(evicted)) => Ok(evicted?),
             _ => Err(Refused.into()),

@@ -2,7 +2,7 @@
 
 use std::num::NonZeroU64;
 
-use concord_base::map::SortedMap;
+use concord_base::map::{SortedMap, SortedSet};
 use serde::Serialize;
 
 use super::{Mode, Placed, Scan, Storage, Write, faulty};
@@ -26,6 +26,9 @@ pub struct Disk<S: Space> {
     /// The further stamps of the chunks that several batches have paid for.
     #[serde(skip_serializing_if = "SortedMap::is_empty")]
     stamps: SortedMap<S::Address, Vec<S::Stamp>>,
+    /// The chunks that were uploaded to this node.
+    #[serde(skip_serializing_if = "SortedMap::is_empty")]
+    uploads: SortedSet<S::Address>,
     /// The pull index: chunk addresses by bin and bin ID. Each entry has its data in `chunks`, and an ID no higher than
     /// its bin's counter.
     index: SortedMap<(u8, u64), S::Address>,
@@ -53,6 +56,7 @@ impl<S: Space> Disk<S> {
             overlay,
             chunks: SortedMap::new(),
             stamps: SortedMap::new(),
+            uploads: SortedSet::new(),
             index: SortedMap::new(),
             places: SortedMap::new(),
             counters: SortedMap::new(),
@@ -150,6 +154,7 @@ impl<S: Space> Disk<S> {
             self.index.remove(&place);
         }
         self.stamps.remove(address);
+        self.uploads.remove(address);
         self.chunks.remove(address).is_some()
     }
 
@@ -247,6 +252,9 @@ impl<S: Space> Disk<S> {
             }
             has_changed = true;
         }
+        if mode == Mode::Upload {
+            has_changed |= self.uploads.insert(address, ()).is_none();
+        }
         let place = former.or_else(|| self.places.get(&address).copied());
         let placed = Placed {
             bin,
@@ -300,6 +308,10 @@ impl<S: Space> Storage<S> for Disk<S> {
 
     fn chunk(&self, address: &S::Address) -> Result<Option<Chunk<S>>, StoreError> {
         Ok(self.stored_chunk(address))
+    }
+
+    fn is_upload(&self, address: &S::Address) -> Result<bool, StoreError> {
+        Ok(self.uploads.contains(address))
     }
 
     fn scan(&self, bin: u8, from: u64, to: u64, limit: usize) -> Result<Scan<S>, StoreError> {

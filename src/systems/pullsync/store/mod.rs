@@ -20,7 +20,7 @@ pub use super::version::{Version, delivery_of, fingerprints, has_offered};
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mode {
-    /// Uploaded to this node. The chunk is indexed, so neighbours can pull it.
+    /// Uploaded to this node. The chunk is indexed, so neighbours can pull it. No eviction deletes it.
     Upload,
     /// Pulled from a neighbour. The chunk is indexed, so other neighbours can pull it.
     Sync,
@@ -67,6 +67,10 @@ pub trait Storage<S: Space> {
 
     /// Returns a chunk if its data is stored, even if it is only cached.
     fn chunk(&self, address: &S::Address) -> Result<Option<Chunk<S>>, StoreError>;
+
+    /// Returns whether a chunk is stored and may have been put in [`Mode::Upload`] since its last deletion. This node may
+    /// then have the only copy.
+    fn is_upload(&self, address: &S::Address) -> Result<bool, StoreError>;
 
     /// Returns the first `limit` entries of `bin` with `from <= id <= to`, and the bin's counter.
     fn scan(&self, bin: u8, from: u64, to: u64, limit: usize) -> Result<Scan<S>, StoreError>;

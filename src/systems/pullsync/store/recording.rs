@@ -61,6 +61,10 @@ impl<S: Space> Storage<S> for Recording<'_, S> {
         self.disk.chunk(address)
     }
 
+    fn is_upload(&self, address: &S::Address) -> Result<bool, StoreError> {
+        self.disk.is_upload(address)
+    }
+
     fn scan(&self, bin: u8, from: u64, to: u64, limit: usize) -> Result<Scan<S>, StoreError> {
         self.fail_if(Failing::Scan)?;
         self.disk.scan(bin, from, to, limit)

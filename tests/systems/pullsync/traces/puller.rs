@@ -158,3 +158,26 @@ fn single_bin_starts_no_workers() {
         "#,
     );
 }
+
+#[test]
+fn bin_0_is_pulled_and_reset_only_if_the_header_says_so() {
+    let steps = |result: &str, set: Option<&str>| {
+        [
+            r#"node_new node=n overlay="$00" batches=[] -> null"#.to_owned(),
+            format!(r#"n seal peer="$80" bin=0 from=1 topmost=2 -> "{}""#, hex("1;1,2")),
+            r#"n puller_change depth=0 peers=[{"peer":"$80","po":0}] -> {"fetch":["$80"],"start":[],"stop":[],"drop":[]}"#.to_owned(),
+            format!(r#"n peer_cursors peer="$80" cursors=[0] -> {result}"#),
+            kept("80", 0, set),
+        ]
+        .join("\n")
+    };
+    let mut config = json!({"max_page": 2, "bins": 1, "pending_cancels": 2});
+    conforms_to(&config, &steps(r#"{"reset":[],"start":[]}"#, Some("1;1,2")));
+
+    config["bin_zero"] = "pulled".into();
+    let live = format!(r#"{{"peer":"$80","bin":0,"worker":"live","from":1,"to":{MAX}}}"#);
+    conforms_to(
+        &config,
+        &steps(&format!(r#"{{"reset":[0],"start":[{live}]}}"#), None),
+    );
+}

@@ -1,0 +1,119 @@
+//! Tests the requests and the flags that a node refuses, and the chunks that an eviction skips.
+
+use super::stores::holds;
+use super::*;
+
+fn upload(node: &mut Node, payload: &str) -> Value {
+    node.ask("upload", &json!({"payload": payload}))["addresses"][0].take()
+}
+
+#[track_caller]
+fn refusal(node: &mut Node, op: &str, args: &Value, code: &str) -> String {
+    node.tell(op, args);
+    let answer = node.hear();
+    assert_eq!(answer["fails"], code, "{op} {args}: {answer}");
+    answer["message"].as_str().expect("a reason").to_owned()
+}
+
+#[test]
+fn eviction_skips_and_lists_uploads_even_after_a_kill() {
+    let home = Home::new();
+    let (mut source, listen) = home.source();
+    let pulled = upload(&mut source, "01");
+    let pulled_and_uploaded = upload(&mut source, "02");
+    let mut puller = home.start("puller", PULLER, &["--peer", &listen]);
+    puller.ready();
+    holds(&mut puller, 2);
+    source.close();
+    let uploaded = upload(&mut puller, "03");
+    upload(&mut puller, "02");
+    puller.kill();
+
+    let mut puller = home.start("puller", PULLER, &[]);
+    puller.ready();
+    let all = json!({"addresses": [pulled, pulled_and_uploaded, uploaded]});
+    let skipped = json!({"skipped": [pulled_and_uploaded, uploaded]});
+    assert_eq!(puller.ask("evict", &all), skipped);
+    refusal(&mut puller, "get", &json!({"address": pulled}), "not_found");
+    assert_eq!(puller.ask("status", &json!({}))["chunks"], 2);
+    puller.ask("delete", &json!({"address": uploaded}));
+    assert_eq!(puller.ask("status", &json!({}))["chunks"], 1);
+    puller.close();
+}
+
+#[test]
+fn put_with_an_invalid_stamp_stores_nothing() {
+    let home = Home::new();
+    let (mut node, _) = home.source();
+    let address = json!({"address": upload(&mut node, "01")});
+    let valid = node.ask("get", &address);
+    node.ask("delete", &address);
+    for mode in ["upload", "sync", "cache"] {
+        for length in [0, 96, 98, 200_000] {
+            let mut invalid = valid.clone();
+            invalid["stamp"] = BATCH.repeat(length).into();
+            let args = json!({"mode": mode, "chunks": [valid, invalid]});
+            let message = refusal(&mut node, "put", &args, "invalid_stamp");
+            assert!(
+                message.contains(&format!("{length} bytes, expected 97")),
+                "{message}"
+            );
+        }
+    }
+    assert_eq!(node.ask("status", &json!({}))["chunks"], 0);
+    node.close();
+}
+
+#[test]
+fn every_request_refuses_an_unknown_argument() {
+    let home = Home::new();
+    let (mut node, _) = home.source();
+    let address = upload(&mut node, "01");
+    let mut chunk = node.ask("get", &json!({"address": address}));
+    let before = node.ask("status", &json!({}));
+    let requests = [
+        ("put", json!({"mode": "upload", "chunks": [chunk]})),
+        ("upload", json!({"payload": "02"})),
+        ("generate", json!({"count": 1, "seed": 1})),
+        ("get", json!({"address": address})),
+        ("delete", json!({"address": address})),
+        ("evict", json!({"addresses": [address]})),
+        ("depth", json!({"depth": 1})),
+        ("interval", json!({"peer": PULLER, "bin": 0})),
+        ("cursors", json!({})),
+        ("status", json!({})),
+    ];
+    for (op, mut args) in requests {
+        args["bach"] = 1.into();
+        let message = refusal(&mut node, op, &args, "invalid_request");
+        assert!(message.contains("args.bach"), "{message}");
+    }
+    chunk["stamps"] = json!([]);
+    let nested = json!({"mode": "upload", "chunks": [chunk]});
+    refusal(&mut node, "put", &nested, "invalid_request");
+    let both = json!({"file": home.store("source"), "payload": "02"});
+    refusal(&mut node, "upload", &both, "invalid_request");
+    assert_eq!(node.ask("status", &json!({})), before);
+    node.close();
+}
+
+/// The wildcard address is no loopback address, but Linux connects it to the source's loopback port.
+#[cfg(target_os = "linux")]
+#[test]
+fn node_without_certificates_leaves_loopback_only_if_it_is_open() {
+    let home = Home::new();
+    let (mut source, listen) = home.source();
+    generate(&mut source, 5, 1);
+    let peer = listen.replace("127.0.0.1", "0.0.0.0");
+    let mut closed = home.start("puller", PULLER, &["--peer", &peer]);
+    assert!(!closed.wait().success());
+    let error = closed.complaints();
+    assert!(error.contains(&peer) && error.contains("--open"), "{error}");
+    assert!(!home.store("puller").exists());
+
+    let mut open = home.start("puller", PULLER, &["--peer", &peer, "--open"]);
+    open.ready();
+    holds(&mut open, 5);
+    assert!(open.complaints().contains("every client is trusted"));
+    [source, open].into_iter().for_each(Node::close);
+}
