@@ -32,8 +32,8 @@ impl Node {
     #[inline]
     pub(crate) fn count(&mut self, direction: Direction, key: &str) {
         if black_box(self.0.staging.try_add_and_read((direction, key), 1)).is_none() {
-            let count = ((direction, DataKey::new(key)), 1);
-            self.0.stage(Some(count), None).expect(RUNNING);
+            let sum = (direction, DataKey::new(key));
+            self.0.stage(&sum, 1).expect(RUNNING);
         }
     }
 

@@ -107,7 +107,7 @@ pub(super) fn sync_log(
 /// Makes the given totals and all staged changes durable.
 pub(super) type WriteTotals = Box<dyn Fn(&[Counted]) -> Result<(), CommitError> + Send + Sync>;
 
-/// A group commit of the in-memory counts, which also writes the staged amounts and actions.
+/// A group commit of the in-memory counts, which also writes the staged amounts.
 pub(super) type Commit = GroupCommit<CommitError, WriteTotals>;
 
 type FailureHandler = Box<dyn Fn(&CallError) + Send + Sync>;

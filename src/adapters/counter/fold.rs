@@ -1,32 +1,16 @@
-//! Applies the counter's log records to its tables: in a fold, after a crash, or while a damaged store is rebuilt.
+//! Applies the counter's log records to its tables, after a crash or while a damaged store is rebuilt.
 
-use concord_systems::counter::transfer::{Replay, Version};
+use concord_systems::counter::transfer::Replay;
 use redb::WriteTransaction;
 
-use super::{PostIds, tables};
-use crate::database::runs::Filters;
+use super::{migration, tables};
 use crate::database::schema::Flaw;
-use crate::stats::{decode_changes, write_local};
 
 /// The minimum number of entries that a recovery collects before it writes them.
 const MIN_REPLAYED: usize = 1 << 16;
 
 /// The size of the log for each further entry that a recovery may collect, so that its memory follows the cache's.
 const LOG_BYTES_PER_REPLAYED: usize = 64;
-
-/// Writes entries, which must ascend, and the encoded actions of users.
-pub(super) fn apply<'a>(
-    to: &WriteTransaction,
-    entries: impl Iterator<Item = (&'a str, Version)>,
-    actions: &[Vec<u8>],
-    filters: Option<&Filters>,
-) -> Result<(), redb::Error> {
-    tables::write_versions(to, entries, filters)?;
-    actions.iter().try_for_each(|action| {
-        let malformed = || redb::Error::Corrupted("a logged action is malformed".into());
-        write_local::<PostIds>(to, &decode_changes(action).ok_or_else(malformed)?)
-    })
-}
 
 /// Applies the records that a crash left.
 pub(super) fn replay(
@@ -40,7 +24,8 @@ pub(super) fn replay(
     let mut records = records.into_iter();
     while records.len() > 0 {
         let batch = Replay::decode_batch(&mut records, max_entries).ok_or_else(malformed)?;
-        apply(to, batch.entries.iter(), &batch.local, None)?;
+        tables::write_versions(to, batch.entries.iter(), None)?;
+        migration::actions::replay(to, &batch.local)?;
     }
     Ok(())
 }

@@ -44,7 +44,7 @@ pub(super) fn open(
     let mut store = open_store(path).map_err(OpenError::Database)?;
     // This precedes the migration and the redemption, so that a refusal leaves the store and its ticket as they are.
     let cluster = join_cluster(&mut store, cluster)?;
-    migration::migrate(&mut store).map_err(OpenError::Database)?;
+    migration::migrate(&mut store, node).map_err(OpenError::Database)?;
     let wants_ticket = resume && ticket::is_trusted(path);
     let (recorded, is_redeemed) = match resume {
         true => ticket::redeem(&store).map_err(OpenError::Database)?,

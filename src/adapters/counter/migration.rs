@@ -3,6 +3,8 @@
 //! Formats 1 and 2 kept a block for every change beside the entries. Later formats did so on request, or for a peer of
 //! format 2. The migration removes the blocks in one transaction, so a crash leaves the old store or the new one.
 
+pub(super) mod actions;
+
 use concord_systems::counter::keys::Text;
 use concord_systems::counter::transfer::{Entries, Version};
 use concord_systems::merkle::driver::Backend as _;
@@ -28,8 +30,13 @@ const DIRTY: &str = "dirty";
 /// The record in the table `meta` where format 2 kept the generation to resume, without a ticket.
 const UNPROVED: &str = "generation";
 
-/// Brings a store to the current format, and changes nothing if it has that format.
-pub(super) fn migrate(store: &mut Store) -> Result<(), Error> {
+/// Brings the store of `node` to the current format, and changes nothing if it has that format.
+pub(super) fn migrate(store: &mut Store, node: &str) -> Result<(), Error> {
+    prune(store)?;
+    actions::migrate(store, node)
+}
+
+fn prune(store: &mut Store) -> Result<(), Error> {
     let (is_current, has_blocks) = store.read(|from| {
         let has_blocks = BLOCKS.open(from)?.scan(b"")?.record().is_some();
         let has_unproved = from.open_table(META)?.get(UNPROVED)?.is_some();

@@ -30,6 +30,3 @@ pub use node::{
 pub use shared::{Durability, Offline, SharedCounter};
 pub use tables::CounterTables;
 pub use writer::SharedWriter;
-
-/// The identifier types of the statistics of posts. Their replicated store is not used, so its addresses do not matter.
-type PostIds = concord_systems::counter::keys::Text<u32>;

@@ -8,12 +8,12 @@ use redb::{
     ReadableTable as _, TableDefinition, TableError, TableHandle as _, Value as _, WriteTransaction,
 };
 
-use super::fold;
 use super::memory::Memory;
 use super::tables::{self, Store};
 use super::ticket::TICKET;
+use super::{fold, migration};
 use crate::database::salvage::{Gap, Salvage};
-use crate::database::schema::{Flaw, META};
+use crate::database::schema::{Flaw, META, has_actions};
 use crate::error::Error;
 use crate::integrity::{Event, OnDamage};
 use crate::stats::salvage_local;
@@ -72,15 +72,18 @@ pub(super) fn forget_lost(store: &mut Store) -> Result<(), Error> {
 
 fn fill(old: &Salvage, new: &WriteTransaction, on_damage: OnDamage) -> Result<(), Flaw> {
     let log = salvage_log(old)?;
+    // This creates the tables of earlier formats even if they are empty. The migration then restores the count entries
+    // that follow from intact tags.
     let has_lost_actions = salvage_local(old, new)? || log.has_lost_actions;
-    if has_lost_actions && on_damage != OnDamage::AcceptLoss {
+    let is_earlier = !has_actions(old.format().as_deref());
+    if is_earlier && has_lost_actions && on_damage != OnDamage::AcceptLoss {
         return Err(Flaw::Record(
             "records of users' likes, retweets and replies may be lost, and no peer has them (--accept-loss starts \
              without them)"
                 .to_owned(),
         ));
     }
-    fold::apply(new, std::iter::empty(), &log.replay.local, None)?;
+    migration::actions::replay(new, &log.replay.local)?;
     let gaps = tables::salvage(old, log.replay.entries, new)?.into_iter();
     let gaps = gaps.chain(log.has_lost_entries.then(Gap::default));
     let gaps = gaps.map(|Gap { after, before }| KeyRange { after, before });
@@ -101,6 +104,7 @@ struct LoggedChanges {
     replay: Replay,
     /// Whether a record may be lost. It could have had any key.
     has_lost_entries: bool,
+    /// Whether an earlier release may have logged an action that is lost.
     has_lost_actions: bool,
 }
 

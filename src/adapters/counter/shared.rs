@@ -132,7 +132,7 @@ impl SharedCounter {
     ) -> Result<Self, OpenError> {
         fit(&config.node).map_err(OpenError::Node)?;
         ensure_repaired(&store).map_err(OpenError::Database)?;
-        migrate(&mut store).map_err(OpenError::Database)?;
+        migrate(&mut store, &config.node).map_err(OpenError::Database)?;
         Self::new(store, Options::new(config), durability, Memory(cache_bytes))
     }
 

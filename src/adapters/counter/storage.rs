@@ -13,8 +13,8 @@ use super::commit::CommitError;
 use super::failure::{Applied, CallError};
 use super::memory::Memory;
 use super::signals::{SLICE_PAUSE, Signals};
-use super::tables::{Snapshot, Store};
-use super::{fold, repair, ticket};
+use super::tables::{Snapshot, Store, write_versions};
+use super::{repair, ticket};
 use crate::database::runs::Filters;
 use crate::database::schema::Flaw;
 use crate::error::Error;
@@ -69,9 +69,7 @@ impl process::Store for Storage {
     fn append(&mut self, record: Record, mode: Append) -> Result<(), Error> {
         match mode {
             Append::Unsynced => self.disk.append_unsynced(record.bytes()),
-            Append::Synced | Append::WithActions => self
-                .disk
-                .append(record.bytes(), mode == Append::WithActions),
+            Append::Synced => self.disk.append(record.bytes()),
         }
     }
 
@@ -100,10 +98,9 @@ impl process::Store for Storage {
         let filters = Arc::clone(&self.filters);
         let Fold {
             entries,
-            actions,
             checkpoint,
         } = work;
-        let apply = move |to: &_| fold::apply(to, entries.iter_from(""), &actions, Some(&filters));
+        let apply = move |to: &_| write_versions(to, entries.iter_from(""), Some(&filters));
         self.disk.begin_fold(Box::new(apply), checkpoint)
     }
 

@@ -1,8 +1,8 @@
-//! The tables of a counter's store: its entries, and the actions of users on posts.
+//! The table of a counter's store, which has its entries.
 
 use std::ops::ControlFlow;
 
-use concord_systems::counter::transfer::{Entries, Version, Visitor};
+use concord_systems::counter::transfer::{Entries, Table, Version, Visitor};
 use concord_systems::merkle::value;
 use redb::{ReadTransaction, WriteTransaction};
 
@@ -10,7 +10,7 @@ use super::{fold, migration};
 use crate::database::Database;
 use crate::database::runs::{Filters, Reader, Tiered};
 use crate::database::salvage::{Gap, Salvage};
-use crate::database::schema::{Flaw, Schema};
+use crate::database::schema::{Flaw, Schema, note_actions};
 use crate::merkle::flaw;
 
 /// The database of a counter.
@@ -48,7 +48,8 @@ impl Schema for CounterTables {
 
     fn clear(to: &WriteTransaction) -> Result<(), redb::Error> {
         ENTRIES.renew(to)?;
-        migration::clear_blocks(to)
+        migration::clear_blocks(to)?;
+        note_actions(to)
     }
 
     fn load(from: &ReadTransaction) -> Result<Entries, Flaw> {
@@ -78,6 +79,7 @@ impl Schema for CounterTables {
 /// Reads every record that a start needs, so that damage shows while the store can still be rebuilt. Visits the entries.
 fn check(from: &ReadTransaction, visit: &mut Visitor<'_>) -> Result<(), Flaw> {
     migration::unmerged_entries(from)?;
+    migration::actions::recorded(from)?;
     Snapshot::open(from)?.scan("", None, visit)
 }
 
@@ -145,6 +147,14 @@ impl Snapshot {
 
     pub(super) fn fill(&self, filters: &Filters) -> Result<(), Flaw> {
         Ok(self.0.fill(filters)?)
+    }
+}
+
+impl Table for Snapshot {
+    type Error = Flaw;
+
+    fn scan(&self, first: &str, visit: &mut Visitor<'_>) -> Result<(), Flaw> {
+        Self::scan(self, first, None, visit)
     }
 }
 

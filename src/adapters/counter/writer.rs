@@ -80,7 +80,7 @@ impl SharedWriter {
         let mut engine = locked(&engine);
         let sum = (direction, DataKey::new(key));
         engine.admit(&sum, 1)?;
-        Ok(engine.stage(Some((sum, 1)), None)?)
+        Ok(engine.stage(&sum, 1)?)
     }
 
     fn wait(&self) -> Result<(), CommitError> {

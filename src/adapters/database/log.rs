@@ -20,7 +20,8 @@ use crate::threads::spawn;
 /// The key of the record in [`META`] that holds the log's [`Checkpoint`], as two big-endian numbers.
 pub(super) const CHECKPOINT: &str = "log";
 
-/// The key of an empty record in [`META`], which says that the log may have data that no peer has.
+/// The key of an empty record in [`META`], by which the storage formats up to 6 said that the log may have data that no
+/// peer has.
 pub(super) const HAS_LOCAL: &str = "log has local data";
 
 /// Applies the records of a log to the tables.
@@ -30,18 +31,13 @@ pub(crate) type Apply = Box<dyn FnOnce(&WriteTransaction) -> Result<(), redb::Er
 #[derive(Debug)]
 pub(super) struct Log {
     file: LoggedFile,
-    has_local: bool,
     /// The thread of the fold in progress.
     fold: Option<JoinHandle<Result<(), redb::Error>>>,
 }
 
 impl Log {
     pub(super) fn new(file: LoggedFile) -> Self {
-        Self {
-            file,
-            has_local: false,
-            fold: None,
-        }
+        Self { file, fold: None }
     }
 }
 
@@ -56,7 +52,6 @@ impl Drop for Log {
 struct Steps<'a, E> {
     file: &'a LoggedFile,
     failure: &'a Failure,
-    has_local: bool,
     /// Returns the transaction for a note. For a fold, it has the entries already.
     begin: &'a mut dyn FnMut(Note) -> Result<WriteTransaction, E>,
 }
@@ -68,10 +63,6 @@ impl<E: From<redb::Error>> Host for Steps<'_, E> {
         self.file.has_log()
     }
 
-    fn has_local_data(&self) -> bool {
-        self.has_local
-    }
-
     fn new_log_id(&mut self) -> Result<u64, E> {
         let failed = |error: getrandom::Error| io::Error::other(error.to_string());
         Ok(getrandom::u64().map_err(failed).map_err(redb::Error::Io)?)
@@ -80,13 +71,7 @@ impl<E: From<redb::Error>> Host for Steps<'_, E> {
     fn commit(&mut self, note: Note) -> Result<(), E> {
         let transaction = (self.begin)(note)?;
         write_note(&transaction, note)?;
-        commit(transaction, self.failure)?;
-        match note {
-            Note::HasLocalData => self.has_local = true,
-            Note::Removed => self.has_local = false,
-            Note::Created(_) | Note::Folded(_) => {}
-        }
-        Ok(())
+        Ok(commit(transaction, self.failure)?)
     }
 
     fn create_area(&mut self, id: u64) -> Result<(), E> {
@@ -103,25 +88,20 @@ impl<E: From<redb::Error>> Host for Steps<'_, E> {
 }
 
 impl<S: Schema> Database<S> {
-    /// Appends a record for [`Schema::replay`], and returns once it is durable. `has_local` says that no peer could
-    /// restore it.
-    pub(crate) fn append(&mut self, payload: &[u8], has_local: bool) -> Result<(), Error> {
-        self.change_log(has_local, &|file| file.append(payload))
+    /// Appends a record for [`Schema::replay`], and returns once it is durable.
+    pub(crate) fn append(&mut self, payload: &[u8]) -> Result<(), Error> {
+        self.change_log(&|file| file.append(payload))
     }
 
     /// Appends a record that a power failure can lose until the [log is synced](Self::unsynced_log).
     pub(crate) fn append_unsynced(&mut self, payload: &[u8]) -> Result<(), Error> {
-        self.change_log(false, &|file| file.append_unsynced(payload))
+        self.change_log(&|file| file.append_unsynced(payload))
     }
 
-    fn change_log(
-        &mut self,
-        has_local: bool,
-        change: &dyn Fn(&LoggedFile) -> io::Result<()>,
-    ) -> Result<(), Error> {
+    fn change_log(&mut self, change: &dyn Fn(&LoggedFile) -> io::Result<()>) -> Result<(), Error> {
         self.refuse_if_stopped()?;
         self.opened = None;
-        let prepared = self.on_host(&|host| host.prepare_append(has_local));
+        let prepared = self.on_host(&|host| host.prepare_append());
         let changed = prepared.and_then(|()| {
             let failure = &self.image.failure;
             failure.check()?;
@@ -150,12 +130,9 @@ impl<S: Schema> Database<S> {
         let mut steps = Steps {
             file: &self.log.file,
             failure: &self.image.failure,
-            has_local: self.log.has_local,
             begin: &mut |_| begin(&self.redb, Durability::Immediate),
         };
-        let result = run(&mut steps);
-        self.log.has_local = steps.has_local;
-        result
+        run(&mut steps)
     }
 
     /// Returns the size of the records that were appended since the last checkpoint began.
@@ -191,7 +168,6 @@ impl<S: Schema> Database<S> {
                 let mut steps = Steps {
                     file: &file,
                     failure: &failure,
-                    has_local: false,
                     begin: &mut |_| Ok(transaction.take().expect("a fold commits once")),
                 };
                 steps.fold(checkpoint)
@@ -232,7 +208,6 @@ pub(super) fn fold_recovered<K: Kind>(
     let mut steps = Steps {
         file,
         failure: &kind.failure().unwrap_or_default(),
-        has_local: false,
         begin: &mut |note| {
             let transaction = begin(redb, Durability::Immediate)?;
             if let Note::Folded(_) = note {
@@ -249,10 +224,6 @@ fn write_note(to: &WriteTransaction, note: Note) -> Result<(), redb::Error> {
         Note::Created(checkpoint) => {
             note_log(to)?;
             write_checkpoint(to, checkpoint)
-        }
-        Note::HasLocalData => {
-            to.open_table(META)?.insert(HAS_LOCAL, &[][..])?;
-            Ok(())
         }
         Note::Folded(Some(checkpoint)) => write_checkpoint(to, checkpoint),
         Note::Folded(None) => Ok(()),

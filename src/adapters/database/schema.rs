@@ -27,6 +27,10 @@ const WITH_PLAIN_RUNS: &str = ", with runs";
 /// never replicate these entries, reject the file.
 const PRUNED: &str = ", pruned";
 
+/// The suffix of the format name for a file whose entries include the actions of users. It makes older releases, which
+/// would count these actions again, reject the file.
+const WITH_ACTIONS: &str = ", with actions";
+
 /// The suffix of the format name while a file has a [log](super::log).
 const WITH_LOG: &str = ", with log";
 
@@ -120,6 +124,16 @@ pub(crate) fn is_pruned(from: &ReadTransaction) -> Result<bool, redb::Error> {
     Ok(read_format(from)?.is_some_and(|format| format.contains(PRUNED)))
 }
 
+/// Records in the file's format name that the actions of users are entries, so that older releases reject it.
+pub(crate) fn note_actions(to: &WriteTransaction) -> Result<(), redb::Error> {
+    note(to, WITH_ACTIONS)
+}
+
+/// Returns whether [`note_actions`] has marked a file of this format.
+pub(crate) fn has_actions(format: Option<&str>) -> bool {
+    format.is_some_and(|format| format.contains(WITH_ACTIONS))
+}
+
 pub(super) fn note_log(to: &WriteTransaction) -> Result<(), redb::Error> {
     note(to, WITH_LOG)
 }
@@ -163,6 +177,7 @@ pub(crate) fn is_format(found: &str, expected: &str) -> bool {
             .replacen(WITH_RUNS, "", 1)
             .replacen(WITH_PLAIN_RUNS, "", 1)
             .replacen(PRUNED, "", 1)
+            .replacen(WITH_ACTIONS, "", 1)
             .replacen(WITH_LOG, "", 1)
             .is_empty()
     })

@@ -1,7 +1,6 @@
 //! The tables of a tweet statistics node: its local database and its replicated store.
 
 use std::marker::PhantomData;
-use std::sync::Arc;
 
 use concord_systems::merkle::SortedMap;
 use concord_systems::stats::Stat;
@@ -10,7 +9,6 @@ use concord_systems::stats::space::Space;
 use redb::{
     ReadTransaction, ReadableTable, TableDefinition, TableHandle as _, Value, WriteTransaction,
 };
-use serde_json::{Value as Json, json};
 
 use crate::database::salvage::Salvage;
 use crate::database::schema::{Flaw, Schema, Table, renew};
@@ -64,8 +62,7 @@ impl<S: Space<Id: Bytes> + Codec> Schema for StatsTables<S> {
 
 /// Loads the local statistics tables from a database file of another schema. Returns empty ones if the file has none.
 pub(crate) fn load_local<S: Space<Id: Bytes>>(from: &ReadTransaction) -> Result<Local<S>, Flaw> {
-    let mut tables = from.list_tables()?;
-    match tables.any(|table| table.name() == LIKES.name()) {
+    match has_local(from)? {
         true => load_tables(from),
         false => Ok(Local::default()),
     }
@@ -84,41 +81,19 @@ pub(crate) fn write_local<S: Space<Id: Bytes>>(
     changes.iter().try_for_each(|change| local::<S>(to, change))
 }
 
-/// Encodes changes for a log record, as JSON. Each is a list of fields, the first of which names its kind.
-pub(crate) fn encode_changes(changes: &[Change<Arc<str>>]) -> Vec<u8> {
-    let fields = changes.iter().map(|change| match change {
-        Change::Like(tweet, user) => json!(["like", tweet, user]),
-        Change::Unlike(tweet, user) => json!(["unlike", tweet, user]),
-        Change::Retweet(user, stored) => json!(["retweet", user, stored]),
-        Change::Unretweet(user, stored) => json!(["unretweet", user, stored]),
-        Change::Reply(root, id, parent) => json!(["reply", root, id, parent]),
-        Change::DeleteReply(root, id) => json!(["delete_reply", root, id]),
-        Change::Counter(stat, id, value) => json!(["counter", stat.segment(), id, value]),
-    });
-    fields.collect::<Json>().to_string().into_bytes()
+/// Returns whether a database file of another schema has the local statistics tables.
+pub(crate) fn has_local(from: &ReadTransaction) -> Result<bool, redb::Error> {
+    let mut tables = from.list_tables()?;
+    Ok(tables.any(|table| table.name() == LIKES.name()))
 }
 
-/// Decodes the result of [`encode_changes`]. Returns `None` if it is malformed.
-pub(crate) fn decode_changes(bytes: &[u8]) -> Option<Vec<Change<Arc<str>>>> {
-    let decode = |fields: &Json| {
-        let id = |index: usize| fields[index].as_str().map(Arc::from);
-        Some(match fields[0].as_str()? {
-            "like" => Change::Like(id(1)?, id(2)?),
-            "unlike" => Change::Unlike(id(1)?, id(2)?),
-            "retweet" => Change::Retweet(id(1)?, id(2)?),
-            "unretweet" => Change::Unretweet(id(1)?, id(2)?),
-            "reply" => Change::Reply(id(1)?, id(2)?, id(3)),
-            "delete_reply" => Change::DeleteReply(id(1)?, id(2)?),
-            "counter" => {
-                let mut stats = Stat::ALL.into_iter();
-                let stat = stats.find(|stat| fields[1] == stat.segment())?;
-                Change::Counter(stat, id(2)?, fields[3].as_u64()?)
-            }
-            _ => return None,
-        })
-    };
-    let changes: Vec<Json> = serde_json::from_slice(bytes).ok()?;
-    changes.iter().map(decode).collect()
+/// Removes the local statistics tables from a database file of another schema.
+pub(crate) fn delete_local(to: &WriteTransaction) -> Result<(), redb::Error> {
+    to.delete_table(LIKES)?;
+    to.delete_table(RETWEETS)?;
+    to.delete_table(REPLIES)?;
+    to.delete_table(COUNTERS)?;
+    Ok(())
 }
 
 /// Copies the intact records of the local statistics tables out of a damaged file. Returns whether any may be lost.
@@ -209,27 +184,4 @@ fn map<K: Ord, V, T: Value + 'static>(
         map.insert(at, read_value(value.value()).ok_or_else(bad)?);
     }
     Ok(map)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn fuzz_logged_changes() {
-        let id = |text: &str| Arc::from(text);
-        let mut changes = vec![
-            Change::Like(id("t"), id("\"\0é")),
-            Change::Unlike(id("t"), id("u")),
-            Change::Retweet(id("u"), id("t")),
-            Change::Unretweet(id("u"), id("t")),
-            Change::Reply(id("t"), id("r"), None),
-            Change::Reply(id("t"), id("r"), Some(id("p"))),
-            Change::DeleteReply(id("t"), id("r")),
-        ];
-        changes.extend(Stat::ALL.map(|stat| Change::Counter(stat, id("t"), u64::MAX)));
-        let sample = encode_changes(&changes);
-        assert_eq!(decode_changes(&sample), Some(changes));
-        crate::fuzzer([sample]).run(|bytes| decode_changes(bytes).is_some());
-    }
 }

@@ -122,12 +122,6 @@ impl<S: Space> State<S> {
         outputs.push(Output::Committed { call, result });
     }
 
-    /// Returns the local changes that a call would make, without making them.
-    pub fn preview(&self, op: Op<S::Id>) -> Vec<Change<S::Id>> {
-        self.plan(op, false)
-            .map_or_else(|_| Vec::new(), |plan| plan.changes)
-    }
-
     /// Validates a call, and returns its effects (spec section 3).
     pub(super) fn plan(&self, op: Op<S::Id>, read_fails: bool) -> Result<Plan<S>, Failure> {
         let local = &self.disk.local;

@@ -185,7 +185,7 @@ fn one_file_holds_every_commit_and_is_plain_after_a_close() {
     for file in [file, folder.path().join("a")] {
         assert_eq!(
             format(&file),
-            "concord/1 replicated store, text/sha-256, pruned"
+            "concord/1 replicated store, text/sha-256, pruned, with actions"
         );
         assert_eq!(open(&file).unwrap().read("k"), 10);
     }

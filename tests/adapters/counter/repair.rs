@@ -222,13 +222,50 @@ fn refused_like_changes_nothing_and_accepted_loss_ends_the_repair() {
 }
 
 #[test]
+fn damaged_action_returns_from_a_peer_and_is_not_removed_before() {
+    let pair = Pair::new(&Options::default());
+    let retweet = || Op::Retweet {
+        tweet: "post".into(),
+        author: "author".into(),
+        by: Some("some user".into()),
+    };
+    let unretweet = || Op::Unretweet {
+        tweet: "post".into(),
+        by: "some user".into(),
+    };
+    let b = pair.start_b(&[]);
+    let (a, _) = pair.start_a(&Options::default()).unwrap();
+    a.posts().unwrap().act(retweet()).unwrap();
+    until(|| match b.posts().unwrap().stats("post").unwrap() {
+        stats if stats.retweets == 1 => Ok(()),
+        stats => Err(format!("{stats:?}")),
+    });
+    a.shutdown().unwrap();
+    b.shutdown().unwrap();
+    pair.damage("a", "some user");
+    let (a, _) = pair.start_a(&options(OnDamage::Repair)).unwrap();
+    assert!(matches!(
+        a.posts().unwrap().act(unretweet()),
+        Err(PostError::Request(RequestError::Call(CallError::Repairing)))
+    ));
+    let b = pair.start_b(&[]);
+    await_repair(&a);
+    assert_eq!(a.posts().unwrap().stats("post").unwrap().retweets, 1);
+    a.posts().unwrap().act(unretweet()).unwrap();
+    assert_eq!(a.posts().unwrap().stats("post").unwrap().retweets, 0);
+    a.shutdown().unwrap();
+    b.shutdown().unwrap();
+}
+
+#[test]
 fn damage_that_no_peer_can_repair_is_refused_unless_the_loss_is_accepted() {
     let pair = Pair::new(&Options::default());
     let folder = pair.folder.path();
-    let (a, _) = pair.start_a(&Options::default()).unwrap();
-    assert_eq!(a.posts().unwrap().act(like()).unwrap(), Returns::Count(1));
-    a.shutdown().unwrap();
-    pair.damage("a", "some user");
+    // Only the store of an earlier release has actions that no peer has.
+    let earlier = TempDir::new().unwrap();
+    common::saved::unpack("counter/format6", earlier.path());
+    fs::copy(earlier.path().join("a.redb"), folder.join("a")).unwrap();
+    pair.damage("a", "ta1");
     pair.damage("b", &key(0));
     let stores = || ["a", "b"].map(|name| fs::read(folder.join(name)).unwrap());
     let before = stores();
@@ -243,7 +280,7 @@ fn damage_that_no_peer_can_repair_is_refused_unless_the_loss_is_accepted() {
     let (a, events) = pair.start_a(&options(OnDamage::AcceptLoss)).unwrap();
     let events = Vec::from_iter(events.try_iter());
     assert_eq!(events, ["found", "rebuilt", "repaired"]);
-    assert_eq!(refused(&a), [0; 0]);
+    assert_eq!(a.counter().read("x"), 4);
     assert!(fs::read(folder.join("a.damaged.1")).unwrap() == before[0]);
     a.shutdown().unwrap();
 }
@@ -270,15 +307,11 @@ fn damaged_log_record_costs_only_its_own_counts() {
     for has_like in [false, true] {
         let folder = killed(&KEYS, has_like);
         damage(&folder.path().join("a"), KEYS[1]);
-        match start_with(folder.path(), "a", &peers, &options(OnDamage::Repair)) {
-            // The lost record could have had an action, which no peer can restore.
-            Err(error) => assert!(has_like && error.to_string().contains("--accept-loss")),
-            Ok((node, _)) => {
-                let read = node.counter().try_read("any key");
-                assert!(!has_like && matches!(read, Err(CallError::Repairing)));
-                node.shutdown().unwrap();
-            }
-        }
+        let repairing = options(OnDamage::Repair);
+        let (node, _) = start_with(folder.path(), "a", &peers, &repairing).unwrap();
+        let read = node.counter().try_read("any key");
+        assert!(matches!(read, Err(CallError::Repairing)));
+        node.shutdown().unwrap();
         let accepting = options(OnDamage::AcceptLoss);
         let (node, _) = start_with(folder.path(), "a", &[], &accepting).unwrap();
         assert_eq!(KEYS.map(|key| node.counter().read(key)), [1, 0, 1]);

@@ -187,7 +187,7 @@ fn format_string_marks_files_with_runs() {
         Ok(String::from_utf8_lossy(format.expect("it has one").value()).into_owned())
     };
     let formats = [31, 32, 32].map(|keys| format_after(keys).expect("it is intact"));
-    let plain = "concord/1 replicated store, text/sha-256, pruned";
+    let plain = "concord/1 replicated store, text/sha-256, pruned, with actions";
     let with_runs = &format!("{plain}, with compressed runs");
     assert_eq!(formats, [plain, with_runs, with_runs]);
 }

@@ -27,7 +27,7 @@ pub(super) struct Preparation {
     pub(super) padding: usize,
     /// Whether the victim was killed, instead of shut down gracefully.
     pub(super) is_killed: bool,
-    /// Whether the victim has records that are never replicated.
+    /// Whether the victim has records besides the writes: likes, or chunks that are never replicated.
     pub(super) has_local: bool,
 }
 

@@ -115,8 +115,8 @@ impl Node {
         let live = Live::new();
         let Ok(mut process) = Process::open(log.clone(), options, live.clone());
         for key in [key(), DataKey::new("other")] {
-            let nothing = ((Direction::Incr, key), 0);
-            process.stage(Some(nothing), None).expect("it is running");
+            let sum = (Direction::Incr, key);
+            process.stage(&sum, 0).expect("it is running");
         }
         Self {
             staging: process.staging.clone(),

@@ -8,6 +8,9 @@ use common::served::{Node, until};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
+const ADD: [&str; 3] = ["like", "retweet", "reply"];
+const REMOVE: [&str; 3] = ["unlike", "unretweet", "delete_reply"];
+
 struct Pair {
     folder: TempDir,
     nodes: Vec<Node>,
@@ -15,15 +18,65 @@ struct Pair {
 
 impl Pair {
     fn new() -> Self {
-        let folder = TempDir::new().unwrap();
-        let mut pair = Self {
-            folder,
-            nodes: Vec::new(),
-        };
-        let (first, address) = pair.start("a", None);
-        let (second, _) = pair.start("b", Some(&address));
-        pair.nodes.extend([first, second]);
+        let mut pair = Self::stopped();
+        pair.restart(true);
         pair
+    }
+
+    fn stopped() -> Self {
+        Self {
+            folder: TempDir::new().unwrap(),
+            nodes: Vec::new(),
+        }
+    }
+
+    /// Kills the nodes, and starts them with or without a connection.
+    fn restart(&mut self, is_connected: bool) {
+        for node in self.nodes.drain(..) {
+            node.kill();
+        }
+        let (first, address) = self.start("a", None);
+        let (second, _) = self.start("b", is_connected.then_some(&address));
+        self.nodes.extend([first, second]);
+    }
+
+    /// Waits until both nodes have caught up, and have these statistics of the post `t`.
+    fn await_stats(&mut self, expected: &Value) {
+        for node in 0..2 {
+            until(|| {
+                let status = self.ask(node, "status", json!({}));
+                let found = self.ask(node, "tweet_stats", json!({"tweet": "t"}));
+                let has_caught_up = status["complete"] == true && status["hears"] != json!([]);
+                if has_caught_up && found == *expected {
+                    Ok(())
+                } else {
+                    Err(format!("{found}, {status}"))
+                }
+            });
+        }
+    }
+
+    /// Adds or removes a like, a retweet and a reply on the post `t`.
+    fn act(&mut self, node: usize, ops: [&str; 3]) {
+        self.ask(node, ops[0], json!({"tweet": "t", "user": "u:/"}));
+        let mut retweet = json!({"tweet": "t", "by": "u:/"});
+        let mut reply = json!({"root": "root", "parent": "t", "id": "r"});
+        if ops == ADD {
+            retweet["author"] = "author".into();
+        } else {
+            reply["parent"] = "another post".into();
+        }
+        self.ask(node, ops[1], retweet);
+        self.ask(node, ops[2], reply);
+    }
+
+    /// Stops the nodes, and replays their traces.
+    fn close(self) {
+        self.nodes.into_iter().for_each(Node::close);
+        let mut command = Command::new(env!("CARGO_BIN_EXE_concord"));
+        command.args(["replay", "counter", "a.jsonl", "b.jsonl"]);
+        let output = command.current_dir(&self.folder).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
     }
 
     fn start(&self, name: &'static str, listens_to: Option<&str>) -> (Node, String) {
@@ -67,7 +120,7 @@ fn post_statistics_include_counts_of_all_nodes() {
     let tweet = json!({"tweet": "t1"});
     assert_eq!(pair.ask(0, "tweet_stats", tweet.clone()), stats(1, 1, 1, 2));
 
-    pair.ask(1, "like", like("u1"));
+    pair.ask(1, "like", like("u3"));
     for node in 0..2 {
         until(|| match pair.ask(node, "tweet_stats", tweet.clone()) {
             found if found == stats(2, 1, 1, 2) => Ok(()),
@@ -86,7 +139,81 @@ fn post_statistics_include_counts_of_all_nodes() {
     pair.nodes[0].tell("like", &like(""));
     assert_eq!(pair.nodes[0].hear()["fails"], "empty_user_id");
     assert_eq!(pair.ask(0, "tweet_stats", tweet), stats(2, 0, 1, 2));
-    pair.nodes.into_iter().for_each(Node::close);
+    pair.close();
+}
+
+#[test]
+fn concurrent_actions_count_once_and_are_taken_back_once() {
+    let mut pair = Pair::stopped();
+    for (ops, count) in [(ADD, 1), (REMOVE, 0), (ADD, 1)] {
+        pair.restart(false);
+        (0..2).for_each(|node| pair.act(node, ops));
+        pair.restart(true);
+        pair.await_stats(&stats(count, count, count, 0));
+    }
+    pair.close();
+}
+
+#[test]
+fn action_wins_against_a_concurrent_removal() {
+    let mut pair = Pair::new();
+    pair.act(0, ADD);
+    pair.await_stats(&stats(1, 1, 1, 0));
+    pair.restart(false);
+    pair.act(0, ADD);
+    for ops in [REMOVE, ADD, REMOVE, ADD, REMOVE] {
+        pair.act(1, ops);
+    }
+    pair.restart(true);
+    pair.await_stats(&stats(1, 1, 1, 0));
+    pair.close();
+}
+
+#[test]
+fn actions_survive_the_loss_of_their_store() {
+    let mut pair = Pair::new();
+    pair.act(0, ADD);
+    pair.await_stats(&stats(1, 1, 1, 0));
+    pair.nodes.remove(0).kill();
+    std::fs::remove_file(pair.folder.path().join("a")).unwrap();
+    pair.restart(true);
+    pair.await_stats(&stats(1, 1, 1, 0));
+    pair.act(0, REMOVE);
+    pair.await_stats(&stats(0, 0, 0, 0));
+    pair.close();
+}
+
+#[test]
+fn likes_of_an_earlier_release_keep_their_counts_and_are_taken_back_anywhere() {
+    let mut pair = Pair::stopped();
+    let saved = TempDir::new().unwrap();
+    common::saved::unpack("counter/format6", saved.path());
+    let folder = pair.folder.path().to_owned();
+    let restore = |name: &str| {
+        for (from, to) in [(".redb", ""), (".jsonl", ".jsonl")] {
+            let from = saved.path().join(format!("{name}{from}"));
+            std::fs::copy(from, folder.join(format!("{name}{to}"))).unwrap();
+        }
+    };
+    restore("a");
+    restore("b");
+    pair.restart(true);
+    pair.await_stats(&stats(4, 0, 0, 0));
+    // The tables have the first like of each node, and the log has its second.
+    let like = |user: &str| json!({"tweet": "t", "user": user});
+    assert_eq!(pair.ask(0, "like", like("b1")), 4);
+    assert_eq!(pair.ask(0, "unlike", like("b1")), 3);
+    pair.ask(1, "unlike", like("a2"));
+    pair.await_stats(&stats(2, 0, 0, 0));
+
+    // A second migration of the same store brings back no like, and takes back none twice.
+    pair.nodes.remove(0).kill();
+    restore("a");
+    pair.restart(true);
+    pair.await_stats(&stats(2, 0, 0, 0));
+    assert_eq!(pair.ask(0, "unlike", like("a2")), 2);
+    assert_eq!(pair.ask(0, "like", like("a2")), 3);
+    pair.close();
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::convert::Infallible;
 use std::ops::Range;
 
 use common::{seed, soak};
-use concord_systems::counter::transfer::{Record, Replay};
+use concord_systems::counter::transfer::Replay;
 use concord_systems::counter::wal::{self, Checkpoint, Recovered, Wal};
 use fuzzer::Fuzzer;
 use rand::{RngExt as _, SeedableRng as _};
@@ -321,10 +321,9 @@ fn fuzz_log_area() {
 
 #[test]
 fn fuzz_record_payloads() {
-    let mut record = Record::default();
-    record.push_local(b"local");
+    let action: &[u8] = b"\x04\x05local";
     let own = b"\x03\x03a/0\0\0\x03key\x02\x02\x01\x02\x01n\x02\x02\x02\x01\0\x02\x02";
-    Fuzzer::new([record.bytes(), own]).run(|payload| Replay::decode([payload]).is_some());
+    Fuzzer::new([action, own]).run(|payload| Replay::decode([payload]).is_some());
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Black-box tests of the counter.
 
+mod actions;
 mod cache;
 mod keys;
 mod live;

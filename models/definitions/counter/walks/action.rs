@@ -5,6 +5,7 @@ use std::fmt::{self, Display};
 use serde::{Deserialize, Serialize};
 
 use super::deployment::{NAMES, path};
+use super::posts::ACTIONS;
 
 /// The action kinds with their weights. The faults of a disk are enabled only until its node starts.
 pub(super) const KINDS: &[(&str, u32)] = &[
@@ -13,6 +14,7 @@ pub(super) const KINDS: &[(&str, u32)] = &[
     ("count_all", 8),
     ("stream", 70),
     ("transaction", 15),
+    ("act", 200),
     ("commit", 250),
     ("read", 50),
     ("list", 5),
@@ -77,6 +79,8 @@ pub(super) enum NodeStep {
     CountAll,
     Stream(usize),
     Transaction(usize),
+    AddAction(usize),
+    RemoveAction(usize),
     Commit,
     Read(usize),
     List,
@@ -129,6 +133,8 @@ impl Action {
                 NodeStep::CountAll => ("count_all", "counts every key"),
                 NodeStep::Stream(_) => ("stream", "increments, commits and publishes"),
                 NodeStep::Transaction(_) => ("transaction", "runs a transaction that increments"),
+                NodeStep::AddAction(_) => ("act", "adds the action"),
+                NodeStep::RemoveAction(_) => ("act", "removes the action"),
                 NodeStep::Commit => ("commit", "commits"),
                 NodeStep::Read(_) => ("read", "reads"),
                 NodeStep::List => ("list", "lists and reads all counters"),
@@ -199,6 +205,10 @@ impl Display for Action {
             | NodeStep::Transaction(key)
             | NodeStep::Stream(key) => {
                 write!(f, " /{}", path(key))
+            }
+            NodeStep::AddAction(number) | NodeStep::RemoveAction(number) => {
+                let (id, post) = ACTIONS[number];
+                write!(f, " {id} of /{post}")
             }
             NodeStep::Resize(len) => write!(f, " {len} bytes"),
             NodeStep::Doom(operations) => write!(f, " {operations} file operations"),

@@ -6,6 +6,7 @@ use concord_systems::counter::process::Budget;
 use concord_systems::counter::transfer::{Capacity, Config, Defect};
 use concord_systems::counter::{Generation, MAX_AMOUNT};
 
+use super::posts::POSTS;
 use crate::sampled::Setup;
 
 pub(super) const NAMES: [&str; 5] = ["a", "b", "c", "d", "e"];
@@ -55,6 +56,10 @@ pub(super) enum Feature {
     LargeAmounts,
     /// The counters fill more than one word of the cache's bitmap, and lookups skip entries.
     ManyKeys,
+    /// Users add and remove actions.
+    Posts,
+    /// Likewise, during a rolling upgrade. Two nodes have each recorded the same action.
+    Upgrade,
 }
 
 #[derive(Clone, Copy, Debug, Hash)]
@@ -70,7 +75,7 @@ pub(super) struct Deployment {
 
 impl Deployment {
     pub(super) fn all(setup: &Setup) -> Vec<Self> {
-        use Feature::{Flapping, LargeAmounts, ManyKeys, PeriodicSync, Plain};
+        use Feature::{Flapping, LargeAmounts, ManyKeys, PeriodicSync, Plain, Posts, Upgrade};
         use Topology::{Chain, Mesh, Ring};
         let shapes = [
             (2, Mesh, Plain),
@@ -78,6 +83,9 @@ impl Deployment {
             (2, Mesh, LargeAmounts),
             (2, Chain, Plain),
             (2, Mesh, ManyKeys),
+            (2, Mesh, Posts),
+            (3, Mesh, Posts),
+            (3, Chain, Upgrade),
             (3, Ring, Plain),
             (3, Mesh, PeriodicSync),
             (3, Mesh, Flapping),
@@ -113,6 +121,16 @@ impl Deployment {
             }
         }
         all
+    }
+
+    pub(super) fn has_actions(&self) -> bool {
+        matches!(self.feature, Feature::Posts | Feature::Upgrade)
+    }
+
+    /// Returns the paths of all counters, including those of actions.
+    pub(super) fn paths(&self) -> impl Iterator<Item = &'static str> + use<> {
+        let posts = self.has_actions().then_some(POSTS);
+        (0..self.keys).map(path).chain(posts.into_iter().flatten())
     }
 
     /// Returns whether `peer` is a configured peer of `node`.

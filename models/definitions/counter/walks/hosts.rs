@@ -7,6 +7,7 @@ use super::Cluster;
 use super::action::{Action, LinkStep, NodeStep};
 use super::deployment::{Feature, path};
 use super::node::Node;
+use super::posts::ACTIONS;
 use super::properties::{Outcome, ensure};
 use super::reference::{DIRECTIONS, Versions};
 use super::store::{DATABASE_LENS, POWER_FAILURES, Store};
@@ -46,6 +47,12 @@ impl Cluster {
                 NodeStep::Sync,
             );
             offer(is_folding, NodeStep::Fold);
+            if self.deployment.has_actions() && !store.database.needs_migration {
+                for number in 0..ACTIONS.len() {
+                    offer(true, NodeStep::AddAction(number));
+                    offer(true, NodeStep::RemoveAction(number));
+                }
+            }
         }
         if node.index != self.turn {
             return offer(true, NodeStep::Turn);
@@ -112,6 +119,10 @@ impl Cluster {
             NodeStep::Increment(key) => node.count(key, Direction::Incr)?,
             NodeStep::Decrement(key) => node.count(key, Direction::Decr)?,
             NodeStep::Transaction(key) => node.run_transaction(key)?,
+            NodeStep::AddAction(number) => self.act(index, (number, Direction::Incr), witnessed)?,
+            NodeStep::RemoveAction(number) => {
+                self.act(index, (number, Direction::Decr), witnessed)?
+            }
             NodeStep::CountAll => {
                 host.has_counted_all = true;
                 for key in 0..self.deployment.keys {
@@ -216,6 +227,7 @@ impl Cluster {
             .try_faults()
             .map_err(|halt| halt.after("further power failures or a flipped bit"))?;
         store.recover()?;
+        self.history.migrate(store, index)?;
         let tickets = &mut self.hosts[index].tickets;
         let mut redeemed = None;
         let destroy = |secret: &[u8; 16]| {
@@ -253,7 +265,8 @@ impl Cluster {
         };
         witnessed.record("commit_returned", self.nodes.iter().any(is_behind));
         self.nodes[index] = Shared::new(node);
-        self.nodes[index].configure()
+        self.nodes[index].configure()?;
+        self.check_actions(index)
     }
 
     fn close(&mut self, index: usize) -> Outcome {

@@ -8,6 +8,7 @@ mod deployment;
 mod hosts;
 mod network;
 mod node;
+mod posts;
 mod properties;
 mod reads;
 mod recovery;
@@ -35,6 +36,7 @@ use deployment::{Deployment, Feature, MAX_KEYS, NAMES};
 use hosts::Host;
 use network::{Lane, Traffic};
 use node::Node;
+use posts::History;
 use properties::{CONVERGENCE, COUNTED_EXACTLY_ONCE, Halt, Outcome, REPAIR_ENDS};
 use reference::Versions;
 use store::Store;
@@ -53,6 +55,7 @@ struct Cluster {
     hosts: Vec<Shared<Host>>,
     /// The two lanes of each link, side by side.
     lanes: Vec<Lane>,
+    history: Shared<History>,
     /// The node that gets the calls and the faults.
     turn: usize,
     starts: u64,
@@ -314,8 +317,19 @@ impl Cluster {
     fn new(deployment: Deployment) -> Self {
         let mut nodes = Vec::new();
         let mut lanes = Vec::new();
+        let mut history = History::default();
         for from in 0..deployment.nodes {
-            let Ok(node) = Node::open(from, deployment, 0, None, Store::new()) else {
+            let mut store = match (deployment.feature, from) {
+                (Feature::Upgrade, 0 | 1) => Store::of_earlier_release(from),
+                _ => Store::new(),
+            };
+            // The second node runs the earlier release until its next start.
+            let migrated = match from {
+                1 => Ok(()),
+                _ => history.migrate(&mut store, from),
+            };
+            let Ok(node) = migrated.and_then(|()| Node::open(from, deployment, 0, None, store))
+            else {
                 unreachable!("a new store has no fault")
             };
             nodes.push(Shared::new(node));
@@ -331,6 +345,7 @@ impl Cluster {
             hosts: vec![Shared::default(); nodes.len()],
             nodes,
             lanes,
+            history: Shared::new(history),
             turn: 0,
             starts: 0,
             connections: 0,

@@ -9,6 +9,7 @@ use super::Cluster;
 use super::action::{Action, LinkStep, Route};
 use super::deployment::Feature;
 use super::node::Node;
+use super::posts::SHARED;
 use super::properties::{Outcome, ensure};
 use super::reference::Versions;
 use super::sessions::{Writers, report};
@@ -224,6 +225,7 @@ impl Cluster {
         for lane in &mut self.lanes {
             lane.is_awake |= lane.route.from == node;
         }
+        self.check_actions(node)?;
         self.nodes[node].check_status()
     }
 
@@ -525,7 +527,9 @@ impl Cluster {
         if let Message::Merge { entries, .. } = &message {
             let [from, to] = [route.from, route.to].map(|node| &self.nodes[node]);
             let is_first_copy = |(key, version): (&str, _)| {
-                key.ends_with(&*from.writer) && to.published.lacks(key, version)
+                // Any node may write the entries of actions, so all relay them.
+                key.ends_with(SHARED)
+                    || (key.ends_with(&*from.writer) && to.published.lacks(key, version))
             };
             ensure!(
                 SENT_ONCE,

@@ -8,12 +8,13 @@ use concord_systems::counter::process::{
 };
 use concord_systems::counter::shell::{Counted, Live};
 use concord_systems::counter::transfer::{
-    Cache, Entries, Incarnation, Message, Origin, Sweep, Table as _,
+    Cache, Defect, Entries, Incarnation, Message, Origin, Sweep, Table as _,
 };
 use concord_systems::counter::{CounterDelta, DataKey, Direction, Generation, PnCounters, process};
 
 use super::deployment::{Deployment, Feature, NAMES, path};
 use super::network::Snapshot;
+use super::posts::{SHARED, tagged};
 use super::properties::{Outcome, ensure};
 use super::reference::{Versions, store_key};
 use super::sessions::Session;
@@ -45,8 +46,6 @@ pub(super) struct Node {
     /// The sums of the increments and decrements that clients have requested of each key, also of earlier processes.
     pub(super) requested: Shared<Vec<[u128; 2]>>,
     counts: usize,
-    /// The number of actions of users that were staged.
-    actions: u8,
     /// The end of the current sweep for the peers, and the commits before its beginning.
     sweep: Option<(Sweep, Versions)>,
     /// The reference for reads: the specification, after the same counts and merges.
@@ -85,6 +84,9 @@ impl Node {
         let generation = resumed.unwrap_or(Generation(u128::from(incarnation).to_be_bytes()));
         let mut config = deployment.config(index, generation);
         config.is_resumed = resumed.is_some();
+        if store.database.needs_migration {
+            config.defect = Some(Defect::ActionsOnlyRelayed);
+        }
         let entries = store.database.entries.clone();
         store.running = Default::default();
         store.running.incarnation = incarnation;
@@ -116,7 +118,6 @@ impl Node {
             kept: Vec::new(),
             requested: Shared::new(vec![[0; 2]; deployment.keys]),
             counts: 0,
-            actions: 0,
             sweep: None,
             oracle: Shared::new(oracle),
             published: entries.clone(),
@@ -208,10 +209,7 @@ impl Node {
         }
         let sum = (direction, DataKey::new(path));
         process.admit(&sum, amount)?;
-        // Some counts come with an action of a user, as a like does.
-        let action = (self.counts % 10 == 4).then(|| vec![self.actions]);
-        self.actions = self.actions.wrapping_add(action.is_some().into());
-        process.stage(Some((sum, amount)), action)
+        process.stage(&sum, amount)
     }
 
     /// Checks the total of a sub-counter with a staged count, by adding 1 and taking it back as a rollback does.
@@ -272,8 +270,8 @@ impl Node {
         });
         ensure!(
             COUNTED_EXACTLY_ONCE,
-            outranks && running.actions == self.actions,
-            "the commit of {name} lacks an action, or a newer version of {written}"
+            outranks,
+            "the commit of {name} lacks a newer version of {written}"
         );
         ensure!(
             SINGLE_WRITER,
@@ -457,6 +455,17 @@ impl Node {
             incarnation: session.origin,
         };
         let changed = self.receive(origin, incoming)?;
+        // The count entries that a merge adds to its message have a reference of their own.
+        let mut implied = Versions::of(&changed)
+            .beyond(&newer)
+            .beyond(&self.committed);
+        implied
+            .0
+            .retain(|key, _| key.ends_with(SHARED) && tagged(key).is_none());
+        if !implied.is_empty() {
+            newer.join(&implied);
+            self.oracle.merge(&delta(&implied.iter_from("").collect()));
+        }
         self.observe_merge(&changed, &newer)?;
         self.note_omissions(&newer, origin.incarnation);
         // Another connection can do this between two slices, and before the sync.
@@ -499,5 +508,5 @@ impl Node {
 }
 
 pub(super) fn delta(entries: &Entries) -> CounterDelta {
-    CounterDelta::try_from(entries).expect("nodes write only sub-counters")
+    CounterDelta::try_from(entries).expect("nodes write only sub-counters and tags")
 }

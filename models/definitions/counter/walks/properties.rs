@@ -55,6 +55,7 @@ pub(super) use ensure;
 pub(super) const INVARIANTS: &[Requirement] = &[
     COUNTED_EXACTLY_ONCE,
     READS_ARE_EXACT,
+    ACTIONS_COUNT_ONCE,
     PUBLISHES_IN_TIME,
     SINGLE_WRITER,
     COMPARISONS_ARE_EXACT,
@@ -79,6 +80,12 @@ pub(super) const READS_ARE_EXACT: Requirement = Requirement {
     name: "reads_are_exact",
     ids: "CTR-S7 CTR-S8 CTR-S9 CTR-S10 CTR-S11",
     statement: "Reads and listings return what a `PnCounters` returns after the same counts and merges.",
+};
+pub(super) const ACTIONS_COUNT_ONCE: Requirement = Requirement {
+    name: "actions_count_once",
+    ids: "CTR-S28",
+    statement: "An action counts at most once, besides the counts of earlier releases. A node that has all its tags \
+                counts it exactly if some addition was seen by no removal.",
 };
 pub(super) const PUBLISHES_IN_TIME: Requirement = Requirement {
     name: "publishes_in_time",
@@ -121,7 +128,7 @@ pub(super) const SENT_ONCE: Requirement = Requirement {
     name: "sent_once",
     ids: "CTR-S26",
     statement: "Until a connection ends or lags, or a queue overflows, a full mesh that has caught up sends each \
-                change only from its writer, and once.",
+                change of a count only from its writer, and once.",
 };
 pub(super) const READS_SURVIVE_DAMAGE: Requirement = Requirement {
     name: "reads_survive_damage",
@@ -185,4 +192,16 @@ pub(super) const WITNESSES: &[(&str, &str)] = &[
         "A peer had a commit before its writer published it.",
     ),
     ("steady_mesh", "A node of a caught-up mesh committed."),
+    (
+        "concurrent_additions",
+        "Two nodes added an action concurrently.",
+    ),
+    (
+        "concurrent_removal",
+        "A removal was concurrent with an addition.",
+    ),
+    (
+        "recorded_action_removed",
+        "An action of an earlier release was removed.",
+    ),
 ];

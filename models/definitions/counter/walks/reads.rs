@@ -5,6 +5,7 @@ use concord_systems::counter::transfer::{Incarnation, Listing, Message, Replica}
 
 use super::deployment::path;
 use super::node::Node;
+use super::posts::{action, tagged};
 use super::properties::{Outcome, ensure};
 use super::reference::{DIRECTIONS, StoreKey, store_key};
 use super::sessions::report;
@@ -70,7 +71,7 @@ impl Node {
         let cached = self.cache().list(&mut positions, usize::MAX);
         let mut stored = 0;
         let mut counted = 0;
-        for path in (0..self.deployment.keys).map(path) {
+        for path in self.deployment.paths() {
             let expected = self.published.sums(path);
             let key = DataKey::new(path);
             let sums =
@@ -109,7 +110,7 @@ impl Node {
             "the cache of {name} miscounts its {counted} counters"
         );
         // Cached counters go first, since the other reads evict them.
-        for path in (0..self.deployment.keys).map(path) {
+        for path in self.deployment.paths() {
             if let Some(sums) = self.cached_sums(path) {
                 self.check_sums(path, sums)?;
             }
@@ -120,7 +121,9 @@ impl Node {
                 "{name} takes the key {other} for /{path}"
             );
         }
-        (0..self.deployment.keys).try_for_each(|key| self.read(path(key)).map(drop))
+        self.deployment
+            .paths()
+            .try_for_each(|path| self.read(path).map(drop))
     }
 
     /// Counts every key in a copy of the cache, which must continue each sub-counter.
@@ -211,13 +214,16 @@ impl Node {
             self.committed.beyond(&self.published)
         );
         for (key, version) in self.storage.store.destroyed.iter_from("") {
-            let path = StoreKey::parse(key).path;
-            let is_safe = !self.committed.lacks(key, version)
-                || self.replica.refuses_read(&DataKey::new(path));
+            let is_refused = match tagged(key) {
+                Some(number) => self.replica.refuses_removal(&action(number)),
+                None => self
+                    .replica
+                    .refuses_read(&DataKey::new(StoreKey::parse(key).path)),
+            };
             ensure!(
                 READS_SURVIVE_DAMAGE,
-                is_safe,
-                "{name} answers reads of /{path} during the repair of {}",
+                is_refused || !self.committed.lacks(key, version),
+                "{name} answers requests that need {key} during the repair of {}",
                 self.storage.store.destroyed
             );
         }

@@ -85,17 +85,14 @@ impl History {
     /// Decodes payloads in small batches, and compares the result with the contents that they were appended with.
     fn replay(&self, payloads: &[&[u8]]) -> Outcome<Versions> {
         let mut expected = Versions::default();
-        let mut expected_local = Vec::new();
         for appended in self
             .records
             .iter()
             .filter(|appended| payloads.contains(&appended.record.bytes()))
         {
             expected.join(&appended.entries);
-            expected_local.extend(appended.actions.clone());
         }
         let mut entries = Versions::default();
-        let mut local = Vec::new();
         let mut rest = payloads.iter().copied();
         // Each batch takes at least one record.
         for _ in payloads {
@@ -103,17 +100,11 @@ impl History {
             for (key, version) in batch.entries.iter() {
                 entries.0.insert(key.into(), version);
             }
-            local.extend(batch.local);
         }
         ensure!(
             COUNTED_EXACTLY_ONCE,
             entries == expected,
             "the log replays {entries}, expected {expected}"
-        );
-        ensure!(
-            RECORDS_APPLY_ONCE,
-            local == expected_local,
-            "the log replays other actions than were appended"
         );
         Ok(entries)
     }
@@ -268,6 +259,8 @@ impl Store {
         }
         self.destroyed = destroyed.beyond(&database.entries);
         self.database.entries = database.entries;
+        self.database.needs_migration = true;
+        self.database.has_recorded_action = database.has_recorded_action;
         self.database.lost = plan.lost;
         self.database.ticket = database.ticket.filter(|_| plan.keeps_ticket);
         Ok(())

@@ -8,6 +8,7 @@ use concord_systems::counter::Direction;
 use concord_systems::counter::transfer::{Entries, Version};
 use concord_systems::map::SortedMap;
 
+use super::posts::SHARED;
 use crate::shared::Shared;
 
 pub(super) const DIRECTIONS: [Direction; 2] = [Direction::Incr, Direction::Decr];
@@ -85,6 +86,11 @@ impl Display for Versions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("{")?;
         for (index, (key, version)) in self.iter_from("").enumerate() {
+            let separator = if index == 0 { "" } else { " " };
+            if let Some(key) = key.strip_suffix(SHARED) {
+                write!(f, "{separator}{key}={version:?}")?;
+                continue;
+            }
             let StoreKey {
                 path,
                 node,
@@ -96,7 +102,6 @@ impl Display for Versions {
             } else {
                 '+'
             };
-            let separator = if index == 0 { "" } else { " " };
             write!(f, "{separator}{node}{generation}{sign}/{path}={version:?}")?;
         }
         f.write_str("}")

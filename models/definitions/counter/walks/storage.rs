@@ -1,7 +1,7 @@
 //! The simulated store as a process uses it, with the conditions under which each of its operations is safe.
 
 use concord_systems::counter::Generation;
-use concord_systems::counter::process::{self, Action, Append, Fold};
+use concord_systems::counter::process::{self, Append, Fold};
 use concord_systems::counter::transfer::{Record, Table, Ticket, Visitor};
 use concord_systems::counter::wal::{Checkpoint, Host, Wal};
 
@@ -28,8 +28,6 @@ pub(super) struct Running {
     nonces: u64,
     /// The entries that would survive a crash of the process.
     pub(super) logged: Versions,
-    /// The number of actions that this process has written.
-    pub(super) actions: u8,
 }
 
 impl Running {
@@ -58,13 +56,6 @@ impl Store {
         self.clone()
             .read_log()
             .map_err(|halt| halt.after("a crash at this point"))?;
-        let covered = fold.checkpoint.map_or(&[][..], |end| self.passed_by(end));
-        let actions = covered.iter().flat_map(|appended| &appended.actions);
-        ensure!(
-            RECORDS_APPLY_ONCE,
-            actions.eq(&fold.actions),
-            "a fold applies other actions than those in the records of its checkpoint"
-        );
         self.folded = Versions::of(&fold.entries.iter_from("").collect());
         self.fold(fold.checkpoint)?;
         // Other threads append during a fold, and reuse freed space at once.
@@ -99,31 +90,13 @@ impl Store {
         );
         Ok(())
     }
-
-    /// Checks that the actions of users, which are numbered, are written once and in order.
-    fn count_actions(&mut self, actions: &[Action]) -> Outcome {
-        for action in actions {
-            let expected = self.running.actions;
-            ensure!(
-                RECORDS_APPLY_ONCE,
-                *action == [expected],
-                "a process writes the action {action:?} instead of {expected}"
-            );
-            self.running.actions = expected.wrapping_add(1);
-        }
-        Ok(())
-    }
 }
 
 impl process::Store for Store {
     fn append(&mut self, record: Record, mode: Append) -> Outcome {
-        let appended = self.append_record(
-            record,
-            mode == Append::WithActions,
-            mode != Append::Unsynced,
-        )?;
+        let appended = self.append_record(record, mode == Append::Synced)?;
         self.running.logged.join(&appended.entries);
-        self.count_actions(&appended.actions)
+        Ok(())
     }
 
     fn is_synced(&self) -> bool {

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use concord_systems::counter::process::Action;
 use concord_systems::counter::transfer::{KeyRange, Record, Replay, Ticket};
 use concord_systems::counter::wal::{Checkpoint, Config, File as _, Host, Note, Wal};
 
@@ -52,7 +51,9 @@ impl File {
 pub(super) struct Database {
     pub(super) entries: Versions,
     pub(super) checkpoint: Option<Checkpoint>,
-    has_local_data: bool,
+    /// Whether an earlier release or a rebuild has written the store.
+    pub(super) needs_migration: bool,
+    pub(super) has_recorded_action: bool,
     pub(super) ticket: Option<Ticket>,
     pub(super) lost: Vec<KeyRange>,
     pub(super) has_damaged_ranges: bool,
@@ -63,7 +64,6 @@ pub(super) struct Database {
 pub(super) struct Appended {
     pub(super) record: Record,
     pub(super) entries: Versions,
-    pub(super) actions: Vec<Action>,
     /// Whether all earlier records were acknowledged as synced.
     pub(super) follows_synced: bool,
 }
@@ -137,27 +137,16 @@ impl Store {
     }
 
     /// Appends a record, and returns its contents.
-    pub(super) fn append_record(
-        &mut self,
-        record: Record,
-        has_actions: bool,
-        syncs: bool,
-    ) -> Outcome<Arc<Appended>> {
-        self.prepare_append(has_actions)?;
+    pub(super) fn append_record(&mut self, record: Record, syncs: bool) -> Outcome<Arc<Appended>> {
+        self.prepare_append()?;
         let wal = self.wal.as_mut().expect("the log was created");
         let history = &mut self.history;
         // The node compares these contents with its counts, and so notices a record that cannot be decoded.
         let decoded = Replay::decode([record.bytes()]).unwrap_or_default();
-        ensure!(
-            RECORDS_SURVIVE,
-            decoded.local.is_empty() || (self.database.has_local_data && syncs),
-            "a process logs an action, which no peer can restore, without syncing it or saying so"
-        );
         let follows_synced = history.synced == history.written;
         let appended = Arc::new(Appended {
             record,
             entries: Versions::of(&decoded.entries),
-            actions: decoded.local,
             follows_synced,
         });
         history.records.push(Arc::clone(&appended));
@@ -202,7 +191,7 @@ impl Store {
     }
 
     /// Returns the records between the stored checkpoint and `end`.
-    pub(super) fn passed_by(&self, end: Checkpoint) -> &[Arc<Appended>] {
+    fn passed_by(&self, end: Checkpoint) -> &[Arc<Appended>] {
         let earlier = self.database.checkpoint.map_or(0, |old| old.folded);
         let records = self
             .history
@@ -296,10 +285,6 @@ impl Host for Store {
         self.wal.is_some()
     }
 
-    fn has_local_data(&self) -> bool {
-        self.database.has_local_data
-    }
-
     fn new_log_id(&mut self) -> Outcome<u64> {
         self.logs += 1;
         Ok(0xa1a2_a3a4_a5a6_0000 + self.logs)
@@ -309,7 +294,6 @@ impl Host for Store {
         self.transaction()?;
         match note {
             Note::Created(checkpoint) => self.database.checkpoint = Some(checkpoint),
-            Note::HasLocalData => self.database.has_local_data = true,
             Note::Folded(checkpoint) => {
                 // The database does not join: a later fold replaces an entry.
                 for (key, version) in std::mem::take(&mut self.folded).iter_from("") {
@@ -326,7 +310,6 @@ impl Host for Store {
                     "the database forgets a log that its file still has"
                 );
                 self.database.checkpoint = None;
-                self.database.has_local_data = false;
                 self.history = History::default();
             }
         }

@@ -9,6 +9,7 @@ use concord_systems::counter::{DataKey, Direction};
 
 use super::deployment::path;
 use super::node::{Node, delta};
+use super::posts::action;
 use super::properties::{Outcome, ensure};
 use super::reference::{DIRECTIONS, Versions, store_key};
 use super::store::Store;
@@ -52,6 +53,7 @@ impl Node {
         let before = copy.storage.store.running.clone();
         // Each call should be refused, but only its effects matter.
         _ = copy.commit(&[], Flush::Synced);
+        _ = copy.act(&action(0), Direction::Incr);
         _ = copy.publish_slice();
         for key in 0..self.deployment.keys {
             _ = copy.sums(&DataKey::new(path(key)));
@@ -99,7 +101,7 @@ impl Node {
             live.handle(&key, Direction::Incr).add_one();
             copy.expect_count(Direction::Incr, path, 1);
             copy.commit_with(&[((Direction::Incr, key.clone()), round)], Flush::Synced)?;
-            copy.stage(Some(((Direction::Decr, key.clone()), 1)), None)?;
+            copy.stage(&(Direction::Decr, key.clone()), 1)?;
             copy.expect_count(Direction::Decr, path, 1);
             copy.observe()?;
             let theirs = store_key(Direction::Decr, path, &format!("/stranger/{:032x}", 0));

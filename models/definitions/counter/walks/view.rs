@@ -60,7 +60,7 @@ fn node_events(node: usize, step: NodeStep, events: &mut Events) {
         Restore => Event::Restore,
         Copy(_) => Event::Copy,
         Turn | Commit | Read(_) | List | Publish | Sync | Fold | Resize(_) | RemoveLog | Backup
-        | Start => return,
+        | Start | AddAction(_) | RemoveAction(_) => return,
     };
     events.at(node, event);
 }

@@ -6,7 +6,7 @@
 
 mod namesakes;
 mod pieces;
-mod posts;
+pub(super) mod posts;
 mod recorder;
 mod repair;
 mod requests;
@@ -20,7 +20,7 @@ use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, OnceLock, Weak};
+use std::sync::{Arc, Mutex, Weak};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -227,7 +227,6 @@ impl Traffic {
 /// A running node. [`Node::shutdown`] stops it gracefully; otherwise it runs until the process ends.
 pub struct Node {
     shared: Arc<Shared>,
-    posts: OnceLock<Arc<Posts>>,
     timer: JoinHandle<()>,
 }
 
@@ -350,11 +349,7 @@ impl Node {
                 running.report(running.counter.failure().unwrap_or(&error));
             }
         })?;
-        Ok(Self {
-            shared,
-            posts: OnceLock::new(),
-            timer,
-        })
+        Ok(Self { shared, timer })
     }
 
     /// Returns the address that the node listens on.
@@ -379,13 +374,10 @@ impl Node {
     /// Returns the interface for counting likes, retweets, replies and views of posts.
     ///
     /// # Errors
-    /// If the users' past actions cannot be read from the store.
+    /// Never, because actions are read from the store on demand.
     pub fn posts(&self) -> Result<Arc<Posts>, Error> {
-        if let Some(posts) = self.posts.get() {
-            return Ok(Arc::clone(posts));
-        }
-        let posts = Posts::open(&self.shared.name, self.recorded())?;
-        Ok(Arc::clone(self.posts.get_or_init(|| Arc::new(posts))))
+        let recorded = self.recorded();
+        Ok(Arc::new(Posts { recorded }))
     }
 
     fn recorded(&self) -> TracedCounter {

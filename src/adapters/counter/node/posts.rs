@@ -1,27 +1,19 @@
 //! Likes, retweets, replies and views of posts, on the counters of a node.
 //!
-//! A node records its users' actions in its counter's file, and counts them in the same commit. So both agree
-//! after a crash, and no like is counted twice. A lost store loses who liked a post (C-11), but not the count.
+//! Likes, retweets and replies are [actions](Action), so each counts once among all nodes. Views are plain increments.
 //!
-//! The logic is the core of `docs/spec/stats.md`, sections 2 to 4. That system's own replicated store is not used,
+//! Requests and refusals are those of `docs/spec/stats.md`, section 3. That system's own replicated store is not used,
 //! because it loses counts when a disk is lost (section 6).
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
-use concord_systems::counter::process::Sum;
+use concord_systems::counter::transfer::Action;
 use concord_systems::counter::{DataKey, Direction};
-use concord_systems::machine::Machine as _;
 use concord_systems::merkle::key::escape;
-use concord_systems::stats::disk::{Change, Disk};
-use concord_systems::stats::space::Layout;
-use concord_systems::stats::{Failure, Input, Op, Output, Returns, Stat, State, TweetStats};
+use concord_systems::stats::{Failure, Op, Returns, Stat, TweetStats};
 use thiserror::Error;
 
 use super::requests::{RequestError, TracedCounter};
-use crate::counter::PostIds;
-use crate::error::Error;
-use crate::stats::{encode_changes, load_local};
-use crate::threads::locked;
 
 /// An error from an action on a post.
 #[derive(Debug, Error)]
@@ -35,32 +27,13 @@ pub enum PostError {
     Request(#[from] RequestError),
 }
 
-/// The statistics of posts, and the actions of this node's users on them.
+/// The statistics of posts, and the actions of users on them.
 #[derive(Debug)]
 pub struct Posts {
-    local: Mutex<State<PostIds>>,
-    recorded: TracedCounter,
+    pub(super) recorded: TracedCounter,
 }
 
 impl Posts {
-    pub(super) fn open(node: &str, recorded: TracedCounter) -> Result<Self, Error> {
-        let local = recorded
-            .counter
-            .locked()
-            .storage
-            .store
-            .disk
-            .read(load_local)?;
-        let disk = Disk {
-            local,
-            ..Disk::default()
-        };
-        Ok(Self {
-            local: Mutex::new(State::new(node.into(), Layout::Documented, disk, false)),
-            recorded,
-        })
-    }
-
     /// Performs a user's action, and returns once it is durable.
     ///
     /// # Errors
@@ -72,118 +45,112 @@ impl Posts {
         Ok(returned)
     }
 
-    /// Performs a user's action, and stages it for the next commit.
+    /// Performs a user's action, which the next commit makes durable.
     pub(super) fn stage(&self, op: Op<Arc<str>>) -> Result<Returns<Arc<str>>, PostError> {
-        let liked = match &op {
-            Op::Like { tweet, .. } | Op::Unlike { tweet, .. } => Some(Arc::clone(tweet)),
-            _ => None,
-        };
-        // A refusal must precede the step, which changes the local state.
-        if let Some(tweet) = liked.as_ref().filter(|tweet| !tweet.is_empty()) {
-            let readable = self
-                .recorded
-                .counter
-                .ensure_readable(key(Stat::Likes, tweet).as_str());
-            readable.map_err(RequestError::Call)?;
-        }
-        let mut local = locked(&self.local);
-        if self.recorded.counter.staging.alerts.has_any() {
-            self.admit(&local.preview(op.clone()))?;
-        }
-        let call = Input::Call {
-            call: 0,
-            op,
-            read_fails: false,
-        };
-        let mut outputs = Vec::new();
-        local.step(call, &mut outputs);
-        let mut returned = Ok(Returns::Nothing);
-        for output in outputs {
-            match output {
-                Output::Commit(changes) => self.stage_changes(&changes)?,
-                Output::Returned { result, .. } => returned = result,
-                _ => {}
+        match op {
+            Op::Like { tweet, user } => return self.set_like(&tweet, &user, Direction::Incr),
+            Op::Unlike { tweet, user } | Op::DeleteTweet { tweet, user } => {
+                return self.set_like(&tweet, &user, Direction::Decr);
+            }
+            Op::Retweet { tweet, by, .. } => {
+                let by = by.ok_or(Failure::RetweetByUnknown)?;
+                self.recorded.act(&retweet(&tweet, &by), Direction::Incr)?;
+                return Ok(Returns::Stored(tweet));
+            }
+            Op::Unretweet { tweet, by } => {
+                refuse_empty(&[&tweet, &by], Failure::EmptyTweetOrUserId)?;
+                self.remove(&retweet(&tweet, &by))?;
+            }
+            Op::Reply { root, parent, id } => {
+                let parent = parent.unwrap_or_default();
+                refuse_empty(&[&root], Failure::EmptyRoot)?;
+                refuse_empty(&[&parent], Failure::EmptyParent)?;
+                if id == root {
+                    return Err(Failure::TweetNotReply.into());
+                }
+                let reply = reply(&root, &id, &parent);
+                self.recorded.act(&reply, Direction::Incr)?;
+            }
+            Op::DeleteReply { root, parent, id } => {
+                refuse_empty(&[&root, &parent, &id], Failure::EmptyReplyIds)?;
+                self.remove(&reply(&root, &id, &parent))?;
+            }
+            Op::View { tweet } => {
+                refuse_empty(&[&tweet], Failure::EmptyTweetId)?;
+                let views = key(Stat::Views, &tweet);
+                self.recorded.stage_increment(views.as_str())?;
             }
         }
-        drop(local);
-        match (returned, liked) {
-            // Return the likes over all nodes, even for a post without local likes.
-            (Ok(Returns::Count(_)) | Err(Failure::LikeNotFound), Some(tweet)) => {
-                Ok(Returns::Count(self.count(Stat::Likes, &tweet)?))
-            }
-            (returned, _) => Ok(returned?),
-        }
+        Ok(Returns::Nothing)
     }
 
-    /// Returns one of a post's four counts over all nodes, or the local count if the store has failed (STA-20).
+    /// Adds or removes a like, and returns the number of likes.
+    fn set_like(
+        &self,
+        post: &str,
+        user: &str,
+        direction: Direction,
+    ) -> Result<Returns<Arc<str>>, PostError> {
+        refuse_empty(&[post], Failure::EmptyTweetId)?;
+        refuse_empty(&[user], Failure::EmptyUserId)?;
+        let like = like(post, user);
+        let likes = like.counter().as_str();
+        // A refusal must precede the change.
+        let readable = self.recorded.counter.ensure_readable(likes);
+        readable.map_err(RequestError::Call)?;
+        self.recorded.act(&like, direction)?;
+        Ok(Returns::Count(self.recorded.read(likes)?))
+    }
+
+    fn remove(&self, action: &Action) -> Result<(), PostError> {
+        if !self.recorded.act(action, Direction::Decr)? {
+            return Err(Failure::NotFound.into());
+        }
+        Ok(())
+    }
+
+    /// Returns one of a post's four counts over all nodes.
     ///
     /// # Errors
-    /// If the id is empty, the count is lost to damage, or the store has failed and nothing was counted here.
+    /// If the id is empty, the count is lost to damage, or the store cannot be read.
     pub fn count(&self, stat: Stat, post: &str) -> Result<u64, PostError> {
-        if post.is_empty() {
-            return Err(Failure::EmptyTweetId.into());
-        }
-        // After damage, the node recovers the whole count at its next start.
-        if self.recorded.counter.is_stopped() && !self.recorded.counter.has_found_damage() {
-            return Ok(locked(&self.local).count(stat, &post.into(), true)?);
-        }
+        refuse_empty(&[post], Failure::EmptyTweetId)?;
         Ok(self.recorded.read(key(stat, post).as_str())?)
     }
 
     /// Returns all four counts of a post (STA-7).
     ///
     /// # Errors
-    /// If the id is empty, or a count is lost to damage.
+    /// As [`Posts::count`].
     pub fn stats(&self, post: &str) -> Result<TweetStats<Arc<str>>, PostError> {
-        let count = |stat| match self.count(stat, post) {
-            Err(PostError::Refused(failure)) if failure == stat.not_found() => Ok(0),
-            counted => counted,
-        };
         Ok(TweetStats {
             tweet: post.into(),
-            likes: count(Stat::Likes)?,
-            retweets: count(Stat::Retweets)?,
-            replies: count(Stat::Replies)?,
-            views: count(Stat::Views)?,
+            likes: self.count(Stat::Likes, post)?,
+            retweets: self.count(Stat::Retweets, post)?,
+            replies: self.count(Stat::Replies, post)?,
+            views: self.count(Stat::Views, post)?,
         })
-    }
-
-    /// Checks that the counter is running, and that the count of a user's action would not overflow.
-    fn admit(&self, changes: &[Change<Arc<str>>]) -> Result<(), RequestError> {
-        match counted(changes) {
-            Some((direction, key)) => self.recorded.admit(direction, key.as_str(), 1),
-            None => Ok(self.recorded.counter.locked().ensure_running()?),
-        }
-    }
-
-    /// Queues the records of a user's action, and the increment or decrement that it causes, for the next commit.
-    fn stage_changes(&self, changes: &[Change<Arc<str>>]) -> Result<(), RequestError> {
-        let action = encode_changes(changes);
-        match counted(changes) {
-            Some(sum) => self.recorded.stage_admitted(sum, action),
-            None => Ok(self.recorded.counter.locked().stage(None, Some(action))?),
-        }
     }
 }
 
-/// Returns the sum to which a user's action adds one, if any.
-fn counted(changes: &[Change<Arc<str>>]) -> Option<Sum> {
-    let key = changes.iter().find_map(|change| match change {
-        Change::Counter(stat, post, _) => Some(key(*stat, post)),
-        _ => None,
-    })?;
-    let takes_back = |change: &Change<_>| {
-        matches!(
-            change,
-            Change::Unlike(..) | Change::Unretweet(..) | Change::DeleteReply(..)
-        )
-    };
-    let direction = if changes.iter().any(takes_back) {
-        Direction::Decr
-    } else {
-        Direction::Incr
-    };
-    Some((direction, key))
+fn refuse_empty(ids: &[&str], failure: Failure) -> Result<(), Failure> {
+    if ids.contains(&"") {
+        return Err(failure);
+    }
+    Ok(())
+}
+
+pub(in crate::counter) fn like(post: &str, user: &str) -> Action {
+    Action::new(&["like", post, user], key(Stat::Likes, post))
+}
+
+pub(in crate::counter) fn retweet(post: &str, user: &str) -> Action {
+    Action::new(&["retweet", post, user], key(Stat::Retweets, post))
+}
+
+/// The parent is no part of a reply's id, so a request with another parent finds the stored one (STA-15).
+pub(in crate::counter) fn reply(root: &str, id: &str, parent: &str) -> Action {
+    Action::new(&["reply", root, id], key(Stat::Replies, parent))
 }
 
 /// Returns the key of a post's counter. Ids are escaped, since a read also sums the keys below its own (C-6).

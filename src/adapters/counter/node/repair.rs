@@ -43,17 +43,6 @@ impl SharedCounter {
                 alerts.stop();
             });
     }
-
-    /// Returns whether the counter was stopped by damage.
-    pub(super) fn has_found_damage(&self) -> bool {
-        self.locked()
-            .storage
-            .store
-            .disk
-            .monitor()
-            .damage()
-            .is_some()
-    }
 }
 
 impl Shared {

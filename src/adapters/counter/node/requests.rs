@@ -4,7 +4,8 @@ use std::io;
 use std::sync::{Arc, MutexGuard};
 
 use concord_systems::counter::keys::saturate;
-use concord_systems::counter::process::{self, Cursor, Page, Staging, Sum};
+use concord_systems::counter::process::{self, Cursor, Page, Staging};
+use concord_systems::counter::transfer::Action;
 use concord_systems::counter::{DataKey, Direction, KeyError, MAX_AMOUNT};
 use concord_systems::stats::{Op, Returns};
 use serde_json::{Value, json};
@@ -274,9 +275,7 @@ impl Requests {
         }
         let key = DataKey::new(key);
         if will_count {
-            counter
-                .locked()
-                .stage(Some(((Direction::Incr, key), 0)), None)?;
+            counter.locked().stage(&(Direction::Incr, key), 0)?;
         } else {
             counter.locked().sums(&key)?;
         }
@@ -338,7 +337,7 @@ impl SharedCounter {
         self.make_room()?;
         let mut engine = self.locked();
         engine.admit(&sum, amount)?;
-        Ok(engine.stage(Some((sum, amount)), None)?)
+        Ok(engine.stage(&sum, amount)?)
     }
 
     /// Writes the staged amounts if they fill their share of the cache.
@@ -391,12 +390,7 @@ impl TracedCounter {
     }
 
     /// Checks that the key is in normal form, that the counter is running, and that the count would not overflow.
-    pub(super) fn admit(
-        &self,
-        direction: Direction,
-        key: &str,
-        amount: u64,
-    ) -> Result<(), RequestError> {
+    fn admit(&self, direction: Direction, key: &str, amount: u64) -> Result<(), RequestError> {
         let sum = (direction, DataKey::parse(key)?);
         if self.counter.staging.alerts.has_any() {
             self.counter.locked().admit(&sum, amount)?;
@@ -417,23 +411,33 @@ impl TracedCounter {
         self.request(op_name(direction), args, admit, count)
     }
 
-    /// Stages a count of one that was [admitted](Self::admit), and an encoded `action` for the same commit.
-    pub(super) fn stage_admitted(
-        &self,
-        (direction, key): Sum,
-        action: Vec<u8>,
-    ) -> Result<(), RequestError> {
-        self.count(
-            direction,
-            key.as_str(),
-            1,
-            || Ok(()),
-            || {
-                let count = ((direction, key.clone()), 1);
-                self.counter.locked().stage(Some(count), Some(action))?;
-                self.counter.make_room()
-            },
-        )
+    /// Stages an increment by one for the next commit.
+    pub(super) fn stage_increment(&self, key: &str) -> Result<(), RequestError> {
+        let admit = || self.admit(Direction::Incr, key, 1);
+        self.count(Direction::Incr, key, 1, admit, || {
+            self.counter.stage(Direction::Incr, key, 1)
+        })
+    }
+
+    /// Adds or removes an action, and traces its entries as a merge. Returns `false` if there was nothing to remove.
+    pub(super) fn act(&self, action: &Action, direction: Direction) -> Result<bool, RequestError> {
+        let mut has_changed = false;
+        let _between_transactions = self.counter.signals.exclude_transactions();
+        Recorder::merge(self.trace.as_deref(), || {
+            let mut engine = self.counter.locked();
+            if direction == Direction::Decr && engine.replica.refuses_removal(action) {
+                return Err(CallError::Repairing);
+            }
+            let changed = engine.act(action, direction)?;
+            drop(engine);
+            has_changed = !changed.is_empty();
+            // A replay expects every recorded merge to survive a crash.
+            if self.trace.is_some() && has_changed {
+                self.counter.sync_log()?;
+            }
+            Ok(changed)
+        })?;
+        Ok(has_changed)
     }
 
     pub(super) fn commit(&self) -> Result<(), RequestError> {

@@ -9,6 +9,7 @@ use smol_str::SmolStr;
 
 use crate::keys::{parse_prefix, prefix_of, push_prefix, push_writer};
 use crate::path::is_normal;
+use crate::transfer::actions::is_tag;
 use crate::transfer::{Entries, Version};
 use crate::{Direction, Generation};
 
@@ -171,7 +172,8 @@ impl TryFrom<&Entries> for CounterDelta {
 
     fn try_from(entries: &Entries) -> Result<Self, EntryError> {
         let mut parsed = Vec::with_capacity(entries.len());
-        for (key, version) in entries.iter() {
+        // The counts of actions are sub-counters, so a delta needs no tags.
+        for (key, version) in entries.iter().filter(|(key, _)| !is_tag(key)) {
             let entry = parse_entry(key, version);
             parsed.push(entry.ok_or_else(|| EntryError { key: key.into() })?);
         }

@@ -5,6 +5,7 @@
 
 #![allow(clippy::missing_errors_doc, reason = "each failure is an `Error`")]
 
+mod actions;
 mod alerts;
 mod budget;
 mod error;
@@ -27,7 +28,7 @@ pub use memory::MemoryStore;
 pub use peers::Incoming;
 pub use staging::Staging;
 pub use storage::Storage;
-pub use store::{Action, Append, Fold, Store};
+pub use store::{Append, Fold, Store};
 
 // Loom compiles this module beside its own copy of the shell.
 use super::shell::{Counted, Live};
@@ -105,7 +106,7 @@ impl Options {
 /// let likes = DataKey::new("likes");
 /// let increments = (Direction::Incr, likes.clone());
 /// a.admit(&increments, 3)?;
-/// a.stage(Some((increments, 3)), None)?;
+/// a.stage(&increments, 3)?;
 /// a.commit(&[], Flush::Synced)?;
 ///
 /// b.merge(a.snapshot()?)?;
@@ -125,8 +126,6 @@ pub struct Process<S: Store> {
     syncs: SyncPolicy,
     /// The part of each handle's and writer's total that is already in the cache.
     committed: HashMap<Sum, u64, KeyHasher>,
-    /// The actions of users that the next commit writes.
-    staged_actions: Vec<Action>,
     has_counted: bool,
     /// The number of cache misses since the last throttled one.
     misses: u32,
@@ -148,7 +147,6 @@ impl<S: Store + Clone> Clone for Process<S> {
             storage: self.storage.clone(),
             staging: Arc::new(self.staging.copy()),
             committed: self.committed.clone(),
-            staged_actions: self.staged_actions.clone(),
             ..*self
         }
     }
@@ -183,7 +181,6 @@ impl<S: Store> Process<S> {
             budget,
             syncs,
             committed: HashMap::with_hasher(hasher),
-            staged_actions: Vec::new(),
             has_counted: false,
             misses: 0,
             ticket: if options.issues_ticket {
@@ -194,7 +191,7 @@ impl<S: Store> Process<S> {
         })
     }
 
-    /// Returns whether this process has committed a count.
+    /// Returns whether this process has committed a count or an action.
     pub fn has_counted(&self) -> bool {
         self.has_counted
     }
@@ -259,35 +256,24 @@ impl<S: Store> Process<S> {
         Ok(entries)
     }
 
-    /// Adds an amount to a counter, visible to readers at once, and queues it and an `action` for the next
-    /// commit. Call [`Self::admit`] first.
-    pub fn stage(&mut self, count: Option<(Sum, u64)>, action: Option<Action>) -> Result<(), S> {
-        if let Some(((direction, key), amount)) = count {
-            self.make_room()?;
-            let mut cache = self.staging.cache();
-            let cached = self.check(cache.fetch(&key, &self.storage))?;
-            let counter = (direction, key.as_str());
-            self.staging.add(cached, counter, amount);
-        }
-        self.staged_actions.extend(action);
+    /// Adds an amount to a counter, visible to readers at once, and queues it for the next commit. Call [`Self::admit`]
+    /// first.
+    pub fn stage(&mut self, (direction, key): &Sum, amount: u64) -> Result<(), S> {
+        self.make_room()?;
+        let mut cache = self.staging.cache();
+        let cached = self.check(cache.fetch(key, &self.storage))?;
+        self.staging.add(cached, (*direction, key.as_str()), amount);
         Ok(())
     }
 
-    /// Writes these in-memory totals and all staged amounts and actions, atomically. If there are none, succeeds even
-    /// after a stop.
+    /// Writes these in-memory totals and all staged amounts, atomically. If there are none, succeeds even after a stop.
     pub fn commit(&mut self, totals: &[Counted], flush: Flush) -> Result<(), S> {
-        let has_staged = self.staging.cache().staged_bytes() > 0 || !self.staged_actions.is_empty();
+        let has_staged = self.staging.cache().staged_bytes() > 0;
         if totals.is_empty() && !has_staged {
             return Ok(());
         }
         self.ensure_running()?;
-        if let TicketState::Issued(issued) = self.ticket {
-            self.ticket = TicketState::Wanted;
-            if !self.storage.store.revoke_ticket(issued) {
-                self.staging.alerts.stop();
-                return Err(Error::Outdated);
-            }
-        }
+        self.revoke_ticket()?;
         let mut cache = self.staging.cache();
         for (sum, total) in totals {
             let mut cached = self.check(cache.fetch(&sum.1, &self.storage))?;
@@ -305,20 +291,19 @@ impl<S: Store> Process<S> {
         let staged_bytes = cache.staged_bytes();
         let has_counts = staged_bytes > 0;
         // A transaction may also have been rolled back, which leaves nothing to write.
-        if !has_counts && totals.is_empty() && self.staged_actions.is_empty() {
+        if !has_counts && totals.is_empty() {
             return Ok(());
         }
         let had_unpublished = cache.unpublished_bytes() > 0;
         let mut record = Record::default();
         cache.commit(&mut record);
         self.has_counted |= has_counts;
-        let actions = std::mem::take(&mut self.staged_actions);
         drop(cache);
         // The caller syncs several records, or those of a timer, without the lock, so that requests need not wait.
         let syncs = flush == Flush::Synced
             && self.syncs != SyncPolicy::Periodic
             && self.storage.store.is_synced();
-        let appended = self.storage.append(record, actions, syncs);
+        let appended = self.storage.store.append(record, Append::synced_if(syncs));
         self.check_write(appended)?;
         if has_counts {
             self.storage.store.note_change();
@@ -329,6 +314,18 @@ impl<S: Store> Process<S> {
         }
         self.make_room_after_commit()?;
         self.advance_checkpoint(staged_bytes)
+    }
+
+    /// Keeps the next process from resuming this generation, if a close has allowed that.
+    fn revoke_ticket(&mut self) -> Result<(), S> {
+        if let TicketState::Issued(issued) = self.ticket {
+            self.ticket = TicketState::Wanted;
+            if !self.storage.store.revoke_ticket(issued) {
+                self.staging.alerts.stop();
+                return Err(Error::Outdated);
+            }
+        }
+        Ok(())
     }
 
     /// Evicts the counters that a commit has loaded beyond the capacity.

@@ -3,9 +3,10 @@
 use std::collections::VecDeque;
 
 use super::alerts::LARGE_TOTAL;
-use super::{Applied, Error, Process, Result, Store, SyncPolicy};
+use super::{Append, Applied, Error, Process, Result, Store, SyncPolicy};
 use crate::transfer::{
-    Cache, Entries, Incarnation, KeyRange, Keys, Message, Origin, PendingMerge, Reply, Sweep,
+    Cache, Entries, Incarnation, KeyRange, Keys, Merged, Message, Origin, PendingMerge, Reply,
+    Sweep,
 };
 use crate::{DataKey, path};
 
@@ -131,22 +132,29 @@ impl<S: Store> Process<S> {
         // They may bring back unpublished counts, from a copy of the store (CTR-38).
         self.publish()?;
         let merged = self.replica.import(entries, &self.storage);
-        let merged = self.check(merged)?;
+        self.write_merged(self.check(merged)?, self.merge_mode())
+    }
+
+    fn merge_mode(&self) -> Append {
+        // Clients that do not wait for their own syncs must not wait for those of a merge (CTR-41).
+        Append::synced_if(self.syncs == SyncPolicy::EachCount)
+    }
+
+    /// Like [`Self::apply_merge`], for changes that the cache has not seen yet.
+    pub(super) fn write_merged(&mut self, merged: Merged, mode: Append) -> Result<Entries, S> {
         let merge = self
             .staging
             .cache()
             .begin_merge(merged, None, &self.storage);
-        self.apply_merge(self.check(merge)?)
+        self.apply_merge(self.check(merge)?, mode)
     }
 
     /// Writes a merge, then makes it visible to readers. Returns the entries that changed.
-    fn apply_merge(&mut self, merge: PendingMerge) -> Result<Entries, S> {
+    fn apply_merge(&mut self, merge: PendingMerge, mode: Append) -> Result<Entries, S> {
         let partly = |error: Error<S::Error>| error.applied(Applied::Partly);
         // Write first: if the write fails, no reader may have seen these counts.
         if !merge.changed().is_empty() {
-            // Clients that do not wait for their own syncs must not wait for those of a merge (CTR-41).
-            let syncs = self.syncs == SyncPolicy::EachCount;
-            let appended = self.storage.append(merge.record(), Vec::new(), syncs);
+            let appended = self.storage.store.append(merge.record(), mode);
             self.check_write(appended).map_err(partly)?;
             self.storage.insert(merge.changed().clone());
             for (_, version) in merge.changed().iter() {
@@ -217,7 +225,7 @@ impl<S: Store> Process<S> {
         incoming.merged = incoming.merged.saturating_add(merge.commits());
         // Even an entry that is no news may still be unsynced, from an earlier merge or commit.
         incoming.needs_sync |= has_entries;
-        self.apply_merge(merge)
+        self.apply_merge(merge, self.merge_mode())
     }
 
     /// Returns whether the next slice brings back unpublished counts, from a copy of the store (CTR-38).

@@ -4,8 +4,8 @@
 
 use std::sync::Arc;
 
-use super::store::{Action, Append, Fold, Store};
-use crate::transfer::{Entries, Memtable, Record, Sweep, Table, Visitor};
+use super::store::{Fold, Store};
+use crate::transfer::{Entries, Memtable, Sweep, Table, Visitor};
 use crate::wal::Checkpoint;
 
 /// A store with the logged entries that its database lacks.
@@ -15,8 +15,6 @@ pub struct Storage<S> {
     pub store: S,
     /// The logged entries that the next fold writes.
     memtable: Memtable,
-    /// The actions of users that were logged since the last checkpoint began.
-    actions: Vec<Action>,
     checkpoint: Option<PendingCheckpoint>,
     /// The entries of the fold in progress.
     folding: Option<Arc<Memtable>>,
@@ -29,8 +27,6 @@ struct PendingCheckpoint {
     log_end: Checkpoint,
     /// The progress at which the cache has published the counts of all these records.
     sweep_end: Sweep,
-    /// The actions in these records. Unlike entries, they must be written exactly once.
-    actions: Vec<Action>,
 }
 
 impl<S: Store> Storage<S> {
@@ -38,34 +34,12 @@ impl<S: Store> Storage<S> {
         Self {
             store,
             memtable: Memtable::default(),
-            actions: Vec::new(),
             checkpoint: None,
             folding: None,
         }
     }
 
-    /// Appends a record with the encoded `actions`. It is durable on return if `syncs` is set, or if it has actions,
-    /// which no peer could restore. Pass its entries to [`Storage::insert`] before the next checkpoint ends.
-    pub(super) fn append(
-        &mut self,
-        mut record: Record,
-        actions: Vec<Action>,
-        syncs: bool,
-    ) -> Result<(), S::Error> {
-        actions.iter().for_each(|action| record.push_local(action));
-        let mode = if !actions.is_empty() {
-            Append::WithActions
-        } else if syncs {
-            Append::Synced
-        } else {
-            Append::Unsynced
-        };
-        self.store.append(record, mode)?;
-        self.actions.extend(actions);
-        Ok(())
-    }
-
-    /// Makes entries that are in the log visible to scans.
+    /// Makes entries that are in the log visible to scans. Call it before the checkpoint of their record ends.
     pub(super) fn insert(&mut self, entries: Entries) {
         self.memtable.insert(entries);
     }
@@ -86,14 +60,7 @@ impl<S: Store> Storage<S> {
         let Some(log_end) = self.store.begin_checkpoint()? else {
             return Ok(());
         };
-        let extended = self.checkpoint.take();
-        let mut actions = extended.map_or_else(Vec::new, |extended| extended.actions);
-        actions.append(&mut self.actions);
-        self.checkpoint = Some(PendingCheckpoint {
-            log_end,
-            sweep_end,
-            actions,
-        });
+        self.checkpoint = Some(PendingCheckpoint { log_end, sweep_end });
         Ok(())
     }
 
@@ -101,28 +68,23 @@ impl<S: Store> Storage<S> {
     /// been inserted. Does nothing if no checkpoint is pending.
     pub(super) fn begin_fold(&mut self) -> Result<(), S::Error> {
         match self.checkpoint.take() {
-            Some(pending) => self.fold_memtable(pending.actions, Some(pending.log_end)),
+            Some(pending) => self.fold_memtable(Some(pending.log_end)),
             None => Ok(()),
         }
     }
 
     /// Begins to write the memtable in the background. The log keeps its records.
     pub(super) fn begin_partial_fold(&mut self) -> Result<(), S::Error> {
-        self.fold_memtable(Vec::new(), None)
+        self.fold_memtable(None)
     }
 
     /// Waits for the fold in progress, and begins the next.
-    fn fold_memtable(
-        &mut self,
-        actions: Vec<Action>,
-        checkpoint: Option<Checkpoint>,
-    ) -> Result<(), S::Error> {
+    fn fold_memtable(&mut self, checkpoint: Option<Checkpoint>) -> Result<(), S::Error> {
         self.end_fold(true)?;
         let entries = Arc::new(std::mem::take(&mut self.memtable));
         self.folding = Some(Arc::clone(&entries));
         self.store.begin_fold(Fold {
             entries,
-            actions,
             checkpoint,
         })
     }

@@ -7,16 +7,11 @@ use crate::Generation;
 use crate::transfer::{Memtable, Record, Table, Ticket};
 use crate::wal::Checkpoint;
 
-/// An encoded action of a user. No peer has a copy, and it must be applied exactly once.
-pub type Action = Vec<u8>;
-
 /// The work of one fold, which a store does in the background and in one transaction.
 #[derive(Clone, Debug)]
 pub struct Fold {
     /// The entries to join into the database.
     pub entries: Arc<Memtable>,
-    /// The actions of the records that `checkpoint` passes over.
-    pub actions: Vec<Action>,
     /// The last record that the database then has. Without one, the log keeps all its records.
     pub checkpoint: Option<Checkpoint>,
 }
@@ -28,8 +23,12 @@ pub enum Append {
     Unsynced,
     /// It is durable on return.
     Synced,
-    /// It is durable on return, and has [actions](Action), which no peer could restore after damage.
-    WithActions,
+}
+
+impl Append {
+    pub(super) fn synced_if(syncs: bool) -> Self {
+        if syncs { Self::Synced } else { Self::Unsynced }
+    }
 }
 
 /// A database with a write-ahead log. As a [`Table`], it has the entries of the database alone.

@@ -16,6 +16,7 @@ use std::ops::{ControlFlow, Range};
 
 pub use merge::{Keys, LockCache, PendingMerge};
 
+use super::actions::is_shared;
 use super::defect::Defect;
 use super::entries::{ENTRY_OVERHEAD, Entries, Version};
 use super::faulty;
@@ -27,7 +28,7 @@ use super::replica::Config;
 use super::slot::Slot;
 use super::slots::{SLOT_BYTES, Slots};
 use super::summary::Summary;
-use super::table::Table;
+use super::table::{Table, Visitor};
 use crate::keys::{Place, place, prefix_of, push_prefix, split_prefix};
 use crate::{DataKey, Direction, path};
 
@@ -178,9 +179,9 @@ impl Cache {
         if name == self.writer {
             return Writer::Own;
         }
-        // The earlier generations of this node write no more.
+        // The earlier generations of this node write no more, and each action has a name of its own.
         let own_node = self.writer.trim_end_matches(|digit| digit != '/');
-        if name.starts_with(own_node) {
+        if name.starts_with(own_node) || is_shared(name) {
             return Writer::Unlisted;
         }
         self.peer_versions
@@ -388,8 +389,22 @@ impl Cache {
 
     /// Returns the stored entries of an uncached counter.
     fn read<T: Table>(&self, path: &str, table: &T) -> Result<Entries, T::Error> {
-        let may_be_stored = self.may_be_stored(path);
         let mut stored = Entries::default();
+        self.scan_stored(path, table, &mut |key, version| {
+            stored.push(key, version);
+            ControlFlow::Continue(())
+        })?;
+        Ok(stored)
+    }
+
+    /// Visits the stored entries of an uncached counter. A break skips the rest of one direction.
+    fn scan_stored<T: Table>(
+        &self,
+        path: &str,
+        table: &T,
+        visit: &mut Visitor<'_>,
+    ) -> Result<(), T::Error> {
+        let may_be_stored = self.may_be_stored(path);
         // The store keys of decrements come first.
         for direction in [Direction::Decr, Direction::Incr] {
             if !may_be_stored[direction as usize] {
@@ -401,12 +416,12 @@ impl Cache {
                 match place(&prefix, key) {
                     Place::Outside => return ControlFlow::Break(()),
                     Place::Nested => {}
-                    Place::Own => stored.push(key, version),
+                    Place::Own => visit(key, version)?,
                 }
                 ControlFlow::Continue(())
             })?;
         }
-        Ok(stored)
+        Ok(())
     }
 
     /// Adds the staged amounts to their sub-counters (CTR-22), and appends the new versions to `record`.

@@ -29,5 +29,7 @@ concord_base::choices! {
         LostSourceIgnored,
         EvictedVersionsForgotten,
         VersionsForgottenAtStart,
+        /// The replica stores and relays the entries of actions without knowing them, as release 0.1.4 does.
+        ActionsOnlyRelayed,
     }
 }

@@ -8,6 +8,7 @@
 //!
 //! Nodes set no [`Defect`], so a reader can skip the early return with which some functions enter a seeded bug.
 
+pub(crate) mod actions;
 mod cache;
 mod defect;
 mod entries;
@@ -33,6 +34,7 @@ mod summary;
 mod table;
 mod window;
 
+pub use actions::Action;
 pub use cache::{Cache, Cached, Capacity, Keys, LockCache, PendingMerge, Published, Sweep};
 pub use defect::Defect;
 pub use entries::{Changes, Entries, Version};

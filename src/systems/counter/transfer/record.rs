@@ -16,7 +16,7 @@ const DECR: u8 = 1;
 const ENTRY: u8 = 2;
 /// The last two segments of a store key: a node and its generation.
 const WRITER: u8 = 3;
-/// Bytes that the driver commits together with the counts.
+/// An action of a user, in a log of an earlier release.
 const LOCAL: u8 = 4;
 
 /// The minimum number of decoded entries that are sorted together.
@@ -38,12 +38,6 @@ impl Record {
     /// Adds an entry with any store key.
     pub(super) fn push_entry(&mut self, key: &str, version: Version) {
         self.push_version(ENTRY, key.as_bytes(), version);
-    }
-
-    /// Adds bytes that [`Replay::local`] returns unchanged.
-    pub fn push_local(&mut self, bytes: &[u8]) {
-        self.bytes.push(LOCAL);
-        self.push_bytes(bytes);
     }
 
     pub(super) fn push_writer(&mut self, writer: &str) {
@@ -110,7 +104,7 @@ fn shared_len(one: &[u8], other: &[u8]) -> usize {
 pub struct Replay {
     /// The greatest version of each entry.
     pub entries: Entries,
-    /// The arguments of [`Record::push_local`], in order.
+    /// The encoded actions of users, in order. Only the storage formats up to 6 logged them apart from the entries.
     pub local: Vec<Vec<u8>>,
 }
 
@@ -213,15 +207,10 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(fuzzer::full(24, 256)))]
 
         #[test]
-        fn replay_joins_records_in_any_order(first in reference(), second in reference(), local in any::<Vec<u8>>()) {
-            let records = [&first, &second].map(|entries| {
-                let mut record = record_of(&Entries::from_iter(entries.clone()));
-                record.push_local(&local);
-                record
-            });
+        fn replay_joins_records_in_any_order(first in reference(), second in reference()) {
+            let records = [&first, &second].map(|entries| record_of(&Entries::from_iter(entries.clone())));
             let replay = Replay::decode(records.iter().map(Record::bytes)).expect("valid records");
             prop_assert_eq!(replay.entries, first.into_iter().chain(second).collect());
-            prop_assert_eq!(replay.local, [local.clone(), local]);
         }
     }
 
@@ -258,10 +247,11 @@ mod tests {
         record.push_count(Direction::Incr, b"key", version);
         record.push_count(Direction::Decr, b"ken", version);
         record.push_entry("k", version);
-        record.push_local(b"x");
-        let expected = b"\x03\x03a/0\0\0\x03key\x02\xac\x02\x01\x02\x01n\x02\xac\x02\x02\x01\0\x02\xac\x02\x04\x01x";
+        let expected =
+            b"\x03\x03a/0\0\0\x03key\x02\xac\x02\x01\x02\x01n\x02\xac\x02\x02\x01\0\x02\xac\x02";
         assert_eq!(record.bytes(), expected);
-        let replay = Replay::decode([record.bytes()]).expect("a valid record");
+        let replay = Replay::decode([record.bytes(), b"\x04\x01x"]).expect("valid records");
+        assert_eq!(replay.local, [b"x"]);
         let keys = ["/STATS/decr/ken/a/0", "/STATS/incr/key/a/0", "k"];
         assert_eq!(
             replay.entries,

@@ -5,6 +5,7 @@
 
 use serde::Serialize;
 
+use super::actions::Action;
 use super::defect::Defect;
 use super::faulty;
 use super::replica::Replica;
@@ -85,6 +86,13 @@ impl Replica {
             ranges.any(|range| range.overlaps(prefix.as_bytes()))
         };
         self.is_repairing() && (is_lost(Direction::Incr) || is_lost(Direction::Decr))
+    }
+
+    /// Returns whether the removal of an action must be refused, because it could miss a lost tag.
+    pub fn refuses_removal(&self, action: &Action) -> bool {
+        let prefix = action.tag_prefix();
+        let mut ranges = self.lost.iter();
+        ranges.any(|range| range.overlaps(prefix.as_bytes()))
     }
 
     /// Ends the repair if the replica has required peers and is complete, and returns whether it did. The caller must

@@ -356,7 +356,12 @@ impl Replica {
     ///
     /// # Errors
     /// If the table cannot be read.
-    pub fn import<T: Table>(&mut self, entries: Entries, table: &T) -> Result<Merged, T::Error> {
+    pub fn import<T: Table>(
+        &mut self,
+        mut entries: Entries,
+        table: &T,
+    ) -> Result<Merged, T::Error> {
+        self.add_implied(&mut entries, table)?;
         let stored = table::lookup(table, &entries)?.into_versions();
         Ok(self.merge(stored, entries, None))
     }
@@ -616,6 +621,7 @@ impl Replica {
     }
 
     /// Handles a message that arrived on a peer's incoming connection. Returns the update to persist, and the reply.
+    /// It joins the entries of [actions](super::Action) like any others. Only [`Replica::receive_cached`] counts them.
     ///
     /// # Errors
     /// If the table cannot be read.

@@ -92,6 +92,39 @@ pub(super) fn continue_lookup<T: Table>(
     Ok(())
 }
 
+/// Returns the entries whose keys begin with one of the keys of `prefixes`.
+pub(super) fn lookup_prefixes<T: Table>(
+    table: &T,
+    prefixes: &Entries,
+) -> Result<Entries, T::Error> {
+    let mut found = Entries::default();
+    let mut rest = prefixes.iter().map(|(prefix, _)| prefix).peekable();
+    let mut has_more = true;
+    while has_more && let Some(&first) = rest.peek() {
+        has_more = false;
+        let mut skipped = 0;
+        table.scan(first, &mut |key, version| {
+            let is_passed = |prefix: &&str| *prefix < key && !key.starts_with(prefix);
+            while rest.next_if(is_passed).is_some() {}
+            match rest.peek() {
+                None => return ControlFlow::Break(()),
+                Some(prefix) if key.starts_with(prefix) => {
+                    found.push(key, version);
+                    skipped = 0;
+                }
+                Some(_) => skipped += 1,
+            }
+            has_more = skipped > MAX_SKIPPED;
+            if has_more {
+                ControlFlow::Break(())
+            } else {
+                ControlFlow::Continue(())
+            }
+        })?;
+    }
+    Ok(found)
+}
+
 /// Appends the entries from `first` to `last`, inclusive, to `page` until it takes `max_bytes`. Returns the key of the
 /// first entry that did not fit, if any. An empty page always takes one entry.
 pub(super) fn fill_page<T: Table>(
@@ -132,6 +165,15 @@ mod tests {
             let wanted: Entries = wanted.into_iter().step_by(step).collect();
             let expected = wanted.iter().map(|(key, _)| (key, stored.get(key).copied().unwrap_or_default()));
             prop_assert_eq!(lookup(&table, &wanted), Ok(expected.collect()));
+        }
+
+        #[test]
+        fn lookup_finds_dense_and_sparse_prefixes(prefixes in prop::collection::vec("[0-9]{1,3}", 0..8)) {
+            let keys = || (0..500).map(|number| (number.to_string(), Version::default()));
+            let table: SortedMap<Arc<str>, Version> = keys().map(|(key, version)| (key.into(), version)).collect();
+            let expected = keys().filter(|(key, _)| prefixes.iter().any(|prefix| key.starts_with(prefix)));
+            let wanted = prefixes.iter().map(|prefix| (prefix, Version::default())).collect();
+            prop_assert_eq!(lookup_prefixes(&table, &wanted), Ok(expected.collect()));
         }
     }
 }

@@ -9,8 +9,6 @@ use super::{Checkpoint, Recovered};
 pub enum Note {
     /// The file has a log, none of whose records is folded. Earlier releases refuse such a file.
     Created(Checkpoint),
-    /// The log may have data that no peer has.
-    HasLocalData,
     /// The transaction applies the entries of a fold or a recovery, and these complete the checkpoint, if there is one.
     Folded(Option<Checkpoint>),
     /// The file has no log. This clears the other notes.
@@ -24,9 +22,6 @@ pub trait Host {
 
     /// Returns whether the file has a log.
     fn has_log(&self) -> bool;
-
-    /// Returns whether the database has the note [`Note::HasLocalData`].
-    fn has_local_data(&self) -> bool;
 
     /// Returns an id that no log of this file has had.
     fn new_log_id(&mut self) -> Result<u64, Self::Error>;
@@ -43,18 +38,14 @@ pub trait Host {
     /// Calls [`Wal::remove`](super::Wal::remove), if the file has a log.
     fn remove_area(&mut self) -> Result<(), Self::Error>;
 
-    /// Prepares for the next record. `is_local` says that no peer could restore it.
-    fn prepare_append(&mut self, is_local: bool) -> Result<(), Self::Error> {
+    /// Prepares for the next record.
+    fn prepare_append(&mut self) -> Result<(), Self::Error> {
         if !self.has_log() {
             let id = self.new_log_id()?;
             // The note comes first, so that no earlier release accepts a file with a log. A crash in between leaves a
             // checkpoint without records, which the next open removes.
             self.commit(Note::Created(Checkpoint { id, folded: 0 }))?;
             self.create_area(id)?;
-        }
-        // If damage destroys the record, only this note tells a rebuild that the peers cannot restore it.
-        if is_local && !self.has_local_data() {
-            self.commit(Note::HasLocalData)?;
         }
         Ok(())
     }

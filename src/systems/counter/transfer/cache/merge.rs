@@ -3,8 +3,9 @@
 //! A driver passes a message to [`Replica::receive_cached`], writes the changes, and then [raises](Cache::raise) the
 //! sums. From the first step to the last, it must not fetch, evict or publish.
 
-use std::ops::DerefMut;
+use std::ops::{ControlFlow, DerefMut};
 
+use super::super::actions::is_shared;
 use super::super::defect::Defect;
 use super::super::entries::{Entries, Version};
 use super::super::message::{Message, Reply};
@@ -21,6 +22,7 @@ pub struct Keys {
     /// `None` stands for a key that belongs to no counter.
     keys: Vec<Option<Key>>,
     has_own: bool,
+    has_actions: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -62,19 +64,30 @@ impl Replica {
     pub fn receive_cached<T: Table>(
         &mut self,
         origin: Origin<'_>,
-        message: Message,
+        mut message: Message,
         mut keys: Option<Keys>,
         mut cache: impl LockCache,
         table: &T,
     ) -> Result<(PendingMerge, Reply), T::Error> {
         let mut known = Vec::new();
-        if let Message::Merge { entries, .. } = &message {
+        let mut implied = Entries::default();
+        if let Message::Merge { entries, .. } = &mut message {
+            let keys = keys.get_or_insert_with(|| cache.lock_cache().parse(entries));
+            if keys.has_actions {
+                implied = self.add_implied(entries, table)?;
+            }
             let mut cache = cache.lock_cache();
-            let keys = keys.get_or_insert_with(|| cache.parse(entries));
+            if !implied.is_empty() {
+                *keys = cache.parse(entries);
+            }
             known = cache.stored_versions(entries, keys);
         }
         // The cache is unlocked here, so that requests need not wait for the searches of the table.
         let (merged, reply) = self.receive_known(origin, message, known, table)?;
+        // Unlike the other changes, these are news to the sender too.
+        if !implied.is_empty() {
+            self.enqueue(&implied, None);
+        }
         let merge = cache.lock_cache().begin_merge(merged, keys, table)?;
         Ok((merge, reply))
     }
@@ -151,6 +164,7 @@ impl Cache {
     pub fn parse(&mut self, entries: &Entries) -> Keys {
         let mut last: Option<(&str, Writer)> = None;
         let mut has_own = false;
+        let mut has_actions = false;
         let keys = entries.iter().map(|(store_key, _)| {
             // Most entries have the writer of the one before.
             let repeated = last.and_then(|(name, writer)| {
@@ -164,7 +178,7 @@ impl Cache {
                 match writer {
                     Writer::Own => has_own = true,
                     Writer::Peer(id) => self.peer_versions.hear(id),
-                    Writer::Unlisted => {}
+                    Writer::Unlisted => has_actions |= is_shared(name),
                 }
                 last = Some((name, writer));
                 Some((prefix, writer))
@@ -181,6 +195,7 @@ impl Cache {
         Keys {
             keys: keys.collect(),
             has_own,
+            has_actions,
         }
     }
 
@@ -294,8 +309,17 @@ impl Cache {
         paths.sort_unstable();
         paths.dedup();
         for path in paths {
-            let stored = self.read(path, table)?;
-            self.total_counters += u64::from(stored.iter().all(|(_, version)| version.total == 0));
+            // The first count is enough, and a counter has an entry for each of its actions.
+            let mut has_counts = false;
+            self.scan_stored(path, table, &mut |_, version| {
+                has_counts |= version.total > 0;
+                if has_counts {
+                    ControlFlow::Break(())
+                } else {
+                    ControlFlow::Continue(())
+                }
+            })?;
+            self.total_counters += u64::from(!has_counts);
         }
         Ok(())
     }
