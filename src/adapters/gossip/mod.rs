@@ -71,6 +71,8 @@ use losses::{Cursor, POSITION, Position};
 use start::Start;
 use subscribers::{Subscribers, prepare};
 
+pub use crate::net::Access;
+
 /// The interval between heartbeats to the subscribers that ask for them.
 pub const HEARTBEAT: Duration = Duration::from_secs(2);
 
@@ -86,15 +88,6 @@ const ALIVE: &[u8] = b"\0concord/alive";
 
 /// The initial and the maximum pause between attempts to reach a peer. The pause doubles after each failure.
 const PAUSES: [Duration; 2] = [Duration::from_millis(20), Duration::from_secs(1)];
-
-/// The addresses that a transport may use.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Access {
-    /// The listener and all peers must have loopback addresses.
-    Loopback,
-    /// Any address is allowed. Whoever can reach the listener can read all publications, and nothing is encrypted.
-    Open,
-}
 
 /// The limits of a transport.
 ///

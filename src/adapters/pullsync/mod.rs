@@ -11,8 +11,8 @@ mod task;
 pub mod transport;
 
 pub use node::{
-    Config, Event, Identity, Intervals, Limits, MessageCounts, Node, NodeError, Options, Peer,
-    Requests, Status, Tally, Traffic,
+    Access, Config, Event, Identity, Intervals, Limits, MessageCounts, Node, NodeError, Options,
+    Peer, Requests, Status, Tally, Traffic,
 };
 pub use store::{ChunkStore, Synced, Unrestored};
 pub(crate) use store::{FORMAT_PREFIX, invalid_records};

@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use tokio::{join, select};
 
 use super::{Event, Shared, census, streams};
+use crate::net::Access;
 use crate::net::dialer::require_loopback;
 use crate::net::sockets::{EVICTION_PAUSE, Sockets};
 use crate::net::tls::Peer;
@@ -122,7 +123,7 @@ async fn reach(shared: &Shared, peer: &str) -> Result<Connection, TransportError
     let found = found.map_err(|_| TransportError::Late(patience))??;
     let addresses: Vec<_> = found.collect();
     // The name may have resolved to nothing or to other addresses when the node started.
-    if shared.identity.is_none() && !shared.is_open {
+    if shared.identity.is_none() && shared.access == Access::Loopback {
         addresses.iter().try_for_each(require_loopback)?;
     }
     let socket = connect(&addresses, end.saturating_duration_since(Instant::now())).await?;

@@ -48,6 +48,7 @@ use crate::pullsync::task::boxed;
 use crate::threads::locked;
 use census::Census;
 
+pub use crate::net::Access;
 pub use crate::net::tls::Identity;
 
 pub use pulling::{Intervals, Peer, Status, Tally};
@@ -81,9 +82,8 @@ pub struct Config {
 pub struct Options {
     /// The certificate for mutual TLS. Peers then need a certificate from the same root.
     pub identity: Option<Identity>,
-    /// Whether a node without an `identity` may use other addresses than loopback. Anyone who reaches it can then read
-    /// and write its chunks.
-    pub is_open: bool,
+    /// The addresses that a node without an `identity` may use. Anyone who reaches it can read and write its chunks.
+    pub access: Access,
     /// The name of the node's cluster. A name that the store already has stays in effect without it.
     pub cluster: Option<ClusterName>,
     /// The reaction to a damaged store. A repair ends once all of [`Config::peers`] were asked for the lost chunks.
@@ -163,7 +163,7 @@ pub enum Event<'a> {
     },
     /// A connection to a peer was established.
     Connected { peer: Address },
-    /// An [open](Options::is_open) node uses this non-loopback address, so it trusts anyone who can reach it. Use certificates.
+    /// An [open](Access::Open) node uses this non-loopback address, so it trusts anyone who can reach it. Use certificates.
     Exposed { address: &'a str },
     /// A peer's chunks were skipped, because their stamps belong to no accepted batch. Reported once per peer. Restart
     /// the node with their batch to fetch them.
@@ -199,7 +199,7 @@ pub enum NodeError {
     /// The store belongs to another cluster.
     #[error(transparent)]
     Cluster(#[from] ClusterError),
-    /// A non-loopback address is configured for a node that has no certificates, and is not [open](Options::is_open).
+    /// A non-loopback address is configured for a node that has no certificates, and is not [open](Access::Open).
     #[error(
         "{address} is not a loopback address: remote peers need certificates (root, certificate and key), or an \
          open node (--open), which trusts everyone; nothing was changed"
@@ -227,7 +227,7 @@ struct Shared {
     overlay: Address,
     /// The node's TLS certificate and trusted root. With `None`, every peer is trusted.
     identity: Option<Identity>,
-    is_open: bool,
+    access: Access,
     cluster: Option<ClusterName>,
     /// The refusals of other clusters that were reported.
     refusals: Mutex<Vec<ClusterError>>,
@@ -280,7 +280,7 @@ impl Node {
                     .filter_map(|peer| peer.split(',').next()),
             )
         {
-            if !options.is_open {
+            if options.access == Access::Loopback {
                 return Err(NodeError::Exposed { address });
             }
             tell(Event::Exposed { address: &address });
@@ -320,7 +320,7 @@ impl Node {
             shell,
             overlay: config.overlay,
             identity: options.identity,
-            is_open: options.is_open,
+            access: options.access,
             cluster,
             refusals: Mutex::default(),
             limits,

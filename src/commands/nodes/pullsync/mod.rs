@@ -22,7 +22,9 @@ use super::serving::Handler;
 use super::supervisor::Running;
 use super::{Certificates, serving};
 use crate::adapters::integrity::OnDamage;
-use crate::adapters::pullsync::{Config, Event, Limits, Node, NodeError, Options, Unrestored};
+use crate::adapters::pullsync::{
+    Access, Config, Event, Limits, Node, NodeError, Options, Unrestored,
+};
 use crate::systems::pullsync::limits::BINS;
 use crate::systems::pullsync::{Address, Batches};
 use crate::systems::replay::Args;
@@ -175,7 +177,9 @@ impl NodeArguments {
         let batch = self.batches[0];
         let mut options = Options::default();
         options.identity = self.certificates.identity()?;
-        options.is_open = self.open;
+        if self.open {
+            options.access = Access::Open;
+        }
         options.cluster = self.store_options.cluster.clone();
         options.on_damage = self.store_options.on_damage(!self.peers.is_empty());
         let config = self.config(listener, max_links);
