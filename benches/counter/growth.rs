@@ -15,10 +15,15 @@ pub(crate) fn grown(criterion: &mut Criterion) {
         let keys: Vec<String> = (0..size).map(|key| format!("/LIKES/INCR/t{key}")).collect();
         let live = Live::new();
         let mut writer = live.writer();
-        keys.iter().for_each(|key| writer.increment(key));
+        keys.iter()
+            .for_each(|key| writer.increment(key).expect("the key is valid"));
         let mut next = keys.iter().cycle();
         group.bench_function(id("increment by a data key, by keys"), |b| {
-            b.iter(|| writer.increment(next.next().expect("they begin anew")));
+            b.iter(|| {
+                writer
+                    .increment(next.next().expect("they begin anew"))
+                    .expect("the key is valid")
+            });
         });
 
         let entries = |total| -> Entries {

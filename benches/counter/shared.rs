@@ -30,7 +30,7 @@ impl Shared {
 impl Counters for Shared {
     #[inline]
     fn increment(&mut self, key: &str) {
-        self.writer.increment(key);
+        self.writer.increment(key).expect("the key is valid");
     }
 
     fn value(&mut self, key: &str) -> u64 {

@@ -123,7 +123,10 @@ fn increments_by_key(goals: &mut Goals) {
     let live = Live::new();
     let mut writer = live.writer();
     let mut formatted = Formatted::default();
-    let mut by_key = || keys.iter().for_each(|key| writer.increment(key.as_str()));
+    let mut by_key = || {
+        keys.iter()
+            .for_each(|key| writer.increment(key.as_str()).expect("the key is valid"));
+    };
     by_key();
     assert!(keys.iter().all(|key| live.read(key) == 1));
     let count = |formatted: &mut Formatted| {

@@ -27,10 +27,9 @@ fn increment_does_not_allocate() {
 fn increment_by_known_key_does_not_allocate() {
     let mut writer = Live::new().writer();
     allocates_nothing("Writer", || {
-        writer.increment("/LIKES/INCR/t1");
-        writer.decrement("/LIKES/INCR/t1");
-        writer.increment("LIKES/INCR/t1");
-        writer.increment("LIKES//INCR/t1/");
+        assert_eq!(writer.increment("/LIKES/INCR/t1"), Ok(()));
+        assert_eq!(writer.decrement("/LIKES/INCR/t1"), Ok(()));
+        assert_eq!(writer.increment("LIKES/INCR/t1"), Ok(()));
     });
 }
 
@@ -97,12 +96,10 @@ fn merge_into_cached_counters_allocates_nothing_for_an_entry() {
 }
 
 #[test]
-fn writer_memory_does_not_grow_with_the_spellings_of_a_key() {
-    let live = Live::new();
-    let mut writer = live.writer();
+fn refused_keys_take_no_memory_in_a_writer() {
+    let mut writer = Live::new().writer();
     let allocated = allocation_counter::measure(|| {
-        (0..1_000).for_each(|number| writer.increment(&format!("{number}/../k")));
+        assert!((0..1_000).all(|number| writer.increment(&format!("{number}/../k")).is_err()));
     });
-    assert_eq!(live.read(&DataKey::new("k")), 1_000);
-    assert!(allocated.bytes_current < 10_000, "{allocated:?}");
+    assert_eq!(allocated.bytes_current, 0);
 }

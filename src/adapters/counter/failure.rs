@@ -1,8 +1,8 @@
 //! The errors of a counter, which say whether the failed call was applied.
 
-use concord_systems::counter::process;
 #[doc(inline)]
 pub use concord_systems::counter::process::Applied;
+use concord_systems::counter::{KeyError, process};
 use thiserror::Error;
 
 use crate::cluster::ClusterError;
@@ -61,6 +61,9 @@ pub enum CallError {
          or restart with --accept-loss to serve the intact counts; nothing was changed"
     )]
     Repairing,
+    /// The key is not in normal form (CTR-2).
+    #[error(transparent)]
+    Key(#[from] KeyError),
 }
 
 impl From<process::Error<Error>> for CallError {

@@ -65,6 +65,9 @@ pub struct Offline;
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 ///
+/// A key must be [in normal form](DataKey::parse), so that different keys never name one counter. Only its leading
+/// slash is optional.
+///
 /// The keys of its handles, writers and readers stay in memory, and each commit scans their counts. For an unbounded
 /// number of keys, use the [`Requests`](super::Requests) of a node.
 ///
@@ -221,7 +224,8 @@ impl SharedCounter {
         if let Some(reader) = self.staging.live().loaded(name) {
             return Ok(reader);
         }
-        let key = DataKey::new(name);
+        // Loaded keys are in normal form, so a key that is found needs no check.
+        let key = DataKey::parse(name)?;
         self.locked().load(&key)?;
         Ok(self.staging.live().reader(&key))
     }
@@ -229,7 +233,7 @@ impl SharedCounter {
     /// Fails if the value of a key could depend on entries that the node has lost and not yet fetched again.
     pub(super) fn ensure_readable(&self, key: &str) -> Result<(), CallError> {
         let is_refused = self.signals.is_repairing.load(Relaxed)
-            && self.locked().replica.refuses_read(&DataKey::new(key));
+            && self.locked().replica.refuses_read(&DataKey::parse(key)?);
         if is_refused {
             return Err(CallError::Repairing);
         }
@@ -271,7 +275,8 @@ impl SharedCounter {
     /// A handle also counts while a node repairs its store, but its value may then lack the lost counts.
     ///
     /// # Panics
-    /// If the key cannot be loaded from the database.
+    /// If the key is not in normal form, or cannot be loaded from the database. Check a key that comes from a user with
+    /// [`DataKey::parse`] first.
     pub fn handle(&self, key: &str, direction: Direction) -> Handle {
         self.know(key).unwrap_or_else(|error| panic!("{error}"));
         self.staging.live().handle(&DataKey::new(key), direction)
@@ -301,8 +306,9 @@ impl SharedCounter {
     /// from the database, and waits for any commit in progress.
     ///
     /// # Panics
-    /// If that load fails, or a node refuses the read during a repair, which only [`Options::on_damage`](super::Options)
-    /// starts. [`SharedCounter::try_read`] returns the error instead.
+    /// If the key is not in normal form, that load fails, or a node refuses the read during a repair, which only
+    /// [`Options::on_damage`](super::Options) starts. [`SharedCounter::try_read`] returns the error instead, and
+    /// [`DataKey::parse`] checks a key that comes from a user.
     pub fn read(&self, key: &str) -> u64 {
         self.reader(key).value()
     }
@@ -310,7 +316,7 @@ impl SharedCounter {
     /// Like [`SharedCounter::read`], but returns an error instead of panicking.
     ///
     /// # Errors
-    /// If the database cannot be read, or with [`CallError::Repairing`].
+    /// If the database cannot be read, or with [`CallError::Key`] or [`CallError::Repairing`].
     pub fn try_read(&self, key: &str) -> Result<u64, CallError> {
         self.ensure_readable(key)?;
         self.know(key).map(|reader| reader.value())

@@ -33,9 +33,10 @@ impl SharedWriter {
     /// Increments a counter by one (CTR-8).
     ///
     /// # Errors
-    /// If the counter has stopped or the count would overflow; nothing is counted then. Also if the commit fails, under
-    /// [`Durability::EachIncrement`](super::Durability::EachIncrement). That increment is still counted, and must not
-    /// be repeated while the counter is open. [`CommitError::is_counted`] distinguishes the two.
+    /// If the key is not [in normal form](DataKey::parse), the counter has stopped or the count would overflow; nothing
+    /// is counted then. Also if the commit fails, under [`Durability::EachIncrement`](super::Durability::EachIncrement).
+    /// That increment is still counted, and must not be repeated while the counter is open.
+    /// [`CommitError::is_counted`] distinguishes the two.
     pub fn increment(&mut self, key: &str) -> Result<(), CommitError> {
         self.count(Direction::Incr, key)
             .map_err(CommitError::refused)?;
@@ -59,8 +60,8 @@ impl SharedWriter {
             return self.count_checked(direction, key);
         }
         match direction {
-            Direction::Incr => self.writer.increment(key),
-            Direction::Decr => self.writer.decrement(key),
+            Direction::Incr => self.writer.increment(key)?,
+            Direction::Decr => self.writer.decrement(key)?,
         }
         Ok(())
     }
@@ -76,9 +77,9 @@ impl SharedWriter {
 
     #[cold]
     fn count_checked(&self, direction: Direction, key: &str) -> Result<(), CallError> {
+        let sum = (direction, DataKey::parse(key)?);
         let engine = self.engine.upgrade().ok_or(CallError::Stopped)?;
         let mut engine = locked(&engine);
-        let sum = (direction, DataKey::new(key));
         engine.admit(&sum, 1)?;
         Ok(engine.stage(&sum, 1)?)
     }

@@ -107,12 +107,16 @@ impl DataKey {
     /// # Errors
     /// If a segment of `key` is empty, `.` or `..`.
     pub fn parse(key: &str) -> Result<Self, KeyError> {
-        let normal = Self::new(key);
-        if normal.0[1..] == *strip(key) {
-            Ok(normal)
-        } else {
-            Err(KeyError { normal })
+        Self::check(key).map(|()| Self::new(key))
+    }
+
+    /// Fails like [`DataKey::parse`], and allocates nothing for a valid key.
+    pub(crate) fn check(key: &str) -> Result<(), KeyError> {
+        if is_normal(strip(key)) {
+            return Ok(());
         }
+        let normal = Self::new(key);
+        Err(KeyError { normal })
     }
 
     /// Returns the key in normal form.
@@ -331,10 +335,11 @@ mod tests {
 
     proptest! {
         #[test]
-        fn path_is_the_normal_form_without_its_slash(key in "[ké./]{0,8}") {
-            prop_assert_eq!(format!("/{}", path::of(&key)), norm(&key));
-            prop_assert_eq!(is_normal(&key), path::of(&key) == key);
-            prop_assert_eq!(DataKey::parse(&key).is_ok(), is_normal(strip(&key)));
+        fn parse_accepts_exactly_the_normal_form_with_or_without_its_slash(key in "[ké./]{0,8}") {
+            let normal = DataKey::new(&key);
+            let is_valid = [normal.as_str(), &normal.as_str()[1..]].contains(&key.as_str());
+            let expected = if is_valid { Ok(normal) } else { Err(KeyError { normal }) };
+            prop_assert_eq!(DataKey::parse(&key), expected);
         }
 
         #[test]

@@ -9,7 +9,7 @@
 //! b.decrement("likes", 1)?;
 //! b.merge(&a.take_changes());
 //! assert_eq!(b.value("likes"), 2);
-//! # Ok::<(), concord_counter::OverflowError>(())
+//! # Ok::<(), concord_counter::CountError>(())
 //! ```
 //!
 //! Each process writes its own sub-counters, under a unique id called its [`Generation`]. With honest writers, replicas
@@ -38,6 +38,6 @@ use concord_base::sync;
 
 #[doc(inline)]
 pub use keys::{DataKey, Direction, Generation, KeyError, MAX_AMOUNT};
-pub use pn_counters::{CounterDelta, EntryError, OverflowError, PnCounters};
+pub use pn_counters::{CountError, CounterDelta, EntryError, PnCounters};
 #[doc(inline)]
 pub use process::Process;

@@ -1,13 +1,11 @@
 //! The *path* of a counter is its key in normal form (CTR-2), without the leading slash. All hash tables store paths.
 
-use std::borrow::Cow;
 use std::hash::{BuildHasher, Hasher};
 
-use concord_merkle::key::norm;
 use foldhash::SharedSeed;
 use foldhash::fast::{FixedState, FoldHasher};
 
-/// Removes the leading slash of a key, if it has one. For the usual spellings, the result is the path.
+/// Removes the leading slash of a key, if it has one. For a valid key, the result is the path.
 #[inline(always)]
 pub(crate) fn strip(key: &str) -> &str {
     key.strip_prefix('/').unwrap_or(key)
@@ -17,22 +15,6 @@ pub(crate) fn strip(key: &str) -> &str {
 pub(crate) fn is_normal(text: &str) -> bool {
     let mut segments = text.as_bytes().split(|byte| *byte == b'/');
     text.is_empty() || segments.all(|segment| !matches!(segment, b"" | b"." | b".."))
-}
-
-/// Returns the path of a key in any spelling.
-pub(crate) fn of(key: &str) -> Cow<'_, str> {
-    respelled(key).map_or(strip(key).into(), Cow::Owned)
-}
-
-/// Returns the path of a key, unless [`strip`] returns it.
-#[cold]
-pub(crate) fn respelled(key: &str) -> Option<String> {
-    if is_normal(strip(key)) {
-        return None;
-    }
-    let mut normal = norm(key);
-    normal.remove(0);
-    Some(normal)
 }
 
 /// The hash function of a table whose keys clients choose. They cannot make keys collide without knowing its seed.

@@ -19,7 +19,7 @@ use key_map::{KeyId, KeyMap, Row};
 use crate::keys::saturate;
 use crate::path::KeyHasher;
 use crate::transfer::Version;
-use crate::{Direction, Generation};
+use crate::{DataKey, Direction, Generation, KeyError};
 
 /// A map of generation-keyed PN-counters, which replicas change independently and then merge.
 ///
@@ -36,10 +36,11 @@ use crate::{Direction, Generation};
 /// a.increment("likes", 1)?;
 /// a.merge(&b.snapshot());
 /// assert_eq!(a.value("likes"), 4);
-/// # Ok::<(), concord_counter::OverflowError>(())
+/// # Ok::<(), concord_counter::CountError>(())
 /// ```
 ///
-/// A key is a path, as on a node. So `likes`, `/likes/` and `x/../likes` name one counter, and `likes/today` another.
+/// A key is a path, as on a node. Its leading slash is optional, and no segment may be empty, `.` or `..`. Any other
+/// key, such as `likes/` or `x/../likes`, names no counter: counts are refused, and reads return 0.
 ///
 /// **Only one copy may count under a generation.** A clone or a deserialized value has the generation of its original.
 /// To continue from a copy that may be outdated, merge its [snapshot](Self::snapshot) into a [new](Self::new) replica.
@@ -83,13 +84,19 @@ struct SubCounterId {
 /// The id of a replica's own writer.
 const OWN: u32 = 0;
 
-/// The error for an amount that would raise a counter's increments or decrements above [`u64::MAX`].
-#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[error(
-    "the counter's increments or decrements would add up to more than 2^64-1; nothing was changed"
-)]
+/// The reason why [`PnCounters`] refused a count. Nothing was changed.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[non_exhaustive]
-pub struct OverflowError;
+pub enum CountError {
+    /// The amount would raise the counter's increments or decrements above [`u64::MAX`].
+    #[error(
+        "the counter's increments or decrements would add up to more than 2^64-1; nothing was changed"
+    )]
+    Overflow,
+    /// The key is not in normal form.
+    #[error(transparent)]
+    Key(#[from] KeyError),
+}
 
 impl PnCounters {
     /// Creates an empty replica. `node` must never have used `generation` before, so draw it at random.
@@ -114,37 +121,37 @@ impl PnCounters {
     /// Adds `amount` to a counter, and returns its new [value](Self::value). O(1).
     ///
     /// # Errors
-    /// If the increments that this replica knows would add up to more than [`u64::MAX`]. Nothing changes.
+    /// If the key is not [in normal form](DataKey::parse), or the increments that this replica knows would add up to
+    /// more than [`u64::MAX`]. Nothing changes.
     #[inline]
-    pub fn increment(&mut self, key: &str, amount: u64) -> Result<u64, OverflowError> {
+    pub fn increment(&mut self, key: &str, amount: u64) -> Result<u64, CountError> {
         self.count(key, Direction::Incr, amount)
     }
 
     /// Subtracts `amount` from a counter, and returns its new [value](Self::value). O(1).
     ///
     /// # Errors
-    /// If the decrements that this replica knows would add up to more than [`u64::MAX`]. Nothing changes.
+    /// If the key is not [in normal form](DataKey::parse), or the decrements that this replica knows would add up to
+    /// more than [`u64::MAX`]. Nothing changes.
     #[inline]
-    pub fn decrement(&mut self, key: &str, amount: u64) -> Result<u64, OverflowError> {
+    pub fn decrement(&mut self, key: &str, amount: u64) -> Result<u64, CountError> {
         self.count(key, Direction::Decr, amount)
     }
 
     #[inline(always)]
-    fn count(
-        &mut self,
-        key: &str,
-        direction: Direction,
-        amount: u64,
-    ) -> Result<u64, OverflowError> {
+    fn count(&mut self, key: &str, direction: Direction, amount: u64) -> Result<u64, CountError> {
         if amount == 0 {
-            return Ok(self.value(key));
+            return match self.counters.get(key) {
+                Some(counter) => Ok(counter.value()),
+                None => Ok(DataKey::check(key).map(|()| 0)?),
+            };
         }
         // A new counter cannot overflow, so an error leaves no empty counter behind.
-        let row = self.counters.row(key);
+        let row = self.counters.try_row(key)?;
         let counter = &mut row.value;
         let sum = counter.sums[direction as usize] + u128::from(amount);
         if sum > u128::from(u64::MAX) {
-            return Err(OverflowError);
+            return Err(CountError::Overflow);
         }
         counter.sums[direction as usize] = sum;
         let own = &mut counter.own[direction as usize];

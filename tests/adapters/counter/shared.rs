@@ -1,10 +1,12 @@
 //! Tests the public API of the thread-safe counter.
 
 use std::fs;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
 use std::thread;
 use std::time::Duration;
 
+use concord_adapters::counter::CallError;
 use concord_adapters::{CounterTables, Database, Durability, Offline, OpenError, SharedCounter};
 use concord_systems::counter::Direction;
 use concord_systems::merkle::driver::Backend as _;
@@ -122,6 +124,48 @@ fn merged_snapshot_is_durable_and_counts_once() {
     a.merge(b.snapshot().expect("it is running"))
         .expect("memory takes it");
     assert_eq!(a.read(KEY), 3);
+}
+
+#[test]
+fn key_that_is_not_in_normal_form_is_refused_with_that_form() {
+    let counter = Watched::new().open(1, Durability::OnDemand);
+    let mut writer = counter.writer();
+    let names_normal_form = |message: &str| message.contains(r#"normal form "/a/b""#);
+    // In the second round, the writer and the counter know the normal form.
+    for (count, valid) in [(1, "a/b"), (2, "/a/b")] {
+        for key in ["a//b", "a/b/", "//a/b", "a/c/../b"] {
+            for result in [writer.increment(key), writer.decrement(key)] {
+                let error = result.expect_err(key);
+                assert!(
+                    !error.is_counted() && names_normal_form(&error.to_string()),
+                    "{error}"
+                );
+            }
+            assert!(matches!(counter.try_read(key), Err(CallError::Key(_))));
+            let calls: [&dyn Fn(); 4] = [
+                &|| _ = counter.handle(key, Direction::Incr),
+                &|| _ = counter.local_handle(key, Direction::Decr),
+                &|| _ = counter.reader(key),
+                &|| _ = counter.read(key),
+            ];
+            for call in calls {
+                let panic = catch_unwind(AssertUnwindSafe(call)).expect_err(key);
+                assert!(
+                    panic
+                        .downcast_ref::<String>()
+                        .is_some_and(|it| names_normal_form(it))
+                );
+            }
+        }
+        writer.increment(valid).expect("memory takes it");
+        assert_eq!(counter.read(valid), count);
+    }
+    assert_eq!(counter.snapshot().expect("it is running").iter().count(), 1);
+
+    // A writer takes another path once a counter has an alert, such as that it is closed.
+    counter.close().expect("memory takes it");
+    let error = writer.increment("a//b").expect_err("it is refused");
+    assert!(matches!(error.reason(), CallError::Key(_)), "{error}");
 }
 
 #[test]

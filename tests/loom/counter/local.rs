@@ -107,8 +107,9 @@ fn new_writer_continues_the_counts_of_the_previous_one() {
     both_ways("counter: writers", 10, Some(2), || {
         let live = Live::new();
         let other = live.clone();
-        let there = thread::spawn(move || other.writer().increment("/k"));
-        live.writer().increment("/k");
+        let there =
+            thread::spawn(move || other.writer().increment("/k").expect("the key is valid"));
+        live.writer().increment("/k").expect("the key is valid");
         let seen = live.read(&key());
         there.join().expect("a panic ends the case");
         assert_eq!(live.read(&key()), 2, "a count was lost");
@@ -153,7 +154,8 @@ fn flush_includes_earlier_local_increments() {
     explore("counter: alone, flushed by name", 4, None, || {
         let live = Live::new();
         let other = live.clone();
-        let there = thread::spawn(move || other.writer().increment("/k"));
+        let there =
+            thread::spawn(move || other.writer().increment("/k").expect("the key is valid"));
         live.flush().counted(&mut Vec::new());
         there.join().expect("a panic ends the case");
         let mut counted = Vec::new();

@@ -12,8 +12,10 @@ use proptest::prelude::*;
 /// An operation on both the live counts and the plain type.
 #[derive(Clone, Debug)]
 enum Op {
-    /// Bumps a key. The flag selects an alternative spelling of the key.
+    /// Bumps a key. The flag omits its leading slash.
     Bump(usize, Direction, bool),
+    /// Tries to bump a key that has this one as its normal form.
+    Refuse(usize),
     /// Lets a peer count an amount, and merges its sub-counter.
     Merge(usize, Direction, usize, u64),
     Read(usize),
@@ -21,7 +23,12 @@ enum Op {
     Flush(bool),
 }
 
-const KEYS: [[&str; 2]; 3] = [["/k", "k//"], ["/LIKES/t1", "LIKES/./t1"], ["/", "x/.."]];
+/// Each key with and without its leading slash, and a key that is refused for having it as its normal form.
+const KEYS: [[&str; 3]; 3] = [
+    ["/k", "k", "//k"],
+    ["/LIKES/t1", "LIKES/t1", "LIKES/./t1"],
+    ["/", "", "x/.."],
+];
 
 fn op() -> impl proptest::strategy::Strategy<Value = Op> {
     let key = || 0..KEYS.len();
@@ -33,6 +40,7 @@ fn op() -> impl proptest::strategy::Strategy<Value = Op> {
         4 => bump.prop_map(|(key, direction, other)| Op::Bump(key, direction, other)),
         2 => merge.prop_map(|(key, direction, peer, amount)| Op::Merge(key, direction, peer, amount)),
         2 => key().prop_map(Op::Read),
+        1 => key().prop_map(Op::Refuse),
         1 => any::<bool>().prop_map(Op::Flush),
     ]
 }
@@ -52,7 +60,7 @@ proptest! {
     fn live_counts_agree_with_the_plain_type(ops in prop::collection::vec(op(), 0..60)) {
         let live = Live::new();
         let mut writer = live.writer();
-        for [key, _] in KEYS {
+        for [key, ..] in KEYS {
             live.load(&DataKey::new(key), [0, 0]);
         }
         let [mut own, mut merged] = ["own", "merged"].map(|node| PnCounters::new(node, Generation([0; 16])));
@@ -64,12 +72,19 @@ proptest! {
                 Op::Bump(key, direction, other) => {
                     let name = KEYS[key][usize::from(other)];
                     match direction {
-                        Direction::Incr => writer.increment(name),
-                        Direction::Decr => writer.decrement(name),
+                        Direction::Incr => writer.increment(name)?,
+                        Direction::Decr => writer.decrement(name)?,
                     }
                     count(&mut own, direction, name, 1);
                     merged.merge(&own.take_changes());
                     unflushed.insert((direction, DataKey::new(name)), own.sum(name, direction) as u64);
+                }
+                Op::Refuse(key) => {
+                    let [normal, _, name] = KEYS[key];
+                    for result in [writer.increment(name), writer.decrement(name)] {
+                        prop_assert_eq!(result.map_err(|error| error.normal), Err(DataKey::new(normal)));
+                    }
+                    prop_assert!(live.loaded(name).is_none());
                 }
                 Op::Merge(key, direction, peer, amount) => {
                     let name = KEYS[key][peer % 2];
@@ -133,7 +148,7 @@ fn concurrent_increments_are_not_lost() {
                 for time in 0..times {
                     match time % 2 {
                         0 => handle.add_one(),
-                        _ => writer.increment("/k"),
+                        _ => writer.increment("/k").expect("the key is valid"),
                     }
                     let value = handle.value();
                     assert!(value > last, "{value} after {last}");
@@ -161,7 +176,7 @@ fn group_commit_recovers_from_a_leader_panic() {
         assert!(!panics, "the disk is gone");
         Ok::<_, ()>(())
     });
-    live.writer().increment("k");
+    live.writer().increment("k").expect("the key is valid");
     thread::scope(|scope| {
         let panicked = scope.spawn(|| commit.wait()).join();
         assert!(panicked.is_err());

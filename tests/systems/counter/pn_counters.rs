@@ -4,20 +4,21 @@ use std::collections::BTreeSet;
 
 use common::{assert_distinct, assert_refused, assert_round_trip, cases, check_law};
 use concord_systems::counter::transfer::{Entries, Replica, Version};
-use concord_systems::counter::{CounterDelta, DataKey, Direction, Generation, PnCounters};
+use concord_systems::counter::{
+    CountError, CounterDelta, DataKey, Direction, Generation, PnCounters,
+};
 use concord_systems::map::SortedMap;
 use fuzzer::Fuzzer;
 use proptest::prelude::*;
 
-/// Spellings of keys, each with its normal form.
-const KEYS: [(&str, &str); 8] = [
+/// Keys, each with its form without a leading slash.
+const KEYS: [(&str, &str); 7] = [
     ("k", "k"),
     ("/k", "k"),
-    ("//k/./", "k"),
     ("k/a", "k/a"),
-    ("k/a/..", "k"),
+    ("k/...", "k/..."),
     ("", ""),
-    ("/..", ""),
+    ("/", ""),
     (
         "a key that is too long to be stored inline, grün",
         "a key that is too long to be stored inline, grün",
@@ -160,6 +161,39 @@ proptest! {
             prop_assert!(counters.iter().eq(keys.into_iter().map(|key| (key, twin.value(key)))));
         }
     }
+}
+
+#[test]
+fn key_that_is_not_in_normal_form_names_no_counter() {
+    let mut counters = replica("a", 1);
+    for is_counted in [false, true] {
+        if is_counted {
+            assert_eq!(counters.increment("a/b", 5), Ok(5));
+        }
+        let before = counters.clone();
+        for key in ["a//b", "a/b/", "//a/b", "/a/./b", "a/c/../b", "../a/b"] {
+            for amount in [0, 1] {
+                for result in [
+                    counters.increment(key, amount),
+                    counters.decrement(key, amount),
+                ] {
+                    let error = result.expect_err(key);
+                    assert!(
+                        error.to_string().contains(r#"normal form "/a/b""#),
+                        "{error}"
+                    );
+                    assert!(matches!(error, CountError::Key(_)), "{error}");
+                }
+            }
+            assert_eq!((counters.value(key), counters.difference(key)), (0, 0));
+        }
+        assert_eq!(counters, before);
+        assert_eq!(counters.iter().count(), usize::from(is_counted));
+    }
+    assert_eq!(
+        counters.increment("/a/b", u64::MAX),
+        Err(CountError::Overflow)
+    );
 }
 
 /// Sub-counters as writer, key, direction, priority and total. They need not come from any execution.

@@ -94,9 +94,10 @@ fn count_by_key(calls: u64) {
     let live = Live::new();
     let keys: Vec<String> = (0..128).map(|key| format!("/LIKES/INCR/t{key}")).collect();
     let mut writer = live.writer();
-    keys.iter().for_each(|key| writer.increment(key));
+    keys.iter()
+        .for_each(|key| writer.increment(key).expect("the key is valid"));
     for key in keys.iter().cycle().take(calls as usize) {
-        writer.increment(black_box(key));
+        writer.increment(black_box(key)).expect("the key is valid");
     }
 }
 

@@ -34,8 +34,12 @@ pub enum RequestError {
     /// The amount is above [`MAX_AMOUNT`].
     #[error("amount {0} is above the maximum of {MAX_AMOUNT}; nothing was changed")]
     Amount(u64),
-    #[error(transparent)]
-    Key(#[from] KeyError),
+}
+
+impl From<KeyError> for RequestError {
+    fn from(error: KeyError) -> Self {
+        Self::Call(error.into())
+    }
 }
 
 impl From<process::Error<crate::error::Error>> for RequestError {
@@ -48,7 +52,7 @@ impl From<process::Error<crate::error::Error>> for RequestError {
 /// a commit. To let several requests share one commit, [stage](Requests::stage) them and then [flush](Requests::flush).
 ///
 /// Requests use the node's [cache](super::Options::cache), so neither their cost nor the node's memory grows with the
-/// number of keys. A key must be [in normal form](DataKey::parse), or its request fails with [`RequestError::Key`].
+/// number of keys. A key must be [in normal form](DataKey::parse), or its request fails with [`CallError::Key`].
 #[derive(Debug)]
 pub struct Requests {
     pub(super) recorded: TracedCounter,
@@ -273,7 +277,7 @@ impl Requests {
         if is_cached {
             return Ok(());
         }
-        let key = DataKey::new(key);
+        let key = DataKey::parse(key)?;
         if will_count {
             counter.locked().stage(&(Direction::Incr, key), 0)?;
         } else {
@@ -354,7 +358,7 @@ impl SharedCounter {
     fn get(&self, key: &str) -> Result<Option<i128>, RequestError> {
         self.ensure_readable(key)?;
         if self.staging.is_live(key) {
-            let reader = self.know(DataKey::parse(key)?.as_str())?;
+            let reader = self.know(key)?;
             let value = reader.difference();
             return Ok((value != 0 || reader.sum(Direction::Decr) > 0).then_some(value));
         }

@@ -203,7 +203,9 @@ impl From<RequestError> for Failure {
         match error {
             // Later requests would be missing from the trace.
             RequestError::Trace(_) => Self::new("trace_failed", error).ending(true),
-            RequestError::Key(_) => Self::new("invalid_request", format_args!("args.key: {error}")),
+            RequestError::Call(CallError::Key(_)) => {
+                Self::new("invalid_request", format_args!("args.key: {error}"))
+            }
             RequestError::Call(CallError::Overflow) => Self::new("overflow", error),
             RequestError::Call(CallError::Repairing) => Self::new("repairing", error),
             _ => Self::new("write_failed", error),

@@ -1,14 +1,15 @@
-//! A hash map that normalizes and numbers its keys.
+//! A hash map that checks and numbers its keys.
 
 use hashbrown::HashTable;
 use smol_str::SmolStr;
 
 use crate::path::{self, KeyHasher};
+use crate::{DataKey, KeyError};
 
 /// The position of a key in the order of insertion.
 pub(super) type KeyId = u32;
 
-/// A map in which all spellings of a path (CTR-1) are one key.
+/// A map whose keys are in normal form (CTR-2). Their leading slash is optional.
 #[derive(Clone)]
 pub(super) struct KeyMap<V> {
     /// Keys and values are in the table itself, which saves a cache miss among many keys.
@@ -36,27 +37,32 @@ impl<V: Default> KeyMap<V> {
 
     #[inline(always)]
     pub(super) fn get(&self, key: &str) -> Option<&V> {
-        let find = |key: &str| {
-            self.rows
-                .find(hash(&self.hasher, key), |row| row.key == key)
-        };
-        // Stored keys are in normal form, so a key that is found needs no normalization.
-        let key = path::strip(key);
-        let row = find(key).or_else(|| find(&normal(key)))?;
+        let path = path::strip(key);
+        let row = self
+            .rows
+            .find(hash(&self.hasher, path), |row| row.key == path)?;
         Some(&row.value)
     }
 
     /// Returns the row of `key`, which gets the default value if it is new.
     #[inline(always)]
-    pub(super) fn row(&mut self, key: &str) -> &mut Row<V> {
-        let key = path::strip(key);
+    pub(super) fn try_row(&mut self, key: &str) -> Result<&mut Row<V>, KeyError> {
+        // Stored keys are in normal form, so a key that is found needs no check.
+        let path = path::strip(key);
         match self
             .rows
-            .find_entry(hash(&self.hasher, key), |row| row.key == key)
+            .find_entry(hash(&self.hasher, path), |row| row.key == path)
         {
-            Ok(found) => found.into_mut(),
+            Ok(found) => Ok(found.into_mut()),
             Err(absent) => insert(absent.into_table(), &mut self.keys, &self.hasher, key),
         }
+    }
+
+    /// Like [`Self::try_row`], for a key of a map or of a delta.
+    #[inline(always)]
+    pub(super) fn row(&mut self, key: &str) -> &mut Row<V> {
+        self.try_row(key)
+            .expect("maps and deltas have only keys in normal form")
     }
 
     pub(super) fn key(&self, id: KeyId) -> &SmolStr {
@@ -75,25 +81,18 @@ fn insert<'a, V: Default>(
     keys: &mut Vec<SmolStr>,
     hasher: &KeyHasher,
     key: &str,
-) -> &'a mut Row<V> {
-    let key = normal(key);
+) -> Result<&'a mut Row<V>, KeyError> {
+    DataKey::check(key)?;
+    let key = SmolStr::from(path::strip(key));
+    let id = KeyId::try_from(keys.len()).expect("there are at most 2^32 keys");
+    keys.push(key.clone());
+    let value = V::default();
+    let row = Row { key, id, value };
     let rehash = |row: &Row<V>| hash(hasher, &row.key);
-    let entry = rows.entry(hash(hasher, &key), |row| row.key == key, rehash);
-    let new = || {
-        let id = KeyId::try_from(keys.len()).expect("there are at most 2^32 keys");
-        keys.push(key.clone());
-        let value = V::default();
-        Row { key, id, value }
-    };
-    entry.or_insert_with(new).into_mut()
+    Ok(rows.insert_unique(rehash(&row), row, rehash).into_mut())
 }
 
 #[inline(always)]
 fn hash(hasher: &KeyHasher, key: &str) -> u64 {
     hasher.hash(key.as_bytes())
-}
-
-#[cold]
-fn normal(key: &str) -> SmolStr {
-    path::of(key).into()
 }

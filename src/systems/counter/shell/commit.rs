@@ -21,9 +21,10 @@ use crate::sync::{Condvar, Mutex, MutexGuard, lock};
 ///     totals.iter().for_each(|(_, total)| durable.set(*total));
 ///     Ok::<_, ()>(())
 /// });
-/// live.writer().increment("likes");
+/// live.writer().increment("likes")?;
 /// assert_eq!(commit.wait(), Ok(()));
 /// assert_eq!(durable.get(), 1);
+/// # Ok::<(), concord_counter::KeyError>(())
 /// ```
 pub struct GroupCommit<E, W> {
     live: Live,

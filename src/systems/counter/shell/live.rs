@@ -25,7 +25,7 @@ use crate::{DataKey, Direction, path};
 /// assert_eq!(live.read(&key), 5);
 /// ```
 ///
-/// Nothing is ever removed: memory grows with the number of different data keys in normal form.
+/// Nothing is ever removed: memory grows with the number of different data keys.
 #[derive(Clone, Debug)]
 pub struct Live {
     shared: Arc<Shared>,
@@ -156,14 +156,11 @@ impl Live {
         lock(&self.shared.table).intern(key, hash, &self.shared)
     }
 
-    /// Returns the in-memory counts of a key in any spelling, if it has any.
+    /// Returns the in-memory counts of a key, if it has any. A key that is not in normal form has none.
     fn find(&self, name: &str) -> Option<Arc<Cell>> {
-        let find = |path: &str| {
-            let hash = self.hasher().hash(path.as_bytes());
-            lock(&self.shared.table).find(path, hash)
-        };
-        // Stored keys are in normal form, so a key that is found needs no normalization.
-        find(path::strip(name)).or_else(|| find(&path::respelled(name)?))
+        let path = path::strip(name);
+        let hash = self.hasher().hash(path.as_bytes());
+        lock(&self.shared.table).find(path, hash)
     }
 
     /// Returns a key cache for a new writer: that of a dropped writer, or an empty one.

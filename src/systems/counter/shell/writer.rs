@@ -7,16 +7,12 @@ use super::live::Live;
 use super::single::{Arena, Single};
 use crate::path::KeyHasher;
 use crate::sync::on_drop;
-use crate::{DataKey, Direction, path};
-
-/// The mean number of spellings of a key that a writer caches at most, so that its memory grows only with the keys.
-const SPELLINGS_PER_KEY: usize = 4;
+use crate::{DataKey, Direction, KeyError, path};
 
 /// A single-thread handle that increments or decrements any counter by key. It caches its counts, so a known key costs
 /// a hash, a comparison, a load and a store, and no lock.
 ///
-/// A key costs the same with and without its leading slash. Other spellings (CTR-2), such as `a//b/`, are cached too,
-/// up to three for each key on average.
+/// A key costs the same with and without its leading slash.
 #[derive(Debug)]
 pub struct Writer {
     live: Live,
@@ -28,17 +24,14 @@ pub struct Writer {
 /// A writer's cache of counts by key. When the writer is dropped, the next one reuses it.
 #[derive(Debug, Default)]
 pub(super) struct Lane {
-    spellings: HashTable<Spelling>,
-    /// The number of spellings that are in normal form.
-    keys: usize,
+    keys: HashTable<Known>,
     arena: Arena,
 }
 
-/// A key without its leading slash, with the writer's own increment and decrement counts. All spellings of a key share
-/// these counts.
+/// A key without its leading slash, with the writer's own increment and decrement counts.
 #[derive(Debug)]
-struct Spelling {
-    text: SmolStr,
+struct Known {
+    path: SmolStr,
     counts: [Option<Single>; 2],
 }
 
@@ -50,69 +43,55 @@ impl Writer {
     }
 
     /// Counts an increment of `key`.
+    ///
+    /// # Errors
+    /// If the key is not [in normal form](DataKey::parse). Nothing is counted.
     #[inline(always)]
-    pub fn increment(&mut self, key: &str) {
-        self.bump(Direction::Incr, key);
+    pub fn increment(&mut self, key: &str) -> Result<(), KeyError> {
+        self.bump(Direction::Incr, key)
     }
 
     /// Counts a decrement of `key`.
+    ///
+    /// # Errors
+    /// As [`Writer::increment`].
     #[inline(always)]
-    pub fn decrement(&mut self, key: &str) {
-        self.bump(Direction::Decr, key);
+    pub fn decrement(&mut self, key: &str) -> Result<(), KeyError> {
+        self.bump(Direction::Decr, key)
     }
 
     #[inline(always)]
-    fn bump(&mut self, direction: Direction, key: &str) {
-        let text = path::strip(key);
-        let is_match = |known: &Spelling| path::is_same(known.text.as_bytes(), text.as_bytes());
-        let hash = self.hasher.hash(text.as_bytes());
-        let known = self.lane.spellings.find(hash, is_match);
+    fn bump(&mut self, direction: Direction, key: &str) -> Result<(), KeyError> {
+        let path = path::strip(key).as_bytes();
+        let is_match = |known: &Known| path::is_same(known.path.as_bytes(), path);
+        // Known keys are in normal form, so a key that is found needs no check.
+        let known = self.lane.keys.find(self.hasher.hash(path), is_match);
         match known.map(|known| &known.counts[direction as usize]) {
             Some(Some(count)) => count.add_one(),
-            _ => self.bump_new(direction, text),
+            _ => self.bump_new(direction, key)?,
         }
+        Ok(())
     }
 
     #[cold]
-    fn bump_new(&mut self, direction: Direction, text: &str) {
-        let Lane {
-            spellings,
-            keys,
-            arena,
-        } = &mut self.lane;
-        let path = path::of(text);
-        let counts = counts_of(spellings, &self.hasher, &path);
-        *keys += usize::from(counts.iter().all(Option::is_none));
-        let count = counts[direction as usize].get_or_insert_with(|| {
-            let cell = self.live.cell(&DataKey::new(&path));
-            cell.take_single(direction, arena).count().clone()
-        });
-        count.add_one();
-        if path != text {
-            let count = count.clone();
-            if spellings.len() < SPELLINGS_PER_KEY * *keys {
-                counts_of(spellings, &self.hasher, text)[direction as usize] = Some(count);
-            }
-        }
+    fn bump_new(&mut self, direction: Direction, key: &str) -> Result<(), KeyError> {
+        let cell = self.live.cell(&DataKey::parse(key)?);
+        let Lane { keys, arena } = &mut self.lane;
+        let path = path::strip(key);
+        let entry = keys.entry(
+            self.hasher.hash(path.as_bytes()),
+            |known| known.path == path,
+            |known| self.hasher.hash(known.path.as_bytes()),
+        );
+        let new = || Known {
+            path: path.into(),
+            counts: [None, None],
+        };
+        let counts = &mut entry.or_insert_with(new).into_mut().counts;
+        let count = cell.take_single(direction, arena).count().clone();
+        counts[direction as usize].insert(count).add_one();
+        Ok(())
     }
-}
-
-/// Returns the counts of a spelling, which is added if it is new.
-fn counts_of<'a>(
-    spellings: &'a mut HashTable<Spelling>,
-    hasher: &KeyHasher,
-    text: &str,
-) -> &'a mut [Option<Single>; 2] {
-    let entry = spellings.entry(
-        hasher.hash(text.as_bytes()),
-        |known| known.text == text,
-        |known| hasher.hash(known.text.as_bytes()),
-    );
-    let new = || Spelling {
-        text: text.into(),
-        counts: [None, None],
-    };
-    &mut entry.or_insert_with(new).into_mut().counts
 }
 
 impl Drop for Writer {
