@@ -196,7 +196,7 @@ fn not_pulled_counts_the_chunks_below_the_depth_and_no_versions() {
     let report = |a: &mut Node, b: &mut Node, count: u64| {
         until(|| {
             let own = a.ask("status", &json!({}))["not_pulled"].take();
-            let theirs = b.ask("status", &json!({}))["peers"][0]["not_pulled"].take();
+            let theirs = b.ask("status", &json!({}))["peers"][0]["not_pulled"].clone();
             let text = format!("{own} and {theirs}");
             (own == count && theirs == count).then_some(()).ok_or(text)
         });
