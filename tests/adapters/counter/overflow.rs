@@ -70,7 +70,7 @@ fn node_refuses_every_kind_of_count_that_would_overflow() {
         requests.increment(KEY).unwrap();
         assert_overflows(requests.stage(Incr, KEY, 1));
         assert_overflows(requests.increment(KEY));
-        let posts = node.posts().unwrap();
+        let posts = node.posts();
         // A refused like is not recorded, so its repetition is refused too.
         for _ in 0..2 {
             let refusal = posts.act(Op::Like {

@@ -209,7 +209,7 @@ fn refused_like_changes_nothing_and_accepted_loss_ends_the_repair() {
     pair.damage("a", &key(0));
     let (a, _) = pair.start_a(&options(OnDamage::Repair)).unwrap();
     assert!(matches!(
-        a.posts().unwrap().act(like()),
+        a.posts().act(like()),
         Err(PostError::Request(RequestError::Call(CallError::Repairing)))
     ));
     a.shutdown().unwrap();
@@ -217,7 +217,7 @@ fn refused_like_changes_nothing_and_accepted_loss_ends_the_repair() {
     assert_eq!(Vec::from_iter(events.try_iter()), ["repaired"]);
     assert_eq!(a.counter().read(&key(0)), 0);
     assert_eq!(a.counter().read(&key(KEYS - 1)), 1);
-    assert_eq!(a.posts().unwrap().stats("post").unwrap().likes, 0);
+    assert_eq!(a.posts().stats("post").unwrap().likes, 0);
     a.shutdown().unwrap();
 }
 
@@ -235,8 +235,8 @@ fn damaged_action_returns_from_a_peer_and_is_not_removed_before() {
     };
     let b = pair.start_b(&[]);
     let (a, _) = pair.start_a(&Options::default()).unwrap();
-    a.posts().unwrap().act(retweet()).unwrap();
-    until(|| match b.posts().unwrap().stats("post").unwrap() {
+    a.posts().act(retweet()).unwrap();
+    until(|| match b.posts().stats("post").unwrap() {
         stats if stats.retweets == 1 => Ok(()),
         stats => Err(format!("{stats:?}")),
     });
@@ -245,14 +245,14 @@ fn damaged_action_returns_from_a_peer_and_is_not_removed_before() {
     pair.damage("a", "some user");
     let (a, _) = pair.start_a(&options(OnDamage::Repair)).unwrap();
     assert!(matches!(
-        a.posts().unwrap().act(unretweet()),
+        a.posts().act(unretweet()),
         Err(PostError::Request(RequestError::Call(CallError::Repairing)))
     ));
     let b = pair.start_b(&[]);
     await_repair(&a);
-    assert_eq!(a.posts().unwrap().stats("post").unwrap().retweets, 1);
-    a.posts().unwrap().act(unretweet()).unwrap();
-    assert_eq!(a.posts().unwrap().stats("post").unwrap().retweets, 0);
+    assert_eq!(a.posts().stats("post").unwrap().retweets, 1);
+    a.posts().act(unretweet()).unwrap();
+    assert_eq!(a.posts().stats("post").unwrap().retweets, 0);
     a.shutdown().unwrap();
     b.shutdown().unwrap();
 }
@@ -290,7 +290,7 @@ fn killed(keys: &[&str], has_like: bool) -> TempDir {
     let [running, copy] = [(); 2].map(|()| TempDir::new().unwrap());
     let node = start(running.path(), "a", &[]);
     if has_like {
-        node.posts().unwrap().act(like()).unwrap();
+        node.posts().act(like()).unwrap();
     }
     let mut requests = node.requests();
     keys.iter().for_each(|key| requests.increment(key).unwrap());
@@ -316,10 +316,7 @@ fn damaged_log_record_costs_only_its_own_counts() {
         let (node, _) = start_with(folder.path(), "a", &[], &accepting).unwrap();
         assert_eq!(KEYS.map(|key| node.counter().read(key)), [1, 0, 1]);
         // An intact like is not counted again.
-        assert_eq!(
-            node.posts().unwrap().act(like()).unwrap(),
-            Returns::Count(1)
-        );
+        assert_eq!(node.posts().act(like()).unwrap(), Returns::Count(1));
         node.shutdown().unwrap();
     }
 }
@@ -337,9 +334,6 @@ fn log_is_rebuilt_whole_without_its_anchors() {
     let (node, events) = start_with(folder.path(), "a", &peers, &repairing).unwrap();
     assert!(events.try_iter().eq(["found", "rebuilt", "repaired"]));
     assert_eq!(node.counter().read("k"), 1);
-    assert_eq!(
-        node.posts().unwrap().act(like()).unwrap(),
-        Returns::Count(1)
-    );
+    assert_eq!(node.posts().act(like()).unwrap(), Returns::Count(1));
     node.shutdown().unwrap();
 }

@@ -67,10 +67,7 @@ fn restored_copy_recovers_counts_held_by_a_peer() {
 
         let (node, _) = resume(folder.path(), &[]);
         add(&node, 5);
-        assert_eq!(
-            node.posts().unwrap().act(like()).unwrap(),
-            Returns::Count(1)
-        );
+        assert_eq!(node.posts().act(like()).unwrap(), Returns::Count(1));
         if copies_while_running {
             fs::copy(&store, &copy).unwrap();
         }
@@ -98,10 +95,7 @@ fn restored_copy_recovers_counts_held_by_a_peer() {
             let (node, _) = resume(folder.path(), &peers);
             reads(&node, expected);
             reads(&peer, expected);
-            assert_eq!(
-                node.posts().unwrap().act(like()).unwrap(),
-                Returns::Count(1)
-            );
+            assert_eq!(node.posts().act(like()).unwrap(), Returns::Count(1));
             node.shutdown().unwrap();
         }
         peer.shutdown().unwrap();

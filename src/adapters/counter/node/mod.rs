@@ -34,7 +34,6 @@ use super::generation;
 use super::memory::Memory;
 use super::shared::{Durability, SharedCounter};
 use crate::cluster::ClusterName;
-use crate::error::Error;
 use crate::integrity::{self, OnDamage};
 use crate::peers::{self, Identity, Link, Peer, Peers, PeersError, Served};
 use crate::threads::{Stop, locked, spawn};
@@ -372,12 +371,9 @@ impl Node {
     }
 
     /// Returns the interface for counting likes, retweets, replies and views of posts.
-    ///
-    /// # Errors
-    /// Never, because actions are read from the store on demand.
-    pub fn posts(&self) -> Result<Arc<Posts>, Error> {
+    pub fn posts(&self) -> Posts {
         let recorded = self.recorded();
-        Ok(Arc::new(Posts { recorded }))
+        Posts { recorded }
     }
 
     fn recorded(&self) -> TracedCounter {
@@ -671,7 +667,7 @@ mod tests {
         let every = Durability::Every(Duration::from_millis(1));
         for durability in [Durability::EachIncrement, every, Durability::OnDemand] {
             let (node, _folder, events) = start(durability, Duration::from_secs(3600));
-            let posts = node.posts().expect("the store is intact");
+            let posts = node.posts();
             let mut requests = node.requests();
             let full = io::Error::other("no space");
             node.counter().locked().storage.store.disk.fail(&full);

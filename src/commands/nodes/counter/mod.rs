@@ -209,7 +209,7 @@ impl NodeArguments {
         })?;
         Ok(Running {
             ready: json!({"name": self.name, "listen": node.address().to_string()}),
-            handler: CounterHandler::new(self.name.clone(), &node, answered.clone())?,
+            handler: CounterHandler::new(self.name.clone(), &node, answered.clone()),
             gather: Box::new(gather(&node, answered)),
             shutdown: Box::new(|| Ok(node.shutdown()?)),
         })

@@ -43,7 +43,7 @@ pub(super) struct CounterHandler {
     name: String,
     pub(super) counter: Arc<SharedCounter>,
     pub(super) requests: Requests,
-    posts: Arc<Posts>,
+    posts: Posts,
     answered: RequestMetrics,
     /// The successful requests since the last flush, each as the index of its operation and its start time.
     pub(super) group: Vec<(usize, Instant)>,
@@ -78,15 +78,15 @@ impl Handler for CounterHandler {
 }
 
 impl CounterHandler {
-    pub(super) fn new(name: String, node: &Node, answered: RequestMetrics) -> anyhow::Result<Self> {
-        Ok(Self {
+    pub(super) fn new(name: String, node: &Node, answered: RequestMetrics) -> Self {
+        Self {
             name,
             counter: Arc::clone(node.counter()),
             requests: node.requests(),
-            posts: node.posts()?,
+            posts: node.posts(),
             answered,
             group: Vec::new(),
-        })
+        }
     }
 
     /// Makes a failure fatal if the counter has stopped, and then names the cause.
