@@ -58,13 +58,15 @@ pub(super) fn next_line(
 pub(super) fn parse(line: &[u8]) -> Result<(String, Map<String, Value>), Failure> {
     const TOO_DENSE: &str = "the request has too many short values, which would take more than ten times its size in \
         memory; divide it; nothing was changed";
-    // A short line cannot exceed the bound, so a usual request is read only once.
-    if line.len() > FREE_STRUCTURE / OBJECT_BYTES
-        && structure_bytes(line) > FREE_STRUCTURE + STRUCTURE_PER_BYTE * line.len()
-    {
+    let structure = Structure::of(line);
+    if structure.bytes > FREE_STRUCTURE + STRUCTURE_PER_BYTE * line.len() {
         return Err(Failure::new("too_large", TOO_DENSE));
     }
     let mut request = match serde_json::from_slice(line) {
+        // The parser keeps only the last value of a repeated name.
+        Ok(value) if members(&value) < structure.members => {
+            return Err(Flaw::of_line("an object repeats a name").into());
+        }
         Ok(Value::Object(request)) => request,
         Ok(_) => return Err(Flaw::of_line("expected a JSON object").into()),
         Err(error) => return Err(Flaw::of_line(format!("not JSON: {error}")).into()),
@@ -88,21 +90,40 @@ pub(super) fn parse(line: &[u8]) -> Result<(String, Map<String, Value>), Failure
     }
 }
 
-/// Returns an upper bound for the memory of a parsed JSON text, without the contents of its strings.
-fn structure_bytes(text: &[u8]) -> usize {
-    let mut total = 0_usize;
-    let mut is_quoted = false;
-    let mut bytes = text.iter();
-    while let Some(byte) = bytes.next() {
-        match (byte, is_quoted) {
-            (b'"', _) => is_quoted = !is_quoted,
-            (b'\\', true) => _ = bytes.next(),
-            (b'{', false) => total = total.saturating_add(OBJECT_BYTES),
-            (b'[' | b',', false) => total = total.saturating_add(ITEM_BYTES),
-            _ => {}
+/// The lists and objects of a JSON text, measured before it is parsed.
+struct Structure {
+    /// An upper bound for their memory, without the contents of strings.
+    bytes: usize,
+    /// The number of members of all objects.
+    members: usize,
+}
+
+impl Structure {
+    fn of(text: &[u8]) -> Self {
+        let (mut bytes, mut members) = (0_usize, 0);
+        let mut is_quoted = false;
+        let mut rest = text.iter();
+        while let Some(byte) = rest.next() {
+            match (byte, is_quoted) {
+                (b'"', _) => is_quoted = !is_quoted,
+                (b'\\', true) => _ = rest.next(),
+                (b'{', false) => bytes = bytes.saturating_add(OBJECT_BYTES),
+                (b'[' | b',', false) => bytes = bytes.saturating_add(ITEM_BYTES),
+                (b':', false) => members += 1,
+                _ => {}
+            }
         }
+        Self { bytes, members }
     }
-    total
+}
+
+/// Returns the number of members of all objects in a value.
+fn members(value: &Value) -> usize {
+    match value {
+        Value::Object(object) => object.len() + object.values().map(members).sum::<usize>(),
+        Value::Array(items) => items.iter().map(members).sum(),
+        _ => 0,
+    }
 }
 
 #[cfg(test)]
@@ -157,6 +178,19 @@ mod tests {
         for item in ["0", "\"\"", "[[0]]", r#"{"a":0}"#] {
             assert!(!is_parsed(item), "{item}");
         }
+    }
+
+    #[test]
+    fn repeated_name_is_refused_at_any_depth() {
+        for line in [
+            r#"{"op":"read","op":"increment"}"#,
+            r#"{"op":"increment","args":{"by":1,"b\u0079":7}}"#,
+            r#"{"op":"put","args":{"chunks":[{"data":"00","data":"01"}]}}"#,
+        ] {
+            let refused = parse(line.as_bytes());
+            assert!(matches!(refused, Err(failure) if failure.message.contains("repeats")));
+        }
+        assert!(parse(br#"{"op":"op","args":{"op":"\":","args":[{"op":1}]}}"#).is_ok());
     }
 
     #[test]
