@@ -143,6 +143,23 @@ fn post_statistics_include_counts_of_all_nodes() {
 }
 
 #[test]
+fn action_with_an_empty_id_is_refused_like_its_removal() {
+    let mut pair = Pair::new();
+    let retweet = |tweet, by| json!({"tweet": tweet, "author": "author", "by": by});
+    let reply = json!({"root": "t", "parent": "t", "id": ""});
+    for (op, args, error) in [
+        ("retweet", retweet("t", ""), "empty_tweet_or_user_id"),
+        ("retweet", retweet("", "u"), "empty_tweet_or_user_id"),
+        ("reply", reply, "empty_reply_ids"),
+    ] {
+        pair.nodes[0].tell(op, &args);
+        assert_eq!(pair.nodes[0].hear()["fails"], error, "{op} {args}");
+    }
+    pair.await_stats(&stats(0, 0, 0, 0));
+    pair.close();
+}
+
+#[test]
 fn concurrent_actions_count_once_and_are_taken_back_once() {
     let mut pair = Pair::stopped();
     for (ops, count) in [(ADD, 1), (REMOVE, 0), (ADD, 1)] {

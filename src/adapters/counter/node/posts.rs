@@ -3,7 +3,8 @@
 //! Likes, retweets and replies are [actions](Action), so each counts once among all nodes. Views are plain increments.
 //!
 //! Requests and refusals are those of `docs/spec/stats.md`, section 3. That system's own replicated store is not used,
-//! because it loses counts when a disk is lost (section 6).
+//! because it loses counts when a disk is lost (section 6). A node also refuses to add an action with an empty id,
+//! which no request could take back.
 
 use std::sync::Arc;
 
@@ -54,6 +55,7 @@ impl Posts {
             }
             Op::Retweet { tweet, by, .. } => {
                 let by = by.ok_or(Failure::RetweetByUnknown)?;
+                refuse_empty(&[&tweet, &by], Failure::EmptyTweetOrUserId)?;
                 self.recorded.act(&retweet(&tweet, &by), Direction::Incr)?;
                 return Ok(Returns::Stored(tweet));
             }
@@ -65,6 +67,7 @@ impl Posts {
                 let parent = parent.unwrap_or_default();
                 refuse_empty(&[&root], Failure::EmptyRoot)?;
                 refuse_empty(&[&parent], Failure::EmptyParent)?;
+                refuse_empty(&[&id], Failure::EmptyReplyIds)?;
                 if id == root {
                     return Err(Failure::TweetNotReply.into());
                 }
