@@ -75,13 +75,8 @@ fn fill(old: &Salvage, new: &WriteTransaction, on_damage: OnDamage) -> Result<()
     // This creates the tables of earlier formats even if they are empty. The migration then restores the count entries
     // that follow from intact tags.
     let has_lost_actions = salvage_local(old, new)? || log.has_lost_actions;
-    let is_earlier = !has_actions(old.format().as_deref());
-    if is_earlier && has_lost_actions && on_damage != OnDamage::AcceptLoss {
-        return Err(Flaw::Record(
-            "records of users' likes, retweets and replies may be lost, and no peer has them (--accept-loss starts \
-             without them)"
-                .to_owned(),
-        ));
+    if has_lost_actions && on_damage != OnDamage::AcceptLoss {
+        ensure_migrated(old)?;
     }
     migration::actions::replay(new, &log.replay.local)?;
     let gaps = tables::salvage(old, log.replay.entries, new)?.into_iter();
@@ -96,6 +91,21 @@ fn fill(old: &Salvage, new: &WriteTransaction, on_damage: OnDamage) -> Result<()
         new.open_table(META)?.insert(TICKET, &*ticket)?;
     }
     Ok(())
+}
+
+/// Fails unless the actions of a damaged file are known to be entries, which peers can supply.
+fn ensure_migrated(old: &Salvage) -> Result<(), Flaw> {
+    let condition = match old.format() {
+        Some(format) if has_actions(Some(&format)) => return Ok(()),
+        Some(_) => "",
+        // No migration is ever undone, so even an outdated name shows that the file had one.
+        None if old.surviving_formats().any(|it| has_actions(Some(&it))) => return Ok(()),
+        None => "the store's format is lost; if release 0.1.4 or earlier was the last to open it, ",
+    };
+    Err(Flaw::Record(format!(
+        "{condition}records of users' likes, retweets and replies may be lost, and no peer has them (--accept-loss \
+         starts without them)"
+    )))
 }
 
 /// The intact changes in the log of a damaged file.

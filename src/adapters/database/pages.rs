@@ -224,6 +224,19 @@ impl Tree {
     }
 }
 
+/// Returns the value of `key` if the page looks like a leaf whose keys and values vary in size. No checksum is verified.
+pub(super) fn unverified_value<'a>(page: &'a [u8], key: &[u8]) -> Option<&'a [u8]> {
+    let count = usize::from(u16::from_le_bytes(bytes_at(page, 2)?));
+    if page[0] != LEAF {
+        return None;
+    }
+    let (_, Page::Leaf(records)) = Tree::default().leaf(page, count)? else {
+        return None;
+    };
+    let record = records.into_iter().find(|record| record.0 == key);
+    record.map(|(_, value)| value)
+}
+
 /// Returns the size of the array of end offsets, which items of a fixed size do not have.
 fn ends_size(fixed_size: Option<usize>, count: usize) -> usize {
     fixed_size.map_or(4 * count, |_| 0)

@@ -15,7 +15,9 @@ use redb::{Key, StorageBackend, TableDefinition, TableHandle as _, Value, WriteT
 use super::file::unknown_version;
 use super::log;
 use super::logged_file::LoggedFile;
-use super::pages::{HEADER_SIZE, Header, MAGIC, PAGE_SIZE, Page, PageRef, SLOTS, Tree};
+use super::pages::{
+    HEADER_SIZE, Header, MAGIC, PAGE_SIZE, Page, PageRef, SLOTS, Tree, unverified_value,
+};
 use super::runs::chunk_len;
 use super::schema::{FORMAT, META};
 use crate::error::Error;
@@ -186,6 +188,17 @@ impl Salvage {
     pub(crate) fn format(&self) -> Option<String> {
         let format = self.meta(FORMAT)?;
         Some(String::from_utf8_lossy(&format).into_owned())
+    }
+
+    /// Returns the format names on all pages, including free ones and those of lost tables. A name may be outdated or
+    /// damaged. O(size of the file).
+    pub(crate) fn surviving_formats(&self) -> impl Iterator<Item = String> {
+        (1..self.len / PAGE_SIZE as u64).filter_map(|index| {
+            let mut page = [0; PAGE_SIZE];
+            self.file.read(index * PAGE_SIZE as u64, &mut page).ok()?;
+            let format = unverified_value(&page, FORMAT.as_bytes())?;
+            Some(String::from_utf8_lossy(format).into_owned())
+        })
     }
 
     /// Returns a record of the table `meta`, if it exists and is intact.

@@ -285,6 +285,44 @@ fn damage_that_no_peer_can_repair_is_refused_unless_the_loss_is_accepted() {
     a.shutdown().unwrap();
 }
 
+/// The name of a table, which occurs only in the list of tables.
+const LISTED_TABLE: &str = "processed";
+
+#[test]
+fn store_without_its_list_of_tables_is_repaired_unless_it_may_be_of_an_earlier_release() {
+    let repair = options(OnDamage::Repair);
+    let pair = Pair::new(&repair);
+    let store = pair.folder.path().join("a");
+    let new = fs::read(&store).unwrap();
+    let saved = TempDir::new().unwrap();
+    common::saved::unpack("counter/format6", saved.path());
+    let earlier = fs::read(saved.path().join("a.redb")).unwrap();
+    fs::write(&store, &earlier).unwrap();
+    pair.start_a(&repair).unwrap().0.shutdown().unwrap();
+    let migrated = fs::read(&store).unwrap();
+
+    for (bytes, text) in [(&earlier, None), (&new, Some("with actions"))] {
+        fs::write(&store, bytes).unwrap();
+        pair.damage("a", LISTED_TABLE);
+        if let Some(text) = text {
+            pair.damage("a", text);
+        }
+        let error = pair.start_a(&repair).unwrap_err().to_string();
+        assert!(error.contains("format is lost; if release"), "{error}");
+    }
+
+    let b = pair.start_b(&[]);
+    for bytes in [new, migrated] {
+        fs::write(&store, bytes).unwrap();
+        pair.damage("a", LISTED_TABLE);
+        let (a, _) = pair.start_a(&repair).unwrap();
+        await_repair(&a);
+        assert_eq!(refused(&a), [0; 0]);
+        a.shutdown().unwrap();
+    }
+    b.shutdown().unwrap();
+}
+
 /// Returns a folder with the store that a kill of node `a` would leave, whose log has one record for each key.
 fn killed(keys: &[&str], has_like: bool) -> TempDir {
     let [running, copy] = [(); 2].map(|()| TempDir::new().unwrap());
