@@ -295,7 +295,7 @@ struct Chunk {
     batch: String,
 }
 
-/// Chunks of a batch that no node accepts from a peer.
+/// Chunks of a batch that only the first member accepts.
 static LOCAL_CHUNKS: LazyLock<Vec<Chunk>> = LazyLock::new(|| {
     let chunks = (0..LOCAL_RECORDS).map(|index| Chunk::new(&format!("local {index}"), 1));
     chunks.collect()
@@ -338,6 +338,9 @@ impl System for Pullsync {
 
     fn configure(launch: &Launch, command: &mut Command) {
         command.args(["--overlay", &["1", "3", "5"][launch.member].repeat(64)]);
+        if launch.member == 0 {
+            command.args(["--batch", &"00".repeat(32), "--batch", &"01".repeat(32)]);
+        }
         command.arg("--store").arg(launch.path::<Self>());
         if launch.small_cache {
             command.args(["--cache", "16KiB"]);

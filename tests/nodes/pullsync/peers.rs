@@ -85,7 +85,7 @@ fn newest_payload_reaches_every_node_and_an_older_upload_fails() {
 #[test]
 fn chunk_of_two_batches_passes_through_peers_that_accept_either() {
     let home = Home::new();
-    let (mut a, _) = start(&home, "a", &[BATCH], &[]);
+    let (mut a, _) = start(&home, "a", &[BATCH, OTHER_BATCH], &[]);
     a.ask("put", &publication(1, BATCH, 1));
     a.ask("put", &publication(2, OTHER_BATCH, 2));
     a.kill();

@@ -42,6 +42,97 @@ fn eviction_skips_and_lists_uploads_even_after_a_kill() {
 }
 
 #[test]
+fn evictions_keep_an_upload_whose_node_has_lost_its_store() {
+    for is_restored in [false, true] {
+        let home = Home::new();
+        let (mut source, _) = home.source();
+        upload(&mut source, "01");
+        source.close();
+        fs::copy(home.store("source"), home.store("backup")).expect("it is copied");
+        let mut puller = home.start("puller", PULLER, &[]);
+        let ready = puller.ready();
+        let listen = ready["listen"].as_str().expect("an address");
+        let start_source = || {
+            let mut source = home.start("source", SOURCE, &["--peer", listen]);
+            source.ready();
+            source
+        };
+        let mut source = start_source();
+        let all = json!({"addresses": [upload(&mut source, "02")]});
+        holds(&mut puller, 2);
+
+        // A clean restart protects nothing.
+        source.close();
+        let mut source = start_source();
+        upload(&mut source, "03");
+        holds(&mut puller, 3);
+        assert_eq!(puller.ask("evict", &all), json!({"skipped": []}));
+        holds(&mut puller, 3);
+
+        source.kill();
+        match is_restored {
+            true => fs::rename(home.store("backup"), home.store("source")),
+            false => fs::remove_file(home.store("source")),
+        }
+        .expect("the store is replaced");
+        let mut source = start_source();
+        upload(&mut source, "04");
+        holds(&mut source, 4);
+        holds(&mut puller, 4);
+        source.ask("evict", &all);
+        assert_eq!(puller.ask("evict", &all)["skipped"], all["addresses"]);
+        holds(&mut source, 4);
+        [source, puller].into_iter().for_each(Node::close);
+    }
+}
+
+/// In a chain, the nodes behind the puller rely on it, and never learn of the loss.
+#[test]
+fn chunk_that_was_evicted_before_a_loss_is_kept_when_it_returns() {
+    let home = Home::new();
+    let mut puller = home.start("puller", PULLER, &[]);
+    let ready = puller.ready();
+    let peer = ["--peer", ready["listen"].as_str().expect("an address")];
+    let mut source = home.start("source", SOURCE, &peer);
+    source.ready();
+    let earlier = upload(&mut source, "01");
+    holds(&mut puller, 1);
+    source.kill();
+    fs::remove_file(home.store("source")).expect("it is there");
+    let evicted = puller.ask("evict", &json!({"addresses": [earlier]}));
+    assert_eq!(evicted, json!({"skipped": []}));
+
+    let mut source = home.start("source", SOURCE, &peer);
+    source.ready();
+    let all = json!({"addresses": [upload(&mut source, "01"), upload(&mut source, "02")]});
+    holds(&mut puller, 2);
+    assert_eq!(puller.ask("evict", &all), json!({"skipped": [earlier]}));
+    [source, puller].into_iter().for_each(Node::close);
+}
+
+#[test]
+fn upload_of_a_batch_that_the_node_does_not_accept_stores_nothing() {
+    let home = Home::new();
+    let (mut node, _) = home.source();
+    let address = json!({"address": upload(&mut node, "01")});
+    let valid = node.ask("get", &address);
+    node.ask("delete", &address);
+    let batch = "08".repeat(32);
+    let mut foreign = valid.clone();
+    foreign["stamp"] = "08".repeat(97).into();
+    for (op, args) in [
+        ("upload", json!({"payload": "02", "batch": batch})),
+        ("generate", json!({"count": 1, "seed": 1, "batch": batch})),
+        ("put", json!({"mode": "upload", "chunks": [valid, foreign]})),
+    ] {
+        let message = refusal(&mut node, op, &args, "invalid_stamp");
+        assert!(message.contains("--batch"), "{message}");
+    }
+    assert_eq!(node.ask("status", &json!({}))["chunks"], 0);
+    node.close();
+}
+
+#[test]
 fn put_with_an_invalid_stamp_stores_nothing() {
     let home = Home::new();
     let (mut node, _) = home.source();

@@ -112,9 +112,14 @@ fn a_node_pulls_from_a_peer_and_its_clone_and_warns() {
 #[test]
 fn chunks_of_a_rejected_batch_arrive_once_it_is_accepted() {
     let home = Home::new();
-    let (mut source, listen) = home.source();
+    let batch = "08".repeat(32);
+    let mut source = home.start("source", SOURCE, &["--batch", &batch]);
+    let listen = source.ready()["listen"]
+        .as_str()
+        .expect("an address")
+        .to_owned();
     generate(&mut source, 5, 1);
-    let others = json!({"count": 4, "seed": 2, "order": 1, "batch": "08".repeat(32)});
+    let others = json!({"count": 4, "seed": 2, "order": 1, "batch": batch});
     source.ask("generate", &others);
     let peer = ["--peer", &listen];
     let mut puller = home.start("puller", PULLER, &peer);
@@ -125,7 +130,6 @@ fn chunks_of_a_rejected_batch_arrive_once_it_is_accepted() {
         is_done.then_some(()).ok_or_else(|| status.to_string())
     });
     puller.close();
-    let batch = "08".repeat(32);
     let mut puller = home.start(
         "puller",
         PULLER,

@@ -310,6 +310,17 @@ impl Cluster {
         input: process::Input<Names>,
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
+        match &input {
+            process::Input::Delete { address } => {
+                self.disowned.insert(*address, ());
+            }
+            process::Input::Put { mode, chunks } if *mode != Mode::Upload => {
+                for chunk in chunks {
+                    self.disowned.insert(chunk.address, ());
+                }
+            }
+            _ => {}
+        }
         let host = &mut *self.hosts[usize::from(node)];
         let mut access = Access::new(&mut host.store, &mut self.faults);
         access.oracles = Some(Oracles {
@@ -339,6 +350,12 @@ impl Cluster {
         }
         if self.variant == Some("stamp_replaced") {
             host.store.contents.stamps = Default::default();
+        }
+        if let process::Input::Connected(connection) = &input {
+            let peer = host_of(connection.number);
+            let life = self.host(peer).life;
+            let history = &mut self.host_mut(node).store.contents.history;
+            history.identified.insert(peer, life);
         }
 
         for output in outputs {
@@ -383,10 +400,10 @@ impl Cluster {
                 },
                 Output::Placed(Ok(_)),
             ) => {
-                let host = self.host(node);
-                chunks
-                    .iter()
-                    .try_for_each(|chunk| host.check_upload(chunk))?;
+                for chunk in chunks {
+                    self.host(node).check_upload(chunk)?;
+                    self.uploaded.insert(chunk.address, ());
+                }
             }
             (process::Input::Delete { address }, Output::Deleted(Ok(_))) => {
                 let history = &mut self.host_mut(node).store.contents.history;
@@ -394,13 +411,16 @@ impl Cluster {
                 history.ever_deleted.insert(*address, ());
             }
             (process::Input::Evict { addresses }, Output::Evicted(Ok(skipped))) => {
+                let has_peer_restarted =
+                    (self.nodes()).any(|peer| peer != node && self.host(peer).life > 1);
                 let host = self.host_mut(node);
                 let contents = &mut host.store.contents;
                 contents.history.deleted.clear();
                 let is_held = |address: &&u8| contents.chunk(**address).is_some();
-                // A rebuilt store cannot always know whether a returning chunk was an upload.
+                // After a loss, or a restart that looks like one, any copy may be the last one of an upload.
+                let suspects_loss = host.was_replaced || has_peer_restarted;
                 let may_be_upload =
-                    |address| host.was_replaced || contents.history.uploads.contains(address);
+                    |address| suspects_loss || contents.history.uploads.contains(address);
                 require!(
                     UPLOADS_NOT_EVICTED,
                     addresses.iter().filter(is_held).eq(skipped)

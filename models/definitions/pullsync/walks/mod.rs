@@ -23,6 +23,7 @@ mod tables;
 mod versions;
 mod view;
 
+use concord_systems::map::FlatSet;
 use concord_systems::pullsync::Strategies;
 use concord_systems::pullsync::error::Reason;
 use concord_systems::pullsync::process::Input;
@@ -66,6 +67,10 @@ struct Cluster {
     /// The number of different chunks.
     chunks: u8,
     latest_chunk: u8,
+    /// The chunks whose upload any node has acknowledged.
+    uploaded: FlatSet<u8>,
+    /// The chunks that a client has deleted, or has put as a copy from elsewhere.
+    disowned: FlatSet<u8>,
     latest_epoch: u64,
     variant: Option<&'static str>,
 }
@@ -86,6 +91,8 @@ impl Cluster {
             futile_retries: Default::default(),
             chunks,
             latest_chunk: 0,
+            uploaded: FlatSet::default(),
+            disowned: FlatSet::default(),
             latest_epoch: 0,
             variant,
         };
@@ -328,7 +335,7 @@ impl World for Cluster {
                 self.send_request(from, to, request, witnessed)?
             }
         }
-        Ok(())
+        self.check_last_copies()
     }
 
     fn displayed(&self) -> Value {

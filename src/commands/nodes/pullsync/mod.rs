@@ -46,7 +46,8 @@ Standard input has one request per line: {\"op\":\"upload\",\"args\":{\"file\":\
   depth     depth: bins below it are not pulled
   interval  peer, bin
   cursors, status
-Byte strings are in hex. An upload without `batch` uses the first --batch. A stamp has 97 bytes.
+Byte strings are in hex. An upload without `batch` uses the first --batch, and one of a batch that
+no --batch names fails with `invalid_stamp`. A stamp has 97 bytes.
 Of two payloads for one address, the one whose stamp has the higher serial (the 65 bytes after the
 batch) wins, and an upload that loses fails with `superseded`.
 
@@ -174,7 +175,7 @@ impl NodeArguments {
         max_links: usize,
         health: &Arc<Health>,
     ) -> Result<Running<impl Handler + use<>>> {
-        let batch = self.batches[0];
+        let batches = self.batches.clone();
         let mut options = Options::default();
         options.identity = self.certificates.identity()?;
         if self.open {
@@ -198,7 +199,7 @@ impl NodeArguments {
             ready: json!({"overlay": overlay, "listen": node.address().to_string()}),
             handler: move |op: &str, args: &_| {
                 let args = &Args::new("args", args);
-                match perform(&requests, overlay, batch, op, args) {
+                match perform(&requests, overlay, &batches, op, args) {
                     Ok(answer) => Ok(json!({ "returns": answer })),
                     Err(failure) => {
                         let has_failed = requests.inspect(|store| store.failure().is_some());
@@ -246,8 +247,9 @@ fn tell(event: &Event<'_>, health: &Health) {
             "warning: {address} is not a loopback address, and every client is trusted; give the node certificates"
         ),
         Event::Rejected { peer } => diagnose!(
-            "note: skipping chunks of {peer:?}, because this node does not accept their stamps; start it with \
-             their --batch, too"
+            "note: skipping chunks of {peer:?}, because this node does not accept their stamps; either start it \
+             with their --batch, too, or, if a release up to 0.1.4 stored them with stamps that do not have 97 bytes, \
+             upload them again"
         ),
         Event::Cloned { peer, alias } => diagnose!(
             "warning: two running nodes have the overlay {peer:?}; pulling from both, and listing one as {alias:?}. \

@@ -14,7 +14,7 @@ use crate::commands::nodes::serving::Failure;
 use crate::systems::pullsync::limits::{BINS, CHUNK_SIZE, SIGNATURE_SIZE};
 use crate::systems::pullsync::shell::Undone;
 use crate::systems::pullsync::store::interval_key;
-use crate::systems::pullsync::{Address, Chunk, Mode, Real, Storage, StoreError, chunk};
+use crate::systems::pullsync::{Address, Chunk, Mode, Real, Space, Storage, StoreError, chunk};
 use crate::systems::replay::{Args, Flaw};
 
 /// The number of chunks that an upload writes to the store at once.
@@ -45,11 +45,11 @@ impl From<StoreError> for Failure {
     }
 }
 
-/// Performs a request, and returns its result.
+/// Performs a request, and returns its result. The node accepts `batches`, of which the first is the default.
 pub(super) fn perform(
     requests: &Requests,
     overlay: Address,
-    batch: [u8; 32],
+    batches: &[[u8; 32]],
     op: &str,
     args: &Args<'_>,
 ) -> Result<Value, Failure> {
@@ -58,15 +58,15 @@ pub(super) fn perform(
     match op {
         "put" => {
             only(&["mode", "chunks"])?;
-            put(requests, args)
+            put(requests, batches, args)
         }
         "upload" => {
             only(&["file", "payload", "batch"])?;
-            upload(requests, stamp(args, batch)?, args)
+            upload(requests, stamp(args, batches)?, args)
         }
         "generate" => {
             only(&["count", "seed", "order", "batch"])?;
-            generate(requests, overlay, stamp(args, batch)?, args)
+            generate(requests, overlay, stamp(args, batches)?, args)
         }
         "get" => get(requests, address()?),
         "delete" => delete(requests, address()?),
@@ -116,7 +116,7 @@ fn refuse_others(args: &Args<'_>, names: &[&'static str]) -> Result<(), Flaw> {
     })
 }
 
-fn put(requests: &Requests, args: &Args<'_>) -> Result<Value, Failure> {
+fn put(requests: &Requests, batches: &[[u8; 32]], args: &Args<'_>) -> Result<Value, Failure> {
     const MODES: &[(&str, Mode)] = &[
         ("upload", Mode::Upload),
         ("sync", Mode::Sync),
@@ -135,6 +135,10 @@ fn put(requests: &Requests, args: &Args<'_>) -> Result<Value, Failure> {
             let why = format!("the data does not match the address {:?}", chunk.address);
             let message = format!("{why}; nothing was changed");
             return Err(Failure::new("invalid_chunk", message));
+        }
+        // The core refuses a stamp of the wrong length.
+        if let (Mode::Upload, Some((batch, _))) = (mode, Real::split_stamp(&chunk.stamp)) {
+            require_accepted(batches, batch)?;
         }
         chunks.push(chunk);
     }
@@ -167,12 +171,25 @@ fn delete(requests: &Requests, address: Address) -> Result<Value, Failure> {
 }
 
 /// Returns the stamp for new chunks. Its signature is blank, since the verifier ignores it (spec 2.4).
-fn stamp(args: &Args<'_>, batch: [u8; 32]) -> Result<Bytes, Failure> {
+fn stamp(args: &Args<'_>, batches: &[[u8; 32]]) -> Result<Bytes, Failure> {
     let batch = match args.optional_string("batch")? {
         Some(_) => args.array("batch")?,
-        None => batch,
+        None => batches[0],
     };
+    require_accepted(batches, &batch)?;
     Ok([batch.as_slice(), &[0; SIGNATURE_SIZE]].concat().into())
+}
+
+/// Fails unless the node accepts an upload's batch. Peers with the same flags would reject its chunks.
+fn require_accepted(batches: &[[u8; 32]], batch: &[u8]) -> Result<(), Failure> {
+    if batches.iter().any(|accepted| accepted == batch) {
+        return Ok(());
+    }
+    let message = format!(
+        "this node does not accept the batch {}; add it with --batch on every node; nothing was changed",
+        HEXLOWER.encode(batch)
+    );
+    Err(Failure::new("invalid_stamp", message))
 }
 
 /// Splits a payload or a file into chunks of up to 4096 bytes, stores them, and returns their addresses. There is no
