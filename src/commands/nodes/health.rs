@@ -26,7 +26,7 @@ pub(super) struct StoreOptions {
     pub(super) cluster: Option<ClusterName>,
 
     /// Start from the intact records of a damaged store and serve them, even if no peer can supply the rest. Their
-    /// values may be lower than before. Pass this flag for one start only.
+    /// values may be wrong. Pass this flag for one start only.
     #[arg(long)]
     accept_loss: bool,
 }
