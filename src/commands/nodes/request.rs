@@ -58,13 +58,14 @@ pub(super) fn next_line(
 pub(super) fn parse(line: &[u8]) -> Result<(String, Map<String, Value>), Failure> {
     const TOO_DENSE: &str = "the request has too many short values, which would take more than ten times its size in \
         memory; divide it; nothing was changed";
-    let structure = Structure::of(line);
-    if structure.bytes > FREE_STRUCTURE + STRUCTURE_PER_BYTE * line.len() {
+    // A short line cannot exceed the bound, so a usual request is not measured.
+    if line.len() > FREE_STRUCTURE / OBJECT_BYTES
+        && Structure::of(line).bytes > FREE_STRUCTURE + STRUCTURE_PER_BYTE * line.len()
+    {
         return Err(Failure::new("too_large", TOO_DENSE));
     }
     let mut request = match serde_json::from_slice(line) {
-        // The parser keeps only the last value of a repeated name.
-        Ok(value) if members(&value) < structure.members => {
+        Ok(value) if repeats_name(line, &value) => {
             return Err(Flaw::of_line("an object repeats a name").into());
         }
         Ok(Value::Object(request)) => request,
@@ -90,7 +91,7 @@ pub(super) fn parse(line: &[u8]) -> Result<(String, Map<String, Value>), Failure
     }
 }
 
-/// The lists and objects of a JSON text, measured before it is parsed.
+/// The lists and objects of a JSON text.
 struct Structure {
     /// An upper bound for their memory, without the contents of strings.
     bytes: usize,
@@ -115,6 +116,14 @@ impl Structure {
         }
         Self { bytes, members }
     }
+}
+
+/// Returns whether an object in `text` repeats a name, of which the parser has kept only the last value.
+fn repeats_name(text: &[u8], parsed: &Value) -> bool {
+    let kept = members(parsed);
+    // Counting all colons is faster than finding those outside strings, and usually suffices.
+    let colons: usize = text.iter().map(|byte| usize::from(*byte == b':')).sum();
+    kept < colons && kept < Structure::of(text).members
 }
 
 /// Returns the number of members of all objects in a value.
