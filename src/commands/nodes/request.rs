@@ -101,7 +101,8 @@ struct Structure {
 
 impl Structure {
     fn of(text: &[u8]) -> Self {
-        let (mut bytes, mut members) = (0_usize, 0);
+        let mut bytes = 0_usize;
+        let mut members = 0;
         let mut is_quoted = false;
         let mut rest = text.iter();
         while let Some(byte) = rest.next() {

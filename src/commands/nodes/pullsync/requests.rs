@@ -53,7 +53,7 @@ pub(super) fn perform(
     op: &str,
     args: &Args<'_>,
 ) -> Result<Value, Failure> {
-    let only = |names| refuse_others(args, names);
+    let only = |names| args.only(names);
     let address = || only(&["address"]).and_then(|()| args.array("address").map(Address));
     match op {
         "put" => {
@@ -108,14 +108,6 @@ pub(super) fn perform(
     }
 }
 
-/// Fails if an argument is not among `names`. A misspelled one would otherwise leave its default in effect.
-fn refuse_others(args: &Args<'_>, names: &[&'static str]) -> Result<(), Flaw> {
-    args.exactly(|known| {
-        let mut names = names.iter();
-        names.try_for_each(|name| known.read(name, |_, _| Ok(())))
-    })
-}
-
 fn put(requests: &Requests, batches: &[[u8; 32]], args: &Args<'_>) -> Result<Value, Failure> {
     const MODES: &[(&str, Mode)] = &[
         ("upload", Mode::Upload),
@@ -125,7 +117,7 @@ fn put(requests: &Requests, batches: &[[u8; 32]], args: &Args<'_>) -> Result<Val
     let mode = args.choice("mode", MODES)?;
     let mut chunks = Vec::new();
     for args in args.objects("chunks")? {
-        refuse_others(&args, &["address", "data", "stamp"])?;
+        args.only(&["address", "data", "stamp"])?;
         let chunk = Chunk::<Real> {
             address: args.array("address").map(Address)?,
             data: args.hex("data")?.into(),
