@@ -14,3 +14,4 @@ mod provable;
 #[cfg(feature = "simd")]
 pub mod simd;
 pub mod sync;
+pub mod wide;
