@@ -1,6 +1,9 @@
 //! CPU time as a criterion measurement. Other load on the machine affects it far less than wall-clock time.
+//!
+//! Windows advances its CPU clocks only every 15.6 ms, which is longer than a sample. The benches use wall-clock time there.
 
-use std::time::Duration;
+use std::sync::LazyLock;
+use std::time::{Duration, Instant};
 
 use cpu_time::{ProcessTime, ThreadTime};
 use criterion::measurement::{Measurement, ValueFormatter, WallTime};
@@ -16,7 +19,9 @@ pub enum CpuTime {
 
 impl CpuTime {
     pub fn now(self) -> Duration {
+        static START: LazyLock<Instant> = LazyLock::new(Instant::now);
         match self {
+            _ if cfg!(windows) => START.elapsed(),
             Self::Thread => ThreadTime::now().as_duration(),
             Self::Process => ProcessTime::now().as_duration(),
         }

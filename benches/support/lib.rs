@@ -2,19 +2,21 @@
 //!
 //! Criterion groups report absolute times. Goals are ratios and are measured separately, by [`rounds`] for one thread
 //! and by [`pairs`] for two. The whole set of goals is measured [`RUNS`] times in sequence, and the median run decides.
+//! A [`survey`] compares each operation of a plain type with its fastest baseline.
 
 pub mod cpu;
 pub mod groups;
 pub mod memory;
 pub mod pairs;
 pub mod rounds;
+pub mod survey;
 
 use std::collections::BTreeMap;
 use std::env;
 use std::fmt;
 use std::time::Duration;
 
-use concord_goals::{self as goals, Bound, Goal, Run, Samples};
+use concord_goals::{self as goals, Bound, Goal, Run, Samples, Spread};
 
 use cpu::CpuTime;
 
@@ -42,6 +44,7 @@ impl fmt::Display for Measured {
 }
 
 /// The goals of one bench, with their measurements so far.
+#[derive(Default)]
 pub struct Goals(Vec<Goal>);
 
 /// Changes to the workspace root. Cargo starts a bench in its package, but a relative `CRITERION_HOME` or
@@ -56,10 +59,7 @@ pub fn enter_workspace() {
 /// Does nothing unless this run [measures the goals](measures_goals).
 pub fn measure(bench: &str, measure: impl Fn(&mut Goals)) {
     if measures_goals() {
-        let goals = repeat(bench, measure);
-        enter_workspace();
-        goals::save(&goals::directory(), bench, &goals.0)
-            .expect("the target directory is writable");
+        repeat(bench, measure).save(bench);
     }
 }
 
@@ -76,20 +76,19 @@ pub fn is_profiled() -> bool {
 
 /// Runs `measure` repeatedly, and returns the goals without saving them.
 pub fn repeat(bench: &str, measure: impl Fn(&mut Goals)) -> Goals {
-    let mut goals = Goals(Vec::new());
+    let mut goals = Goals::default();
     for run in 1..=RUNS {
         println!("\ngoals of {bench}, run {run} of {RUNS}");
         measure(&mut goals);
     }
-    println!("\nmedians of {bench}");
+    println!("\nmedians of {bench}, with their ranges");
     for goal in &goals.0 {
         let Goal { id, what, peer, .. } = goal;
-        let median = goal.median().unwrap_or(f64::NAN);
-        let verdict = goal.verdict();
-        println!(
-            "{id:4} {what} / {peer}: {median:.3}; {}: {verdict}",
-            goal.bound
-        );
+        match Spread::of(goal.runs.iter().filter_map(|run| run.ratio).collect()) {
+            Some(ratios) => print!("{id:4} {what} / {peer}: {ratios}; "),
+            None => print!("{id:4} {what} / {peer}: "),
+        }
+        println!("{}: {}", goal.bound, goal.verdict());
     }
     goals
 }
@@ -136,6 +135,15 @@ impl Goals {
     /// Records a ratio that was measured by other means.
     pub fn push(&mut self, id: &str, what: &str, bound: Bound, peer: &str, run: Run) {
         println!("     {run}; {bound}");
+        self.add(id, what, bound, peer, run);
+    }
+
+    fn save(&self, bench: &str) {
+        enter_workspace();
+        goals::save(&goals::directory(), bench, &self.0).expect("the target directory is writable");
+    }
+
+    fn add(&mut self, id: &str, what: &str, bound: Bound, peer: &str, run: Run) {
         let is_same = |goal: &&mut Goal| (&*goal.id, &*goal.what, &*goal.peer) == (id, what, peer);
         match self.0.iter_mut().find(is_same) {
             Some(goal) => goal.runs.push(run),

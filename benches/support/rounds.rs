@@ -43,7 +43,7 @@ impl Default for Rounds<'_> {
 }
 
 impl<'a> Rounds<'a> {
-    /// Returns a set with only five rounds, for implementations that take half a second.
+    /// Returns a set with only five rounds, for implementations that take half a second, or for many rows.
     pub fn few() -> Self {
         Self {
             count: 5,

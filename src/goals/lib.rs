@@ -165,6 +165,36 @@ pub fn median(mut numbers: Vec<f64>) -> Option<f64> {
     Some((lower + upper) / 2.0)
 }
 
+/// The median of repeated measurements, and their range.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Spread {
+    pub median: f64,
+    pub least: f64,
+    pub greatest: f64,
+}
+
+impl Spread {
+    /// Returns the spread, or `None` if there are no numbers.
+    pub fn of(numbers: Vec<f64>) -> Option<Self> {
+        Some(Self {
+            least: numbers.iter().copied().reduce(f64::min)?,
+            greatest: numbers.iter().copied().reduce(f64::max)?,
+            median: median(numbers)?,
+        })
+    }
+}
+
+impl fmt::Display for Spread {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self {
+            median,
+            least,
+            greatest,
+        } = self;
+        write!(f, "{median:.2} ({least:.2} to {greatest:.2})")
+    }
+}
+
 /// Returns the directory of the goals, beside criterion's results. It has one file for each bench.
 pub fn directory() -> PathBuf {
     beside(&criterion_home::directory())
