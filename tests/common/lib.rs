@@ -3,6 +3,7 @@
 pub mod alterations;
 pub mod damage;
 pub mod decoders;
+pub mod formats;
 pub mod members;
 pub mod notation;
 pub mod peer;
