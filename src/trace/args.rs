@@ -217,12 +217,8 @@ impl<'a> Args<'a> {
         let known = Vec::new();
         let mut exact = Exact { args: self, known };
         let value = read(&mut exact)?;
-        let Exact { known, .. } = exact;
-        let mut names = self.members.keys();
-        match names.find(|name| !known.contains(&name.as_str())) {
-            None => Ok(value),
-            Some(name) => Err(self.flaw(name, "unknown, expected no such member")),
-        }
+        self.only(&exact.known)?;
+        Ok(value)
     }
 
     /// Rejects any member that is not among the `known` ones.
