@@ -13,7 +13,7 @@ const MAP: &str = "Map::merge";
 const LOOP: &str = "a loop over BTreeMap::entry";
 
 fn main() {
-    if support::is_bench() {
+    if support::measures_goals() {
         support::repeat("prove", goals);
     }
 }

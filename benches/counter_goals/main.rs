@@ -45,6 +45,6 @@ criterion_group! {
 }
 
 fn main() {
-    support::measure("counter", goals::measure);
+    support::measure("counter_goals", goals::measure);
     support::groups::run(benches);
 }

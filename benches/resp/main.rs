@@ -66,13 +66,15 @@ const PARTS: [(&str, fn()); 13] = [
 
 fn main() -> ExitCode {
     let mut arguments = Vec::from_iter(env::args().skip(1));
-    if arguments
-        .first()
-        .is_some_and(|first| ["counter", "causal", "pullsync"].contains(&first.as_str()))
-    {
-        return concord::cli::main(&[]);
-    }
     if arguments.pop_if(|last| last == "--bench").is_none() {
+        // The bench starts its nodes from its own binary. After `cargo bench`, a subject's name is a filter instead.
+        return match arguments.first().map(String::as_str) {
+            Some("counter" | "causal" | "pullsync") => concord::cli::main(&[]),
+            _ => ExitCode::SUCCESS,
+        };
+    }
+    let is_selected = |name| arguments.is_empty() || arguments.iter().any(|it| it == name);
+    if !PARTS.iter().any(|(name, _)| is_selected(*name)) {
         return ExitCode::SUCCESS;
     }
     let has_program = |name| Command::new(name).arg("--version").output().is_ok();
@@ -81,7 +83,7 @@ fn main() -> ExitCode {
         return ExitCode::SUCCESS;
     }
     for (name, part) in PARTS {
-        if arguments.is_empty() || arguments.iter().any(|argument| argument == name) {
+        if is_selected(name) {
             part();
         }
     }
