@@ -32,6 +32,7 @@ pub mod bits;
 pub mod chunk;
 pub mod epoch;
 pub mod error;
+pub mod eviction;
 pub mod exchange;
 pub mod interval;
 pub mod limits;

@@ -31,7 +31,10 @@ impl<S: Space> From<Chunk<S>> for Version<S> {
 }
 
 impl<S: Space> Version<S> {
-    fn read(storage: &impl Storage<S>, address: &S::Address) -> Result<Option<Self>, StoreError> {
+    pub(crate) fn read(
+        storage: &impl Storage<S>,
+        address: &S::Address,
+    ) -> Result<Option<Self>, StoreError> {
         let Some(chunk) = storage.chunk(address)? else {
             return Ok(None);
         };
@@ -125,7 +128,7 @@ impl<S: Space> Version<S> {
     }
 
     /// Returns a hash that tells the valid versions of one address apart.
-    fn fingerprint(&self) -> u64 {
+    pub(crate) fn fingerprint(&self) -> u64 {
         // The address or the signature determines the payload up to trailing zeros, so its bytes need no hashing.
         let data = S::data_bytes(&self.chunk.data);
         let length = (data.len() as u64).to_le_bytes();

@@ -24,89 +24,73 @@ fn eviction_skips_and_lists_uploads_even_after_a_kill() {
     let mut puller = home.start("puller", PULLER, &["--peer", &listen]);
     puller.ready();
     holds(&mut puller, 2);
-    source.close();
     let uploaded = upload(&mut puller, "03");
     upload(&mut puller, "02");
     puller.kill();
 
-    let mut puller = home.start("puller", PULLER, &[]);
+    // At this depth, the node does not pull again what it evicts.
+    let mut puller = home.start("puller", PULLER, &["--peer", &listen, "--depth", "31"]);
     puller.ready();
     let all = json!({"addresses": [pulled, pulled_and_uploaded, uploaded]});
-    let skipped = json!({"skipped": [pulled_and_uploaded, uploaded]});
-    assert_eq!(puller.ask("evict", &all), skipped);
+    evicts_all_but(&mut puller, &all, &json!([pulled_and_uploaded, uploaded]));
     refusal(&mut puller, "get", &json!({"address": pulled}), "not_found");
     assert_eq!(puller.ask("status", &json!({}))["chunks"], 2);
     puller.ask("delete", &json!({"address": uploaded}));
     assert_eq!(puller.ask("status", &json!({}))["chunks"], 1);
-    puller.close();
+    [source, puller].into_iter().for_each(Node::close);
+}
+
+/// Repeats an eviction until the node has met the peers that confirm its chunks.
+#[track_caller]
+fn evicts_all_but(node: &mut Node, request: &Value, skipped: &Value) {
+    until(|| {
+        let answer = node.ask("evict", request);
+        (answer["skipped"] == *skipped)
+            .then_some(())
+            .ok_or(answer.to_string())
+    });
+}
+
+#[test]
+fn eviction_deletes_several_pages_of_confirmed_chunks() {
+    let home = Home::new();
+    let (mut source, listen) = home.source();
+    let payload: String = (0..300_u32)
+        .map(|at| format!("{at:08x}").repeat(1024))
+        .collect();
+    let all = json!({"addresses": source.ask("upload", &json!({"payload": payload}))["addresses"]});
+    let mut puller = home.start("puller", PULLER, &["--peer", &listen]);
+    puller.ready();
+    holds(&mut puller, 300);
+    let last = &all["addresses"][299];
+    source.ask("delete", &json!({"address": last}));
+    puller.ask("depth", &json!({"depth": 31}));
+    assert_eq!(puller.ask("evict", &all), json!({"skipped": [last]}));
+    assert_eq!(puller.ask("status", &json!({}))["chunks"], 1);
+    [source, puller].into_iter().for_each(Node::close);
 }
 
 #[test]
 fn evictions_keep_an_upload_whose_node_has_lost_its_store() {
-    for is_restored in [false, true] {
-        let home = Home::new();
-        let (mut source, _) = home.source();
-        upload(&mut source, "01");
-        source.close();
-        fs::copy(home.store("source"), home.store("backup")).expect("it is copied");
-        let mut puller = home.start("puller", PULLER, &[]);
-        let ready = puller.ready();
-        let listen = ready["listen"].as_str().expect("an address");
-        let start_source = || {
-            let mut source = home.start("source", SOURCE, &["--peer", listen]);
-            source.ready();
-            source
-        };
-        let mut source = start_source();
-        let all = json!({"addresses": [upload(&mut source, "02")]});
-        holds(&mut puller, 2);
-
-        // A clean restart protects nothing.
-        source.close();
-        let mut source = start_source();
-        upload(&mut source, "03");
-        holds(&mut puller, 3);
-        assert_eq!(puller.ask("evict", &all), json!({"skipped": []}));
-        holds(&mut puller, 3);
-
-        source.kill();
-        match is_restored {
-            true => fs::rename(home.store("backup"), home.store("source")),
-            false => fs::remove_file(home.store("source")),
-        }
-        .expect("the store is replaced");
-        let mut source = start_source();
-        upload(&mut source, "04");
-        holds(&mut source, 4);
-        holds(&mut puller, 4);
-        source.ask("evict", &all);
-        assert_eq!(puller.ask("evict", &all)["skipped"], all["addresses"]);
-        holds(&mut source, 4);
-        [source, puller].into_iter().for_each(Node::close);
-    }
-}
-
-/// In a chain, the nodes behind the puller rely on it, and never learn of the loss.
-#[test]
-fn chunk_that_was_evicted_before_a_loss_is_kept_when_it_returns() {
     let home = Home::new();
     let mut puller = home.start("puller", PULLER, &[]);
     let ready = puller.ready();
     let peer = ["--peer", ready["listen"].as_str().expect("an address")];
     let mut source = home.start("source", SOURCE, &peer);
     source.ready();
-    let earlier = upload(&mut source, "01");
+    let all = json!({"addresses": [upload(&mut source, "01")]});
+    let skipped = json!({"skipped": all["addresses"]});
     holds(&mut puller, 1);
     source.kill();
     fs::remove_file(home.store("source")).expect("it is there");
-    let evicted = puller.ask("evict", &json!({"addresses": [earlier]}));
-    assert_eq!(evicted, json!({"skipped": []}));
+    assert_eq!(puller.ask("evict", &all), skipped);
 
+    // Both copies are pulled ones now, so neither node may rely on the other.
     let mut source = home.start("source", SOURCE, &peer);
     source.ready();
-    let all = json!({"addresses": [upload(&mut source, "01"), upload(&mut source, "02")]});
-    holds(&mut puller, 2);
-    assert_eq!(puller.ask("evict", &all), json!({"skipped": [earlier]}));
+    holds(&mut source, 1);
+    assert_eq!(source.ask("evict", &all), skipped);
+    assert_eq!(puller.ask("evict", &all), skipped);
     [source, puller].into_iter().for_each(Node::close);
 }
 

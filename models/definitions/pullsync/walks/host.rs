@@ -3,6 +3,7 @@
 use std::num::NonZeroU64;
 use std::ops::Range;
 
+use concord_systems::pullsync::eviction::{Confirmations, keeps};
 use concord_systems::pullsync::node::Running;
 use concord_systems::pullsync::process::{self, Options};
 use concord_systems::pullsync::{Chunk, Input, Mode, Node, Output, Process, Settings, Strategies};
@@ -11,7 +12,7 @@ use super::Cluster;
 use super::action::{Call, Operation, Pick, Publication, Restart};
 use super::exchange::is_postponement;
 use super::network::{host_of, other_end};
-use super::properties::{ONLY_VALID_STORED, UPLOADS_KEPT, UPLOADS_NOT_EVICTED};
+use super::properties::{LAST_COPY_KEPT, ONLY_VALID_STORED, UPLOADS_KEPT, UPLOADS_NOT_EVICTED};
 use super::pulling::{Cursors, Pulling};
 use super::serving::{PENDING_CANCELS, Serving};
 use super::space::{
@@ -310,17 +311,6 @@ impl Cluster {
         input: process::Input<Names>,
         witnessed: &mut Witnessed,
     ) -> Result<(), Violation> {
-        match &input {
-            process::Input::Delete { address } => {
-                self.disowned.insert(*address, ());
-            }
-            process::Input::Put { mode, chunks } if *mode != Mode::Upload => {
-                for chunk in chunks {
-                    self.disowned.insert(chunk.address, ());
-                }
-            }
-            _ => {}
-        }
         let host = &mut *self.hosts[usize::from(node)];
         let mut access = Access::new(&mut host.store, &mut self.faults);
         access.oracles = Some(Oracles {
@@ -350,12 +340,6 @@ impl Cluster {
         }
         if self.variant == Some("stamp_replaced") {
             host.store.contents.stamps = Default::default();
-        }
-        if let process::Input::Connected(connection) = &input {
-            let peer = host_of(connection.number);
-            let life = self.host(peer).life;
-            let history = &mut self.host_mut(node).store.contents.history;
-            history.identified.insert(peer, life);
         }
 
         for output in outputs {
@@ -400,33 +384,18 @@ impl Cluster {
                 },
                 Output::Placed(Ok(_)),
             ) => {
-                for chunk in chunks {
-                    self.host(node).check_upload(chunk)?;
-                    self.uploaded.insert(chunk.address, ());
-                }
+                let host = self.host(node);
+                chunks
+                    .iter()
+                    .try_for_each(|chunk| host.check_upload(chunk))?;
             }
             (process::Input::Delete { address }, Output::Deleted(Ok(_))) => {
                 let history = &mut self.host_mut(node).store.contents.history;
                 history.deleted.push(*address);
                 history.ever_deleted.insert(*address, ());
             }
-            (process::Input::Evict { addresses }, Output::Evicted(Ok(skipped))) => {
-                let has_peer_restarted =
-                    (self.nodes()).any(|peer| peer != node && self.host(peer).life > 1);
-                let host = self.host_mut(node);
-                let contents = &mut host.store.contents;
-                contents.history.deleted.clear();
-                let is_held = |address: &&u8| contents.chunk(**address).is_some();
-                // After a loss, or a restart that looks like one, any copy may be the last one of an upload.
-                let suspects_loss = host.was_replaced || has_peer_restarted;
-                let may_be_upload =
-                    |address| suspects_loss || contents.history.uploads.contains(address);
-                require!(
-                    UPLOADS_NOT_EVICTED,
-                    addresses.iter().filter(is_held).eq(skipped)
-                        && skipped.iter().all(may_be_upload),
-                    "the eviction of {addresses:?} wrongly reports that it skips {skipped:?}"
-                );
+            (process::Input::Evict { .. }, Output::Evicted(Ok(_))) => {
+                self.host_mut(node).store.contents.history.deleted.clear();
             }
             _ => {}
         }
@@ -497,12 +466,10 @@ impl Cluster {
             Call::Delete(pick) => process::Input::Delete {
                 address: host.pick(pick).address,
             },
-            Call::Evict => process::Input::Evict {
-                addresses: vec![
-                    host.pick(Pick::Middle).address,
-                    host.pick(Pick::Newest).address,
-                ],
-            },
+            Call::Evict => {
+                let addresses = [Pick::Middle, Pick::Newest].map(|pick| host.pick(pick).address);
+                return self.evict(node, &addresses, witnessed);
+            }
             Call::Mistake => {
                 let address = self.latest_chunk % self.chunks + 1;
                 self.call(node, Call::Upload(4), witnessed)?;
@@ -527,6 +494,53 @@ impl Cluster {
                 self.host_mut(node).backup = Some(host.store.contents.clone());
                 return Ok(());
             }
+        };
+        self.input(node, input, witnessed)
+    }
+
+    /// Evicts those of the chunks that a connected peer confirms.
+    fn evict(
+        &mut self,
+        node: u8,
+        addresses: &[u8],
+        witnessed: &mut Witnessed,
+    ) -> Result<(), Violation> {
+        let store = &mut self.hosts[usize::from(node)].store;
+        let Ok(mut confirmations) =
+            Confirmations::new(&Access::new(store, &mut Vec::new()), addresses)
+        else {
+            return Ok(());
+        };
+        let peers = self.nodes().filter(|peer| *peer != node);
+        let peers = Vec::from_iter(peers.filter(|peer| self.link(node, *peer).is_connected));
+        for peer in &peers {
+            let faults = &mut Vec::new();
+            let access = Access::new(&mut self.host_mut(*peer).store, faults);
+            for candidate in confirmations.unconfirmed().clone() {
+                if keeps(&access, &candidate).unwrap_or(false) {
+                    confirmations.confirm(&candidate);
+                }
+            }
+        }
+        let confirmed = confirmations.confirmed();
+        for address in &confirmed {
+            let own = self.host(node).store.contents.chunk(*address);
+            let is_kept = |peer: &u8| {
+                let host = self.host(*peer);
+                let contents = &host.store.contents;
+                // A rebuilt store cannot always know whether a returning chunk was an upload.
+                let may_be_upload = host.was_replaced || contents.history.uploads.contains(address);
+                may_be_upload && contents.chunk(*address).map(|it| it.data) == own.map(|it| it.data)
+            };
+            require!(
+                LAST_COPY_KEPT,
+                peers.iter().any(is_kept),
+                "chunk {address} is evicted, although no peer has its payload as an upload"
+            );
+        }
+        witnessed.record("confirmed_chunk_evicted", !confirmed.is_empty());
+        let input = process::Input::Evict {
+            addresses: confirmed,
         };
         self.input(node, input, witnessed)
     }

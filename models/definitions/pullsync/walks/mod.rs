@@ -23,7 +23,6 @@ mod tables;
 mod versions;
 mod view;
 
-use concord_systems::map::FlatSet;
 use concord_systems::pullsync::Strategies;
 use concord_systems::pullsync::error::Reason;
 use concord_systems::pullsync::process::Input;
@@ -67,10 +66,6 @@ struct Cluster {
     /// The number of different chunks.
     chunks: u8,
     latest_chunk: u8,
-    /// The chunks whose upload any node has acknowledged.
-    uploaded: FlatSet<u8>,
-    /// The chunks that a client has deleted, or has put as a copy from elsewhere.
-    disowned: FlatSet<u8>,
     latest_epoch: u64,
     variant: Option<&'static str>,
 }
@@ -91,8 +86,6 @@ impl Cluster {
             futile_retries: Default::default(),
             chunks,
             latest_chunk: 0,
-            uploaded: FlatSet::default(),
-            disowned: FlatSet::default(),
             latest_epoch: 0,
             variant,
         };
@@ -188,6 +181,10 @@ impl World for Cluster {
         ),
         ("cancel_overtook", "A cancel arrived before its request."),
         ("alias_pulled", "A node opened a stream to a clone's alias."),
+        (
+            "confirmed_chunk_evicted",
+            "A node evicted a chunk that a peer keeps as an upload.",
+        ),
         (
             "repair_ended",
             "A node searched all its peers for lost chunks.",
@@ -335,7 +332,7 @@ impl World for Cluster {
                 self.send_request(from, to, request, witnessed)?
             }
         }
-        self.check_last_copies()
+        Ok(())
     }
 
     fn displayed(&self) -> Value {

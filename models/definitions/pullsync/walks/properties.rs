@@ -125,14 +125,12 @@ pub(super) const UPLOADS_KEPT: Requirement = Requirement {
 pub(super) const UPLOADS_NOT_EVICTED: Requirement = Requirement {
     name: "uploads_not_evicted",
     ids: "uploads_not_evicted",
-    statement: "An eviction deletes no upload, even one that a repair has restored, and lists the chunks that it skips. \
-        It skips no others unless its store was replaced or a peer has restarted.",
+    statement: "An eviction deletes no upload, even one that a repair has restored.",
 };
 pub(super) const LAST_COPY_KEPT: Requirement = Requirement {
     name: "last_copy_kept",
     ids: "last_copy_kept",
-    statement: "Once the nodes have caught up after a loss, an upload that has survived it has a copy that no eviction \
-        deletes.",
+    statement: "An eviction deletes a chunk only while a peer holds its payload as an upload.",
 };
 pub(super) const SLOW_PEER_ISOLATED: Requirement = Requirement {
     name: "slow_peer_isolated",
@@ -202,33 +200,6 @@ pub(super) const INVARIANTS: &[Requirement] = &[
 ];
 
 impl Cluster {
-    /// Checks that evictions at all nodes would leave a copy of each surviving upload, if the nodes have caught up: each
-    /// has met the present process of its peers, and holds the chunk if it ever did. Clones share one identity.
-    pub(super) fn check_last_copies(&self) -> Result<(), Violation> {
-        let files = || self.hosts.iter().map(|host| &*host.store.contents);
-        let is_current = |(peer, life): (&u8, &u32)| self.host(*peer).life == *life;
-        if !self.hosts.iter().any(|host| host.was_replaced)
-            || self
-                .nodes()
-                .any(|node| self.host(node).store.overlay != node)
-            || !files().all(|file| file.history.identified.iter().all(is_current))
-        {
-            return Ok(());
-        }
-        for address in self.uploaded.keys() {
-            let holders = || files().filter(|file| file.history.ever_held.contains(address));
-            require!(
-                LAST_COPY_KEPT,
-                self.disowned.contains(address)
-                    || holders().next().is_none()
-                    || holders()
-                        .any(|file| file.is_upload(*address) || file.chunk(*address).is_none()),
-                "every copy of the uploaded chunk {address} can be evicted"
-            );
-        }
-        Ok(())
-    }
-
     /// Checks a puller's sets for `name` against the present store of `peer`, which has that name.
     pub(super) fn check_seals(
         &self,

@@ -157,7 +157,6 @@ impl Store {
             "the rebuild ends with {filled:?}"
         );
         (new.history.uploads).clone_from(&self.contents.history.uploads);
-        (new.history.ever_held).clone_from(&self.contents.history.ever_held);
         let destroyed = &mut new.history.destroyed;
         destroyed.clone_from(&self.contents.history.destroyed);
         if loss == Loss::LostTable {

@@ -376,7 +376,6 @@ impl Storage<Names> for Access<'_> {
         let history = &mut self.store.contents.history;
         for chunk in chunks {
             history.destroyed.remove(&chunk.address);
-            history.ever_held.insert(chunk.address, ());
             if mode == Mode::Upload {
                 history.uploads.insert(chunk.address, ());
             }
@@ -476,14 +475,6 @@ impl process::Store<Names> for Access<'_> {
 
     fn accept(&mut self, batches: &Batches) -> Result<(), StoreError> {
         self.store.transact(|tables| store::accept(tables, batches));
-        Ok(())
-    }
-
-    fn notice_loss(&mut self, connection: &process::Connection<Names>) -> Result<(), StoreError> {
-        if !self.has_crashed() {
-            self.store
-                .transact(|tables| store::notice_loss(tables, connection));
-        }
         Ok(())
     }
 

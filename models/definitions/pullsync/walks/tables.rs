@@ -23,7 +23,7 @@ pub(super) struct Contents {
     pub(super) chunks: Vec<Chunk<Names>>,
     /// The further stamps of the chunks that have any.
     pub(super) stamps: FlatMap<u8, Vec<u8>>,
-    evictable: FlatMap<u8, bool>,
+    evictable: FlatSet<u8>,
     pub(super) index: FlatMap<Place, u8>,
     pub(super) places: FlatMap<u8, Place>,
     pub(super) cursors: [u64; BINS as usize],
@@ -49,10 +49,6 @@ pub(super) struct History {
     pub(super) uploads: FlatSet<u8>,
     /// The indexed chunks that damage has destroyed, each with whether its address has survived.
     pub(super) destroyed: FlatMap<u8, bool>,
-    /// The chunks that the file has held at any time.
-    pub(super) ever_held: FlatSet<u8>,
-    /// The life in which each host was last identified as a peer.
-    pub(super) identified: FlatMap<u8, u32>,
     pub(super) is_closed: bool,
 }
 
@@ -73,7 +69,7 @@ impl Contents {
     }
 
     pub(super) fn is_upload(&self, address: u8) -> bool {
-        self.chunk(address).is_some() && self.evictable.get(&address) != Some(&true)
+        self.chunk(address).is_some() && !self.evictable.contains(&address)
     }
 
     pub(super) fn is_repairing(&self) -> bool {
@@ -153,21 +149,12 @@ impl Tables<Names> for Contents {
         Ok(self.chunks.len() < before)
     }
 
-    fn evictable(&mut self, address: &u8) -> Result<Option<bool>, Refusal> {
-        Ok(self.evictable.get(address).copied())
-    }
-
-    fn set_evictable(&mut self, address: &u8, mark: Option<bool>) -> Result<(), Refusal> {
-        match mark {
-            Some(mark) => self.evictable.insert(*address, mark),
-            None => self.evictable.remove(address),
+    fn set_evictable(&mut self, address: &u8, is_set: bool) -> Result<bool, Refusal> {
+        let former = match is_set {
+            true => self.evictable.insert(*address, ()),
+            false => self.evictable.remove(address),
         };
-        Ok(())
-    }
-
-    fn next_evictable(&mut self, after: Option<u8>) -> Result<Option<u8>, Refusal> {
-        let mut marks = self.evictable.iter();
-        Ok(marks.find_map(|(address, mark)| (*mark && Some(*address) > after).then_some(*address)))
+        Ok(former.is_some())
     }
 
     fn place(&mut self, address: &u8) -> Result<Option<Place>, Refusal> {
@@ -235,10 +222,6 @@ impl Tables<Names> for Contents {
     fn set_closed_epoch(&mut self, id: u64) -> Result<(), Refusal> {
         self.closed_epoch = Some(id);
         Ok(())
-    }
-
-    fn peer_epoch(&mut self, peer: &u8) -> Result<Option<u64>, Refusal> {
-        Ok(self.met.get(peer).copied())
     }
 
     fn set_peer_epoch(&mut self, peer: &u8, id: Option<u64>) -> Result<(), Refusal> {

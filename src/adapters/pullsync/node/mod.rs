@@ -12,6 +12,7 @@
 //! and the want after an offer. A cancel, disconnection or close ends these waits.
 
 mod census;
+mod eviction;
 mod links;
 mod pulling;
 mod streams;
@@ -25,6 +26,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use concord_systems::pullsync::eviction::Confirmations;
 use concord_systems::pullsync::process::repair::{LostChunks, Missing};
 use concord_systems::pullsync::process::{self, Listing, Process};
 use concord_systems::pullsync::shell::{self, Shell, Undone};
@@ -33,7 +35,7 @@ use concord_systems::pullsync::{
     Address, Batches, Chunk, Mode, Real, Settings, StoreError, Strategies, limits,
 };
 use thiserror::Error;
-use tokio::runtime::{Builder, Runtime};
+use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -242,6 +244,7 @@ struct Shared {
     /// The peers that delivered chunks with rejected stamps.
     rejected: Mutex<BTreeSet<Address>>,
     traffic: Mutex<Traffic>,
+    runtime: Handle,
     stop: CancellationToken,
     connections: TaskTracker,
     tell: Arc<EventHandler>,
@@ -330,6 +333,7 @@ impl Node {
             tally: Mutex::default(),
             rejected: Mutex::default(),
             traffic: Mutex::default(),
+            runtime: runtime.handle().clone(),
             stop: CancellationToken::new(),
             connections: TaskTracker::new(),
             tell,
@@ -435,13 +439,17 @@ impl Requests {
         self.0.shell.delete(address)
     }
 
-    /// Evicts synced chunks, and resets the interval sets so that they can be synced again (spec 9.5). Skips uploads,
-    /// of which this node may have the only copy, and returns their addresses.
+    /// Evicts the chunks that a connected peer keeps as uploads, and resets the interval sets so that they can be synced
+    /// again (spec 9.5). Returns the addresses of the other chunks, of which this node may have the last copy.
     ///
     /// # Errors
     /// If the storage fails. The interval sets are deleted before any chunk, and some chunks may remain.
     pub fn evict(&self, addresses: Vec<Address>) -> Result<Vec<Address>, Undone> {
-        self.0.shell.evict(addresses)
+        let shell = &self.0.shell;
+        let mut confirmations = shell.inspect(|_, store| Confirmations::new(store, &addresses))?;
+        eviction::gather(&self.0, &mut confirmations);
+        let uploaded = shell.evict(confirmations.confirmed())?;
+        Ok(confirmations.skipped(&uploaded))
     }
 
     /// Sets the node's depth. Bins below it are not pulled.

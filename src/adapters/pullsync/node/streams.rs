@@ -16,7 +16,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadHalf, WriteHalf, split};
 use tokio::select;
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::{Limits, Shared, census};
+use super::{Limits, Shared, census, eviction};
 use crate::pullsync::store::ChunkStore;
 use crate::pullsync::transport::{Stream, TransportError, receive};
 use crate::threads::locked;
@@ -62,6 +62,9 @@ pub(super) async fn accepted(shared: Arc<Shared>, peer: Address, mut stream: Str
         Ok(protocol) => protocol,
         Err(TransportError::Protocol { found }) if found == census::PROTOCOL_ID => {
             return census::answer(&shared, stream).await;
+        }
+        Err(TransportError::Protocol { found }) if found == eviction::PROTOCOL_ID => {
+            return eviction::answer(&shared, stream).await;
         }
         // A stream with an unknown protocol is reset.
         Err(_) => return,

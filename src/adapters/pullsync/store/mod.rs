@@ -21,7 +21,7 @@ use concord_systems::pullsync::epoch::Epoch;
 use concord_systems::pullsync::limits::{BINS, HASH_SIZE};
 use concord_systems::pullsync::process::repair::{Candidate, LostChunks, Missing, end};
 use concord_systems::pullsync::process::{
-    Commit, Connection, Done, LossRecord, Losses as _, Store, Tables as _, store,
+    Commit, Done, LossRecord, Losses as _, Store, Tables as _, store,
 };
 use concord_systems::pullsync::store::{Placed, Scan, interval_key};
 use concord_systems::pullsync::{
@@ -60,7 +60,7 @@ const CHUNKS: TableDefinition<'_, &Hash, (&[u8], &[u8])> = TableDefinition::new(
 /// For each chunk that several batches have paid for, the stamp of its record and its further stamps, concatenated.
 const STAMPS: TableDefinition<'_, &Hash, (&[u8], &[u8])> = TableDefinition::new("stamps");
 
-/// Whether each address that was only pulled or cached may still be evicted. All others count as uploads.
+/// `true` for the chunks that were only pulled or cached. All others count as uploads.
 const EVICTABLE: TableDefinition<'_, &Hash, bool> = TableDefinition::new("evictable");
 
 /// The pull index, by bin and bin ID.
@@ -531,10 +531,6 @@ impl Store<Real> for ChunkStore {
 
     fn accept(&mut self, batches: &Batches) -> Result<(), StoreError> {
         self.write(|tables| store::accept(tables, batches))
-    }
-
-    fn notice_loss(&mut self, connection: &Connection<Real>) -> Result<(), StoreError> {
-        self.write(|tables| store::notice_loss(tables, connection))
     }
 
     fn is_repairing(&self) -> bool {

@@ -193,35 +193,13 @@ impl Tables<Real> for Writing<'_> {
         Ok(self.chunks.open()?.remove(&address.0)?.is_some())
     }
 
-    fn evictable(&mut self, address: &Address) -> Result<Option<bool>, Flaw> {
-        let mark = self.evictable.open()?.get(&address.0)?;
-        Ok(mark.map(|mark| mark.value()))
-    }
-
-    fn set_evictable(&mut self, address: &Address, mark: Option<bool>) -> Result<(), Flaw> {
+    fn set_evictable(&mut self, address: &Address, is_set: bool) -> Result<bool, Flaw> {
         let table = self.evictable.open()?;
-        match mark {
-            Some(mark) => table.insert(&address.0, mark)?,
-            None => table.remove(&address.0)?,
+        let former = match is_set {
+            true => table.insert(&address.0, true)?,
+            false => table.remove(&address.0)?,
         };
-        Ok(())
-    }
-
-    fn next_evictable(&mut self, after: Option<Address>) -> Result<Option<Address>, Flaw> {
-        let start = after
-            .as_ref()
-            .map_or(Bound::Unbounded, |after| Bound::Excluded(&after.0));
-        for entry in self
-            .evictable
-            .open()?
-            .range::<&Hash>((start, Bound::Unbounded))?
-        {
-            let (address, mark) = entry?;
-            if mark.value() {
-                return Ok(Some(Address(*address.value())));
-            }
-        }
-        Ok(None)
+        Ok(former.is_some())
     }
 
     fn place(&mut self, address: &Address) -> Result<Option<Place>, Flaw> {
@@ -319,10 +297,6 @@ impl Tables<Real> for Writing<'_> {
         let mut meta = self.to.open_table(META)?;
         meta.insert(CLOSED_EPOCH, &id.to_be_bytes()[..])?;
         Ok(())
-    }
-
-    fn peer_epoch(&mut self, peer: &Address) -> Result<Option<u64>, Flaw> {
-        Ok(self.to.open_table(MET)?.get(&peer.0)?.map(|id| id.value()))
     }
 
     fn set_peer_epoch(&mut self, peer: &Address, id: Option<u64>) -> Result<(), Flaw> {

@@ -42,7 +42,7 @@ Standard input has one request per line: {\"op\":\"upload\",\"args\":{\"file\":\
   upload    payload or file, batch: cut into chunks of 4096 bytes, stamped with the batch
   generate  count, seed, order, batch: `count` new chunks with proximity of at least `order`
   get, delete  address
-  evict     addresses: deletes chunks and pulls them again; skips uploads, and lists them
+  evict     addresses: deletes and pulls again the chunks that a peer keeps as uploads; lists the others
   depth     depth: bins below it are not pulled
   interval  peer, bin
   cursors, status

@@ -2,7 +2,6 @@
 
 use super::repair::Missing;
 use super::topology::Incarnation;
-use crate::epoch::Epoch;
 use crate::error::Reason;
 use crate::message::{self, Message, Protocol, Purpose};
 use crate::space::{Chunk, Space};
@@ -83,36 +82,26 @@ pub struct Connection<S: Space> {
     pub configured: Option<usize>,
     pub(super) incarnation: Incarnation,
     pub(super) cursors: Vec<u64>,
-    pub(super) epochs: Vec<Epoch>,
 }
 
 impl<S: Space> Connection<S> {
     /// Returns the incoming connection on which `peer` has given this answer to a [`Message::Syn`], or `None` if the
     /// message is no such answer.
     pub fn identify(peer: S::Peer, number: u64, answer: Message<S>) -> Option<Self> {
-        let (cursors, epochs) = match answer {
-            Message::AckWithEpochs { cursors, epochs } => (cursors, epochs),
-            Message::Ack { cursors } => (cursors, Vec::new()),
+        let (cursors, incarnation) = match answer {
+            Message::AckWithEpochs { cursors, epochs } => {
+                (cursors, epochs.last().map(|epoch| epoch.id))
+            }
+            Message::Ack { cursors } => (cursors, None),
             _ => return None,
         };
         Some(Self {
             peer,
             number,
             configured: None,
-            incarnation: epochs.last().map(|epoch| epoch.id),
+            incarnation,
             cursors,
-            epochs,
         })
-    }
-
-    /// Returns whether the peer's store surely descends from the whole epoch `met`, which this node has last pulled from.
-    /// A crash looks like the restore of a running store's copy, and a peer without epochs proves nothing (spec 3.2).
-    pub(crate) fn continues(&self, met: Option<u64>) -> bool {
-        let is_complete = |pair: &[Epoch]| {
-            Some(pair[0].id) == met && pair[1].cursors.iter().any(|cursor| *cursor > 0)
-        };
-        self.incarnation.is_some()
-            && (met.is_none() || met == self.incarnation || self.epochs.windows(2).any(is_complete))
     }
 }
 

@@ -95,9 +95,6 @@ pub trait Store<S: Space>: Storage<S> + Sized {
     /// Records the stamps that the node accepts, and deletes the interval sets if it accepts new ones (spec 9.5).
     fn accept(&mut self, verifier: &S::Verifier) -> Result<(), StoreError>;
 
-    /// Runs [`store::notice_loss`]. If that fails, every later write must fail too.
-    fn notice_loss(&mut self, connection: &Connection<S>) -> Result<(), StoreError>;
-
     /// Returns whether the store has lost chunks to damage, and peers have yet to be asked for them.
     fn is_repairing(&self) -> bool;
 
@@ -232,9 +229,6 @@ impl<S: Space, T: Store<S>> Step<'_, S, T> {
                     ..
                 } = connection;
                 self.update(|topology| topology.connected(peer, incarnation, number));
-                // The update has stored the last chunks of the peer's former process. If the store fails here, it evicts
-                // nothing and keeps the peer's former epoch, so the next process notices the loss.
-                let _ = self.store.notice_loss(&connection);
                 self.begin_search(connection);
             }
             Input::Disconnected { peer, connection } => {

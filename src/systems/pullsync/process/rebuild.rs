@@ -1,6 +1,6 @@
 //! Fills a new chunk store from the intact records of a damaged one (spec 3.3).
 
-use super::store::{enter, revoke_marks};
+use super::store::enter;
 use super::{Listing, LossRecord, Place, Tables};
 use crate::space::Space;
 
@@ -79,8 +79,6 @@ pub fn fill<S: Space, T: Tables<S>, O: Salvage<S, T>>(
     old.copy(Table::Evictable, to)?;
     old.copy(Table::Stamps, to)?;
     old.copy(Table::Synced, to)?;
-    // Without the epochs of its peers, the store cannot notice their losses. The caller commits the whole rebuild.
-    let _ = revoke_marks(to)?;
 
     let mut visit = |address, place: Place| match place.0 == S::bin(overlay, &address) {
         true => restore(to, &address, place),

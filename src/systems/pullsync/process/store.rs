@@ -5,7 +5,7 @@
 
 use std::num::NonZeroU64;
 
-use super::{Commit, Connection, Done, Listing, LossRecord, Tables};
+use super::{Commit, Done, Listing, LossRecord, Tables};
 use crate::epoch::Epoch;
 use crate::interval::IntervalSet;
 use crate::limits::EPOCHS;
@@ -86,12 +86,10 @@ pub fn put<S: Space, T: Tables<S>>(
             Mode::Upload | Mode::Sync => place.is_some(),
             Mode::Cache => tables.has_chunk(address)?,
         };
-        let is_marked = tables.evictable(address)?.is_some();
-        if mode == Mode::Upload && is_marked {
-            tables.set_evictable(address, None)?;
-            has_changed = true;
-        } else if mode != Mode::Upload && !is_marked && is_new(tables, losses, address)? {
-            tables.set_evictable(address, Some(true))?;
+        if mode == Mode::Upload {
+            has_changed |= tables.set_evictable(address, false)?;
+        } else if !exists && is_new(tables, losses, address)? {
+            tables.set_evictable(address, true)?;
         }
         if !exists {
             tables.insert_version(&version)?;
@@ -139,27 +137,6 @@ fn is_new<S: Space, T: Tables<S>>(
     Ok(!may_be_lost && !tables.has_chunk(address)?)
 }
 
-/// Revokes all marks if a newly connected peer may have lost the uploads on which they rely (spec 3.5).
-pub fn notice_loss<S: Space, T: Tables<S>>(
-    tables: &mut T,
-    connection: &Connection<S>,
-) -> Result<Done<()>, T::Error> {
-    if connection.continues(tables.peer_epoch(&connection.peer)?) {
-        return Ok(Commit::Abort.with(()));
-    }
-    revoke_marks(tables)
-}
-
-/// Makes every chunk that the store has pulled or cached count as an upload, even one that returns only later.
-pub(super) fn revoke_marks<S: Space, T: Tables<S>>(tables: &mut T) -> Result<Done<()>, T::Error> {
-    let mut last = None;
-    while let Some(address) = tables.next_evictable(last)? {
-        tables.set_evictable(&address, Some(false))?;
-        last = Some(address);
-    }
-    Ok(Commit::synced_if(last.is_some()).with(()))
-}
-
 /// Adds a chunk to the pull index under the next ID of its bin, and returns that ID.
 pub(super) fn enter<S: Space, T: Tables<S>>(
     tables: &mut T,
@@ -173,13 +150,12 @@ pub(super) fn enter<S: Space, T: Tables<S>>(
 }
 
 /// Implements [`Storage::delete`](crate::Storage::delete). A chunk that no repair has restored stops counting as lost.
-///
-/// The chunk's mark stays, so that [`notice_loss`] also covers a chunk that is absent at that moment.
 pub fn delete<S: Space, T: Tables<S>>(
     tables: &mut T,
     address: &S::Address,
 ) -> Result<Done<bool>, T::Error> {
     let existed = tables.remove_chunk(address)?;
+    tables.set_evictable(address, false)?;
     if let Some(place) = tables.place(address)? {
         tables.remove_entry(place, address)?;
     }

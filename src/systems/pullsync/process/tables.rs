@@ -84,19 +84,9 @@ pub trait Tables<S: Space>: Losses<S> {
     fn insert_version(&mut self, version: &Version<S>) -> Result<(), Self::Error>;
     /// Removes a chunk's data and stamps, and returns whether it existed.
     fn remove_chunk(&mut self, address: &S::Address) -> Result<bool, Self::Error>;
-    /// Returns the mark of an address that was pulled or cached: `true` allows its eviction, and `false` is a revoked
-    /// mark. A chunk without one counts as an upload, so those of earlier formats are safe.
-    fn evictable(&mut self, address: &S::Address) -> Result<Option<bool>, Self::Error>;
-    fn set_evictable(
-        &mut self,
-        address: &S::Address,
-        mark: Option<bool>,
-    ) -> Result<(), Self::Error>;
-    /// Returns the lowest address above `after` whose mark is `true`.
-    fn next_evictable(
-        &mut self,
-        after: Option<S::Address>,
-    ) -> Result<Option<S::Address>, Self::Error>;
+    /// Sets or removes the mark that allows a chunk's eviction, and returns whether the address had it. A chunk without
+    /// the mark counts as an upload, so those of earlier formats and those whose mark is lost to damage are safe.
+    fn set_evictable(&mut self, address: &S::Address, is_set: bool) -> Result<bool, Self::Error>;
 
     fn place(&mut self, address: &S::Address) -> Result<Option<Place>, Self::Error>;
     fn has_entry(&mut self, place: Place) -> Result<bool, Self::Error>;
@@ -123,7 +113,6 @@ pub trait Tables<S: Space>: Losses<S> {
     /// Returns the ID of the last epoch that ended with a clean close.
     fn closed_epoch(&mut self) -> Result<Option<u64>, Self::Error>;
     fn set_closed_epoch(&mut self, id: u64) -> Result<(), Self::Error>;
-    fn peer_epoch(&mut self, peer: &S::Peer) -> Result<Option<u64>, Self::Error>;
     fn set_peer_epoch(&mut self, peer: &S::Peer, id: Option<u64>) -> Result<(), Self::Error>;
 
     /// Returns the accepted batches, unless they were never recorded.

@@ -172,7 +172,7 @@ impl<S: Space, D: Store<S>> Shell<S, D> {
     }
 
     /// Deletes synced chunks and all interval sets, so that the chunks can be pulled again (spec 9.5). Skips
-    /// uploads, and returns their addresses.
+    /// uploads, and returns their addresses. Pass only [confirmed](crate::eviction) chunks, or a last copy may go.
     ///
     /// # Errors
     /// If the storage fails, or the node has ended.

@@ -10,8 +10,8 @@ use crate::epoch::Epoch;
 use crate::error::StoreError;
 use crate::interval::IntervalSet;
 use crate::limits::EPOCHS;
+use crate::process::Store;
 use crate::process::repair::{Candidate, LostChunks, Missing};
-use crate::process::{Connection, Store};
 use crate::space::{Chunk, Space};
 use crate::strategy::{Again, Cursor, KeysOfBins, Numbers, Presence, Restamped, Strategies};
 use crate::version::Version;
@@ -395,14 +395,6 @@ impl<S: Space> Store<S> for Disk<S> {
     }
 
     fn accept(&mut self, _: &S::Verifier) -> Result<(), StoreError> {
-        Ok(())
-    }
-
-    /// A disk keeps no record of absent chunks, so this covers only those that it holds.
-    fn notice_loss(&mut self, connection: &Connection<S>) -> Result<(), StoreError> {
-        if !connection.continues(self.epoch_met(&connection.peer)?) {
-            self.uploads = self.chunks.keys().map(|address| (*address, ())).collect();
-        }
         Ok(())
     }
 
