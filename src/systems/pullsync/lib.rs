@@ -12,6 +12,9 @@
 //! assert_eq!(Vec::from_iter(&synced), [1..=8]);
 //! ```
 //!
+//! The default feature `crypto` adds the hashes and signatures of real chunks: the module `chunk` and the space `Real`.
+//! Nothing else needs it, so `default-features = false` saves the build of the cryptographic crates.
+//!
 //! A store groups its chunks into *bins* by proximity, and numbers them in insertion order with *bin IDs*. A bin's
 //! highest ID is its *cursor*. In an *exchange*, identified by a *ruid* (request ID), a puller requests a range of IDs,
 //! gets an offer of hashes up to a *topmost* ID, and fetches the chunks that it lacks. It then *seals* the range by
@@ -29,6 +32,7 @@
 //! section 11 as D1, D2 and so on. Models: `pullsync/*`.
 
 pub mod bits;
+#[cfg(feature = "crypto")]
 pub mod chunk;
 pub mod epoch;
 pub mod error;
@@ -60,7 +64,9 @@ pub use message::{Input, Message, Output};
 pub use node::{Node, Settings};
 pub use process::Process;
 pub use puller::Neighbour;
-pub use space::{Address, Batches, Chunk, Real, Small, SmallData, Space};
+#[cfg(feature = "crypto")]
+pub use space::Real;
+pub use space::{Address, Batches, Chunk, Small, SmallData, Space};
 pub use state::State;
 pub use store::{Disk, Mode, Storage, Write};
 pub use strategy::Strategies;

@@ -1,17 +1,18 @@
 //! The types that are opaque to the protocol (addresses, data and stamps), in real and small model versions.
 
+#[cfg(feature = "crypto")]
+mod real;
+
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::hash::Hash;
 use std::sync::Arc;
 
-use bytes::Bytes;
+#[cfg(feature = "crypto")]
+pub use real::Real;
 use serde::{Deserialize, Serialize};
-use sha2::{Digest as _, Sha256};
 
-use super::limits::{HASH_SIZE, MAX_MESSAGE, STAMP_SIZE};
-use super::message::Message;
-use super::{chunk, wire};
+use super::limits::HASH_SIZE;
 
 /// The identifier types and validity checks over which the protocol is generic.
 pub trait Space:
@@ -20,8 +21,8 @@ pub trait Space:
     /// Number of bins of a store.
     const BINS: u8 = super::limits::BINS;
 
-    /// Whether the versions of an address have fingerprints (spec 3.4). Such a space implements [`Self::split_stamp`]
-    /// and [`Self::data_bytes`]. In any other, an address has only one valid payload.
+    /// Whether the versions of an address have fingerprints (spec 3.4). Such a space implements [`Self::split_stamp`],
+    /// [`Self::data_bytes`] and [`Self::digest`]. In any other, an address has only one valid payload.
     const HAS_FINGERPRINTS: bool = false;
 
     /// A node's overlay address, by which its neighbours identify it.
@@ -64,6 +65,11 @@ pub trait Space:
     /// Returns the bytes of a chunk's data, from which its fingerprint is computed (spec 3.4).
     fn data_bytes(_data: &Self::Data) -> &[u8] {
         &[]
+    }
+
+    /// Hashes the concatenated parts of a version into its fingerprint (spec 3.4).
+    fn digest(_parts: &[&[u8]]) -> u64 {
+        0
     }
 
     /// Returns whether a delivery fits into one message (spec 6). That of a valid chunk with well-formed stamps does.
@@ -116,10 +122,6 @@ impl<S: Space> From<Chunk<S>> for Delivery<S> {
     }
 }
 
-/// The production [`Space`], with addresses, data and stamps as in the specification.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize)]
-pub struct Real;
-
 /// A 32-byte address of a chunk or of a node (its overlay address).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Address(pub [u8; HASH_SIZE]);
@@ -127,57 +129,6 @@ pub struct Address(pub [u8; HASH_SIZE]);
 /// The IDs of the stamp batches that a node accepts. A valid stamp has 97 bytes and starts with one of them (spec 2.4).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub struct Batches(pub Arc<BTreeSet<[u8; HASH_SIZE]>>);
-
-impl Space for Real {
-    const HAS_FINGERPRINTS: bool = true;
-
-    type Peer = Address;
-    type Address = Address;
-    type Data = Bytes;
-    type Stamp = Bytes;
-    type Verifier = Batches;
-    type Stream = u64;
-
-    fn bin(overlay: &Address, address: &Address) -> u8 {
-        chunk::proximity(overlay, address)
-    }
-
-    fn proximity(own: &Address, peer: &Address) -> u8 {
-        chunk::proximity(own, peer)
-    }
-
-    fn alias(overlay: &Address, rank: u64) -> Address {
-        let hash = Sha256::new().chain_update(overlay.0);
-        let mut alias: [u8; HASH_SIZE] = hash.chain_update(rank.to_be_bytes()).finalize().into();
-        // The first 32 bits determine the proximity order.
-        alias[..4].copy_from_slice(&overlay.0[..4]);
-        Address(alias)
-    }
-
-    fn is_zero(address: &Address) -> bool {
-        *address == Address::default()
-    }
-
-    fn is_valid(address: &Address, data: &Bytes) -> bool {
-        chunk::kind(&address.0, data) != chunk::Kind::Invalid
-    }
-
-    fn is_stamped(batches: &Batches, _: &Address, stamp: &Bytes) -> bool {
-        stamp.len() == STAMP_SIZE && batches.0.contains(&stamp[..HASH_SIZE])
-    }
-
-    fn split_stamp(stamp: &Bytes) -> Option<(&[u8], &[u8])> {
-        (stamp.len() == STAMP_SIZE).then(|| stamp.split_at(HASH_SIZE))
-    }
-
-    fn data_bytes(data: &Bytes) -> &[u8] {
-        data
-    }
-
-    fn fits(delivery: &Delivery<Self>) -> bool {
-        wire::Message::untyped(Message::Delivery(delivery.clone())).encoded_len() <= MAX_MESSAGE
-    }
-}
 
 /// A [`Space`] of small integers, for models. An address's upper four bits are its bin, and 0 is the zero address.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize)]

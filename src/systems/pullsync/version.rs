@@ -5,7 +5,6 @@
 
 use concord_base::map::SortedMap;
 
-use super::chunk::keccak;
 use super::error::StoreError;
 use super::limits::{HASH_SIZE, SIGNATURE_SIZE};
 use super::space::{Chunk, Delivery, Space};
@@ -138,8 +137,7 @@ impl<S: Space> Version<S> {
         ];
         let stamps = self.payments().into_iter().filter_map(S::split_stamp);
         parts.extend(stamps.flat_map(|(batch, serial)| [batch, serial]));
-        let hash = keccak(&parts);
-        u64::from_le_bytes(*hash.first_chunk().expect("a hash has 32 bytes"))
+        S::digest(&parts)
     }
 }
 

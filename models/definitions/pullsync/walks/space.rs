@@ -88,6 +88,10 @@ impl Space for Names {
         std::slice::from_ref(data)
     }
 
+    fn digest(parts: &[&[u8]]) -> u64 {
+        Real::digest(parts)
+    }
+
     fn fits(delivery: &Delivery<Self>) -> bool {
         Real::fits(&expanded_delivery(delivery))
     }

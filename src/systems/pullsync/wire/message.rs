@@ -8,9 +8,8 @@ use serde::{Deserialize, Serialize};
 use super::epoch;
 use super::fields::{Fields, numbers_into};
 use crate::epoch::Epoch;
-use crate::limits::HASH_SIZE;
-use crate::message;
-use crate::space::{Address, Delivery, Real};
+#[cfg(feature = "crypto")]
+use crate::{Address, Real, limits::HASH_SIZE, message, space::Delivery};
 
 /// The field of an offer's fingerprints, and of a delivery's further stamps. Its number avoids those that upstream has
 /// since assigned. Upstream's nodes skip it, so invalid contents are skipped here too, like an unknown field.
@@ -253,6 +252,7 @@ impl Message {
     ///
     /// # Errors
     /// `inconsistent_hash_length` for an offer.
+    #[cfg(feature = "crypto")]
     pub fn typed(self) -> Result<message::Message<Real>, InconsistentHashLength> {
         Ok(match self {
             Self::Syn => message::Message::Syn,
@@ -289,6 +289,7 @@ impl Message {
     }
 
     /// Converts from a message with typed addresses. A missing address becomes empty bytes.
+    #[cfg(feature = "crypto")]
     pub fn untyped(message: message::Message<Real>) -> Self {
         match message {
             message::Message::Syn => Self::Syn,
