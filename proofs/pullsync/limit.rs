@@ -6,7 +6,7 @@ pub(super) fn proof() -> Proof {
     Proof::new::<clipping::Merges>("pullsync/limit")
         .with_summary("A merge adds exactly the numbers from the start limit on, and keeps the set canonical.")
         .restriction("at most 3 ranges in both sets together, and 1 instead of 48 in a block")
-        .restriction("retyped: lists stand for bitmaps and blocks, two bitmaps do not merge directly, and a set does not change its form by density")
+        .restriction("retyped: lists stand for bitmaps and blocks, bitmaps and large sets are not merged in bulk, and a set does not change its form by density")
 }
 
 concord_systems::pullsync_limit!(pullsync_union;
@@ -14,7 +14,7 @@ concord_systems::pullsync_limit!(pullsync_union;
         { if to < self.start } => { if from < self.start })]
     mod clipping {
         use std::hint::select_unpredictable;
-        use std::{iter, mem};
+        use std::iter;
 
         use concord_prove::prelude::*;
 
@@ -27,6 +27,7 @@ concord_systems::pullsync_limit!(pullsync_union;
 
         pub struct IntervalSet {
             start: u64,
+            size: u64,
             form: Form,
         }
 
@@ -39,22 +40,6 @@ concord_systems::pullsync_limit!(pullsync_union;
         struct Bits(Vec<Range>);
 
         struct Blocks(Vec<Range>);
-
-        impl Form {
-            fn of(_: u64, ranges: Vec<Range>) -> Self {
-                Self::Blocked(Box::new(Blocks(ranges)))
-            }
-        }
-
-        impl Bits {
-            fn merge(&mut self, _: &Self) -> bool {
-                false
-            }
-
-            fn ranges(&self) -> impl Iterator<Item = Range> {
-                self.0.iter().copied()
-            }
-        }
 
         impl Blocks {
             fn of(blocks: Vec<Vec<Range>>) -> Self {
@@ -69,7 +54,7 @@ concord_systems::pullsync_limit!(pullsync_union;
                 } else {
                     Form::Flat(ranges.to_vec())
                 };
-                Self { start, form }
+                Self { start, size: 0, form }
             }
 
             fn list(&self) -> &[Range] {
@@ -88,7 +73,7 @@ concord_systems::pullsync_limit!(pullsync_union;
                 iter::once(self.list()).filter(|_| !matches!(self.form, Form::Dense(_)))
             }
 
-            fn count(&self) -> usize {
+            fn range_count(&self) -> usize {
                 self.list().len()
             }
 
@@ -96,12 +81,20 @@ concord_systems::pullsync_limit!(pullsync_union;
                 match &mut self.form {
                     Form::Flat(ranges) | Form::Dense(Bits(ranges)) => add(ranges, from, to),
                     Form::Blocked(blocks) => add(&mut blocks.0, from, to),
-                }
+                };
             }
 
-            fn settle(&mut self) {}
+            fn merge_in_bulk(&mut self, _: &Self) -> bool {
+                false
+            }
 
-            fn condense(&mut self) {}
+            fn replace(&mut self, form: Form) {
+                self.form = form;
+            }
+
+            fn choose_form(&mut self) {
+                self.form = Form::Blocked(Box::new(Blocks(self.list().to_vec())));
+            }
         }
 
         /// The ranges of a set, and whether it is a bitmap.

@@ -74,7 +74,9 @@ concord_systems::pullsync_add!(
                 let mut ranges = self.0.to_vec();
                 match *op {
                     Op::Load(ref loaded) => ranges = loaded.to_vec(),
-                    Op::Add { from, to, .. } => add(&mut ranges, from, to),
+                    Op::Add { from, to, .. } => {
+                        add(&mut ranges, from, to);
+                    }
                 }
                 self.0 = List::new(ranges);
             }

@@ -1,7 +1,7 @@
-//! The dense form of an interval set: a bitmap over a window of numbers. Adding a range only sets bits. Summary bitmaps
-//! let searches skip full and empty words.
+//! The dense form of an interval set: a bitmap over a window of numbers. A change only flips bits. Summary bitmaps let
+//! searches skip full and empty words.
 
-use std::iter;
+use std::ops;
 
 use super::list::Range;
 
@@ -14,14 +14,13 @@ const DENSE: usize = 4;
 /// The maximum average number of words per range at which a set stays a bitmap.
 const SPARSE: usize = 2 * DENSE;
 
-/// An interval set as a bitmap over a window of numbers. All numbers from the start limit to the window are members.
+/// A set as a bitmap over a window of numbers.
 #[derive(Clone)]
 pub(super) struct Bits {
-    /// The set's start limit, below which numbers are ignored.
-    start: u64,
-    /// The number that bit 0 represents, a multiple of [`WORD`]. If it is above the start limit, it is in the set.
+    /// The numbers in `floor..base` are members without having bits, so that a long first range takes no memory.
+    floor: u64,
+    /// The number that bit 0 represents, a multiple of [`WORD`].
     base: u64,
-    /// The bitmap. Its last word is nonzero.
     words: Vec<u64>,
     /// One bit per word, set if the word is not empty.
     taken: Vec<u64>,
@@ -32,24 +31,234 @@ pub(super) struct Bits {
 }
 
 impl Bits {
-    /// Returns a zeroed bitmap sized for `count` ranges from `first` to `last`, or `None` if they are too sparse.
-    pub(super) fn around(start: u64, [first, last]: [Range; 2], count: usize) -> Option<Self> {
-        let from = if first.0 == start { first.1 } else { start };
-        let base = from - from % WORD as u64;
-        let words = (last.1 - base) / WORD as u64 + 1;
-        if words > (DENSE * count) as u64 {
+    /// Returns an empty window for `count` ranges, from the range `first` to the number `last`, or `None` if they are
+    /// too sparse. `start` is the set's start limit.
+    pub(super) fn around(start: u64, first: Range, last: u64, count: usize) -> Option<Self> {
+        let is_long = first.1 - first.0 > last - first.1;
+        let from = if is_long { first.1 } else { first.0 };
+        if (last - from) / WORD as u64 >= (DENSE * count) as u64 {
             return None;
         }
+        // A window only grows upwards, so it begins with some room below.
+        let from = from.saturating_sub((last - from) / 4).max(start);
+        let base = from - from % WORD as u64;
         let mut bits = Self {
-            start,
+            floor: first.0.min(base),
             base,
             words: Vec::new(),
             taken: Vec::new(),
             lacking: Vec::new(),
-            count: usize::from(base > start),
+            count: usize::from(first.0 < base),
         };
-        bits.resize(words as usize);
+        bits.resize((last - base) as usize / WORD + 1);
         Some(bits)
+    }
+
+    /// Adds the numbers from `start` on that `others` have in their windows and in this one. O(words).
+    pub(super) fn overlay<'a>(&mut self, start: u64, others: impl Iterator<Item = &'a Self>) {
+        for other in others {
+            let (ours, theirs) = (self.shared(other), other.shared(self));
+            let pairs = self.words[ours].iter_mut().zip(&other.words[theirs]);
+            pairs.for_each(|(ours, theirs)| *ours |= theirs);
+        }
+        self.words[0] &= u64::MAX << start.saturating_sub(self.base);
+
+        // A range begins at each member that follows a missing number.
+        let firsts = |word: u64, carry: u64| (word & !(word << 1 | carry)).count_ones() as usize;
+        let pairs = self.words.iter().zip(&self.words[1..]);
+        let later = pairs.map(|(before, word)| firsts(*word, before >> (WORD - 1)));
+        let carry = self.carry(0);
+        self.count = carry as usize + firsts(self.words[0], carry) + later.sum::<usize>();
+        for (at, words) in self.words.chunks(WORD).enumerate() {
+            // The fold starts from `uniform`, so that the words beyond the window are marked as empty and not full.
+            let marks = |uniform: u64| {
+                let differing = words.iter().map(|word| u64::from(*word != uniform));
+                differing.rfold(uniform, |marks, differs| marks << 1 | differs)
+            };
+            (self.taken[at], self.lacking[at]) = (marks(0), marks(u64::MAX));
+        }
+    }
+
+    /// Returns whether both bitmaps have the same bits where their windows overlap.
+    pub(super) fn agrees_with(&self, other: &Self) -> bool {
+        self.words[self.shared(other)] == other.words[other.shared(self)]
+    }
+
+    /// Returns the first number of the window.
+    pub(super) fn base(&self) -> u64 {
+        self.base
+    }
+
+    /// Returns whether the set has members below the window.
+    #[inline]
+    pub(super) fn has_prefix(&self) -> bool {
+        self.floor < self.base
+    }
+
+    /// Returns the number of ranges.
+    pub(super) fn count(&self) -> usize {
+        self.count
+    }
+
+    /// Counts the members, modulo 2^64. O(words).
+    pub(super) fn size(&self) -> u64 {
+        let ones = self.words.iter().map(|word| u64::from(word.count_ones()));
+        (self.base - self.floor).wrapping_add(ones.sum())
+    }
+
+    /// Returns whether the ranges are too sparse for a bitmap.
+    pub(super) fn is_sparse(&self) -> bool {
+        self.words.len() > SPARSE * self.count
+    }
+
+    /// Returns the greatest member in the window.
+    pub(super) fn last(&self) -> Option<u64> {
+        let marks = self.taken.iter().rposition(|marks| *marks != 0)?;
+        let at = marks * WORD + self.taken[marks].ilog2() as usize;
+        Some(self.base + (at * WORD) as u64 + u64::from(self.words[at].ilog2()))
+    }
+
+    #[inline]
+    pub(super) fn contains(&self, number: u64) -> bool {
+        if number < self.base {
+            return number >= self.floor;
+        }
+        let word = self.words.get(self.word_of(number));
+        word.is_some_and(|word| word >> (number % WORD as u64) & 1 != 0)
+    }
+
+    /// Returns the ranges in ascending order. Numbers outside `from..=to` may be left out.
+    #[inline]
+    pub(super) fn runs(&self, from: u64, to: u64) -> Runs<'_> {
+        let words = self.words.get(..=self.word_of(to)).unwrap_or(&self.words);
+        let (read, offset, edges, carry) = if from < self.base && self.has_prefix() {
+            // The prefix acts as a word before the first, with one edge.
+            (0, self.floor, 1, 1)
+        } else {
+            let (at, from) = (self.word_of(from), from.max(self.base));
+            let bit = from % WORD as u64;
+            let word = words.get(at).map_or(0, |word| word >> bit << bit);
+            (at + 1, from - bit, word ^ word << 1, word >> (WORD - 1))
+        };
+        Runs {
+            bits: self,
+            words,
+            read,
+            offset,
+            edges,
+            carry,
+        }
+    }
+
+    /// Adds `from..=to`, and returns how many numbers are new. Returns `None`, and changes nothing, if the range begins
+    /// too low or would make the window sparse.
+    #[inline]
+    pub(super) fn add(&mut self, from: u64, to: u64) -> Option<u64> {
+        if from < self.floor {
+            return None;
+        }
+        let Some(last) = to.checked_sub(self.base) else {
+            return Some(0);
+        };
+        if self.word_of(to) == self.words.len() {
+            if last / WORD as u64 >= (SPARSE * self.count) as u64 {
+                return None;
+            }
+            self.resize(last as usize / WORD + 1);
+        }
+        Some(self.fill(from.saturating_sub(self.base), last, true))
+    }
+
+    /// Removes `from..=to`, and returns how many numbers that were. Returns `None`, and changes nothing, if some of them
+    /// have no bits.
+    pub(super) fn remove(&mut self, from: u64, to: u64) -> Option<u64> {
+        if from.max(self.floor) < self.base && to >= self.floor {
+            return None;
+        }
+        if to < self.base || self.word_of(from) == self.words.len() {
+            return Some(0);
+        }
+        let last = (to - self.base).min((WORD * self.words.len() - 1) as u64);
+        Some(self.fill(from.saturating_sub(self.base), last, false))
+    }
+
+    /// Sets the bits `first..=last` to `value`, and returns how many have changed.
+    #[inline(always)]
+    fn fill(&mut self, first: u64, last: u64, value: bool) -> u64 {
+        let (first, last) = (first as usize, last as usize);
+        let (mut at, end) = (first / WORD, last / WORD);
+        let mut mask = u64::MAX << (first % WORD);
+        let mut changed = 0;
+        while at < end {
+            changed += self.fill_word(at, mask, value);
+            mask = u64::MAX;
+            at = self.skip(at + 1, end, value);
+        }
+        mask &= u64::MAX >> (WORD - 1 - last % WORD);
+        changed + self.fill_word(end, mask, value)
+    }
+
+    /// Sets the bits of `mask` in one word to `value`, and returns how many have changed.
+    #[inline(always)]
+    fn fill_word(&mut self, at: usize, mask: u64, value: bool) -> u64 {
+        let old = self.words[at];
+        let new = if value { old | mask } else { old & !mask };
+        self.words[at] = new;
+        let mark = |marks: &mut [u64], is_set: bool| {
+            let marks = &mut marks[at / WORD];
+            *marks = *marks & !(1 << (at % WORD)) | u64::from(is_set) << (at % WORD);
+        };
+        mark(&mut self.taken, new != 0);
+        mark(&mut self.lacking, new != u64::MAX);
+
+        // A set has as many ranges as it has members, less its pairs of adjacent members.
+        let carry = self.carry(at);
+        let pairs = |word: u64| word & (word << 1 | carry);
+        let next = self.words.get(at + 1).map_or(0, |next| next & 1);
+        let last_pair = (old ^ new) >> (WORD - 1) & next;
+        let pairs = (pairs(old) ^ pairs(new)).count_ones() as usize + last_pair as usize;
+        let members = (old ^ new).count_ones() as usize;
+        self.count = match value {
+            true => self.count + members - pairs,
+            false => self.count + pairs - members,
+        };
+        members as u64
+    }
+
+    /// Returns the first word in `at..end` whose bits do not all equal `value`, or else `end`.
+    #[inline]
+    fn skip(&self, mut at: usize, end: usize, value: bool) -> usize {
+        let marks = if value { &self.lacking } else { &self.taken };
+        while at < end {
+            match marks[at / WORD] >> (at % WORD) {
+                0 => at = (at / WORD + 1) * WORD,
+                rest => return end.min(at + rest.trailing_zeros() as usize),
+            }
+        }
+        end
+    }
+
+    /// Returns the bit of the number just before a word.
+    #[inline]
+    fn carry(&self, at: usize) -> u64 {
+        match at.checked_sub(1) {
+            Some(before) => self.words[before] >> (WORD - 1),
+            None => u64::from(self.has_prefix()),
+        }
+    }
+
+    /// Returns the index of a number's word: 0 below the window, and the number of words above it.
+    #[inline]
+    fn word_of(&self, number: u64) -> usize {
+        let at = number.saturating_sub(self.base) / WORD as u64;
+        at.min(self.words.len() as u64) as usize
+    }
+
+    /// Returns the indices of the words that are also in the window of `other`.
+    fn shared(&self, other: &Self) -> ops::Range<usize> {
+        let first = self.word_of(other.base);
+        let theirs = other.words.len() - other.word_of(self.base);
+        first..self.words.len().min(first + theirs)
     }
 
     fn resize(&mut self, words: usize) {
@@ -59,234 +268,61 @@ impl Bits {
         self.lacking.resize(marks, u64::MAX);
     }
 
-    /// Checks that the range count and the summary bitmaps match the bitmap.
+    /// Checks that the summary bitmaps match the words.
     #[cfg(test)]
-    pub(super) fn held(&self) -> Result<(), String> {
-        let mut marked = self.clone();
-        marked.mark_all();
-        let is_marked = (&marked.taken, &marked.lacking) == (&self.taken, &self.lacking);
-        let count = self.ranges().count();
-        let is_counted = count == self.count && count == marked.count;
-        if !is_marked || !is_counted || self.is_sparse() || self.words.last() == Some(&0) {
-            let (words, counted) = (self.words.len(), self.count);
-            return Err(format!(
-                "{words} words, {counted} ranges counted, {count} found"
-            ));
-        }
-        Ok(())
-    }
-
-    /// Returns the number of ranges.
-    pub(super) fn count(&self) -> usize {
-        self.count
-    }
-
-    /// Returns whether the ranges are too sparse for a bitmap.
-    pub(super) fn is_sparse(&self) -> bool {
-        self.words.len() > SPARSE * self.count
-    }
-
-    /// Returns the end of the last range.
-    pub(super) fn last(&self) -> u64 {
-        let behind = self.words.last().map_or(0, |word| word.leading_zeros());
-        self.base + (WORD * self.words.len() - 1) as u64 - u64::from(behind)
-    }
-
-    pub(super) fn contains(&self, number: u64) -> bool {
-        match number.checked_sub(self.base) {
-            Some(at) if at / (WORD as u64) < self.words.len() as u64 => self.has(at as usize),
-            Some(_) => false,
-            None => number >= self.start,
-        }
-    }
-
-    /// Returns the first gap at or above `from`, which must be at least the start limit.
-    pub(super) fn gap(&self, from: u64) -> Option<(u64, Option<u64>)> {
-        let at = from.saturating_sub(self.base);
-        if at / WORD as u64 >= self.words.len() as u64 {
-            return Some((from, None));
-        }
-        let missing = self.missing(at as usize);
-        // There is no gap if the window ends at `u64::MAX`.
-        let start = self.base.checked_add(missing as u64)?;
-        let behind = self.present(missing);
-        Some((start, behind.map(|behind| self.base + behind as u64 - 1)))
-    }
-
-    /// Returns the ranges in ascending order.
-    pub(super) fn ranges(&self) -> impl Iterator<Item = Range> + '_ {
-        let mut behind = 0;
-        iter::from_fn(move || {
-            let first = self.present(behind)?;
-            behind = self.missing(first);
-            let from = match first {
-                0 => self.start,
-                _ => self.base + first as u64,
-            };
-            Some((from, self.base + (behind - 1) as u64))
+    pub(super) fn is_marked(&self) -> bool {
+        self.words.iter().enumerate().all(|(at, word)| {
+            let mark = |marks: &[u64]| marks[at / WORD] >> (at % WORD) & 1 != 0;
+            (mark(&self.taken), mark(&self.lacking)) == (*word != 0, *word != u64::MAX)
         })
-    }
-
-    /// Adds `from..=to`, which must not be below the start limit. Returns false, and changes nothing, if the window
-    /// would become sparse. O(1) for a short range, otherwise linear in the words filled.
-    pub(super) fn add(&mut self, from: u64, to: u64) -> bool {
-        let Some(last) = to.checked_sub(self.base) else {
-            return true;
-        };
-        if !self.reach(last / WORD as u64 + 1, self.count) {
-            return false;
-        }
-        let (first, last) = (from.saturating_sub(self.base) as usize, last as usize);
-        if last - first < WORD - 2 {
-            self.add_short(first, last);
-        } else {
-            self.add_long(first, last);
-        }
-        true
-    }
-
-    /// Adds the numbers of `other` from the start limit on. Returns false, and changes nothing, if the window would
-    /// become sparse. O(words).
-    pub(super) fn merge(&mut self, other: &Self) -> bool {
-        let word = WORD as u64;
-        let skipped = (self.base.saturating_sub(other.base) / word) as usize;
-        let others = other.words.get(skipped..).unwrap_or_default();
-        let at = other.base.saturating_sub(self.base) / word;
-        let count = self.count + other.count;
-        if !others.is_empty() && !self.reach(at + others.len() as u64, count) {
-            return false;
-        }
-        // Add the part of `other` between its start limit and its window.
-        if other.base > other.start.max(self.start) {
-            self.add(other.start.max(self.start), other.base - 1);
-        }
-        let own = self.words.iter_mut().skip(at as usize);
-        own.zip(others).for_each(|(own, other)| *own |= other);
-        if let Some(below) = self.start.checked_sub(self.base) {
-            self.words[0] &= u64::MAX << below;
-        }
-        self.mark_all();
-        true
-    }
-
-    /// Grows the window to at least `words` words. Returns false if that would be sparse for `count` ranges.
-    #[inline]
-    fn reach(&mut self, words: u64, count: usize) -> bool {
-        if words > self.words.len() as u64 {
-            if words > (SPARSE * count) as u64 {
-                return false;
-            }
-            self.resize(words as usize);
-        }
-        true
-    }
-
-    /// Adds a range shorter than a word. Branch-free, because the existing bits are unpredictable.
-    fn add_short(&mut self, first: usize, last: usize) {
-        let added = !(u64::MAX << (last - first + 1));
-        let (at, shift) = (first / WORD, first % WORD);
-        let next = self.words.get(at + 1).copied().unwrap_or(0);
-        // The existing bits of the range and of the number after it.
-        let held = self.words[at] >> shift | next << 1 << (WORD - 1 - shift);
-        let held = held & (added << 1 | 1);
-        let before = u64::from(self.has_before(first));
-        let starts = held & !(held << 1 | before);
-        self.count = self.count + 1 - before as usize - starts.count_ones() as usize;
-        self.fill(at, added << shift);
-        let rest = added >> 1 >> (WORD - 1 - shift);
-        if rest != 0 {
-            self.fill(at + 1, rest);
-        }
-    }
-
-    /// Adds a range of any length, gap by gap.
-    fn add_long(&mut self, first: usize, last: usize) {
-        let mut from = self.missing(first);
-        while from <= last {
-            let behind = self.present(from);
-            let to = behind.map_or(last, |behind| last.min(behind - 1));
-            let touched = [self.has_before(from), behind == Some(to + 1)];
-            self.count = self.count + 1 - touched.map(usize::from).iter().sum::<usize>();
-            for at in from / WORD..=to / WORD {
-                let above = u64::MAX << from.saturating_sub(at * WORD);
-                let below = u64::MAX >> ((at + 1) * WORD - 1).saturating_sub(to);
-                self.fill(at, above & below);
-            }
-            from = self.missing(to);
-        }
-    }
-
-    #[inline]
-    fn fill(&mut self, at: usize, bits: u64) {
-        self.words[at] |= bits;
-        self.taken[at / WORD] |= 1 << (at % WORD);
-        if self.words[at] == u64::MAX {
-            self.lacking[at / WORD] &= !(1 << (at % WORD));
-        }
-    }
-
-    /// Recomputes the range count and the summary bitmaps.
-    fn mark_all(&mut self) {
-        let mut count = usize::from(self.base > self.start);
-        let mut before = count as u64;
-        let marks = self.taken.iter_mut().zip(&mut self.lacking);
-        for (words, (taken, lacking)) in self.words.chunks(WORD).zip(marks) {
-            (*taken, *lacking) = (0, u64::MAX);
-            for (at, word) in words.iter().enumerate() {
-                count += (word & !(word << 1 | before)).count_ones() as usize;
-                before = word >> (WORD - 1);
-                *taken |= u64::from(*word != 0) << at;
-                *lacking ^= u64::from(*word == u64::MAX) << at;
-            }
-        }
-        self.count = count;
-    }
-
-    #[inline]
-    fn has(&self, at: usize) -> bool {
-        self.words[at / WORD] >> (at % WORD) & 1 != 0
-    }
-
-    #[inline]
-    fn has_before(&self, at: usize) -> bool {
-        match at.checked_sub(1) {
-            Some(before) => self.has(before),
-            None => self.base > self.start,
-        }
-    }
-
-    /// Returns the first set bit at or after `at`.
-    #[inline]
-    fn present(&self, at: usize) -> Option<usize> {
-        let rest = self.words.get(at / WORD)? >> (at % WORD);
-        if rest != 0 {
-            return Some(at + rest.trailing_zeros() as usize);
-        }
-        let word = first_mark(&self.taken, at / WORD + 1)?;
-        Some(word * WORD + self.words[word].trailing_zeros() as usize)
-    }
-
-    /// Returns the first unset bit at or after `at`. All bits beyond the window are unset.
-    #[inline]
-    fn missing(&self, at: usize) -> usize {
-        let rest = !self.words[at / WORD] >> (at % WORD);
-        if rest != 0 {
-            return at + rest.trailing_zeros() as usize;
-        }
-        let word = first_mark(&self.lacking, at / WORD + 1).unwrap_or(self.words.len());
-        let word_there = self.words.get(word).copied().unwrap_or(0);
-        word * WORD + word_there.trailing_ones() as usize
     }
 }
 
-/// Returns the first set bit of a summary bitmap at or after `at`.
-fn first_mark(marks: &[u64], at: usize) -> Option<usize> {
-    let rest = marks.get(at / WORD)? >> (at % WORD);
-    if rest != 0 {
-        return Some(at + rest.trailing_zeros() as usize);
+/// An iterator over the ranges of a bitmap. It visits the *edges*: the bits that differ from the bit before them.
+#[derive(Clone)]
+pub(super) struct Runs<'a> {
+    bits: &'a Bits,
+    /// The words up to the last one of interest.
+    words: &'a [u64],
+    /// The index of the word after the current one.
+    read: usize,
+    /// The number that bit 0 of the current word represents.
+    offset: u64,
+    /// The edges in the current word that are still to come.
+    edges: u64,
+    /// The last bit of the current word.
+    carry: u64,
+}
+
+impl Runs<'_> {
+    #[inline(always)]
+    fn next_edge(&mut self) -> Option<u64> {
+        while self.edges == 0 {
+            let word = *self.words.get(self.read)?;
+            self.offset = self.bits.base + (WORD * self.read) as u64;
+            self.edges = word ^ (word << 1 | self.carry);
+            self.carry = word >> (WORD - 1);
+            self.read += 1;
+            if self.edges == 0 {
+                self.read = self.bits.skip(self.read, self.words.len(), word != 0);
+            }
+        }
+        let edge = self.offset + u64::from(self.edges.trailing_zeros());
+        self.edges &= self.edges - 1;
+        Some(edge)
     }
-    let behind = at / WORD + 1;
-    let further = marks[behind..].iter().position(|marks| *marks != 0)?;
-    let word = behind + further;
-    Some(word * WORD + marks[word].trailing_zeros() as usize)
+}
+
+impl Iterator for Runs<'_> {
+    type Item = Range;
+
+    #[inline(always)]
+    fn next(&mut self) -> Option<Range> {
+        let from = self.next_edge()?;
+        let to = match self.next_edge() {
+            Some(behind) => behind - 1,
+            None => self.bits.base + (WORD * self.words.len() - 1) as u64,
+        };
+        Some((from, to))
+    }
 }

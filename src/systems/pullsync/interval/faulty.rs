@@ -1,6 +1,5 @@
 //! Seeded bugs: upstream's interval set insertion, search and parsing (D1 to D5 and D7), individually selectable.
 
-use super::blocks::{Blocks, CAPACITY};
 use super::list::Range;
 use super::text::{self, ParseError};
 use super::{Form, Gap, IntervalSet, InvalidRange};
@@ -16,7 +15,7 @@ pub fn add(set: &mut IntervalSet, from: u64, to: u64, how: Intervals) -> Result<
     }
     let mut ranges: Vec<Range> = set.ranges().collect();
     add_to(&mut ranges, set.start, (from, to), how)?;
-    set.form = Form::listed(ranges);
+    set.replace(Form::listed(ranges));
     Ok(())
 }
 
@@ -30,7 +29,7 @@ pub fn merge(set: &mut IntervalSet, other: &IntervalSet, how: Intervals) {
         // Only a set built by this module can hold inverted ranges.
         let _: Result<(), InvalidRange> = add_to(&mut ranges, set.start, range, how);
     }
-    set.form = Form::listed(ranges);
+    set.replace(Form::listed(ranges));
 }
 
 /// Returns the set's first gap up to `ceiling`, with the defects that `how` selects (D4, D5).
@@ -59,12 +58,12 @@ pub fn decode_into(set: &mut IntervalSet, text: &[u8], how: Intervals) -> Result
     };
     let (start, fields) = text::fields(text)?;
     // The dense form depends on the start limit.
-    target.form = Form::listed(target.ranges().collect());
+    target.list_ranges();
     target.start = start;
     for (field, range) in fields {
         let (from, to) = range?;
         if field == 1 {
-            target.form = Form::Flat(Vec::new());
+            target.replace(Form::Flat(Vec::new()));
         }
         let added = add(target, from, to, how);
         added.map_err(|_| ParseError::Inverted { field })?;
@@ -141,15 +140,4 @@ fn gap(
     let end = next.map(|next| next.0.saturating_sub(1));
     let end = end.filter(|end| *end != 0 || how.zero_end == ZeroEnd::Bound);
     Some((from, end))
-}
-
-impl Form {
-    /// Builds a set's representation from a list of ranges, without sorting or merging them.
-    fn listed(ranges: Vec<Range>) -> Self {
-        if ranges.len() <= CAPACITY {
-            Self::Flat(ranges)
-        } else {
-            Self::Blocked(Box::new(Blocks::cut(&ranges)))
-        }
-    }
 }

@@ -1,11 +1,12 @@
 //! Sets of bin IDs, stored as disjoint inclusive ranges (spec 4).
 //!
 //! A small set is a sorted vector, because models hold millions of them. A set of many dense ranges is a bitmap.
-//! Other large sets use blocks, so that an addition shifts only one block.
+//! Other large sets use blocks, so that a change shifts only one block.
 
 mod bits;
 mod blocks;
 pub mod faulty;
+mod form;
 mod iterators;
 mod list;
 #[cfg(test)]
@@ -15,18 +16,20 @@ mod union;
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
-use std::{iter, mem, slice};
+use std::iter;
+use std::ops::RangeInclusive;
 
-use bits::Bits;
 use blocks::{Blocks, CAPACITY};
 use concord_base::provable;
+use form::Form;
+pub use iterators::Iter;
 use list::{Range, add};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 pub use text::ParseError;
 use union::union;
 
-/// A set of numbers that only grows, and finds its first gap quickly.
+/// A set of numbers that is stored as ranges, and finds its gaps quickly.
 ///
 /// ```
 /// use concord_pullsync::IntervalSet;
@@ -39,25 +42,31 @@ use union::union;
 /// // Ranges that overlap or touch become one.
 /// synced.add(3, 6)?;
 /// assert_eq!(Vec::from_iter(&synced), [1..=8]);
+///
+/// synced.remove(4..=5);
+/// assert_eq!(synced.len(), 6);
+/// assert!(synced.contains_range(6..=8) && !synced.overlaps(4..=5));
 /// # Ok::<(), concord_pullsync::interval::InvalidRange>(())
 /// ```
 ///
-/// The set ignores numbers below its *start limit*, which is 0 for a default or a collected set. Equality, hashing and
-/// serialization (as text) depend only on that limit and on the numbers. In complexities, n is the number of ranges.
+/// The set ignores numbers below its *start limit*, which is 0 for a default or a collected set. They are neither members
+/// nor gaps. Equality, hashing and serialization (as text) depend only on that limit and on the numbers. A reversed
+/// `RangeInclusive` is empty, as elsewhere in Rust.
+///
+/// # Complexity
+///
+/// For n ranges, a *search* takes O(log n). A *change* takes a search, a step for each range that it joins or removes,
+/// and a shift within a short block of ranges. The few changes that split or join blocks also shift the index of blocks.
+///
+/// A set of many ranges that lie close together is a bitmap. There, a search takes O(1), plus a step for each 4,096
+/// numbers that it skips, and a change also takes a step for each 64 numbers that it changes. The O(n) of a conversion
+/// between the forms is amortized.
 #[derive(Clone)]
 pub struct IntervalSet {
     start: u64,
+    /// How many numbers the set has, modulo 2^64.
+    size: u64,
     form: Form,
-}
-
-#[derive(Clone)]
-enum Form {
-    /// A sorted vector of up to [`CAPACITY`] ranges.
-    Flat(Vec<Range>),
-    /// A bitmap, for many ranges close together.
-    Dense(Box<Bits>),
-    /// Sorted ranges in at least two blocks.
-    Blocked(Box<Blocks>),
 }
 
 /// The first run of numbers missing from a set (spec 4, `next`).
@@ -84,12 +93,12 @@ impl IntervalSet {
     pub const fn new(start: u64) -> Self {
         Self {
             start,
+            size: 0,
             form: Form::Flat(Vec::new()),
         }
     }
 
-    /// Adds `from..=to`, ignoring numbers below the start limit. Amortized O(log n) plus a shift within a block, or
-    /// O(1) for a dense set.
+    /// Adds `from..=to`, ignoring numbers below the start limit. One [change](Self#complexity).
     ///
     /// # Errors
     /// If the range is inverted; the set is unchanged.
@@ -102,24 +111,46 @@ impl IntervalSet {
         Ok(())
     }
 
-    /// Returns the first gap up to `ceiling`, where 0 means no ceiling. Costs as much as [`Self::gap_from`], but O(1)
-    /// unless the set is dense.
+    /// Removes the numbers of `range` that are in the set, which can split a range in two. One [change](Self#complexity).
+    pub fn remove(&mut self, range: RangeInclusive<u64>) {
+        if range.is_empty() {
+            return;
+        }
+        let (from, to) = (*range.start(), *range.end());
+        let removed = match &mut self.form {
+            Form::Flat(ranges) => Some(list::remove(ranges, from, to)),
+            Form::Dense(bits) => bits.remove(from, to),
+            Form::Blocked(blocks) => Some(blocks.remove(from, to)),
+        };
+        let Some(removed) = removed else {
+            self.list_ranges();
+            return self.remove(range);
+        };
+        self.size = self.size.wrapping_sub(removed);
+        self.settle();
+    }
+
+    /// Returns the first gap up to `ceiling`, where 0 means no ceiling. One search.
     pub fn next(&self, ceiling: Option<u64>) -> Gap {
         Gap::below(self.gap_from(self.start), ceiling)
     }
 
     /// Returns the start and end of the first gap at or above both `from` and the start limit, or `None` if there is
-    /// none. The end is `None` for an unbounded gap. O(log n), or one step per 4096 numbers skipped in a dense set.
+    /// none. The end is `None` for an unbounded gap. One search.
     pub fn gap_from(&self, from: u64) -> Option<(u64, Option<u64>)> {
         let from = from.max(self.start);
         match &self.form {
             Form::Flat(ranges) => list::gap(ranges, from, || None),
-            Form::Dense(bits) => bits.gap(from),
+            Form::Dense(_) => {
+                let (from, to) = self.gaps(from..=u64::MAX).next()?.into_inner();
+                Some((from, (to < u64::MAX).then_some(to)))
+            }
             Form::Blocked(blocks) => blocks.gap(from),
         }
     }
 
-    /// Returns whether `number` is in the set. O(log n).
+    /// Returns whether `number` is in the set. One search.
+    #[inline]
     pub fn contains(&self, number: u64) -> bool {
         match &self.form {
             Form::Flat(ranges) => list::contains(ranges, number),
@@ -128,17 +159,45 @@ impl IntervalSet {
         }
     }
 
-    /// Returns whether the set has no number. O(1).
-    pub fn is_empty(&self) -> bool {
-        self.ranges().next().is_none()
+    /// Returns whether every number of `range` is in the set, which is true of an empty range. One search.
+    #[inline]
+    pub fn contains_range(&self, range: RangeInclusive<u64>) -> bool {
+        let (from, to) = (*range.start(), *range.end());
+        let covers = |(first, last)| first <= from && to <= last;
+        range.is_empty() || self.ranges_in(from, to).next().is_some_and(covers)
     }
 
-    /// Returns the end of the last range, or 0 if the set is empty. O(1).
+    /// Returns whether some number of `range` is in the set, which is false of an empty range. One search.
+    #[inline]
+    pub fn overlaps(&self, range: RangeInclusive<u64>) -> bool {
+        let (from, to) = (*range.start(), *range.end());
+        let meets = |(first, _)| first <= to;
+        !range.is_empty() && self.ranges_in(from, to).next().is_some_and(meets)
+    }
+
+    /// Returns how many numbers the set has, which can be one more than `u64::MAX`. O(1).
+    ///
+    /// For the number of ranges, count [`Self::iter`].
+    #[inline]
+    pub fn len(&self) -> u128 {
+        match self.size {
+            0 if !self.is_empty() => 1 << u64::BITS,
+            size => size.into(),
+        }
+    }
+
+    /// Returns whether the set has no number. O(1).
+    #[inline]
+    pub fn is_empty(&self) -> bool {
+        matches!(&self.form, Form::Flat(ranges) if ranges.is_empty())
+    }
+
+    /// Returns the end of the last range, or 0 if the set is empty. O(1), or one search in a bitmap.
     pub fn last(&self) -> u64 {
         let last = match &self.form {
             Form::Flat(ranges) => ranges.last(),
-            Form::Dense(bits) => return bits.last(),
-            Form::Blocked(blocks) => blocks.last(),
+            Form::Dense(bits) => return bits.last().unwrap_or(0),
+            Form::Blocked(blocks) => blocks.slices().last().and_then(|block| block.last()),
         };
         last.map_or(0, |range| range.1)
     }
@@ -146,16 +205,6 @@ impl IntervalSet {
     /// Returns the start limit, below which numbers are ignored.
     pub const fn start(&self) -> u64 {
         self.start
-    }
-
-    /// Like [`Self::iter`], with each range as its first and its last number.
-    pub fn ranges(&self) -> impl Iterator<Item = (u64, u64)> + '_ {
-        let bits = match &self.form {
-            Form::Dense(bits) => Some(bits.ranges()),
-            _ => None,
-        };
-        let listed = self.slices().flatten().copied();
-        listed.chain(bits.into_iter().flatten())
     }
 
     /// Returns whether the ranges are canonical, which holds unless faulty code built the set. O(n).
@@ -174,7 +223,7 @@ impl IntervalSet {
         text::encode(self)
     }
 
-    /// Parses the output of [`Self::encode`]. O(k log k) for k ranges, or O(k) if they are ascending.
+    /// Parses the output of [`Self::encode`]. O(n) for ascending ranges, and otherwise one change per range.
     ///
     /// # Errors
     /// Describes the first invalid field.
@@ -185,75 +234,28 @@ impl IntervalSet {
     /// The slow path of `insert`, kept apart so that small sets stay fast.
     #[inline(never)]
     fn insert_into_many(&mut self, from: u64, to: u64) {
-        match &mut self.form {
-            Form::Flat(ranges) => add(ranges, from, to),
-            Form::Dense(bits) => {
-                if !bits.add(from, to) {
-                    let mut ranges = bits.ranges().collect();
-                    add(&mut ranges, from, to);
-                    self.form = Form::of(self.start, ranges);
-                } else if bits.is_sparse() {
-                    self.settle();
-                }
-            }
-            Form::Blocked(blocks) => {
-                blocks.add(from, to);
-                if let Some(ranges) = blocks.single() {
-                    self.form = Form::Flat(ranges);
-                } else if blocks.has_grown() {
-                    self.condense();
-                }
-            }
-        }
-    }
-
-    /// Converts blocks to a bitmap if their ranges are dense.
-    fn condense(&mut self) {
-        if let Form::Blocked(blocks) = &self.form
-            && let Some(bits) = dense(self.start, blocks.slices())
-        {
-            self.form = Form::Dense(Box::new(bits));
-        }
-    }
-
-    /// Converts a bitmap to ranges if it has become sparse.
-    fn settle(&mut self) {
-        if let Form::Dense(bits) = &self.form
-            && bits.is_sparse()
-        {
-            self.form = Form::of(self.start, bits.ranges().collect());
-        }
-    }
-
-    /// Returns the stored slices of ranges. A bitmap has none.
-    fn slices(&self) -> impl Iterator<Item = &[Range]> {
-        let (flat, blocks) = match &self.form {
-            Form::Flat(ranges) => (&ranges[..], &[][..]),
-            Form::Dense(_) => (&[][..], &[][..]),
-            Form::Blocked(blocks) => (&[][..], blocks.slices()),
+        let added = match &mut self.form {
+            Form::Flat(ranges) => Some(add(ranges, from, to)),
+            Form::Dense(bits) => bits.add(from, to),
+            Form::Blocked(blocks) => Some(blocks.add(from, to)),
         };
-        iter::once(flat).chain(blocks.iter().map(Vec::as_slice))
-    }
-
-    /// Returns the number of ranges.
-    fn count(&self) -> usize {
-        match &self.form {
-            Form::Dense(bits) => bits.count(),
-            _ => self.slices().map(<[_]>::len).sum(),
-        }
+        let Some(added) = added else {
+            return self.insert_outside(from, to);
+        };
+        self.size = self.size.wrapping_add(added);
+        self.settle();
     }
 }
 
 provable!(
     mod pullsync_limit {
         impl IntervalSet {
-            /// Adds all ranges of `other`, ignoring numbers below this set's start limit. O(n + m), or O(m log n) if `other` is
-            /// small.
+            /// Adds all ranges of `other`, ignoring numbers below this set's start limit. At most one
+            /// [change](Self#complexity) per range of `other`, and O(n + m) for sets of similar size and density.
             pub fn merge(&mut self, other: &Self) {
-                if let (Form::Dense(bits), Form::Dense(others)) = (&mut self.form, &other.form)
-                    && bits.merge(others)
-                {
-                    return self.settle();
+                let is_small = 8 * other.range_count() <= self.range_count() + CAPACITY;
+                if !is_small && self.merge_in_bulk(other) {
+                    return;
                 }
                 // At most one range straddles the start limit.
                 let cut = other
@@ -263,14 +265,14 @@ provable!(
                 if let Some((from, to)) = cut {
                     self.insert(from, to);
                 }
-                if matches!(self.form, Form::Dense(_)) || 8 * other.count() <= self.count() {
+                if is_small || matches!(self.form, Form::Dense(_)) {
                     for (from, to) in other.ranges() {
                         self.insert(from, to);
                     }
                     return;
                 }
                 let listed: Vec<Range> = match &other.form {
-                    Form::Dense(bits) => bits.ranges().collect(),
+                    Form::Dense(_) => other.ranges().collect(),
                     _ => Vec::new(),
                 };
                 let others = other.slices().chain(iter::once(&listed[..]));
@@ -281,13 +283,12 @@ provable!(
                         &ranges[below..]
                     }),
                 );
-                self.form = if blocks.is_empty() {
-                    Form::Flat(last)
-                } else {
-                    blocks.push(last);
-                    Form::Blocked(Box::new(Blocks::of(blocks)))
-                };
-                self.condense();
+                if blocks.is_empty() {
+                    return self.replace(Form::Flat(last));
+                }
+                blocks.push(last);
+                self.replace(Form::Blocked(Box::new(Blocks::of(blocks))));
+                self.choose_form();
             }
 
             /// Adds a range that is not inverted, ignoring numbers below the start limit.
@@ -299,9 +300,9 @@ provable!(
                 let from = from.max(self.start);
                 match &mut self.form {
                     Form::Flat(ranges) => {
-                        add(ranges, from, to);
+                        self.size = self.size.wrapping_add(add(ranges, from, to));
                         if ranges.len() > CAPACITY {
-                            self.form = Form::of(self.start, mem::take(ranges));
+                            self.choose_form();
                         }
                     }
                     _ => self.insert_into_many(from, to),
@@ -310,30 +311,6 @@ provable!(
         }
     }
 );
-
-impl Form {
-    /// Returns the representation (vector, bitmap or blocks) that suits these canonical ranges.
-    fn of(start: u64, ranges: Vec<Range>) -> Self {
-        if ranges.len() <= CAPACITY {
-            return Self::Flat(ranges);
-        }
-        match dense(start, slice::from_ref(&ranges)) {
-            Some(bits) => Self::Dense(Box::new(bits)),
-            None => Self::Blocked(Box::new(Blocks::cut(&ranges))),
-        }
-    }
-}
-
-/// Converts canonical ranges to a bitmap, if they are dense enough.
-fn dense(start: u64, slices: &[Vec<Range>]) -> Option<Bits> {
-    let ends = [slices.first()?.first()?, slices.last()?.last()?];
-    let count = slices.iter().map(Vec::len).sum();
-    let mut bits = Bits::around(start, ends.map(|range| *range), count)?;
-    for (from, to) in slices.iter().flatten() {
-        bits.add(*from, *to);
-    }
-    Some(bits)
-}
 
 impl Gap {
     /// Clips a gap to a ceiling.
@@ -365,7 +342,18 @@ impl Gap {
 
 impl PartialEq for IntervalSet {
     fn eq(&self, other: &Self) -> bool {
-        self.start == other.start && self.ranges().eq(other.ranges())
+        if (self.start, self.size) != (other.start, other.size) {
+            return false;
+        }
+        match (&self.form, &other.form) {
+            (Form::Flat(ours), Form::Flat(theirs)) => ours == theirs,
+            // Below the shared words, one set has at most its first range. So equal ends and sizes settle the rest.
+            (Form::Dense(ours), Form::Dense(theirs)) => {
+                let ends = |set: &Self| (set.ranges().next(), set.last());
+                ends(self) == ends(other) && ours.agrees_with(theirs)
+            }
+            _ => self.ranges().eq(other.ranges()),
+        }
     }
 }
 
@@ -374,7 +362,7 @@ impl Eq for IntervalSet {}
 impl Hash for IntervalSet {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.start.hash(state);
-        self.count().hash(state);
+        self.range_count().hash(state);
         self.ranges().for_each(|range| range.hash(state));
     }
 }
@@ -393,11 +381,12 @@ impl Serialize for IntervalSet {
     }
 }
 
-/// Deserializes the set like [`IntervalSet::decode`].
+/// Deserializes the set from its encoded text. Unlike [`IntervalSet::decode`], this refuses ranges that no set can have:
+/// those below the start limit, and those that do not follow the previous range after a gap.
 impl<'de> Deserialize<'de> for IntervalSet {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
-        Self::decode(text.as_bytes()).map_err(D::Error::custom)
+        text::decode_canonical(text.as_bytes()).map_err(D::Error::custom)
     }
 }
 

@@ -2,16 +2,22 @@
 
 use proptest::prelude::*;
 
+use super::bits::Bits;
+use super::blocks::JOINED;
 use super::*;
 
 impl IntervalSet {
-    fn held(&self) -> Result<(), String> {
-        match &self.form {
-            Form::Flat(ranges) if ranges.len() > CAPACITY => Err("flat and large".into()),
-            Form::Flat(_) => Ok(()),
-            Form::Dense(bits) => bits.held(),
-            Form::Blocked(blocks) => blocks.held(),
-        }
+    /// Returns whether the set's counts, index and summaries are right, and its form suits its size.
+    fn is_consistent(&self) -> bool {
+        let ranges = Vec::from_iter(self.ranges());
+        let is_many = ranges.len() > JOINED;
+        let is_suited = match &self.form {
+            Form::Flat(ranges) => ranges.len() <= CAPACITY,
+            Form::Dense(bits) => is_many && bits.is_marked() && !bits.is_sparse(),
+            Form::Blocked(blocks) => is_many && blocks.is_balanced(),
+        };
+        let counts = (ranges.len(), list::total(&ranges));
+        is_suited && self.is_canonical() && counts == (self.range_count(), self.size)
     }
 
     fn form(&self) -> char {
@@ -27,34 +33,46 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(fuzzer::full(24, 256)))]
 
     #[test]
-    fn large_sets_keep_their_invariants_and_match_the_proved_list(
-        // Covers both dense and sparse ranges.
+    fn large_sets_keep_their_invariants_and_match_the_list(
+        // Covers both dense and sparse ranges, and a long first one.
         spread in prop_oneof![Just(1_u64), Just(5), Just(1_000)],
+        offset in prop_oneof![Just(0_u64), Just(1 << 40)],
+        has_prefix in any::<bool>(),
         limits in [0..200_u64, 0..200_u64],
-        adds in prop::collection::vec((0..20_000_u64, prop_oneof![4 => 0..3_u64, 1 => 0..3_000_u64]), 1..1_500),
+        changes in prop::collection::vec(
+            (0..9, 0..20_000_u64, prop_oneof![40 => 0..3_u64, 1 => 0..3_000_u64]),
+            1..1_500,
+        ),
     ) {
-        let [mut set, mut other] = limits.map(IntervalSet::new);
-        let mut listed = Vec::new();
-        for (at, (from, length)) in adds.into_iter().enumerate() {
-            let target = if at % 3 == 0 { &mut other } else { &mut set };
-            let from = from * spread;
-            target.add(from, from + length).expect("it is not inverted");
-            let first = from.max(target.start).max(limits[0]);
-            if first <= from + length {
-                add(&mut listed, first, from + length);
+        let prefix = has_prefix.then_some((0, offset));
+        let mut sets = limits.map(|limit| set(limit, prefix));
+        let mut lists = sets.each_ref().map(|set| Vec::from_iter(set.ranges()));
+        for (kind, from, length) in changes {
+            let at = usize::from(kind % 3 == 0);
+            let (from, to) = (offset + from * spread, offset + (from + length) * spread);
+            if kind < 6 {
+                sets[at].insert(from, to);
+                if to >= limits[at] {
+                    add(&mut lists[at], from.max(limits[at]), to);
+                }
+            } else {
+                sets[at].remove(from..=to);
+                list::remove(&mut lists[at], from, to);
             }
-            prop_assert_eq!(target.held(), Ok(()));
-            prop_assert!(target.is_canonical());
+            prop_assert!(sets[at].is_consistent());
         }
+        let ([mut set, other], [mut listed, others]) = (sets, lists);
         set.merge(&other);
-        prop_assert_eq!(set.held(), Ok(()));
-        prop_assert!(set.is_canonical());
+        for (from, to) in others.into_iter().filter(|range| range.1 >= limits[0]) {
+            add(&mut listed, from.max(limits[0]), to);
+        }
+        prop_assert!(set.is_consistent());
         prop_assert!(set.ranges().eq(listed));
     }
 }
 
 #[test]
-fn every_addition_to_a_short_list_matches_a_bitmap() {
+fn every_change_of_a_short_list_matches_a_bitmap() {
     const WIDTH: u64 = 7;
     // Each bit of `later` is a further range. They move the addition across the limit of the linear search.
     for (base, later) in [(0, 0), (u64::MAX - (WIDTH - 1), 0), (0, 0x555), (0, 0x5555)] {
@@ -67,10 +85,16 @@ fn every_addition_to_a_short_list_matches_a_bitmap() {
         };
         for bits in (0..1 << WIDTH).map(|bits| bits | later << WIDTH) {
             for (from, to) in (0..WIDTH).flat_map(|to| (0..=to).map(move |from| (from, to))) {
-                let mut ranges = ranges_of(bits);
-                add(&mut ranges, base + from, base + to);
-                let expected = ranges_of(bits | ((2 << to) - (1 << from)));
-                assert_eq!(ranges, expected, "bits {from}..={to} into {bits:#b}");
+                let mask: u32 = (2 << to) - (1 << from);
+                let (mut more, mut fewer) = (ranges_of(bits), ranges_of(bits));
+                let added = add(&mut more, base + from, base + to);
+                let removed = list::remove(&mut fewer, base + from, base + to);
+                assert_eq!(
+                    [(more, added), (fewer, removed)],
+                    [bits | mask, bits & !mask]
+                        .map(|new| (ranges_of(new), u64::from((new ^ bits).count_ones()))),
+                    "bits {from}..={to} of {bits:#b}"
+                );
             }
         }
     }
@@ -95,7 +119,7 @@ fn set_converts_between_all_representations() {
         if !forms.ends_with(set.form()) {
             forms.push(set.form());
         }
-        set.count()
+        set.range_count()
     };
     (0..200).for_each(|number| _ = add(1_000 * number, 1_000 * number));
     (0..10_000).for_each(|number| _ = add(20 * number, 20 * number));
@@ -116,8 +140,8 @@ fn set_equality_is_independent_of_representation() {
     for (step, form) in [(3, 'd'), (1_000, 'b')] {
         let large = every(step);
         let flat = IntervalSet {
-            start: 0,
             form: Form::Flat(large.ranges().collect()),
+            ..large.clone()
         };
         assert_eq!((flat.form(), large.form()), ('f', form));
         assert_eq!(flat, large);
@@ -164,6 +188,8 @@ fn merge_of_any_two_forms_gives_the_union_in_bounded_memory() {
         set(0, singles(5, 7, 10)),
         set(0, singles(0, 2, 200)),
         set(1, singles(1, 2, 200)),
+        set(0, singles(FAR, 2, 200)),
+        set(0, singles(FAR + 6_400, 3, 200)),
         set(0, singles(0, 1_000, 200)),
         set(0, singles(0, 250, 1_000)),
         after_prefix(0, 250_000),
@@ -187,18 +213,14 @@ fn merge_of_any_two_forms_gives_the_union_in_bounded_memory() {
             expected,
             "{one:?}, {other:?}"
         );
-        assert_eq!(merged.held(), Ok(()), "{one:?}, {other:?}");
+        assert!(merged.is_consistent(), "{one:?}, {other:?}");
+        assert_eq!(one == other, one.encode() == other.encode());
     }
 }
 
 #[test]
 fn list_changes_representation_only_beyond_its_capacity() {
     for (count, forms) in [(64, ['f', 'f']), (65, ['d', 'b'])] {
-        let of = |step| IntervalSet {
-            start: 0,
-            form: Form::of(0, singles(0, step, count).collect()),
-        };
-        assert_eq!([2, 1_000].map(|step| of(step).form()), forms);
         assert_eq!(
             [2, 1_000].map(|step| set(0, singles(0, step, count)).form()),
             forms
@@ -208,7 +230,7 @@ fn list_changes_representation_only_beyond_its_capacity() {
 
 #[test]
 fn bitmap_window_starts_at_four_words_per_range_and_ends_past_eight() {
-    let around = |words: u64| Bits::around(0, [(1, 1), (64 * words - 1, 64 * words - 1)], 10);
+    let around = |words: u64| Bits::around(0, (0, 0), 64 * words - 1, 10);
     assert_eq!([40, 41].map(|words| around(words).is_some()), [true, false]);
 
     let close = set(0, singles(1, 2, 100));
@@ -218,37 +240,95 @@ fn bitmap_window_starts_at_four_words_per_range_and_ends_past_eight() {
     for (words, fits) in [(800, true), (801, false)] {
         let (mut bits, end) = (bits.clone(), 64 * words - 1);
         // This extends the last range, so the number of ranges stays.
-        assert_eq!(bits.add(200, end), fits);
-        assert_eq!((bits.last() == end, bits.is_sparse()), (fits, false));
+        assert_eq!(bits.add(200, end).is_some(), fits);
+        assert_eq!((bits.last() == Some(end), bits.is_sparse()), (fits, false));
     }
     let mut wide = close.clone();
     wide.insert(200, 64 * 793 - 1);
     assert_eq!(wide.form(), 'd');
     wide.insert(2, 2);
-    assert_eq!((wide.form(), wide.count()), ('b', 99));
+    assert_eq!((wide.form(), wide.range_count()), ('b', 99));
 }
 
 #[test]
-fn windows_merge_in_place_unless_they_are_far_apart() {
-    let window = |start: u64| match set(start, singles(start, 2, 100)).form {
-        Form::Dense(bits) => bits,
-        _ => panic!("close ranges make a window"),
-    };
-    for (own, other, is_merged) in [(0, 640, true), (0, 1 << 30, false), (1 << 30, 0, true)] {
+fn dense_ranges_are_a_bitmap_wherever_they_lie() {
+    for first in [0, 1 << 40, u64::MAX - 1_998] {
+        let ascending = set(0, singles(first, 2, 1_000));
+        let after_prefix = set(0, [(0, first)].into_iter().chain(ascending.ranges()));
+        let mut holed = set(0, [(first, first + 1_998)]);
+        singles(first + 1, 2, 999).for_each(|(from, to)| holed.remove(from..=to));
+        let sets = [&ascending, &after_prefix, &holed];
         assert_eq!(
-            window(own).merge(&window(other)),
-            is_merged,
-            "{own}, {other}"
+            sets.map(|set| (set.form(), set.is_consistent())),
+            [('d', true); 3]
         );
+        assert_eq!(holed, ascending);
     }
-    let mut bits = match set(0, [(0, 999)].into_iter().chain(singles(1_001, 2, 100))).form {
-        Form::Dense(bits) => bits,
-        _ => panic!("close ranges make a window"),
+}
+
+#[test]
+fn bitmaps_with_different_windows_are_equal_only_if_their_numbers_are() {
+    let mut wide = set(0, singles(0, 2, 10_000));
+    wide.remove(0..=9_999);
+    wide.remove(15_000..=u64::MAX);
+    let narrow = set(0, singles(10_000, 2, 2_500));
+    assert_eq!([wide.form(), narrow.form()], ['d'; 2]);
+    assert_eq!(wide, narrow);
+    // Each move keeps the size: into a gap, and beyond either end of the narrow window.
+    for (old, new) in [(12_000, 12_001), (10_000, 0), (14_998, 19_000)] {
+        let (mut wide, mut narrow) = (wide.clone(), narrow.clone());
+        wide.insert(new, new);
+        wide.remove(old..=old);
+        assert_ne!(wide, narrow);
+        narrow.remove(old..=old);
+        narrow.insert(new, new);
+        assert_eq!(narrow, wide);
+    }
+}
+
+#[test]
+fn blocks_with_different_cuts_are_equal_only_if_their_ranges_are() {
+    let ascending = every(1_000);
+    let descending = set(0, Vec::from_iter(ascending.ranges()).into_iter().rev());
+    assert_ne!(sizes(&ascending), sizes(&descending));
+    assert_eq!(ascending, descending);
+    for number in ascending.iter().flatten().step_by(37) {
+        let mut moved = descending.clone();
+        moved.remove(number..=number);
+        moved.extend([number + 1]);
+        assert_ne!(ascending, moved);
+        assert_ne!(moved, ascending);
+    }
+}
+
+#[test]
+fn conversions_are_amortized() {
+    const COUNT: u64 = 20_000;
+    let conversions = |mut set: IntervalSet, change: fn(&mut IntervalSet, u64)| {
+        let changes_form = |step: &u64| {
+            let form = set.form();
+            change(&mut set, *step);
+            form != set.form()
+        };
+        (0..COUNT).filter(changes_form).count()
     };
-    assert!(
-        bits.add(3, 5),
-        "a range before the window is in the set already"
-    );
+    let descending = conversions(set(0, []), |set, step| set.extend([(1 << 40) - 2 * step]));
+    assert_eq!(descending, 1);
+    let from_the_prefix = conversions(set(0, [(0, 1 << 40)]), |set, step| {
+        set.remove((1 << 40) - 2 * step..=(1 << 40) - 2 * step);
+    });
+    let outlier = conversions(every(2), |set, _| match set.contains(u64::MAX) {
+        true => set.remove(u64::MAX..=u64::MAX),
+        false => set.extend([u64::MAX]),
+    });
+    assert!(from_the_prefix < 60, "{from_the_prefix}");
+    assert_eq!(outlier, 1);
+}
+
+#[test]
+fn blocks_grow_with_their_index() {
+    let large = set(0, singles(0, 1_000, 300_000));
+    assert!(sizes(&large).iter().any(|size| *size > CAPACITY));
 }
 
 #[test]
@@ -271,26 +351,10 @@ fn ascending_inserts_fill_blocks_and_other_inserts_split_them() {
 fn neighbouring_blocks_are_joined_at_half_the_capacity() {
     for (left, expected) in [(17, vec![17, 16, 48]), (16, vec![32, 48])] {
         let ranges = Vec::from_iter(singles(0, 1_000, 3 * 48));
-        let mut blocks = Blocks::cut(&ranges);
-        blocks.add(ranges[48].0, ranges[48 + 32].0);
-        blocks.add(0, ranges[48 - left].0);
-        assert_eq!(
-            Vec::from_iter(blocks.slices().iter().map(Vec::len)),
-            expected
-        );
+        let mut blocked = IntervalSet::default();
+        blocked.replace(Form::listed(ranges.clone()));
+        blocked.insert(ranges[48].0, ranges[48 + 32].0);
+        blocked.insert(0, ranges[48 - left].0);
+        assert_eq!(sizes(&blocked), expected);
     }
-}
-
-#[test]
-fn density_is_examined_whenever_the_blocks_have_grown_by_a_quarter() {
-    let mut ranges = singles(0, 1_000, 40 * 64);
-    let mut blocks = Blocks::cut(&Vec::from_iter(ranges.by_ref().take(65)));
-    let examined = ranges.filter_map(|(from, to)| {
-        blocks.add(from, to);
-        blocks.has_grown().then(|| blocks.slices().len())
-    });
-    assert_eq!(
-        Vec::from_iter(examined),
-        [3, 4, 6, 8, 11, 14, 18, 23, 29, 37]
-    );
 }

@@ -1,5 +1,7 @@
 //! The stored form of an interval set: its start limit and ranges as base-36 ASCII (spec 4).
 
+use std::error::Error;
+
 use super::IntervalSet;
 
 /// Why text is not a valid interval set (spec 4). `field` is the index of the invalid field.
@@ -30,15 +32,15 @@ pub enum ParseError {
 }
 
 pub(super) fn encode(set: &IntervalSet) -> String {
-    let mut text = String::new();
+    let mut text = Vec::new();
     push(&mut text, set.start());
     for (from, to) in set.ranges() {
-        text.push(';');
+        text.push(b';');
         push(&mut text, from);
-        text.push(',');
+        text.push(b',');
         push(&mut text, to);
     }
-    text
+    String::from_utf8(text).expect("digits and separators are ASCII")
 }
 
 pub(super) fn decode(text: &[u8]) -> Result<IntervalSet, ParseError> {
@@ -46,6 +48,26 @@ pub(super) fn decode(text: &[u8]) -> Result<IntervalSet, ParseError> {
     let mut set = IntervalSet::new(start);
     for (field, range) in ranges {
         let (from, to) = range?;
+        set.add(from, to)
+            .map_err(|_| ParseError::Inverted { field })?;
+    }
+    Ok(set)
+}
+
+/// Like [`decode`], but refuses a range that it would have to clip, move or join.
+pub(super) fn decode_canonical(text: &[u8]) -> Result<IntervalSet, Box<dyn Error>> {
+    let (start, ranges) = fields(text)?;
+    let mut set = IntervalSet::new(start);
+    let mut least = Some(start);
+    for (field, range) in ranges {
+        let (from, to) = range?;
+        if from < start {
+            return Err(format!("field {field}: {from} is below the start limit {start}").into());
+        }
+        if least.is_none_or(|least| from < least) {
+            return Err(format!("field {field}: no gap after the previous range").into());
+        }
+        least = to.checked_add(2);
         set.add(from, to)
             .map_err(|_| ParseError::Inverted { field })?;
     }
@@ -77,27 +99,38 @@ const BASE: u64 = 36;
 const LONGEST: usize = 13;
 const DIGITS: &[u8; BASE as usize] = b"0123456789abcdefghijklmnopqrstuvwxyz";
 
-fn push(text: &mut String, mut number: u64) {
-    let mut reversed = [0; LONGEST];
-    let mut length = 0;
+fn push(text: &mut Vec<u8>, mut number: u64) {
+    let mut digits = [0; LONGEST];
+    let mut first = LONGEST;
     loop {
-        reversed[length] = DIGITS[(number % BASE) as usize];
-        length += 1;
+        first -= 1;
+        digits[first] = DIGITS[(number % BASE) as usize];
         number /= BASE;
         if number == 0 {
             break;
         }
     }
-    let digits = reversed[..length].iter().rev();
-    text.extend(digits.map(|digit| char::from(*digit)));
+    text.extend_from_slice(&digits[first..]);
 }
+
+/// The value of each byte as a digit of either case, or [`BASE`]. A table avoids an unpredictable branch per digit.
+const VALUES: [u8; 256] = {
+    let mut values = [BASE as u8; 256];
+    let mut value = 0;
+    while value < DIGITS.len() {
+        values[DIGITS[value] as usize] = value as u8;
+        values[DIGITS[value].to_ascii_uppercase() as usize] = value as u8;
+        value += 1;
+    }
+    values
+};
 
 fn number(digits: &[u8]) -> Option<u64> {
     if digits.is_empty() {
         return None;
     }
     digits.iter().try_fold(0_u64, |number, digit| {
-        let digit = char::from(*digit).to_digit(BASE as u32)?;
-        number.checked_mul(BASE)?.checked_add(digit.into())
+        let value = Some(VALUES[usize::from(*digit)].into()).filter(|value| *value < BASE)?;
+        number.checked_mul(BASE)?.checked_add(value)
     })
 }

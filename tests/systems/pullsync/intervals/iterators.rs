@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
+use common::formats::assert_loads_as;
 use common::{assert_refused, assert_round_trip, cases, check_law};
 use concord_systems::pullsync::IntervalSet;
 use proptest::prelude::*;
@@ -84,6 +85,38 @@ fn stored_form_is_stable() {
 fn invalid_stored_form_is_refused() {
     assert_refused(
         &sample(),
-        &[["1,3", "3,1", "inverted"], ["1,3", "13", "no comma"]],
+        &[
+            ["1,3", "3,1", "inverted"],
+            ["1,3", "13", "no comma"],
+            ["1,3", "0,3", "0 is below the start limit 1"],
+            ["1,3", "1,6", "field 2: no gap after the previous range"],
+            ["1,3", "1,3w5e11264sgsf", "no gap"],
+            ["1,3;7,2s", "7,2s;1,3", "no gap"],
+        ],
     );
+}
+
+proptest! {
+    #![proptest_config(cases(50))]
+
+    #[test]
+    fn set_survives_every_format(
+        start in prop_oneof![0..5_u64, any::<u64>(), Just(u64::MAX)],
+        ranges in prop::collection::vec(range(), 0..4),
+        // Their text can exceed the 4,096 bytes that a CBOR reader buffers.
+        numbers in prop_oneof![Just(vec![]), prop::collection::vec(any::<u64>(), 0..400)],
+    ) {
+        let mut set = IntervalSet::new(start);
+        set.extend(ranges);
+        set.extend(numbers);
+        assert_loads_as(&set, &set);
+    }
+}
+
+/// Every release has serialized a set as one string.
+#[test]
+fn stored_string_loads_in_every_format() {
+    let expected = IntervalSet::from_iter([1..=3, 1 << 40..=u64::MAX - 1]);
+    assert_loads_as(&"0;1,3;e13wu1og,3w5e11264sgse", &expected);
+    assert_loads_as(&"0", &IntervalSet::default());
 }

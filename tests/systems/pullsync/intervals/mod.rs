@@ -4,6 +4,7 @@ mod defects;
 mod examples;
 mod iterators;
 mod large;
+mod methods;
 mod window;
 
 #[test]
