@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 use concord_base::machine::Machine;
 use concord_pullsync::{self as pullsync, Input, Neighbour, Output, Settings, Small, Strategies};
-use concord_pullsync::{Chunk, Disk, Message, Mode, SmallData, Write};
+use concord_pullsync::{Chunk, Disk, IntervalSet, Message, Mode, SmallData, Write};
 use stateright::{Checker, Expectation, HasDiscoveries, Model, Property};
 
 /// Small integers in place of hashes and signatures, with two bins.
@@ -161,6 +161,14 @@ impl Model for Pullsync {
                 let is_idle = state.network.is_empty() && state.writes.is_empty();
                 !is_idle || state.sealed().eq([1..=u64::from(state.uploads)])
             }),
+            // Each set that the puller writes behaves as the list of its numbers does, for every range of chunks.
+            Property::<Self>::always("intervals_match_numbers", |model, state| {
+                let Some(Write::SetIntervals { set, .. }) = state.writes.front() else {
+                    return true;
+                };
+                let last = u64::from(model.chunks);
+                (1..=last).all(|from| (from..=last).all(|to| matches_numbers(set, from..=to)))
+            }),
             Property::<Self>::sometimes("seals_around_a_gap", |model, state| {
                 let last = u64::from(model.chunks);
                 state.sealed().eq([1..=1, last..=last])
@@ -258,6 +266,24 @@ impl State {
             }
         }
     }
+}
+
+/// Returns whether the methods of `set` treat `range` as the set's numbers demand.
+fn matches_numbers(set: &IntervalSet, range: RangeInclusive<u64>) -> bool {
+    let numbers = set.iter().flatten();
+    let (inside, outside): (Vec<u64>, Vec<u64>) =
+        numbers.partition(|number| range.contains(number));
+    let missing = Vec::from_iter(range.clone().filter(|number| !inside.contains(number)));
+    let only_range = IntervalSet::from_iter([range.clone()]);
+    let mut rest = set.clone();
+    rest.remove(range.clone());
+
+    set.contains_range(range.clone()) == missing.is_empty()
+        && set.overlaps(range.clone()) != inside.is_empty()
+        && set.gaps(range).flatten().eq(missing)
+        && set.intersection(&only_range).flatten().eq(inside)
+        && rest.len() == outside.len() as u128
+        && rest.iter().flatten().eq(outside)
 }
 
 fn start(disk: Disk<Space>) -> pullsync::State<Space> {
