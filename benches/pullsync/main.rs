@@ -22,8 +22,7 @@ fn goals(goals: &mut Goals) {
 criterion_group! {
     name = benches;
     config = support::groups::configured(CpuTime::Thread);
-    targets = intervals::grown, intervals::added, intervals::coded, chunks::validated, exchange::exchanged,
-        sync::synced
+    targets = intervals::grown, chunks::validated, exchange::exchanged, sync::synced
 }
 
 fn main() {
