@@ -1,5 +1,5 @@
-//! Benchmarks interval sets against upstream's linear scan of a vector, and as they grow. The bench `pullsync_operations`
-//! compares them with the sets of other crates.
+//! Benchmarks interval sets against upstream's linear scan of a vector, and as they grow. The bench
+//! `pullsync_operations` compares them with the sets of other crates.
 //!
 //! The linear scan does less: it has no start limit, keeps no count, accepts inverted ranges, and overflows at 0 and
 //! `u64::MAX`.

@@ -1,7 +1,7 @@
 //! Times each operation of `IntervalSet` beside the sets of three crates. All sides of a row must give the same result.
 //!
-//! A row's time is that of a whole batch: all ranges of an input, or [`PROBES`] queries. A crate that lacks an operation
-//! gets the fastest equivalent that its methods allow.
+//! A row's time is that of a whole batch: all ranges of an input, or [`PROBES`] queries. A crate that lacks an
+//! operation gets the fastest equivalent that its methods allow.
 
 use std::cell::LazyCell;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};

@@ -28,6 +28,8 @@ pub(super) struct Bits {
     lacking: Vec<u64>,
     /// The number of ranges.
     count: usize,
+    /// The number of words that were written since the window was built.
+    pub(super) changes: usize,
 }
 
 impl Bits {
@@ -49,6 +51,7 @@ impl Bits {
             taken: Vec::new(),
             lacking: Vec::new(),
             count: usize::from(first.0 < base),
+            changes: 0,
         };
         bits.resize((last - base) as usize / WORD + 1);
         Some(bits)
@@ -89,10 +92,9 @@ impl Bits {
         self.base
     }
 
-    /// Returns whether the set has members below the window.
-    #[inline]
-    pub(super) fn has_prefix(&self) -> bool {
-        self.floor < self.base
+    /// Returns whether the changes since the window was built have paid for building another.
+    pub(super) fn is_amortized(&self) -> bool {
+        self.changes >= self.count / 8
     }
 
     /// Returns the number of ranges.
@@ -131,8 +133,8 @@ impl Bits {
     #[inline]
     pub(super) fn runs(&self, from: u64, to: u64) -> Runs<'_> {
         let words = self.words.get(..=self.word_of(to)).unwrap_or(&self.words);
-        let (read, offset, edges, carry) = if from < self.base && self.has_prefix() {
-            // The prefix acts as a word before the first, with one edge.
+        let (read, offset, edges, carry) = if from.max(self.floor) < self.base {
+            // The numbers below the window act as a word before the first, with one edge.
             (0, self.floor, 1, 1)
         } else {
             let (at, from) = (self.word_of(from), from.max(self.base));
@@ -169,8 +171,8 @@ impl Bits {
         Some(self.fill(from.saturating_sub(self.base), last, true))
     }
 
-    /// Removes `from..=to`, and returns how many numbers that were. Returns `None`, and changes nothing, if some of them
-    /// have no bits.
+    /// Removes `from..=to`, and returns how many numbers that were. Returns `None`, and changes nothing, if some of
+    /// them have no bits.
     pub(super) fn remove(&mut self, from: u64, to: u64) -> Option<u64> {
         if from.max(self.floor) < self.base && to >= self.floor {
             return None;
@@ -204,6 +206,7 @@ impl Bits {
         let old = self.words[at];
         let new = if value { old | mask } else { old & !mask };
         self.words[at] = new;
+        self.changes = self.changes.saturating_add(1);
         let mark = |marks: &mut [u64], is_set: bool| {
             let marks = &mut marks[at / WORD];
             *marks = *marks & !(1 << (at % WORD)) | u64::from(is_set) << (at % WORD);
@@ -243,7 +246,7 @@ impl Bits {
     fn carry(&self, at: usize) -> u64 {
         match at.checked_sub(1) {
             Some(before) => self.words[before] >> (WORD - 1),
-            None => u64::from(self.has_prefix()),
+            None => u64::from(self.floor < self.base),
         }
     }
 

@@ -1,7 +1,7 @@
 //! The three forms of an interval set, and when a set changes from one to another.
 //!
-//! A change of the form costs O(n). The thresholds in both directions lie far apart, so that the changes of the set in
-//! between pay for it.
+//! A change of the form costs O(n). So a bitmap is built only after enough changes of the set to pay for it, and for
+//! the way back.
 
 use std::{iter, mem};
 
@@ -85,7 +85,9 @@ impl IntervalSet {
     pub(super) fn choose_form(&mut self) {
         if self.range_count() <= CAPACITY {
             self.list_ranges();
-        } else if let Some(bits) = bitmap(self.start, &[self]) {
+        } else if self.can_afford_bitmap()
+            && let Some(bits) = bitmap(self.start, &[self])
+        {
             self.form = Form::Dense(bits);
         } else if !matches!(self.form, Form::Blocked(_)) {
             self.list_ranges();
@@ -101,29 +103,26 @@ impl IntervalSet {
     /// Adds a range that the set's bitmap has no room for.
     #[cold]
     pub(super) fn insert_outside(&mut self, from: u64, to: u64) {
-        // A new window has room for further ranges, but a prefix has none, and would be rebuilt by each of them.
-        let has_prefix = self.form.bits().is_some_and(Bits::has_prefix);
-        if has_prefix || !self.merge_densely(&Self::from_iter([from..=to])) {
+        if !self.can_afford_bitmap() || !self.merge_densely(&Self::from_iter([from..=to])) {
             self.list_ranges();
             self.insert(from, to);
         }
     }
 
-    /// Merges `other` without visiting its ranges, if it is much larger than this set or a bitmap. Returns whether it did.
+    /// Returns false for a bitmap that is too new to be rebuilt. Blocks wait for [`Blocks::has_grown`] instead.
+    fn can_afford_bitmap(&self) -> bool {
+        self.form.bits().is_none_or(Bits::is_amortized)
+    }
+
+    /// Merges `other` as a whole, if it is much larger than this set or a bitmap. Returns whether it did.
     pub(super) fn merge_in_bulk(&mut self, other: &Self) -> bool {
         if other.range_count() <= CAPACITY.max(8 * self.range_count()) {
             return other.form.bits().is_some() && self.merge_densely(other);
         }
-        let start = self.start;
-        let own = mem::replace(
-            self,
-            Self {
-                start,
-                ..other.clone()
-            },
-        );
-        if start > 0 {
-            self.remove(0..=start - 1);
+        let own = mem::replace(self, other.clone());
+        self.start = own.start;
+        if let Some(below) = own.start.checked_sub(1) {
+            self.remove(0..=below);
         }
         self.extend(&own);
         true
@@ -161,5 +160,6 @@ fn bitmap(start: u64, sets: &[&IntervalSet]) -> Option<Box<Bits>> {
             bits.add(from, to)?;
         }
     }
+    bits.changes = 0;
     Some(Box::new(bits))
 }

@@ -34,8 +34,8 @@ impl IntervalSet {
         }
     }
 
-    /// Returns the ranges of the numbers that are in both sets, in ascending order. O(n + m), and at most one search per
-    /// range of the smaller set, plus a step per result.
+    /// Returns the ranges of the numbers that are in both sets, in ascending order. O(n + m), and at most one search
+    /// per range of the smaller set, plus a step per result.
     ///
     /// ```
     /// use concord_pullsync::IntervalSet;

@@ -105,8 +105,8 @@ provable!(
     }
 );
 
-/// Removes `from..=to`, and returns how many numbers that were, modulo 2^64. O(log n), plus the ranges removed and a shift
-/// of the later ones.
+/// Removes `from..=to`, and returns how many numbers that were, modulo 2^64. O(log n), plus the ranges removed and a
+/// shift of the later ones.
 pub(super) fn remove(ranges: &mut Vec<Range>, from: u64, to: u64) -> u64 {
     let (first, behind) = (ended(ranges, from), started(ranges, to));
     if first == behind {

@@ -49,14 +49,14 @@ use union::union;
 /// # Ok::<(), concord_pullsync::interval::InvalidRange>(())
 /// ```
 ///
-/// The set ignores numbers below its *start limit*, which is 0 for a default or a collected set. They are neither members
-/// nor gaps. Equality, hashing and serialization (as text) depend only on that limit and on the numbers. A reversed
-/// `RangeInclusive` is empty, as elsewhere in Rust.
+/// The set ignores numbers below its *start limit*, which is 0 for a default or a collected set. They are neither
+/// members nor gaps. Equality, hashing and serialization (as text) depend only on that limit and on the numbers. A
+/// reversed `RangeInclusive` is empty, as elsewhere in Rust.
 ///
 /// # Complexity
 ///
 /// For n ranges, a *search* takes O(log n). A *change* takes a search, a step for each range that it joins or removes,
-/// and a shift within a short block of ranges. The few changes that split or join blocks also shift the index of blocks.
+/// and a shift within one block of ranges. The few changes that split or join blocks also shift the index of blocks.
 ///
 /// A set of many ranges that lie close together is a bitmap. There, a search takes O(1), plus a step for each 4,096
 /// numbers that it skips, and a change also takes a step for each 64 numbers that it changes. The O(n) of a conversion
@@ -111,7 +111,7 @@ impl IntervalSet {
         Ok(())
     }
 
-    /// Removes the numbers of `range` that are in the set, which can split a range in two. One [change](Self#complexity).
+    /// Removes the numbers of `range` from the set, which can split a range in two. One [change](Self#complexity).
     pub fn remove(&mut self, range: RangeInclusive<u64>) {
         if range.is_empty() {
             return;
@@ -381,7 +381,7 @@ impl Serialize for IntervalSet {
     }
 }
 
-/// Deserializes the set from its encoded text. Unlike [`IntervalSet::decode`], this refuses ranges that no set can have:
+/// Deserializes the set from its encoded text. Unlike [`IntervalSet::decode`], this refuses ranges that no set writes:
 /// those below the start limit, and those that do not follow the previous range after a gap.
 impl<'de> Deserialize<'de> for IntervalSet {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {

@@ -323,6 +323,15 @@ fn conversions_are_amortized() {
     });
     assert!(from_the_prefix < 60, "{from_the_prefix}");
     assert_eq!(outlier, 1);
+
+    // Either number is close enough for a bitmap, but no window has room for both.
+    const MIDDLE: u64 = 1 << 40;
+    let mut swinging = set(0, singles(MIDDLE, 2, 1_000));
+    for number in [MIDDLE - 250_000, MIDDLE + 250_000].repeat(2) {
+        swinging.extend([number]);
+        swinging.remove(number..=number);
+    }
+    assert_eq!(swinging.form(), 'b');
 }
 
 #[test]
