@@ -274,6 +274,11 @@ impl Condvar {
         self.inner.wait(guard).expect("a panic ends the execution")
     }
 
+    /// Wakes the thread that has waited longest.
+    pub fn notify_one(&self) {
+        self.inner.notify_one();
+    }
+
     /// Wakes all waiting threads.
     pub fn notify_all(&self) {
         self.inner.notify_all();

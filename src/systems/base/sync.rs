@@ -151,6 +151,11 @@ impl Condvar {
         self.0.wait(guard).unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Wakes at least one waiting thread, if there is any.
+    pub fn notify_one(&self) {
+        self.0.notify_one();
+    }
+
     /// Wakes all waiting threads.
     pub fn notify_all(&self) {
         self.0.notify_all();
