@@ -2,6 +2,7 @@
 
 use std::num::NonZeroU64;
 
+use concord_base::wide;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -28,7 +29,7 @@ pub enum Choice {
 }
 
 /// The outcome of receiving a message.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Receipt {
     /// The message was queued.
     Queued,
@@ -54,6 +55,7 @@ pub struct Dequeued<M> {
     pub message: M,
     /// The number of messages that the inbox dropped, or the transport lost, between the previous message that any
     /// consumer took and this one.
+    #[serde(with = "wide")]
     pub missed: u64,
 }
 
@@ -81,7 +83,9 @@ impl<M> Taken<M> {
 }
 
 /// Why a consumer's Next call returned without taking a message.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Error)]
+#[derive(
+    Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize, Error,
+)]
 pub enum Stop {
     /// The caller gave up, because it was cancelled or its deadline passed.
     #[error("the caller gave up: {0}; no message was taken")]
@@ -120,14 +124,57 @@ pub enum Abort {
 }
 
 /// The number of messages so far, by outcome (BRC-8).
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+#[serde(try_from = "UncheckedCounts")]
 pub struct Counts {
     /// The number of messages that arrived from the network.
+    #[serde(with = "wide")]
     pub received: u64,
     /// The number of messages returned to consumers.
+    #[serde(with = "wide")]
     pub returned: u64,
     /// Messages removed because the queue was full.
+    #[serde(with = "wide")]
     pub dropped: u64,
     /// Messages discarded because the broadcaster was cancelled or closed.
+    #[serde(with = "wide")]
     pub rejected: u64,
+}
+
+#[derive(Deserialize)]
+#[serde(rename = "Counts")]
+struct UncheckedCounts {
+    #[serde(with = "wide")]
+    received: u64,
+    #[serde(with = "wide")]
+    returned: u64,
+    #[serde(with = "wide")]
+    dropped: u64,
+    #[serde(with = "wide")]
+    rejected: u64,
+}
+
+impl TryFrom<UncheckedCounts> for Counts {
+    type Error = String;
+
+    fn try_from(counts: UncheckedCounts) -> Result<Self, String> {
+        let UncheckedCounts {
+            received,
+            returned,
+            dropped,
+            rejected,
+        } = counts;
+        let gone = u128::from(returned) + u128::from(dropped) + u128::from(rejected);
+        if gone > u128::from(received) {
+            return Err(format!(
+                "{gone} messages were returned, dropped or rejected, but only {received} were received"
+            ));
+        }
+        Ok(Self {
+            received,
+            returned,
+            dropped,
+            rejected,
+        })
+    }
 }

@@ -7,6 +7,7 @@ mod oracle;
 mod random_traces;
 mod reentry;
 mod refinement;
+mod stored;
 mod take;
 mod threads;
 mod traces;

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
-use common::{assert_round_trip, cases, check_law};
+use common::{cases, check_law};
 use concord_systems::broadcast::call::Taken;
 use concord_systems::broadcast::{Dequeued, Inbox, Stop};
 use proptest::prelude::*;
@@ -115,14 +115,4 @@ fn closed_queue_without_a_message_has_ended() {
         missed: 0,
     };
     assert_eq!(taken.dequeued(), Err(Stop::Ended));
-}
-
-#[test]
-fn stored_form_is_stable() {
-    let taken = assert_round_trip(&Dequeued {
-        message: 'b',
-        missed: 1,
-    });
-    let stored = serde_json::to_string(&taken).expect("it serializes");
-    insta::assert_snapshot!(stored, @r#"{"message":"b","missed":1}"#);
 }
