@@ -22,7 +22,7 @@ fn receiving_and_taking_messages_does_not_allocate() {
         assert_eq!(inbox.receive(9), Receipt::DroppedOldest);
     });
     allocates_nothing("a message that is taken, and one in its place", || {
-        assert!(inbox.blocking_next(None).is_ok());
+        assert!(inbox.blocking_take().is_ok());
         assert_eq!(inbox.receive(9), Receipt::Queued);
     });
 }
@@ -30,12 +30,12 @@ fn receiving_and_taking_messages_does_not_allocate() {
 #[test]
 fn waiting_and_waking_a_task_does_not_allocate() {
     let inbox = full();
-    while let Some(Ok(_)) = inbox.try_next() {}
+    while let Ok(Some(_)) = inbox.try_take() {}
     allocates_nothing("a task that waits and is woken", || {
-        let mut next = std::pin::pin!(inbox.next(None));
+        let mut take = std::pin::pin!(inbox.take());
         let mut context = Context::from_waker(Waker::noop());
-        assert!(next.as_mut().poll(&mut context).is_pending());
+        assert!(take.as_mut().poll(&mut context).is_pending());
         assert_eq!(inbox.receive(9), Receipt::Queued);
-        assert!(next.as_mut().poll(&mut context).is_ready());
+        assert!(take.as_mut().poll(&mut context).is_ready());
     });
 }

@@ -25,7 +25,7 @@ pub struct Outcomes {
 }
 
 /// Returns all possible outcomes of `case`. If several select cases are ready, a step takes the first one in `order`,
-/// as the shell's `_preferring` calls do. With an empty `order`, it takes any.
+/// as the shell's calls do. With an empty `order`, it takes any.
 ///
 /// # Panics
 /// Panics if the scenario has more than 2^20 states.

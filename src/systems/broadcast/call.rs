@@ -409,17 +409,6 @@ impl Next {
         Progress::More
     }
 
-    /// Takes the call's first step (N1), which selects a ready case or parks. Nearly every call ends with it.
-    #[inline(always)]
-    pub fn begin<M>(
-        &mut self,
-        channel: &mut Channel<M>,
-        caller: Option<Reason>,
-        choose: impl FnOnce(Choices) -> Option<Choice>,
-    ) -> Progress<M, Result<Taken<M>, Stop>> {
-        self.choose(channel, caller, choose)
-    }
-
     /// Selects a ready case (message, caller's signal or cancellation), or parks the call if there is none (N1).
     #[inline(always)]
     fn choose<M>(
@@ -440,7 +429,10 @@ impl Next {
             caller,
         ) {
             (Some(Choice::Data), _) => {
-                let (message, missed) = channel.take();
+                let (message, missed) = match channel.take() {
+                    Some(taken) => (Some(taken.message), taken.missed),
+                    None => (None, 0),
+                };
                 Progress::Done(Ok(Taken { message, missed }))
             }
             (Some(Choice::Caller), Some(reason)) => Progress::Done(Err(Stop::Caller(reason))),

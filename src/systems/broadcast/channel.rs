@@ -6,7 +6,7 @@ use std::num::NonZeroU64;
 use serde::Serialize;
 
 use super::faulty;
-use super::message::{Abort, Choice, Counts};
+use super::message::{Abort, Choice, Counts, Dequeued};
 use super::strategy::{Drained, Losses, Strategies};
 
 /// A bounded queue that behaves like a Go channel, with a mutex and a cancellable parent context (BRC-2). Each method
@@ -112,6 +112,16 @@ impl<M> Channel<M> {
     /// Returns the messages not yet taken, oldest first.
     pub fn pending(&self) -> impl ExactSizeIterator<Item = &M> {
         self.pending.iter()
+    }
+
+    /// Returns the number of pending messages.
+    pub fn len(&self) -> usize {
+        self.pending.len()
+    }
+
+    /// Returns whether no message is pending.
+    pub fn is_empty(&self) -> bool {
+        self.pending.is_empty()
     }
 
     /// Returns the maximum number of pending messages (BRC-S2).
@@ -252,13 +262,12 @@ impl<M> Channel<M> {
     }
 
     /// Takes the oldest message, and returns it with the number dropped since the last one was taken.
-    pub(super) fn take(&mut self) -> (Option<M>, u64) {
-        let message = self.pending.pop_front();
-        if message.is_none() {
-            return (None, 0);
-        }
+    #[inline]
+    pub fn take(&mut self) -> Option<Dequeued<M>> {
+        let message = self.pending.pop_front()?;
         self.counts.returned += 1;
-        (message, self.tell())
+        let missed = self.tell();
+        Some(Dequeued { message, missed })
     }
 
     /// Returns the number of dropped or lost messages before the one just taken, and marks them as reported.

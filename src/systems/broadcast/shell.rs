@@ -3,22 +3,20 @@
 //! One lock guards the channel and is held for a few instructions at a time; the specification's mutex (BRC-2) is a
 //! flag under it. A call that need not wait takes all its steps at once. A Receive that finds the queue full yields the
 //! lock before it removes the oldest message (R4) and before it appends (R5), the only points where an interleaved Next
-//! is observable. All waiters are woken whenever a case may have become ready, since there are few consumers, usually
-//! one.
+//! is observable.
 //!
-//! Memory is bounded by the capacity. Nothing is allocated per message once the queue has grown to its capacity, nor
-//! for waiting unless more than two tasks wait.
+//! Memory is bounded by the capacity and the greatest number of tasks that have waited together. Once it has grown that
+//! far, neither a message nor a wait allocates.
 
 use std::fmt;
 use std::mem;
 use std::num::NonZeroU64;
-use std::task::Waker;
-
-use smallvec::SmallVec;
 
 use crate::call::{Choice, Choices, Next, NextStep, Progress, Receive, Taken};
 use crate::strategy::{Publication, Strategies};
-use crate::sync::{Arc, Condvar, Hint, Mutex, MutexGuard, is_awaited, let_in, lock};
+use crate::sync::{
+    Arc, AtomicU8, AtomicU64, Condvar, Hint, Mutex, MutexGuard, Ordering, is_awaited, let_in, lock,
+};
 use crate::{Channel, Counts, Dequeued, Receipt, Stop, TOPIC};
 
 // Explicit paths let tests that include this file by `#[path]` find the submodules.
@@ -28,9 +26,15 @@ mod faulty;
 mod future;
 #[path = "shell/signal.rs"]
 mod signal;
+#[path = "shell/tasks.rs"]
+mod tasks;
+#[path = "shell/waiting.rs"]
+mod waiting;
 
-pub use future::NextMessage;
+use future::NextMessage;
 pub use signal::Signal;
+use tasks::Tasks;
+use waiting::Threads;
 
 /// The priority of cases for an incoming message. Rejecting wins after cancellation, so consumers can drain the queue.
 const INTAKE: [Choice; 2] = [Choice::Reject, Choice::Queue];
@@ -151,38 +155,52 @@ impl<P: PubSub<M>, M> Broadcaster<P, M> {
 /// Unlike in `tokio::sync::broadcast`, each message goes to one consumer, the capacity is exact, and the number of
 /// dropped messages comes with the next message instead of as an error. Dropping the producers' clones does not end
 /// the queue, so call [`Inbox::cancel`].
+///
+/// # Consumers
+///
+/// [`Inbox::try_take`] does not wait for a message, [`Inbox::blocking_take`] blocks the thread, and [`Inbox::take`] is
+/// awaited. Any number of threads and tasks can wait together. A message wakes one of them, in constant time: a thread
+/// if any waits, and otherwise the task that has waited longest since its last poll. Another consumer may take the
+/// message first, and the woken one then waits again.
+///
+/// If a task's waker panics, the other consumers are woken, and the panic continues in the call that woke it.
 pub struct Inbox<M> {
     shared: Arc<Shared<M>>,
+    /// The state of this clone's [`Signal`], if it has one.
+    signal: Option<Arc<AtomicU8>>,
 }
 
 struct Shared<M> {
     /// A copy of the channel's publication strategy, so that publishing need not take the lock to read it.
     publication: Publication,
     inner: Mutex<Inner<M>>,
+    /// The number of pending messages at the end of the latest call. It is written under the lock.
+    length: AtomicU64,
     /// Notifies spinning threads.
     hint: Hint,
-    /// Notifies sleeping threads.
-    changed: Condvar,
+    /// Notifies the threads that sleep until a message, a signal or the cancellation.
+    ready: Condvar,
+    /// Notifies the threads that wait for the mutex.
+    unlocked: Condvar,
 }
 
-struct Inner<M> {
+pub(crate) struct Inner<M> {
     channel: Channel<M>,
-    /// Whether any call waits for the mutex.
+    /// Whether any thread waits for the mutex.
     contended: bool,
-    /// The number of waiting threads and tasks.
-    waiting: usize,
-    /// The number of waiting threads that are still spinning.
-    spinning: usize,
-    /// The wakers of the waiting async tasks, each with the task's ID.
-    tasks: SmallVec<[(u64, Waker); 2]>,
-    /// The ID to assign to the next async task that waits.
-    numbers: u64,
+    spinning: Threads,
+    sleeping: Threads,
+    tasks: Tasks,
 }
+
+type Guard<'a, M> = MutexGuard<'a, Inner<M>>;
 
 impl<M> Clone for Inbox<M> {
     fn clone(&self) -> Self {
-        let shared = Arc::clone(&self.shared);
-        Self { shared }
+        Self {
+            shared: Arc::clone(&self.shared),
+            signal: self.signal.clone(),
+        }
     }
 }
 
@@ -190,7 +208,7 @@ impl<M> fmt::Debug for Inbox<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut fields = f.debug_struct("Inbox");
         self.inspect(|channel| {
-            fields.field("pending", &channel.pending().len());
+            fields.field("pending", &channel.len());
             fields.field("cancelled", &channel.is_cancelled());
             fields.field("counts", &channel.counts());
         });
@@ -210,18 +228,20 @@ impl<M> Inbox<M> {
         let inner = Mutex::new(Inner {
             channel: Channel::new(capacity, strategies),
             contended: false,
-            waiting: 0,
-            spinning: 0,
-            tasks: SmallVec::new(),
-            numbers: 0,
+            spinning: Threads::default(),
+            sleeping: Threads::default(),
+            tasks: Tasks::default(),
         });
         Self {
             shared: Arc::new(Shared {
                 publication: strategies.publication,
                 inner,
+                length: AtomicU64::new(0),
                 hint: Hint::default(),
-                changed: Condvar::new(),
+                ready: Condvar::new(),
+                unlocked: Condvar::new(),
             }),
+            signal: None,
         }
     }
 
@@ -232,21 +252,13 @@ impl<M> Inbox<M> {
     /// If a defective closing strategy lets it append to a closed queue, on which upstream aborts.
     #[inline]
     pub fn receive(&self, message: M) -> Receipt {
-        self.receive_choosing(message, preferred(&INTAKE))
+        self.receive_preferring(message, &INTAKE)
     }
 
-    /// Queues a message like [`Inbox::receive`]. If both queueing and rejecting are possible, takes the case that comes
-    /// first in `order`.
-    ///
-    /// # Panics
-    /// As [`Inbox::receive`].
-    pub fn receive_preferring(&self, message: M, order: &[Choice]) -> Receipt {
-        self.receive_choosing(message, preferred(order))
-    }
-
-    /// Queues or rejects an incoming message, on the fast path if possible.
+    /// Runs a Receive call, on the fast path if possible. Of several ready cases, selects the first in `order`.
     #[inline(always)]
-    fn receive_choosing(&self, message: M, choose: impl Fn(Choices) -> Option<Choice>) -> Receipt {
+    pub(crate) fn receive_preferring(&self, message: M, order: &[Choice]) -> Receipt {
+        let choose = preferred(order);
         // Declared before the lock guard, so that message destructors, which are user code, run after it is released.
         let mut receive = Receive::new(message);
         let mut removed = None;
@@ -259,7 +271,7 @@ impl<M> Inbox<M> {
         let Progress::Done(receipt) = receive.run_through(channel, choose, &mut removed) else {
             unreachable!("{NEVER}")
         };
-        self.finish(inner, receipt.is_pending());
+        self.wake_one(inner);
         drop(removed);
         receipt
     }
@@ -270,7 +282,7 @@ impl<M> Inbox<M> {
     fn receive_stepwise<'a>(
         &'a self,
         mut receive: Receive<M>,
-        mut inner: MutexGuard<'a, Inner<M>>,
+        mut inner: Guard<'a, M>,
         choose: impl Fn(Choices) -> Option<Choice>,
     ) -> Receipt {
         let mut removed = None;
@@ -284,7 +296,12 @@ impl<M> Inbox<M> {
                 }
                 Progress::Blocked => inner = self.wait_for_mutex(inner),
                 Progress::Done(receipt) => {
-                    self.finish(inner, receipt.is_pending());
+                    if inner.channel.is_cancelled() {
+                        // Tasks may be waiting for the mutex, in order to close the queue.
+                        self.wake_all(inner);
+                    } else {
+                        self.wake_one(inner);
+                    }
                     drop(removed);
                     return receipt;
                 }
@@ -302,119 +319,128 @@ impl<M> Inbox<M> {
         self.lock().channel.record_loss(count);
     }
 
-    /// Takes the oldest message, and waits for one if there is none. Cancel-safe: dropping the future takes none.
+    /// Takes the oldest message (BRC-6), and waits for one if there is none.
+    ///
+    /// This is cancel-safe: a dropped future has taken no message, and hands its wake-up to another consumer. A future
+    /// that is kept but no longer polled can hold up one message, so drop it.
     ///
     /// # Errors
-    /// [`Stop::Ended`] if the inbox is cancelled and has no message left.
+    /// If no message is pending: [`Stop::Caller`] if this clone's [`Signal`] is set, or else [`Stop::Ended`] if the inbox
+    /// is cancelled.
     pub async fn take(&self) -> Result<Dequeued<M>, Stop> {
-        self.next(None).await?.dequeued()
+        if let Some(taken) = self.take_or_else(Some, |_| None) {
+            return Ok(taken);
+        }
+        NextMessage::new(self).await?.dequeued()
     }
 
-    /// Like [`Inbox::take`], but blocks the thread.
+    /// Like [`Inbox::take`], but blocks the thread. For a deadline, use a [`Signal`].
     ///
     /// # Errors
     /// As [`Inbox::take`].
+    #[inline]
     pub fn blocking_take(&self) -> Result<Dequeued<M>, Stop> {
-        self.blocking_next(None)?.dequeued()
+        self.take_or_else(Ok, |inner| self.blocking_next(&OFFER, inner)?.dequeued())
     }
 
     /// Like [`Inbox::take`], but returns `None` instead of waiting for a message.
     ///
     /// # Errors
     /// As [`Inbox::take`].
+    #[inline]
     pub fn try_take(&self) -> Result<Option<Dequeued<M>>, Stop> {
-        self.try_next().map(|taken| taken?.dequeued()).transpose()
+        self.take_or_else(
+            |taken| Ok(Some(taken)),
+            |inner| {
+                let ready = Next::new().choices(&inner.channel, self.reason());
+                if ready.is_empty() {
+                    Ok(None)
+                } else {
+                    self.try_next(inner)
+                }
+            },
+        )
     }
 
-    /// Takes the oldest message (BRC-6), waiting until one arrives, `caller` is set or the inbox is cancelled. `caller`
-    /// must be a signal of this inbox.
+    /// Takes a message if one is pending, as a Next call does in its first step (N1), or else passes the lock on.
     ///
-    /// # Errors
-    /// The reason why no message was taken. After [`Stop::Ended`], no more will come.
-    ///
-    /// # Panics
-    /// If a defective closing strategy lets it close the queue twice, on which upstream aborts.
-    pub fn blocking_next(&self, caller: Option<&Signal<M>>) -> Result<Taken<M>, Stop> {
-        self.blocking_next_preferring(caller, &OFFER)
+    /// Nearly every call ends here. The steps would copy the message through several enums, at the cost of a second lock.
+    #[inline(always)]
+    fn take_or_else<'a, T>(
+        &'a self,
+        on_message: impl FnOnce(Dequeued<M>) -> T,
+        otherwise: impl FnOnce(Guard<'a, M>) -> T,
+    ) -> T {
+        let mut inner = self.lock();
+        let Some(taken) = inner.channel.take() else {
+            return otherwise(inner);
+        };
+        self.release(inner);
+        on_message(taken)
     }
 
-    /// Takes a message like [`Inbox::blocking_next`]. Of several ready cases, selects the first in `order`.
-    ///
-    /// # Errors
-    /// As [`Inbox::blocking_next`].
-    ///
-    /// # Panics
-    /// As [`Inbox::blocking_next`].
-    pub fn blocking_next_preferring(
-        &self,
-        caller: Option<&Signal<M>>,
+    /// Runs a Next call that does not wait for a message.
+    #[cold]
+    fn try_next<'a>(&'a self, mut inner: Guard<'a, M>) -> Result<Option<Dequeued<M>>, Stop> {
+        let mut next = Next::new();
+        loop {
+            inner = match self.go_on(&mut next, preferred(&OFFER), inner) {
+                NextOutcome::Returns(result) => return result?.dequeued().map(Some),
+                NextOutcome::Waits(inner, Wait::Mutex) => self.wait_for_mutex(inner),
+                NextOutcome::Waits(_, Wait::Case) => return Ok(None),
+            };
+        }
+    }
+
+    /// Runs the Next call of a thread. Of several ready cases, selects the first in `order`.
+    #[cold]
+    pub(crate) fn blocking_next<'a>(
+        &'a self,
         order: &[Choice],
+        mut inner: Guard<'a, M>,
     ) -> Result<Taken<M>, Stop> {
         let mut next = Next::new();
-        let mut inner = self.lock();
-        // Nearly every call ends here.
-        if let Progress::Done(result) = next.begin(
-            &mut inner.channel,
-            caller.and_then(Signal::reason),
-            preferred(order),
-        ) {
-            self.finish(inner, false);
-            return result;
-        }
         let mut has_spun = false;
         loop {
-            inner = match self.go_on(&mut next, caller, preferred(order), inner) {
+            inner = match self.go_on(&mut next, preferred(order), inner) {
                 NextOutcome::Returns(result) => return result,
                 NextOutcome::Waits(inner, Wait::Mutex) => self.wait_for_mutex(inner),
                 NextOutcome::Waits(inner, Wait::Case) => {
                     next.wake();
                     match mem::replace(&mut has_spun, true) {
                         false => self.spin(inner),
-                        true => self.wait(inner),
+                        true => self.sleep(inner),
                     }
                 }
             };
         }
     }
 
-    /// Returns a future that takes a message like [`Inbox::blocking_next`]. Cancel-safe: dropping it early takes none.
-    pub fn next<'a>(&'a self, caller: Option<&'a Signal<M>>) -> NextMessage<'a, M> {
-        NextMessage::new(self, caller)
-    }
-
-    /// Takes the oldest message or reports the cancellation, without waiting for a message. Returns `None` if there is
-    /// neither.
-    pub fn try_next(&self) -> Option<Result<Taken<M>, Stop>> {
-        let mut next = Next::new();
-        let mut inner = self.lock();
-        match next.begin(&mut inner.channel, None, preferred(&OFFER)) {
-            Progress::Done(result) => {
-                self.finish(inner, false);
-                return Some(result);
-            }
-            Progress::Parked => return None,
-            _ => {}
-        }
-        loop {
-            inner = match self.go_on(&mut next, None, preferred(&OFFER), inner) {
-                NextOutcome::Returns(result) => return Some(result),
-                NextOutcome::Waits(inner, Wait::Mutex) => self.wait_for_mutex(inner),
-                NextOutcome::Waits(_, Wait::Case) => return None,
-            };
-        }
-    }
-
-    /// Cancels the inbox's parent context (BRC-2). Further messages are rejected, and consumers see the cancellation
-    /// after taking the pending ones. Idempotent.
+    /// Cancels the inbox's parent context (BRC-2), and wakes all consumers. Further messages are rejected, and consumers
+    /// see the cancellation after taking the pending ones. Idempotent.
     pub fn cancel(&self) {
         let mut inner = self.lock();
         inner.channel.cancel();
-        self.finish(inner, true);
+        self.wake_all(inner);
     }
 
-    /// Creates an unset signal, with which a caller can stop waiting on this inbox.
-    pub fn signal(&self) -> Signal<M> {
-        Signal::new(self.clone())
+    /// Returns the number of pending messages. It takes no lock, and other threads may change the number at any time.
+    ///
+    /// ```
+    /// let inbox = concord_broadcast::Inbox::with_capacity(2.try_into()?);
+    /// for message in ["a", "b", "c"] {
+    ///     inbox.receive(message);
+    /// }
+    /// assert_eq!(inbox.len(), 2);
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    pub fn len(&self) -> usize {
+        self.shared.length.load(Ordering::Relaxed) as usize
+    }
+
+    /// Returns whether no message is pending.
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
     }
 
     /// Returns the message counts so far.
@@ -427,11 +453,11 @@ impl<M> Inbox<M> {
         look(&self.lock().channel)
     }
 
-    fn lock(&self) -> MutexGuard<'_, Inner<M>> {
+    pub(crate) fn lock(&self) -> Guard<'_, M> {
         lock(&self.shared.inner)
     }
 
-    fn let_in<'a>(&'a self, inner: MutexGuard<'a, Inner<M>>) -> MutexGuard<'a, Inner<M>> {
+    fn let_in<'a>(&'a self, inner: Guard<'a, M>) -> Guard<'a, M> {
         let_in(&self.shared.inner, inner)
     }
 
@@ -439,23 +465,23 @@ impl<M> Inbox<M> {
     fn go_on<'a>(
         &'a self,
         next: &mut Next,
-        caller: Option<&Signal<M>>,
         choose: impl Fn(Choices) -> Option<Choice>,
-        mut inner: MutexGuard<'a, Inner<M>>,
+        mut inner: Guard<'a, M>,
     ) -> NextOutcome<'a, M> {
-        let mut stirs = false;
         loop {
             if next.at() == NextStep::Park {
                 inner = self.let_in(inner);
             }
-            let reason = caller.and_then(Signal::reason);
-            match next.advance(&mut inner.channel, reason, &choose) {
-                Progress::More => {}
-                Progress::Closed => stirs = true,
+            match next.advance(&mut inner.channel, self.reason(), &choose) {
+                Progress::More | Progress::Closed => {}
                 Progress::Parked => return NextOutcome::Waits(inner, Wait::Case),
                 Progress::Blocked => return NextOutcome::Waits(inner, Wait::Mutex),
                 Progress::Done(result) => {
-                    self.finish(inner, stirs);
+                    match result {
+                        Ok(_) => self.release(inner),
+                        Err(Stop::Caller(_)) => self.hand_on(inner),
+                        Err(Stop::Cancelled | Stop::Ended) => self.wake_all(inner),
+                    }
                     return NextOutcome::Returns(result);
                 }
                 Progress::Aborted(abort) => panic!("{abort}"),
@@ -466,65 +492,12 @@ impl<M> Inbox<M> {
             }
         }
     }
-
-    fn wait_for_mutex<'a>(
-        &'a self,
-        mut inner: MutexGuard<'a, Inner<M>>,
-    ) -> MutexGuard<'a, Inner<M>> {
-        inner.contended = true;
-        self.wait(inner)
-    }
-
-    /// Spins briefly, so that a message that arrives meanwhile needs no wake-up, which is slower. The caller must check
-    /// again before sleeping.
-    fn spin<'a>(&'a self, mut inner: MutexGuard<'a, Inner<M>>) -> MutexGuard<'a, Inner<M>> {
-        inner.waiting += 1;
-        inner.spinning += 1;
-        let mut inner = self.shared.hint.wait(&self.shared.inner, inner);
-        inner.waiting -= 1;
-        inner.spinning -= 1;
-        faulty::sleep_unchecked(self, inner)
-    }
-
-    fn wait<'a>(&'a self, mut inner: MutexGuard<'a, Inner<M>>) -> MutexGuard<'a, Inner<M>> {
-        inner.waiting += 1;
-        let mut inner = self.shared.changed.wait(inner);
-        inner.waiting -= 1;
-        inner
-    }
-
-    /// Releases the lock at the end of a call. Wakes the waiters if a case may have become ready or the mutex is
-    /// contended.
-    #[inline]
-    fn finish(&self, inner: MutexGuard<'_, Inner<M>>, stirs: bool) {
-        if inner.waiting > 0 && (stirs || inner.contended) {
-            self.wake(inner);
-        }
-    }
-
-    #[cold]
-    fn wake(&self, mut inner: MutexGuard<'_, Inner<M>>) {
-        inner.contended = false;
-        let tasks = mem::take(&mut inner.tasks);
-        inner.waiting -= tasks.len();
-        let spins = inner.spinning > 0;
-        let sleeps = inner.waiting > inner.spinning && !faulty::forgets_sleepers(&inner);
-        // Woken threads need the lock, and wakers run arbitrary user code.
-        drop(inner);
-        if spins {
-            self.shared.hint.give();
-        }
-        if sleeps {
-            self.shared.changed.notify_all();
-        }
-        tasks.into_iter().for_each(|(_, waker)| waker.wake());
-    }
 }
 
 /// The outcome of running a Next call until it returns or must wait.
 enum NextOutcome<'a, M> {
     Returns(Result<Taken<M>, Stop>),
-    Waits(MutexGuard<'a, Inner<M>>, Wait),
+    Waits(Guard<'a, M>, Wait),
 }
 
 /// The event that a blocked Next call waits for.

@@ -41,11 +41,10 @@ fn consume_slowly(inbox: &Inbox<Message>) -> u64 {
     let mut rng = ChaCha8Rng::seed_from_u64(seed());
     let mut expected = 0;
     loop {
-        match inbox.blocking_next(None) {
+        match inbox.blocking_take() {
             Ok(taken) => {
-                let message = taken.message.expect("a message or an error (BRC-S9)");
-                assert_eq!(number(&message), expected + taken.missed);
-                expected = number(&message) + 1;
+                assert_eq!(number(&taken.message), expected + taken.missed);
+                expected = number(&taken.message) + 1;
             }
             Err(stop) => {
                 assert_eq!(stop, Stop::Ended);

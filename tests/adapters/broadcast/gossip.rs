@@ -54,8 +54,8 @@ fn messages_pass_both_ways_in_order() {
             from.broadcast(message.clone()).expect("it is open");
         }
         for message in messages {
-            let taken = to.inbox().blocking_next(None).expect("nobody cancels");
-            assert_eq!((taken.message, taken.missed), (Some(message), 0));
+            let taken = to.inbox().blocking_take().expect("nobody cancels");
+            assert_eq!((taken.message, taken.missed), (message, 0));
         }
     }
     let [received, others] = [&one, &other].map(|node| node.inbox().counts().received);

@@ -26,12 +26,12 @@ fn assert_both_ways(
 fn dropped_future_consumes_no_message() {
     assert_both_ways("dropped", 5, |inbox| {
         let other = Arc::clone(&inbox);
-        let task = thread::spawn(move || poll_once(other.next(None)));
+        let task = thread::spawn(move || poll_once(Box::pin(other.take())));
         assert_eq!(inbox.receive(1), Receipt::Queued);
         let taken = task.join().expect("it ends");
-        let left = inbox.try_next();
+        let left = inbox.try_take().transpose();
         let messages = [taken, left].map(|result| result.map(|taken| taken.map(|t| t.message)));
-        let one = Some(Ok(Some(1)));
+        let one = Some(Ok(1));
         assert!(
             messages == [one, None] || messages == [None, one],
             "{messages:?}"
@@ -44,16 +44,16 @@ fn dropped_future_consumes_no_message() {
 fn dropped_future_does_not_steal_a_wakeup() {
     assert_both_ways("dropped beside another", 7_200, |inbox| {
         let waits = Arc::clone(&inbox);
-        let waiting = thread::spawn(move || finish(waits.next(None)));
+        let waiting = thread::spawn(move || finish(Box::pin(waits.take())));
         let sends = Arc::clone(&inbox);
         let sender = thread::spawn(move || {
             sends.receive(1);
             sends.cancel();
         });
-        let taken = poll_once(inbox.next(None));
+        let taken = poll_once(Box::pin(inbox.take()));
         sender.join().expect("it ends");
         let (result, waited) = waiting.join().expect("it ends");
-        let (one, ended) = (Some(1), Err(Stop::Ended));
+        let (one, ended) = (1, Err(Stop::Ended));
         match taken {
             None => assert_eq!(result.map(|taken| taken.message), Ok(one)),
             Some(Err(stop)) => {
@@ -70,13 +70,13 @@ fn future_polled_by_another_task_wakes_that_task() {
     assert_both_ways("handed on", 7, |inbox| {
         let other = Arc::clone(&inbox);
         let task = thread::spawn(move || {
-            let mut next = other.next(None);
+            let mut next = Box::pin(other.take());
             let first = poll_once(&mut next);
             first.map_or_else(|| finish(next), |result| (result, false))
         });
         inbox.receive(1);
         let (result, waited) = task.join().expect("it ends");
-        assert_eq!(result.map(|taken| taken.message), Ok(Some(1)));
+        assert_eq!(result.map(|taken| taken.message), Ok(1));
         waited
     });
 }

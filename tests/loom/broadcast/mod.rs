@@ -23,3 +23,4 @@ mod plain;
 mod run;
 mod setting;
 mod waits;
+mod wakes;

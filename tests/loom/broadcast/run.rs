@@ -86,7 +86,7 @@ pub(super) fn run(setting: &Setting) -> Ran {
     let threads = 0..setting.case.threads.len();
     let signals = threads.clone().map(|thread| {
         let is_signalled = is_signalled(&setting.case, thread);
-        is_signalled.then(|| inbox.signal())
+        is_signalled.then(|| inbox.with_signal())
     });
     let signals = Arc::new(signals.collect::<Vec<_>>());
 
@@ -148,12 +148,15 @@ fn look(inbox: &Inbox<u8>) -> Look {
     })
 }
 
+/// The clone of the inbox from which a thread takes, and its signal.
+type Signalled = (Inbox<u8>, Signal<u8>);
+
 /// A thread of a case.
 struct Caller {
     setting: Setting,
     thread: usize,
     broadcaster: Arc<Broadcaster<Gate, u8>>,
-    signals: Arc<Vec<Option<Signal<u8>>>>,
+    signals: Arc<Vec<Option<Signalled>>>,
 }
 
 impl Caller {
@@ -190,7 +193,7 @@ impl Caller {
         match call {
             Call::Signal(thread) => {
                 let signal = self.signals[usize::from(thread)].as_ref();
-                let signal = signal.expect("who is signalled has one");
+                let (_, signal) = signal.expect("who is signalled has one");
                 signal.set(Reason::Cancelled);
             }
             Call::Broadcast(message) => {
@@ -201,16 +204,28 @@ impl Caller {
     }
 
     fn next(&self, choice: Choice) -> Result<Taken<u8>, Stop> {
-        let inbox = self.broadcaster.inbox();
-        let caller = self.signals[self.thread].as_ref();
-        match self.setting.drive {
-            Drive::Thread => inbox.blocking_next_preferring(caller, &[choice]),
-            Drive::Task => {
-                let (result, waited) = finish(inbox.next(caller));
-                WAITED.set(WAITED.get() || waited);
-                result
+        let inbox = match &self.signals[self.thread] {
+            Some((consumer, _)) => consumer,
+            None => self.broadcaster.inbox(),
+        };
+        let (result, waited) = match self.setting.drive {
+            Drive::Task => finish(Box::pin(inbox.take())),
+            Drive::Thread
+                if choice == Choice::Data && self.setting.strategies == Strategies::CORRECT =>
+            {
+                (inbox.blocking_take(), false)
             }
-        }
+            // The public call always prefers a message, and hides an empty one.
+            Drive::Thread => return inbox.blocking_next(&[choice], inbox.lock()),
+        };
+        WAITED.set(WAITED.get() || waited);
+        let (message, missed) = match result {
+            Ok(taken) => (Some(taken.message), taken.missed),
+            // Upstream's shutdown is `Stop::Cancelled`, so this stands for its empty message (B-1).
+            Err(Stop::Ended) if self.setting.strategies == Strategies::UPSTREAM => (None, 0),
+            Err(stop) => return Err(stop),
+        };
+        Ok(Taken { message, missed })
     }
 }
 

@@ -12,7 +12,7 @@ use crate::sync::waking_spuriously;
 #[test]
 fn signal_keeps_the_first_of_two_concurrent_reasons() {
     both_ways("two reasons", 5, None, || {
-        let signal = Inbox::<u8>::with_capacity(NonZeroU64::MIN).signal();
+        let (_, signal) = Inbox::<u8>::with_capacity(NonZeroU64::MIN).with_signal();
         let other = signal.clone();
         let there = thread::spawn(move || {
             other.set(Reason::Expired);

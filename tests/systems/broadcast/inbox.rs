@@ -1,13 +1,9 @@
 //! Tests the guarantees of the inbox's public API.
 
-use std::future::Future;
 use std::num::NonZeroU64;
-use std::pin::pin;
-use std::task::{Context, Poll, Waker};
 use std::thread;
 
 use concord_systems::broadcast::call::Reason;
-use concord_systems::broadcast::strategy::Strategies;
 use concord_systems::broadcast::{Inbox, Receipt, Stop};
 
 /// Returns an inbox with all fixes enabled.
@@ -28,8 +24,8 @@ fn full_inbox_drops_the_oldest_message_and_reports_it() {
         receipts,
         [Receipt::Queued, Receipt::Queued, Receipt::DroppedOldest]
     );
-    let taken = inbox.blocking_next(None).expect("two are pending");
-    assert_eq!((taken.message, taken.missed), (Some(2), 1));
+    let taken = inbox.blocking_take().expect("two are pending");
+    assert_eq!((taken.message, taken.missed), (2, 1));
     let counts = inbox.counts();
     assert_eq!(
         (counts.received, counts.returned, counts.dropped),
@@ -72,23 +68,17 @@ fn pending_messages_are_delivered_before_end_of_stream() {
     inbox.receive(1);
     inbox.cancel();
     assert_eq!(inbox.receive(2), Receipt::Rejected);
-    assert_eq!(
-        inbox.blocking_next(None).expect("one is pending").message,
-        Some(1)
-    );
-    assert_eq!(inbox.blocking_next(None), Err(Stop::Ended));
-    assert_eq!(inbox.blocking_next(None), Err(Stop::Ended));
+    assert_eq!(inbox.blocking_take().expect("one is pending").message, 1);
+    assert_eq!(inbox.blocking_take(), Err(Stop::Ended));
+    assert_eq!(inbox.blocking_take(), Err(Stop::Ended));
 }
 
 #[test]
 fn blocked_consumer_wakes_on_message_signal_or_cancellation() {
     for wake in 0..3 {
         let inbox = inbox(1);
-        let signal = inbox.signal();
-        let waiting = {
-            let (inbox, signal) = (inbox.clone(), signal.clone());
-            thread::spawn(move || inbox.blocking_next(Some(&signal)))
-        };
+        let (consumer, signal) = inbox.with_signal();
+        let waiting = thread::spawn(move || consumer.blocking_take());
         match wake {
             0 => drop(inbox.receive(7)),
             1 => signal.set(Reason::Expired),
@@ -96,7 +86,7 @@ fn blocked_consumer_wakes_on_message_signal_or_cancellation() {
         }
         let woken = waiting.join().expect("it ends");
         match wake {
-            0 => assert_eq!(woken.map(|taken| taken.message), Ok(Some(7))),
+            0 => assert_eq!(woken.map(|taken| taken.message), Ok(7)),
             1 => assert_eq!(woken, Err(Stop::Caller(Reason::Expired))),
             _ => assert_eq!(woken, Err(Stop::Ended)),
         }
@@ -109,43 +99,29 @@ fn maximum_capacity_inbox_does_not_preallocate() {
     for message in 0..1000 {
         assert_eq!(inbox.receive(message), Receipt::Queued);
     }
-    assert_eq!(inbox.inspect(|channel| channel.pending().len()), 1000);
+    assert_eq!(inbox.len(), 1000);
     for message in 0..1000 {
-        let taken = inbox.try_next().expect("it is pending");
-        assert_eq!(taken.map(|taken| taken.message), Ok(Some(message)));
+        let taken = inbox.try_take().expect("it is open");
+        assert_eq!(taken.map(|taken| taken.message), Some(message));
     }
-    assert_eq!(inbox.try_next(), None);
+    assert_eq!(inbox.try_take(), Ok(None));
 }
 
 #[test]
 fn signal_keeps_its_first_reason_across_calls() {
     let inbox = inbox(1);
-    let signal = inbox.signal();
+    let (consumer, signal) = inbox.with_signal();
     assert_eq!(signal.reason(), None);
     signal.clone().set(Reason::Expired);
     signal.set(Reason::Cancelled);
     for _ in 0..2 {
-        let given_up = Err(Stop::Caller(Reason::Expired));
-        assert_eq!(inbox.blocking_next(Some(&signal)), given_up);
+        let given_up = Stop::Caller(Reason::Expired);
+        assert_eq!(consumer.blocking_take(), Err(given_up));
+        assert_eq!(consumer.clone().try_take(), Err(given_up));
     }
+    assert_eq!(inbox.try_take(), Ok(None));
+    assert_eq!(consumer.with_signal().0.try_take(), Ok(None));
     inbox.receive(1);
-    let taken = inbox
-        .blocking_next(Some(&signal))
-        .map(|taken| taken.message);
-    assert_eq!(taken, Ok(Some(1)), "what is pending comes first");
-}
-
-/// Polling a completed future starts a new call instead of resuming the previous one.
-#[test]
-fn polling_a_completed_future_starts_a_new_call() {
-    let inbox = Inbox::<u32>::new(NonZeroU64::MIN, Strategies::UPSTREAM);
-    let mut context = Context::from_waker(Waker::noop());
-    let mut next = pin!(inbox.next(None));
-    inbox.cancel();
-    let cancelled = Poll::Ready(Err(Stop::Cancelled));
-    assert_eq!(next.as_mut().poll(&mut context), cancelled);
-    let Poll::Ready(Ok(drained)) = next.as_mut().poll(&mut context) else {
-        panic!("a closed queue answers at once");
-    };
-    assert_eq!(drained.message, None);
+    let taken = consumer.blocking_take().map(|taken| taken.message);
+    assert_eq!(taken, Ok(1), "what is pending comes first");
 }

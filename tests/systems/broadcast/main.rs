@@ -11,3 +11,4 @@ mod stored;
 mod take;
 mod threads;
 mod traces;
+mod wakes;

@@ -51,11 +51,11 @@ fn messages_are_dropped_outside_the_lock() {
         }
         assert_eq!(inbox.receive(message()), receipt);
         assert_eq!(heard.load(Ordering::Relaxed), 2);
-        drop(inbox.try_next());
+        drop(inbox.try_take());
 
         // A closed inbox rejects a message without a choice.
         inbox.cancel();
-        assert!(inbox.blocking_next(None).is_err());
+        assert!(inbox.blocking_take().is_err());
         assert_eq!(inbox.receive(message()), Receipt::Rejected);
         assert_eq!(heard.load(Ordering::Relaxed), 3);
     }
@@ -66,8 +66,8 @@ struct Taker(Inbox<u32>, Mutex<Vec<Option<u32>>>);
 
 impl Wake for Taker {
     fn wake(self: Arc<Self>) {
-        let taken = self.0.try_next().and_then(Result::ok);
-        let message = taken.and_then(|taken| taken.message);
+        let taken = self.0.try_take().expect("it is open");
+        let message = taken.map(|taken| taken.message);
         self.1.lock().expect("nobody panics").push(message);
     }
 }
@@ -78,8 +78,8 @@ fn waker_can_reenter_the_inbox() {
     let taker = Arc::new(Taker(inbox.clone(), Mutex::default()));
     let waker = Waker::from(Arc::clone(&taker));
     let mut context = Context::from_waker(&waker);
-    let signal = inbox.signal();
-    let mut next = pin!(inbox.next(Some(&signal)));
+    let (consumer, signal) = inbox.with_signal();
+    let mut next = pin!(consumer.take());
     assert!(next.as_mut().poll(&mut context).is_pending());
     inbox.receive(7);
     assert!(
@@ -113,9 +113,9 @@ fn wakers_are_dropped_outside_the_lock() {
     let dropped = Arc::new(AtomicU64::new(0));
     let waker = || Waker::from(Arc::new(Task(inbox.clone(), Arc::clone(&dropped))));
     inbox.receive(1);
-    assert!(inbox.try_next().is_some());
+    assert!(inbox.blocking_take().is_ok());
     {
-        let mut next = pin!(inbox.next(None));
+        let mut next = pin!(inbox.take());
         // Each waker replaces the previous one. The last is dropped with the future or when it is woken.
         for replaced in 0..3 {
             let waker = waker();
@@ -129,7 +129,7 @@ fn wakers_are_dropped_outside_the_lock() {
         }
     }
     assert_eq!(dropped.load(Ordering::Relaxed), 3);
-    let mut next = pin!(inbox.next(None));
+    let mut next = pin!(inbox.take());
     assert!(
         next.as_mut()
             .poll(&mut Context::from_waker(&waker()))

@@ -1,36 +1,29 @@
 //! Tests that the thread-safe shell matches the core: the same sequence of operations gives the same results, counts
 //! and pending messages.
 
-use std::future::Future;
 use std::num::NonZeroU64;
-use std::pin::Pin;
-use std::slice;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::task::{Context, Poll, Wake, Waker};
 
 use common::cases;
 use concord_systems::broadcast::call::{Choice, Reason, Taken};
 use concord_systems::broadcast::machine::{CallId, Input, Output, State};
-use concord_systems::broadcast::shell::{NextMessage, Signal};
 use concord_systems::broadcast::strategy::Strategies;
-use concord_systems::broadcast::{Broadcaster, Inbox, PubSub, Receipt, Stop};
+use concord_systems::broadcast::{Broadcaster, Dequeued, Inbox, PubSub, Receipt, Stop};
 use concord_systems::machine::Machine;
 use proptest::prelude::*;
-use proptest::sample::subsequence;
+
+use super::wakes::Task;
 
 type Message = u16;
-type Result = std::result::Result<Taken<Message>, Stop>;
+type Result = std::result::Result<Dequeued<Message>, Stop>;
 type Published = std::result::Result<(), Message>;
 
 /// A non-blocking operation on the shell.
 #[derive(Clone, Debug)]
 enum Op {
-    /// Receives a message, with optional preferred cases.
-    Receive(Message, Vec<Choice>),
-    /// Calls Next, with an optional signal and preferred cases, unless it would block.
-    Next(Option<Reason>, Vec<Choice>),
-    TryNext,
+    Receive(Message),
+    /// Calls `blocking_take`, with an optional signal, unless it would block.
+    BlockingTake(Option<Reason>),
+    TryTake,
     /// Polls a future, creating it if necessary.
     Poll(usize),
     /// Drops a future.
@@ -45,20 +38,12 @@ enum Op {
 const TASKS: usize = 3;
 
 fn op() -> impl Strategy<Value = Op> {
-    let order = |cases: &[Choice]| {
-        let cases = cases.to_vec();
-        let count = cases.len();
-        subsequence(cases, 0..=count).prop_shuffle()
-    };
-    let intake = order(&[Choice::Queue, Choice::Reject]);
-    let offer = order(&[Choice::Data, Choice::Caller, Choice::Parent]);
     let reason = || prop::sample::select(&[Reason::Cancelled, Reason::Expired][..]);
     let future = || 0..TASKS;
     prop_oneof![
-        40 => (any::<Message>(), intake).prop_map(|(message, order)| Op::Receive(message, order)),
-        15 => (prop::option::weighted(0.3, reason()), offer)
-            .prop_map(|(signal, order)| Op::Next(signal, order)),
-        5 => Just(Op::TryNext),
+        40 => any::<Message>().prop_map(Op::Receive),
+        15 => prop::option::weighted(0.3, reason()).prop_map(Op::BlockingTake),
+        5 => Just(Op::TryTake),
         20 => future().prop_map(Op::Poll),
         5 => future().prop_map(Op::Drop),
         2 => (future(), reason()).prop_map(|(future, reason)| Op::Set(future, reason)),
@@ -102,11 +87,11 @@ impl Core {
         }
     }
 
-    fn receive(&mut self, message: Message, order: &[Choice]) -> Receipt {
+    fn receive(&mut self, message: Message) -> Receipt {
         let call = NOW;
         self.input(Input::Receive { call, message });
         loop {
-            match self.run(call, order) {
+            match self.run(call, &INTAKE) {
                 Output::Received(_, receipt) => return receipt,
                 output => assert!(matches!(output, Output::Full(_) | Output::Removed(..))),
             }
@@ -114,15 +99,15 @@ impl Core {
     }
 
     /// Makes one attempt at a Next. Returns `None` if it would block.
-    fn look(&mut self, call: CallId, caller: Option<Reason>, order: &[Choice]) -> Option<Result> {
+    fn look(&mut self, call: CallId, caller: Option<Reason>) -> Option<Result> {
         if self.0.call(call).is_none() {
             self.input(Input::Next { call });
         }
         if let Some(reason) = caller {
             self.input(Input::Signal { call, reason });
         }
-        match self.run(call, order) {
-            Output::Taken(_, result) => Some(result),
+        match self.run(call, &OFFER) {
+            Output::Taken(_, result) => Some(result.and_then(Taken::dequeued)),
             output => {
                 assert_eq!(output, Output::Parked(call));
                 None
@@ -131,8 +116,8 @@ impl Core {
     }
 
     /// Like [`Core::look`], but withdraws the call afterwards.
-    fn try_look(&mut self, caller: Option<Reason>, order: &[Choice]) -> Option<Result> {
-        let result = self.look(NOW, caller, order);
+    fn try_look(&mut self, caller: Option<Reason>) -> Option<Result> {
+        let result = self.look(NOW, caller);
         self.input(Input::Withdraw { call: NOW });
         result
     }
@@ -165,102 +150,42 @@ impl PubSub<Message> for Publisher {
     }
 }
 
-/// A waker that counts its wakeups.
-#[derive(Default)]
-struct Wakes(AtomicUsize);
-
-impl Wake for Wakes {
-    fn wake(self: Arc<Self>) {
-        self.0.fetch_add(1, Ordering::Relaxed);
-    }
-}
-
-/// A future of the shell, which is also a call of the core.
-struct Task<'a> {
-    future: Pin<Box<NextMessage<'a, Message>>>,
-    signal: &'a Signal<Message>,
-    wakes: Arc<Wakes>,
-    /// Whether the future has been waiting since its last poll, so that it need not check again.
-    waits: bool,
-    polled: bool,
-}
-
-impl<'a> Task<'a> {
-    fn new(inbox: &'a Inbox<Message>, signal: &'a Signal<Message>) -> Self {
-        Self {
-            future: Box::pin(inbox.next(Some(signal))),
-            signal,
-            wakes: Arc::default(),
-            waits: false,
-            polled: false,
-        }
-    }
-
-    fn poll(&mut self) -> Option<Result> {
-        let waker = Waker::from(Arc::clone(&self.wakes));
-        self.wakes.0.store(0, Ordering::Relaxed);
-        self.polled = true;
-        match self.future.as_mut().poll(&mut Context::from_waker(&waker)) {
-            Poll::Ready(result) => Some(result),
-            Poll::Pending => {
-                self.waits = true;
-                None
-            }
-        }
-    }
-}
-
 /// The shell and the core, run in lockstep.
-struct Both<'a> {
-    broadcaster: &'a Broadcaster<Publisher, Message>,
-    signals: slice::Iter<'a, Signal<Message>>,
-    tasks: [Option<Task<'a>>; TASKS],
+struct Both {
+    broadcaster: Broadcaster<Publisher, Message>,
+    /// The futures of the shell, each of which is also a call of the core.
+    tasks: [Option<Task<Message>>; TASKS],
     core: Core,
 }
 
-impl<'a> Both<'a> {
+impl Both {
     /// Returns the task in slot `at`, creating it if necessary.
-    fn task(&mut self, at: usize) -> &mut Task<'a> {
-        let (inbox, signals) = (self.broadcaster.inbox(), &mut self.signals);
+    fn task(&mut self, at: usize) -> &mut Task<Message> {
         self.tasks[at].get_or_insert_with(|| {
-            let signal = signals.next().expect("there is one for each operation");
             self.core.input(Input::Next { call: call(at) });
-            Task::new(inbox, signal)
+            Task::new(self.broadcaster.inbox())
         })
     }
 
     fn perform(&mut self, op: &Op) {
         let inbox = self.broadcaster.inbox();
         match op {
-            Op::Receive(message, order) => {
-                let receipt = match order.is_empty() {
-                    true => inbox.receive(*message),
-                    false => inbox.receive_preferring(*message, order),
-                };
-                let order = if order.is_empty() {
-                    &INTAKE
-                } else {
-                    &order[..]
-                };
-                assert_eq!(receipt, self.core.receive(*message, order));
+            Op::Receive(message) => {
+                assert_eq!(inbox.receive(*message), self.core.receive(*message));
             }
-            Op::Next(reason, order) => {
-                let signal = self
-                    .signals
-                    .next()
-                    .expect("there is one for each operation");
+            Op::BlockingTake(reason) => {
+                let (consumer, signal) = inbox.with_signal();
                 if let Some(reason) = reason {
-                    self.set(signal, *reason);
+                    signal.set(*reason);
                 }
-                if let Some(expected) = self.core.try_look(*reason, order) {
-                    let result = inbox.blocking_next_preferring(Some(signal), order);
-                    assert_eq!(result, expected);
+                if let Some(expected) = self.core.try_look(*reason) {
+                    assert_eq!(consumer.blocking_take(), expected);
                 }
             }
-            Op::TryNext => assert_eq!(inbox.try_next(), self.core.try_look(None, &OFFER)),
+            Op::TryTake => assert_eq!(inbox.try_take().transpose(), self.core.try_look(None)),
             Op::Poll(at) => {
                 let result = self.task(*at).poll();
-                assert_eq!(result, self.core.look(call(*at), None, &OFFER));
+                assert_eq!(result, self.core.look(call(*at), None));
                 if result.is_some() {
                     self.tasks[*at] = None;
                 }
@@ -270,9 +195,9 @@ impl<'a> Both<'a> {
                 self.core.input(Input::Withdraw { call: call(*at) });
             }
             Op::Set(at, reason) => {
-                let signal = self.task(*at).signal;
+                let signal = &self.task(*at).signal;
                 let reason = signal.reason().unwrap_or(*reason);
-                self.set(signal, reason);
+                signal.set(reason);
                 let call = call(*at);
                 self.core.input(Input::Signal { call, reason });
             }
@@ -289,16 +214,7 @@ impl<'a> Both<'a> {
         }
     }
 
-    /// Sets a signal, which makes every waiting task check its own signal again.
-    fn set(&mut self, signal: &Signal<Message>, reason: Reason) {
-        signal.set(reason);
-        assert_eq!(signal.reason(), Some(reason));
-        for task in self.tasks.iter_mut().flatten() {
-            task.waits = false;
-        }
-    }
-
-    fn compare(&mut self) {
+    fn compare(&self) {
         let core = self.core.0.channel();
         self.broadcaster.inbox().inspect(|shell| {
             assert!(shell.pending().eq(core.pending()));
@@ -306,14 +222,6 @@ impl<'a> Both<'a> {
             assert_eq!(shell.is_cancelled(), core.is_cancelled());
             assert_eq!(shell.is_closed(), core.is_closed());
         });
-        for (at, task) in self.tasks.iter_mut().enumerate() {
-            if let Some(task) = task {
-                task.waits &= !self.core.0.can_advance(call(at));
-                let woken = task.wakes.0.load(Ordering::Relaxed);
-                let polled = task.polled;
-                assert_eq!(woken, usize::from(polled && !task.waits), "task {at}");
-            }
-        }
     }
 }
 
@@ -329,11 +237,8 @@ proptest! {
         let strategies = if remedied { Strategies::CORRECT } else { Strategies::UPSTREAM };
         let capacity = NonZeroU64::new(capacity).expect("it is at least one");
         let inbox = Inbox::new(capacity, strategies);
-        let signals: Vec<_> = ops.iter().map(|_| inbox.signal()).collect();
-        let broadcaster = Broadcaster::new(Publisher, inbox);
         let mut both = Both {
-            broadcaster: &broadcaster,
-            signals: signals.iter(),
+            broadcaster: Broadcaster::new(Publisher, inbox),
             tasks: Default::default(),
             core: Core(State::new(capacity, strategies)),
         };

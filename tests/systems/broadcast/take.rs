@@ -88,6 +88,8 @@ proptest! {
                     twin.is_cancelled = true;
                 }
             }
+            prop_assert_eq!(inbox.len(), twin.queue.len());
+            prop_assert_eq!(inbox.is_empty(), twin.queue.is_empty());
         }
     }
 }

@@ -10,8 +10,7 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
 
 use common::soak;
-use concord_systems::broadcast::call::Taken;
-use concord_systems::broadcast::{Broadcaster, CAPACITY, PubSub, Receipt, Stop, TOPIC};
+use concord_systems::broadcast::{Broadcaster, CAPACITY, Dequeued, PubSub, Receipt, Stop, TOPIC};
 
 use super::inbox::inbox_of;
 
@@ -24,7 +23,8 @@ impl Wake for Unpark {
     }
 }
 
-fn block_on<F: Future>(future: F) -> F::Output {
+/// The future must be `Send`, as for `tokio::spawn`.
+fn block_on<F: Future + Send>(future: F) -> F::Output {
     let mut future = pin!(future);
     let waker = Waker::from(Arc::new(Unpark(thread::current())));
     loop {
@@ -36,14 +36,14 @@ fn block_on<F: Future>(future: F) -> F::Output {
 }
 
 /// Consumes until the inbox stops, and returns the messages and the number of missed ones.
-fn drain<M>(mut next: impl FnMut() -> Result<Taken<M>, Stop>) -> (Vec<M>, u64) {
+fn drain<M>(mut next: impl FnMut() -> Result<Dequeued<M>, Stop>) -> (Vec<M>, u64) {
     let mut messages = Vec::new();
     let mut missed = 0;
     loop {
         match next() {
             Ok(taken) => {
                 missed += taken.missed;
-                messages.extend(taken.message);
+                messages.push(taken.message);
             }
             Err(stop) => {
                 assert_eq!(stop, Stop::Ended);
@@ -62,8 +62,8 @@ fn every_message_is_received_once_in_order_or_counted_as_dropped() {
         let inbox = inbox_of::<(u64, u64)>(capacity);
         let inbox = &inbox;
         let consumed = thread::scope(|scope| {
-            let thread = scope.spawn(|| drain(|| inbox.blocking_next(None)));
-            let task = scope.spawn(|| drain(|| block_on(inbox.next(None))));
+            let thread = scope.spawn(|| drain(|| inbox.blocking_take()));
+            let task = scope.spawn(|| drain(|| block_on(inbox.take())));
             let senders: Vec<_> = (0..SENDERS)
                 .map(|sender| {
                     scope.spawn(move || {
@@ -141,10 +141,10 @@ fn blocked_publication_does_not_block_the_inbox() {
         let inbox = broadcaster.inbox();
         assert_eq!(inbox.receive(1), Receipt::Queued);
         assert_eq!(inbox.receive(2), Receipt::DroppedOldest);
-        let taken = inbox.blocking_next(None).map(|taken| taken.message);
-        assert_eq!(taken, Ok(Some(2)));
+        let taken = inbox.blocking_take().map(|taken| taken.message);
+        assert_eq!(taken, Ok(2));
         inbox.cancel();
-        assert_eq!(inbox.blocking_next(None), Err(Stop::Ended));
+        assert_eq!(inbox.blocking_take(), Err(Stop::Ended));
         assert!(!publication.is_finished());
         leaves.send(()).expect("it listens");
         assert_eq!(publication.join().expect("it ends"), Ok(()));
@@ -159,8 +159,8 @@ fn a_publisher_that_panics_leaves_the_broadcaster_usable() {
     assert!(panicked.is_err());
     assert_eq!(broadcaster.inbox().receive(1), Receipt::Queued);
     broadcaster.inbox().cancel();
-    assert!(broadcaster.inbox().blocking_next(None).is_ok());
-    assert_eq!(broadcaster.inbox().blocking_next(None), Err(Stop::Ended));
+    assert!(broadcaster.inbox().blocking_take().is_ok());
+    assert_eq!(broadcaster.inbox().blocking_take(), Err(Stop::Ended));
 }
 
 type Handler = Box<dyn Fn(Arc<str>) + Send + Sync>;
@@ -250,7 +250,7 @@ fn hub_members_receive_messages_on_their_topic() {
         assert_eq!(a.broadcast("late".into()), Ok(()));
         assert_eq!(pending(&b), ["x", "z"]);
         assert_eq!(b.inbox().counts().rejected, 1);
-        let taken = drain(|| b.inbox().blocking_next(None));
+        let taken = drain(|| b.inbox().blocking_take());
         assert_eq!(taken, (vec!["x".into(), "z".into()], 0));
         assert_eq!(b.broadcast("w".into()), Ok(()));
         assert_eq!(pending(&c), ["x", "z", "late", "w"]);

@@ -270,6 +270,6 @@ fn pass_on(calls: u64) {
     let inbox = Inbox::with_capacity(const { NonZeroU64::new(128).expect("it is not 0") });
     for message in 0..calls {
         assert_eq!(inbox.receive(black_box(message)), Receipt::Queued);
-        assert!(matches!(inbox.try_next(), Some(Ok(_))));
+        assert!(matches!(inbox.try_take(), Ok(Some(_))));
     }
 }

@@ -1,9 +1,8 @@
 //! The code paths of defective shells: a publication that holds the mutex (B-H6), and lost wake-ups.
 
-use super::{Broadcaster, Inbox, Inner, PubSub};
+use super::{Broadcaster, Guard, Inbox, Inner, PubSub};
 use crate::TOPIC;
 use crate::strategy::Waiting;
-use crate::sync::MutexGuard;
 
 /// Publishes a message while holding the mutex, which blocks all incoming messages (defect B-H6).
 pub(super) fn broadcast_locked<P: PubSub<M>, M>(
@@ -26,16 +25,13 @@ fn lock_mutex<M>(inbox: &Inbox<M>) {
 fn unlock_mutex<M>(inbox: &Inbox<M>) {
     let mut inner = inbox.lock();
     inner.channel.unlock();
-    inbox.finish(inner, false);
+    inbox.wake_all(inner);
 }
 
 /// With `Waiting::SpunUnchecked`, puts a thread to sleep after spinning, without checking for a message again.
-pub(super) fn sleep_unchecked<'a, M>(
-    inbox: &'a Inbox<M>,
-    inner: MutexGuard<'a, Inner<M>>,
-) -> MutexGuard<'a, Inner<M>> {
+pub(super) fn sleep_unchecked<'a, M>(inbox: &'a Inbox<M>, inner: Guard<'a, M>) -> Guard<'a, M> {
     match inner.channel.strategies().waiting {
-        Waiting::SpunUnchecked => inbox.wait(inner),
+        Waiting::SpunUnchecked => inbox.sleep(inner),
         _ => inner,
     }
 }
@@ -43,5 +39,5 @@ pub(super) fn sleep_unchecked<'a, M>(
 /// Returns whether sleeping threads are wrongly left asleep because another thread is spinning.
 pub(super) fn forgets_sleepers<M>(inner: &Inner<M>) -> bool {
     let forgets = inner.channel.strategies().waiting == Waiting::SpinnersOnly;
-    forgets && inner.spinning > 0
+    forgets && inner.spinning.woken > 0
 }

@@ -1,32 +1,28 @@
 //! Asynchronous waiting for a message.
 
 use std::future::Future;
-use std::mem;
 use std::pin::Pin;
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Poll};
 
-use super::{Inbox, Inner, NextOutcome, OFFER, Signal, Wait, preferred};
+use super::{Inbox, NextOutcome, OFFER, preferred};
 use crate::Stop;
 use crate::call::{Next, Taken};
+use crate::sync::on_drop;
 
-/// The future returned by [`Inbox::next`].
-#[derive(Debug)]
-#[must_use = "futures do nothing unless polled"]
-pub struct NextMessage<'a, M> {
+/// The Next call of a task.
+pub(super) struct NextMessage<'a, M> {
     inbox: &'a Inbox<M>,
-    caller: Option<&'a Signal<M>>,
     next: Next,
-    /// The task's ID in the list of waiters, once registered.
-    number: Option<u64>,
+    /// The task's key among the waiting ones, from a poll that returns `Pending` until the next.
+    key: Option<usize>,
 }
 
 impl<'a, M> NextMessage<'a, M> {
-    pub(super) const fn new(inbox: &'a Inbox<M>, caller: Option<&'a Signal<M>>) -> Self {
+    pub(super) const fn new(inbox: &'a Inbox<M>) -> Self {
         Self {
             inbox,
-            caller,
             next: Next::new(),
-            number: None,
+            key: None,
         }
     }
 }
@@ -35,57 +31,31 @@ impl<M> Future for NextMessage<'_, M> {
     type Output = Result<Taken<M>, Stop>;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        let this = &mut *self;
-        this.next.wake();
-        let inner = this.inbox.lock();
-        let choose = preferred(&OFFER);
-        match this.inbox.go_on(&mut this.next, this.caller, choose, inner) {
-            NextOutcome::Returns(result) => {
-                // A later poll starts a new call.
-                this.next = Next::new();
-                Poll::Ready(result)
-            }
-            NextOutcome::Waits(mut inner, wait) => {
-                inner.contended |= matches!(wait, Wait::Mutex);
-                let (number, replaced) = inner.enlist(this.number, context.waker());
-                this.number = Some(number);
-                // Dropping a waker may drop its task, and with it other calls on this inbox.
-                drop(inner);
-                drop(replaced);
+        let inbox = self.inbox;
+        self.next.wake();
+        // Cloning and dropping a waker run user code, which may call the inbox. So both wakers outlive the lock.
+        let waker = context.waker().clone();
+        let mut inner = inbox.lock();
+        let _replaced = self.key.take().and_then(|key| inner.tasks.remove(key));
+        match inbox.go_on(&mut self.next, preferred(&OFFER), inner) {
+            NextOutcome::Returns(result) => Poll::Ready(result),
+            NextOutcome::Waits(mut inner, _) => {
+                self.key = Some(inner.tasks.push(waker, inbox.signal_id()));
                 Poll::Pending
             }
         }
     }
 }
 
-impl<M> Inner<M> {
-    /// Registers a waiting task, or updates its waker. Returns the task's ID and the replaced waker.
-    fn enlist(&mut self, number: Option<u64>, waker: &Waker) -> (u64, Option<Waker>) {
-        let mut tasks = self.tasks.iter_mut();
-        if let Some((number, known)) = tasks.find(|(known, _)| Some(*known) == number) {
-            let changed = !known.will_wake(waker);
-            return (*number, changed.then(|| mem::replace(known, waker.clone())));
-        }
-        let number = self.numbers;
-        self.numbers += 1;
-        self.tasks.push((number, waker.clone()));
-        self.waiting += 1;
-        (number, None)
-    }
-
-    /// Removes a task from the list of waiters.
-    fn dismiss(&mut self, number: u64) -> Option<Waker> {
-        let at = self.tasks.iter().position(|(task, _)| *task == number)?;
-        self.waiting -= 1;
-        Some(self.tasks.swap_remove(at).1)
-    }
-}
-
 impl<M> Drop for NextMessage<'_, M> {
     fn drop(&mut self) {
-        if let Some(number) = self.number {
-            let dismissed = self.inbox.lock().dismiss(number);
-            drop(dismissed);
-        }
+        let Some(key) = self.key else { return };
+        on_drop(|| {
+            let mut inner = self.inbox.lock();
+            match inner.tasks.remove(key) {
+                Some(_waker) => self.inbox.release(inner),
+                None => self.inbox.hand_on(inner),
+            }
+        });
     }
 }

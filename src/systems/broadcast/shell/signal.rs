@@ -1,6 +1,6 @@
-//! Cancellation signals for waiting callers.
+//! Signals, with which a consumer gives up waiting.
 
-use std::fmt;
+use std::{fmt, ptr};
 
 use super::Inbox;
 use crate::call::Reason;
@@ -10,18 +10,64 @@ const UNSET: u8 = 0;
 const CANCELLED: u8 = 1;
 const EXPIRED: u8 = 2;
 
-/// A cancellation signal that ends a caller's wait for a message. Clones share it.
+/// Ends the waits of one consumer, for example at a deadline, and leaves the inbox open. Clones share the signal.
+///
+/// ```
+/// use std::{thread, time::Duration};
+///
+/// use concord_broadcast::{Inbox, Stop, call::Reason};
+///
+/// let inbox = Inbox::<u8>::with_capacity(100.try_into()?);
+/// let (consumer, signal) = inbox.with_signal();
+/// thread::spawn(move || {
+///     thread::sleep(Duration::from_millis(10));
+///     signal.set(Reason::Expired);
+/// });
+/// assert_eq!(consumer.blocking_take(), Err(Stop::Caller(Reason::Expired)));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+///
+/// A task needs no signal, because it can drop the future of [`Inbox::take`], as a timeout does.
 pub struct Signal<M> {
-    inbox: Inbox<M>,
-    reason: Arc<AtomicU8>,
+    consumer: Inbox<M>,
+}
+
+/// The address of a signal's reason, which is unique while a task waits with that signal.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct SignalId(usize);
+
+impl<M> Inbox<M> {
+    /// Returns a clone of this inbox with a new, unset [`Signal`], in place of any that this one has.
+    ///
+    /// Once the signal is set, that clone and its own clones return [`Stop::Caller`](crate::Stop::Caller) whenever no
+    /// message is pending.
+    pub fn with_signal(&self) -> (Self, Signal<M>) {
+        let consumer = Self {
+            shared: Arc::clone(&self.shared),
+            signal: Some(Arc::new(AtomicU8::new(UNSET))),
+        };
+        (consumer.clone(), Signal { consumer })
+    }
+
+    /// Returns the reason, if this clone has a signal and it is set.
+    #[inline]
+    pub(super) fn reason(&self) -> Option<Reason> {
+        match self.signal.as_deref()?.load(Ordering::Relaxed) {
+            CANCELLED => Some(Reason::Cancelled),
+            EXPIRED => Some(Reason::Expired),
+            _ => None,
+        }
+    }
+
+    pub(super) fn signal_id(&self) -> Option<SignalId> {
+        Some(SignalId(ptr::from_ref(self.signal.as_deref()?).addr()))
+    }
 }
 
 impl<M> Clone for Signal<M> {
     fn clone(&self) -> Self {
-        Self {
-            inbox: self.inbox.clone(),
-            reason: Arc::clone(&self.reason),
-        }
+        let consumer = self.consumer.clone();
+        Self { consumer }
     }
 }
 
@@ -32,32 +78,27 @@ impl<M> fmt::Debug for Signal<M> {
 }
 
 impl<M> Signal<M> {
-    /// Creates an unset signal.
-    pub(super) fn new(inbox: Inbox<M>) -> Self {
-        let reason = Arc::new(AtomicU8::new(UNSET));
-        Self { inbox, reason }
-    }
-
     /// Sets the signal. If it is already set, the first reason is kept.
+    ///
+    /// This takes time linear in the number of waiting consumers.
     pub fn set(&self, reason: Reason) {
-        let inner = self.inbox.lock();
+        let consumer = &self.consumer;
+        let inner = consumer.lock();
         if self.reason().is_none() {
             let code = match reason {
                 Reason::Cancelled => CANCELLED,
                 Reason::Expired => EXPIRED,
             };
-            // Read and written under the lock only.
-            self.reason.store(code, Ordering::Relaxed);
+            let stored = consumer.signal.as_deref();
+            let stored = stored.expect("`with_signal` gave the consumer a signal");
+            // The lock orders this store with the loads of waiting consumers.
+            stored.store(code, Ordering::Relaxed);
         }
-        self.inbox.finish(inner, true);
+        consumer.wake_threads_and(inner, |signal| signal == consumer.signal_id());
     }
 
     /// Returns the reason, if the signal is set.
     pub fn reason(&self) -> Option<Reason> {
-        match self.reason.load(Ordering::Relaxed) {
-            CANCELLED => Some(Reason::Cancelled),
-            EXPIRED => Some(Reason::Expired),
-            _ => None,
-        }
+        self.consumer.reason()
     }
 }
