@@ -8,16 +8,23 @@
 //! one. The producer must therefore check a second time. Upstream does not, and loses a message without need.
 //!
 //! Here, each producer brings one message to a queue of two. One consumer takes messages, and closes the queue
-//! after a cancellation. Each action is one atomic step of a thread. A thread that would wait takes no step, so
-//! wake-ups are not modelled.
+//! after a cancellation. Each action is one atomic step of a thread, and a thread that would wait takes none.
+//!
+//! These are the steps that an `Inbox` takes under its lock. A state cannot hold the inbox itself, because its clones
+//! share one queue. So two properties repeat the calls of each state on a new inbox, on one thread, with and without
+//! waiting tasks. Only the loom tests run its lock, its sleeping threads and its signals.
 
 use std::fmt;
 use std::num::NonZeroU64;
 use std::ops::RangeInclusive;
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::task::{Context, Poll, Wake, Waker};
 
-use concord_broadcast::Channel;
 use concord_broadcast::call::{Choice, Choices, Next, NextStep, Progress, Receive, ReceiveStep};
 use concord_broadcast::strategy::Strategies;
+use concord_broadcast::{Channel, Dequeued, Inbox};
 use stateright::{Checker, Expectation, HasDiscoveries, Model, Property};
 
 /// The numbers of producers that the model supports.
@@ -52,6 +59,14 @@ pub struct State {
     lengths_at_drops: Vec<usize>,
     /// Whether a thread has appended to a closed queue, or closed it twice.
     has_aborted: bool,
+    /// The calls that have changed the queue, in the order of their first changes.
+    calls: Vec<Call>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Hash)]
+enum Call {
+    Receive(char),
+    Take(Dequeued<char>),
 }
 
 /// Some steps choose among several ready cases, as Go's `select` does. All others have no `Choice`.
@@ -67,16 +82,16 @@ impl Model for Broadcast {
     type Action = Action;
 
     fn init_states(&self) -> Vec<State> {
-        let capacity = NonZeroU64::new(CAPACITY as u64).expect("a positive capacity");
         let calls = self.messages.iter().map(|&message| Receive::new(message));
         vec![State {
-            channel: Channel::new(capacity, self.strategies),
+            channel: Channel::new(capacity(), self.strategies),
             producers: calls.map(Some).collect(),
             consumer: Some(Next::new()),
             entered: Vec::new(),
             left: Vec::new(),
             lengths_at_drops: Vec::new(),
             has_aborted: false,
+            calls: Vec::new(),
         }]
     }
 
@@ -105,13 +120,20 @@ impl Model for Broadcast {
         match action {
             Action::Producer(index, choice) => {
                 let call = state.producers[index].as_mut()?;
+                let receive = Call::Receive(self.messages[index]);
                 match call.advance(&mut state.channel, |_| choice) {
                     Progress::Blocked => return None,
-                    Progress::Appended => state.entered.push(self.messages[index]),
+                    Progress::Appended => {
+                        state.entered.push(self.messages[index]);
+                        if !state.calls.contains(&receive) {
+                            state.calls.push(receive);
+                        }
+                    }
                     Progress::Removed(Some(message)) => {
                         let length = state.entered.len() - state.left.len();
                         state.lengths_at_drops.push(length);
                         state.left.push(message);
+                        state.calls.push(receive);
                     }
                     Progress::Done(_) => state.producers[index] = None,
                     Progress::Aborted(_) => state.has_aborted = true,
@@ -124,6 +146,7 @@ impl Model for Broadcast {
                     Progress::Blocked | Progress::Parked => return None,
                     Progress::Done(Ok(taken)) => {
                         state.left.extend(taken.message);
+                        state.calls.extend(taken.dequeued().map(Call::Take));
                         state.consumer = Some(Next::new());
                     }
                     Progress::Done(Err(_)) => state.consumer = None,
@@ -188,6 +211,8 @@ impl Model for Broadcast {
                 state.channel.pending().len() <= CAPACITY
             }),
             Property::<Self>::always("no_abort", |_, state| !state.has_aborted),
+            Property::<Self>::always("inbox_agrees", |_, state| inbox_agrees(state)),
+            Property::<Self>::always("message_wakes_one", |_, state| message_wakes_one(state)),
             Property::<Self>::sometimes("drops_and_closes", |_, state| {
                 !state.lengths_at_drops.is_empty() && state.channel.is_closed()
             }),
@@ -198,16 +223,81 @@ impl Model for Broadcast {
 impl Broadcast {
     /// Returns the model of a channel with `producers`, with or without upstream's bug.
     pub fn new(producers: usize, has_bug: bool) -> Self {
-        let strategies = if has_bug {
-            Strategies::UPSTREAM
-        } else {
-            Strategies::CORRECT
-        };
+        let mut strategies = Strategies::CORRECT;
+        if has_bug {
+            strategies.overflow = Strategies::UPSTREAM.overflow;
+        }
         let messages = MESSAGES[..producers].chars().collect();
         Self {
             messages,
             strategies,
         }
+    }
+}
+
+fn capacity() -> NonZeroU64 {
+    NonZeroU64::new(CAPACITY as u64).expect("a positive capacity")
+}
+
+/// A way to take a pending message.
+type Take = fn(&Inbox<char>) -> Option<Dequeued<char>>;
+
+const TRY: Take = |inbox| inbox.try_take().ok()?;
+const BLOCK: Take = |inbox| inbox.blocking_take().ok();
+const AWAIT: Take = |inbox| match pin!(inbox.take()).poll(&mut Context::from_waker(Waker::noop())) {
+    Poll::Ready(result) => result.ok(),
+    Poll::Pending => None,
+};
+
+/// Makes the calls on an inbox, and returns whether they have the same results.
+fn repeat(calls: &[Call], inbox: &Inbox<char>, take: Take) -> bool {
+    calls.iter().all(|call| match *call {
+        Call::Receive(message) => inbox.receive(message).is_pending(),
+        Call::Take(taken) => !inbox.is_empty() && take(inbox) == Some(taken),
+    })
+}
+
+/// Returns whether an inbox gives the model's messages, losses and length, in each way to take a message.
+fn inbox_agrees(state: &State) -> bool {
+    [TRY, AWAIT, BLOCK].into_iter().all(|take| {
+        let inbox = Inbox::with_capacity(capacity());
+        // The holder of the mutex may be between its drop and its append.
+        repeat(&state.calls, &inbox, take)
+            && (state.channel.is_locked() || inbox.len() == state.channel.len())
+    })
+}
+
+/// Returns whether each message wakes one task of a pool, a dropped task hands its wake-up on, and cancelling wakes all.
+fn message_wakes_one(state: &State) -> bool {
+    let inbox = Inbox::with_capacity(capacity());
+    let wakes = Arc::new(Wakes::default());
+    let waker = Waker::from(Arc::clone(&wakes));
+    let woken = || wakes.0.load(Ordering::Relaxed);
+    let messages = state
+        .calls
+        .iter()
+        .filter(|call| matches!(call, Call::Receive(_)))
+        .count();
+    let mut tasks = Vec::from_iter((0..messages + 3).map(|_| Box::pin(inbox.take())));
+    for task in &mut tasks {
+        let _ = task.as_mut().poll(&mut Context::from_waker(&waker));
+    }
+
+    repeat(&state.calls, &inbox, TRY);
+    let wakes_one = woken() == messages;
+    drop(tasks.remove(0));
+    let hands_on = woken() == messages + usize::from(!inbox.is_empty());
+    inbox.cancel();
+    wakes_one && hands_on && woken() == tasks.len() + usize::from(messages > 0)
+}
+
+/// A waker that counts its wake-ups.
+#[derive(Default)]
+struct Wakes(AtomicUsize);
+
+impl Wake for Wakes {
+    fn wake(self: Arc<Self>) {
+        self.0.fetch_add(1, Ordering::Relaxed);
     }
 }
 
@@ -273,7 +363,7 @@ pub fn check(model: Broadcast) -> usize {
 
 #[test]
 fn channel_drops_only_the_oldest_of_a_full_queue() {
-    assert_eq!(check(Broadcast::new(DEFAULT_SIZE, false)), 1421);
+    assert_eq!(check(Broadcast::new(DEFAULT_SIZE, false)), 2111);
 }
 
 #[test]
