@@ -1,6 +1,6 @@
 //! Benchmarks the broadcaster's inbox against channels with the same features: they count dropped and rejected
 //! messages, drop the oldest message when full, and can be closed. Bare queues give lower bounds. Results are compared
-//! before anything is timed.
+//! before anything is timed. The goals here need two idle cores; `broadcast_operations` has all others.
 //!
 //! The baselines do slightly less: they do not separate the specification's atomic steps, their consumers have no
 //! cancellation signal, and async tasks cannot wait on them. The lock-free baseline can still queue a message while the
@@ -10,77 +10,29 @@ mod growth;
 mod peers;
 
 use std::hint::black_box;
-use std::num::NonZeroU64;
-use std::rc::Rc;
-use std::time::Duration;
 
-use concord_broadcast::Inbox;
 use concord_goals::Bound::AtMost;
 use criterion::{BenchmarkGroup, BenchmarkId, criterion_group};
 use crossbeam_queue::ArrayQueue;
-use peers::{Channel, LockFree, Locked, ParkingLot, Std};
+use peers::{
+    Channel, Concord, LOCK_FREE, LockFree, Locked, Message, PARKING_LOT, ParkingLot, STD, Std,
+    answers, message,
+};
 use support::cpu::CpuTime;
 use support::pairs::{Pairs, TOGETHER, Threads};
-use support::rounds::{Rounds, timed};
+use support::survey::CONCORD;
 use support::{Goals, Group};
 use tokio::sync::broadcast;
 
 type Criterion = criterion::Criterion<CpuTime>;
-
-/// A message that is as large as a `Vec` but does not allocate.
-type Message = [u64; 3];
 
 const CAPACITY: usize = 128;
 
 /// The number of messages that one thread sends to another in a sample.
 const BURST: u64 = 4_000;
 
-const CONCORD: &str = "concord";
-const STD: &str = "std::sync::Mutex<VecDeque>";
-const PARKING_LOT: &str = "parking_lot::Mutex<VecDeque>";
-const LOCK_FREE: &str = "crossbeam-queue 0.3.12 ArrayQueue, counted";
 const ARRAY: &str = "limit: ArrayQueue";
 const TOKIO: &str = "tokio 1 broadcast";
-const FLUME: &str = "limit: flume 0.12.0, refuses";
-
-struct Concord(Inbox<Message>);
-
-impl Channel for Concord {
-    fn of(capacity: usize) -> Self {
-        let capacity = NonZeroU64::new(capacity as u64).expect("not 0");
-        Self(Inbox::with_capacity(capacity))
-    }
-
-    fn receive(&self, message: Message) {
-        self.0.receive(message);
-    }
-
-    fn try_next(&self) -> Option<Message> {
-        Some(self.0.try_take().ok()??.message)
-    }
-
-    fn next(&self) -> Option<Message> {
-        Some(self.0.blocking_take().ok()?.message)
-    }
-
-    fn close(&self) {
-        self.0.cancel();
-    }
-
-    fn counts(&self) -> [u64; 4] {
-        let counts = self.0.counts();
-        [
-            counts.received,
-            counts.returned,
-            counts.dropped,
-            counts.rejected,
-        ]
-    }
-}
-
-fn message(number: u64) -> Message {
-    [number; 3]
-}
 
 criterion_group! {
     name = benches;
@@ -93,10 +45,8 @@ fn main() {
     answers::<Locked<Std>>();
     answers::<Locked<ParkingLot>>();
     answers::<LockFree>();
+    assert_credit_of_starved_consumer();
     support::measure("broadcast", |goals| {
-        with_room(goals);
-        when_full(goals);
-        sent_and_received(goals);
         between_threads(goals, "with overflow", CAPACITY);
         between_threads(goals, "without overflow", BURST as usize);
         hand_off(goals);
@@ -104,83 +54,11 @@ fn main() {
     support::groups::run(benches);
 }
 
-/// Checks a channel's behavior: overflow by one message, close, rejection after close, draining, and end of stream.
-fn answers<C: Channel>() {
-    let channel = C::of(CAPACITY);
-    (0..=CAPACITY as u64).for_each(|number| channel.receive(message(number)));
-    assert_eq!(channel.try_next(), Some(message(1)));
-    channel.close();
-    channel.receive(message(0));
-    assert_eq!(channel.counts(), [CAPACITY as u64 + 2, 1, 1, 1]);
-    for number in 2..=CAPACITY as u64 {
-        assert_eq!(channel.next(), Some(message(number)));
-    }
-    assert_eq!(channel.try_next(), None);
-    assert_eq!(channel.next(), None);
-
-    // A consumer that gets no turn during a burst is credited only with the messages that remain.
-    let starved = C::of(CAPACITY);
+/// Checks that a consumer that gets no turn during a burst is credited only with the messages that remain.
+fn assert_credit_of_starved_consumer() {
+    let starved = Concord::of(CAPACITY);
     (0..BURST).for_each(|number| starved.receive(message(number)));
     assert_eq!(consume_burst(&starved), CAPACITY as u64);
-}
-
-/// Times sending to a channel that has room. Draining it is not timed.
-fn with_room(goals: &mut Goals) {
-    const ROOM: usize = 4_096;
-    fn filling(mut receive: impl FnMut(), mut empty: impl FnMut()) -> impl FnMut(u64) -> Duration {
-        move |calls| {
-            let mut time = Duration::ZERO;
-            let mut left = calls;
-            while left > 0 {
-                let batch = left.min(ROOM as u64);
-                time += timed(|| (0..batch).for_each(|_| receive()));
-                empty();
-                left -= batch;
-            }
-            time
-        }
-    }
-    fn into_room<C: Channel>() -> impl FnMut(u64) -> Duration {
-        let channel = Rc::new(C::of(ROOM));
-        let emptied = Rc::clone(&channel);
-        filling(
-            move || channel.receive(black_box(message(1))),
-            move || while emptied.try_next().is_some() {},
-        )
-    }
-    let array = ArrayQueue::new(ROOM);
-    let (flume, from_flume) = flume::bounded(ROOM);
-    let mut rounds = Rounds::default();
-    rounds.add_timed(CONCORD, into_room::<Concord>());
-    rounds.add_timed(STD, into_room::<Locked<Std>>());
-    rounds.add_timed(PARKING_LOT, into_room::<Locked<ParkingLot>>());
-    rounds.add_timed(LOCK_FREE, into_room::<LockFree>());
-    rounds.add_timed(
-        ARRAY,
-        filling(
-            || {
-                array.force_push(black_box(message(1)));
-            },
-            || while array.pop().is_some() {},
-        ),
-    );
-    rounds.add_timed(
-        FLUME,
-        filling(
-            || {
-                flume
-                    .try_send(black_box(message(1)))
-                    .expect("there is room")
-            },
-            || while from_flume.try_recv().is_ok() {},
-        ),
-    );
-    record(
-        goals,
-        "B1",
-        "a message into a channel with room",
-        &rounds.measure(),
-    );
 }
 
 /// Returns a closure that sends a message to a full channel.
@@ -241,46 +119,6 @@ fn one_thread(criterion: &mut Criterion) {
         b.iter(|| array.force_push(black_box(message(1))));
     });
     group.finish();
-}
-
-/// Times sending to a channel that stays full.
-fn when_full(goals: &mut Goals) {
-    let array = ArrayQueue::new(CAPACITY);
-    let (tokio, _lags) = broadcast::channel(CAPACITY);
-    let (flume, _full) = flume::bounded(CAPACITY);
-    let mut rounds = Rounds::default();
-    rounds.add(CONCORD, into_full::<Concord>());
-    rounds.add(STD, into_full::<Locked<Std>>());
-    rounds.add(PARKING_LOT, into_full::<Locked<ParkingLot>>());
-    rounds.add(LOCK_FREE, into_full::<LockFree>());
-    rounds.add(ARRAY, || array.force_push(black_box(message(1))));
-    rounds.add(TOKIO, || tokio.send(black_box(message(1))).is_ok());
-    rounds.add(FLUME, || flume.try_send(black_box(message(1))).is_ok());
-    record(
-        goals,
-        "B2",
-        "a message into a full channel",
-        &rounds.measure(),
-    );
-}
-
-/// Times a message that one thread both sends and receives.
-fn sent_and_received(goals: &mut Goals) {
-    let array = ArrayQueue::new(CAPACITY);
-    let (sender, mut receiver) = broadcast::channel(CAPACITY);
-    let mut rounds = Rounds::default();
-    rounds.add(ARRAY, || through_array(&array));
-    rounds.add(TOKIO, || through_tokio(&sender, &mut receiver));
-    rounds.add(CONCORD, in_and_out::<Concord>());
-    rounds.add(STD, in_and_out::<Locked<Std>>());
-    rounds.add(PARKING_LOT, in_and_out::<Locked<ParkingLot>>());
-    rounds.add(LOCK_FREE, in_and_out::<LockFree>());
-    record(
-        goals,
-        "B5",
-        "a message in and out, one thread",
-        &rounds.measure(),
-    );
 }
 
 /// Times one thread that sends as fast as it can while another receives. Only delivered messages count, because a lock
@@ -353,9 +191,7 @@ fn hand_off(goals: &mut Goals) {
 }
 
 fn record(goals: &mut Goals, id: &str, what: &str, group: &Group) {
-    for peer in [STD, PARKING_LOT, LOCK_FREE, TOKIO, ARRAY, FLUME] {
-        if group.contains_key(peer) {
-            goals.record(id, what, AtMost(1.1), [CONCORD, peer], group);
-        }
+    for peer in [STD, PARKING_LOT, LOCK_FREE] {
+        goals.record(id, what, AtMost(1.1), [CONCORD, peer], group);
     }
 }

@@ -1,13 +1,20 @@
-//! Straightforward baseline channels that drop the oldest message when full, count dropped and rejected messages, and
+//! The inbox, and straightforward baseline channels that also drop the oldest message when full, count dropped and rejected messages, and
 //! can be closed.
 
 use std::collections::VecDeque;
+use std::num::NonZeroU64;
 use std::sync;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering, fence};
 
+use concord_broadcast::Inbox;
 use crossbeam_queue::ArrayQueue;
 
-use super::Message;
+pub(crate) const STD: &str = "std::sync::Mutex<VecDeque>";
+pub(crate) const PARKING_LOT: &str = "parking_lot::Mutex<VecDeque>";
+pub(crate) const LOCK_FREE: &str = "crossbeam-queue 0.3.12 ArrayQueue, counted";
+
+/// A message that is as large as a `Vec` but does not allocate.
+pub(crate) type Message = [u64; 3];
 
 /// The interface of a benchmarked channel.
 pub(crate) trait Channel: Send + Sync + 'static {
@@ -22,10 +29,72 @@ pub(crate) trait Channel: Send + Sync + 'static {
     /// Waits for a message. Returns `None` once the channel is closed and empty.
     fn next(&self) -> Option<Message>;
 
+    fn len(&self) -> usize;
+
     fn close(&self);
 
     /// Returns the numbers of received, returned, dropped and rejected messages.
     fn counts(&self) -> [u64; 4];
+}
+
+/// Checks a channel's behavior: overflow by one message, close, rejection after close, draining, and end of stream.
+pub(crate) fn answers<C: Channel>() {
+    const CAPACITY: usize = 8;
+    let channel = C::of(CAPACITY);
+    (0..=CAPACITY as u64).for_each(|number| channel.receive(message(number)));
+    assert_eq!(channel.len(), CAPACITY);
+    assert_eq!(channel.try_next(), Some(message(1)));
+    channel.close();
+    channel.receive(message(0));
+    assert_eq!(channel.counts(), [CAPACITY as u64 + 2, 1, 1, 1]);
+    for number in 2..=CAPACITY as u64 {
+        assert_eq!(channel.next(), Some(message(number)));
+    }
+    assert_eq!(channel.try_next(), None);
+    assert_eq!(channel.next(), None);
+}
+
+pub(crate) struct Concord(pub(crate) Inbox<Message>);
+
+impl Channel for Concord {
+    fn of(capacity: usize) -> Self {
+        let capacity = NonZeroU64::new(capacity as u64).expect("not 0");
+        Self(Inbox::with_capacity(capacity))
+    }
+
+    fn receive(&self, message: Message) {
+        self.0.receive(message);
+    }
+
+    fn try_next(&self) -> Option<Message> {
+        Some(self.0.try_take().ok()??.message)
+    }
+
+    fn next(&self) -> Option<Message> {
+        Some(self.0.blocking_take().ok()?.message)
+    }
+
+    fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    fn close(&self) {
+        self.0.cancel();
+    }
+
+    fn counts(&self) -> [u64; 4] {
+        let counts = self.0.counts();
+        [
+            counts.received,
+            counts.returned,
+            counts.dropped,
+            counts.rejected,
+        ]
+    }
+}
+
+pub(crate) fn message(number: u64) -> Message {
+    [number; 3]
 }
 
 /// A mutex with a condition variable.
@@ -36,7 +105,9 @@ pub(crate) trait Monitor: Default + Send + Sync + 'static {
     /// Calls `visit` under the lock until it returns a value, and waits for a notification between calls.
     fn wait<T>(&self, visit: impl FnMut(&mut Inner) -> Option<T>) -> T;
 
-    fn notify(&self);
+    fn notify_one(&self);
+
+    fn notify_all(&self);
 }
 
 /// A queue behind a lock.
@@ -78,7 +149,7 @@ impl<M: Monitor> Channel for Locked<M> {
             inner.waiting > 0
         });
         if notify {
-            self.0.notify();
+            self.0.notify_one();
         }
     }
 
@@ -94,9 +165,13 @@ impl<M: Monitor> Channel for Locked<M> {
         self.0.wait(take)
     }
 
+    fn len(&self) -> usize {
+        self.0.visit(|inner| inner.pending.len())
+    }
+
     fn close(&self) {
         self.0.visit(|inner| inner.closed = true);
-        self.0.notify();
+        self.0.notify_all();
     }
 
     fn counts(&self) -> [u64; 4] {
@@ -141,7 +216,11 @@ impl Monitor for Std {
         }
     }
 
-    fn notify(&self) {
+    fn notify_one(&self) {
+        self.1.notify_one();
+    }
+
+    fn notify_all(&self) {
         self.1.notify_all();
     }
 }
@@ -166,7 +245,11 @@ impl Monitor for ParkingLot {
         }
     }
 
-    fn notify(&self) {
+    fn notify_one(&self) {
+        self.1.notify_one();
+    }
+
+    fn notify_all(&self) {
         self.1.notify_all();
     }
 }
@@ -252,6 +335,10 @@ impl Channel for LockFree {
         };
         self.waiting.fetch_sub(1, Ordering::SeqCst);
         answer
+    }
+
+    fn len(&self) -> usize {
+        self.pending.len()
     }
 
     fn close(&self) {
