@@ -1,5 +1,6 @@
 //! Tests that a message wakes one consumer, and that no wake-up is lost.
 
+use std::num::NonZeroU64;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::pin::Pin;
 use std::sync::Arc;
@@ -66,6 +67,13 @@ impl<'a> Waiting<'a> {
     }
 
     fn calling(inbox: &'a Inbox<u8>, on_wake: impl Fn() + Send + Sync + 'static) -> Self {
+        Self::unless_ready(inbox, on_wake).expect("the inbox is empty and open")
+    }
+
+    fn unless_ready(
+        inbox: &'a Inbox<u8>,
+        on_wake: impl Fn() + Send + Sync + 'static,
+    ) -> Option<Self> {
         let probe = Arc::new(Probe {
             wakes: AtomicUsize::new(0),
             on_wake: Box::new(on_wake),
@@ -73,11 +81,10 @@ impl<'a> Waiting<'a> {
         let waker = Waker::from(Arc::clone(&probe));
         let mut future = Box::pin(async { _ = inbox.take().await });
         let poll = future.as_mut().poll(&mut Context::from_waker(&waker));
-        assert!(poll.is_pending());
-        Self {
+        poll.is_pending().then_some(Self {
             _future: future,
             probe,
-        }
+        })
     }
 
     fn wakes(&self) -> usize {
@@ -133,10 +140,12 @@ fn second_message_passes_over_a_woken_thread() {
 fn dropped_future_hands_its_wake_up_on() {
     explore("dropped after its wake-up", 5, None, || {
         let inbox = inbox();
-        let [first, second, third] = [(); 3].map(|()| Waiting::on(&inbox));
+        let [first, second, third, last] = [(); 4].map(|()| Waiting::on(&inbox));
         let producer = spawn(&inbox, |inbox| inbox.receive(1));
         drop(first);
         join(producer);
+        // This one has no wake-up to hand on.
+        drop(last);
         assert_eq!([second.wakes(), third.wakes()], [1, 0]);
     });
 }
@@ -202,6 +211,21 @@ fn cancelling_wakes_all_threads_and_tasks() {
         inbox.cancel();
         assert_eq!(tasks.each_ref().map(Waiting::wakes), [1, 1]);
         assert_eq!(threads.map(join), [Err(Stop::Ended); 2]);
+    });
+}
+
+/// A task waits on a cancelled inbox only while a Receive holds the mutex, which closing needs.
+#[test]
+fn receive_wakes_all_tasks_that_wait_to_close() {
+    both_ways("two wait to close", 90, None, || {
+        let inbox = Inbox::with_capacity(NonZeroU64::MIN);
+        inbox.receive(1);
+        let producer = spawn(&inbox, |inbox| inbox.receive(2));
+        inbox.cancel();
+        let tasks = [(); 2].map(|()| Waiting::unless_ready(&inbox, || {}));
+        join(producer);
+        assert!(tasks.iter().flatten().all(|task| task.wakes() == 1));
+        tasks.iter().all(Option::is_some)
     });
 }
 
