@@ -1,8 +1,8 @@
 //! The thread-safe broadcaster: blocking and asynchronous calls on a [`Channel`].
 //!
 //! One lock guards the channel and is held for a few instructions at a time; the specification's mutex (BRC-2) is a
-//! flag under it. A call that need not wait takes all its steps at once. A Receive that finds the queue full yields the
-//! lock before it removes the oldest message (R4) and before it appends (R5), the only points where an interleaved Next
+//! flag under it. A call that need not wait takes all its steps at once. A Receive that finds the queue full may yield
+//! the lock before it removes the oldest message (R4) and before it appends (R5), the only points where an interleaved Next
 //! is observable.
 //!
 //! Memory is bounded by the capacity and the greatest number of tasks that have waited together. Once it has grown that
@@ -188,6 +188,8 @@ pub(crate) struct Inner<M> {
     channel: Channel<M>,
     /// Whether any thread waits for the mutex.
     contended: bool,
+    /// The number of messages that had been taken when a Receive call last chose to yield the lock.
+    yielded_at: Option<u64>,
     spinning: Threads,
     sleeping: Threads,
     tasks: Tasks,
@@ -228,6 +230,7 @@ impl<M> Inbox<M> {
         let inner = Mutex::new(Inner {
             channel: Channel::new(capacity, strategies),
             contended: false,
+            yielded_at: None,
             spinning: Threads::default(),
             sleeping: Threads::default(),
             tasks: Tasks::default(),
@@ -263,17 +266,27 @@ impl<M> Inbox<M> {
         let mut receive = Receive::new(message);
         let mut removed = None;
         let mut inner = self.lock();
-        let channel = &mut inner.channel;
         // Checking once here lets the compiler remove the checks of each step.
-        if !channel.is_ordinary() || (!channel.has_room() && is_awaited(&self.shared.inner)) {
+        if !inner.channel.is_ordinary()
+            || (!inner.channel.has_room() && self.starts_to_yield(&mut inner))
+        {
             return self.receive_stepwise(receive, inner, choose);
         }
+        let channel = &mut inner.channel;
         let Progress::Done(receipt) = receive.run_through(channel, choose, &mut removed) else {
             unreachable!("{NEVER}")
         };
         self.wake_one(inner);
         drop(removed);
         receipt
+    }
+
+    /// Returns whether a Receive call on a full queue yields the lock, so that a consumer can make room. It does if a
+    /// thread waits for the lock, but only once until the next message is taken: that thread may have no core.
+    #[inline(always)]
+    fn starts_to_yield(&self, inner: &mut Inner<M>) -> bool {
+        let returned = inner.channel.counts().returned;
+        is_awaited(&self.shared.inner) && inner.yielded_at.replace(returned) != Some(returned)
     }
 
     /// Queues or rejects an incoming message step by step, for a call that may have to wait or to yield the lock.
