@@ -68,6 +68,7 @@ fn oracles_import_only_data_types() {
         "EngineRoute",
         "Mutation",
         "Route",
+        "RouteState",
         "Small",
         "SmallKey",
         "Disk",

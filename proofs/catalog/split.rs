@@ -32,9 +32,16 @@ concord_systems::catalog_split!(catalog_puts;
             id: u64,
             start: Bytes,
             end: Option<Bytes>,
-            state: u8,
+            state: RouteState,
             parent: Option<u64>,
             split_at: Option<u64>,
+        }
+
+        #[derive(Clone, Copy, PartialEq)]
+        enum RouteState {
+            Active,
+            /// Stands for every other state.
+            WriteFenced,
         }
 
         #[expect(dead_code, reason = "the text fills in these fields")]
@@ -276,7 +283,7 @@ concord_systems::catalog_split!(catalog_puts;
                             id,
                             start: Bytes::default(),
                             end: None,
-                            state: 0,
+                            state: RouteState::Active,
                             parent: None,
                             split_at: None,
                         };

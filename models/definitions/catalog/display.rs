@@ -2,7 +2,7 @@
 
 use concord_systems::catalog::delta::{Change, Delta};
 use concord_systems::catalog::engine::EngineRoute;
-use concord_systems::catalog::{Engine, Route};
+use concord_systems::catalog::{Engine, Route, RouteState};
 use serde_json::Value;
 
 use crate::readable;
@@ -21,8 +21,8 @@ pub(super) fn range(start: &[u8], end: Option<&[u8]>) -> String {
 }
 
 /// Formats the group and the state of a key's route. The state is omitted if it is active.
-pub(super) fn owner(owner: Option<(u64, u8)>) -> String {
-    match owner {
+pub(super) fn owner(owner: Option<(u64, RouteState)>) -> String {
+    match owner.map(|(group, state)| (group, u8::from(state))) {
         None => "no group".to_owned(),
         Some((group, 0)) => format!("group {group}"),
         Some((group, 1)) => format!("group {group} (write-fenced)"),
@@ -33,7 +33,7 @@ pub(super) fn owner(owner: Option<(u64, u8)>) -> String {
 }
 
 pub(super) fn group(group: Option<u64>) -> String {
-    owner(group.map(|group| (group, 0)))
+    owner(group.map(|group| (group, RouteState::Active)))
 }
 
 /// Formats a route as `#2 [a,c) group 1`, followed by its optional fields.

@@ -10,7 +10,8 @@ use concord_systems::catalog::store::summary::TableId;
 use concord_systems::catalog::store::{CommitAt, Memory, Mutation, Op};
 use concord_systems::catalog::strategy::{Children, Fixes, Strategies};
 use concord_systems::catalog::{
-    Engine, EngineOptions, Error, Level, Route, Settings, SplitPlan, Store as _, durable, keys,
+    Engine, EngineOptions, Error, Level, Route, RouteState, Settings, SplitPlan, Store as _,
+    durable, keys,
 };
 use serde::{Deserialize, Serialize};
 
@@ -151,7 +152,7 @@ impl World {
     fn new(settings: Settings) -> Result<Self, String> {
         static FILLER: [u8; 32] = [b'x'; 32];
         let route = Route {
-            state: 1,
+            state: RouteState::WriteFenced,
             ..Route::new(1, key(1), Some(key(250)), 1)
         };
         let filler = (0..32).map(|at| Mutation::delete(Bytes::from_static(&FILLER[..=at])));

@@ -53,7 +53,7 @@ pub use durable::{SavePlan, SplitPlan};
 pub use engine::{Engine, EngineOptions};
 pub use error::Error;
 #[doc(inline)]
-pub use route::Route;
+pub use route::{Route, RouteState};
 pub use route_table::{RouteTable, TableError};
 #[doc(inline)]
 pub use store::Store;

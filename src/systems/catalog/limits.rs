@@ -2,10 +2,6 @@
 
 use std::time::Duration;
 
-/// The highest state that a route may have (spec 1.1): 0 active, 1 write-fenced, 2 migrating source, 3
-/// migrating target.
-pub const LAST_STATE: u8 = 3;
-
 /// The number of deltas that the log retains (spec 13.3).
 pub const DELTA_WINDOW: u64 = 1024;
 

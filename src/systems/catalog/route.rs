@@ -2,12 +2,12 @@
 
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
+use std::hash::{Hash, Hasher};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::error::Error;
-use super::limits::LAST_STATE;
 
 /// A route as the catalog stores it: a key range and its owning group (spec 1.1).
 ///
@@ -33,8 +33,8 @@ pub struct Route {
     pub end: Option<Bytes>,
     /// The replication group that owns the range, from 1.
     pub group: u64,
-    /// The route's state, at most [`LAST_STATE`].
-    pub state: u8,
+    /// Whether the range is in normal use, fenced or migrating.
+    pub state: RouteState,
     /// The id of the route that this one was split from. Never checked.
     #[serde(with = "zero_for_none")]
     pub parent: Option<u64>,
@@ -43,8 +43,68 @@ pub struct Route {
     pub split_at: Option<u64>,
 }
 
+/// The state of a [`Route`]. The catalog keeps it for its users, and routes keys alike in every state.
+///
+/// ```
+/// use concord_catalog::{Route, RouteState};
+///
+/// let route = Route { state: RouteState::WriteFenced, ..Route::new(1, "".into(), None, 7) };
+/// assert_eq!(u8::from(route.state), 1);
+/// assert!(Route { state: RouteState::from(9), ..route }.validate().is_err());
+/// ```
+///
+/// Records, traces and serialized forms have its number, from 0 for `Active` to 3 for `MigratingTarget` (spec 1.1).
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(from = "u8", into = "u8")]
+pub enum RouteState {
+    /// The group serves reads and writes.
+    Active,
+    /// The group should refuse writes.
+    WriteFenced,
+    /// The range is moving away from the group.
+    MigratingSource,
+    /// The range is moving to the group.
+    MigratingTarget,
+    /// A number above 3. No table has it: it only lets [`Route::validate`] report a decoded route's errors in order.
+    #[non_exhaustive]
+    Unknown(u8),
+}
+
+impl From<u8> for RouteState {
+    #[inline]
+    fn from(number: u8) -> Self {
+        match number {
+            0 => Self::Active,
+            1 => Self::WriteFenced,
+            2 => Self::MigratingSource,
+            3 => Self::MigratingTarget,
+            _ => Self::Unknown(number),
+        }
+    }
+}
+
+impl From<RouteState> for u8 {
+    #[inline]
+    fn from(state: RouteState) -> Self {
+        match state {
+            RouteState::Active => 0,
+            RouteState::WriteFenced => 1,
+            RouteState::MigratingSource => 2,
+            RouteState::MigratingTarget => 3,
+            RouteState::Unknown(number) => number,
+        }
+    }
+}
+
+/// Hashes the number, so that the fingerprints of a model's states do not depend on the variants.
+impl Hash for RouteState {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        u8::from(*self).hash(hasher);
+    }
+}
+
 impl Route {
-    /// Creates an active route without a parent. Set other fields as in `Route { state: 1, ..Route::new(id, start, end,
+    /// Creates an active route without a parent. Set other fields as in `Route { state, ..Route::new(id, start, end,
     /// group) }`.
     pub const fn new(id: u64, start: Bytes, end: Option<Bytes>, group: u64) -> Self {
         Self {
@@ -52,7 +112,7 @@ impl Route {
             start,
             end,
             group,
-            state: 0,
+            state: RouteState::Active,
             parent: None,
             split_at: None,
         }
@@ -68,8 +128,7 @@ impl Route {
         if self.group == 0 {
             return Err(Error::GroupIdRequired { route_id });
         }
-        if self.state > LAST_STATE {
-            let state = self.state;
+        if let RouteState::Unknown(state) = self.state {
             return Err(Error::InvalidRouteState { route_id, state });
         }
         match &self.end {

@@ -95,9 +95,9 @@ fn table(routes: &[Route], next: u64, rng: &mut ChaCha8Rng) -> Vec<Route> {
         let id = kept.or_else(|| new.next()).expect("ids do not run out");
         let start = if at == 0 { Bytes::new() } else { bound(at) };
         let end = (at + 1 < count).then(|| bound(at + 1));
-        let (group, state) = (rng.random_range(1..4), rng.random_range(0..4));
+        let (group, state) = (rng.random_range(1..4), rng.random_range(0..4_u8));
         Route {
-            state,
+            state: state.into(),
             ..Route::new(id, start, end, group)
         }
     };

@@ -87,7 +87,7 @@ fn routes() -> impl Strategy<Value = Vec<Route>> {
             (1..)
                 .zip(starts.iter().zip(ends))
                 .map(|(id, ((start, (group, state)), end))| Route {
-                    state: state / 4,
+                    state: (state / 4).into(),
                     ..Route::new(id, start.clone(), end, (*group).min(2))
                 });
         Vec::from_iter(routes.filter(|route| route.group != 0))

@@ -10,7 +10,7 @@ use std::num::NonZeroU64;
 use bytes::Bytes;
 use concord_systems::catalog::engine::{EngineRoute, Prepared};
 use concord_systems::catalog::strategy::Fixes;
-use concord_systems::catalog::{Engine, EngineOptions, Error, Route, Settings};
+use concord_systems::catalog::{Engine, EngineOptions, Error, Route, RouteState, Settings};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
@@ -43,7 +43,7 @@ fn route(id: u64, range: (&'static [u8], Option<&'static [u8]>), group: u64, sta
     let (start, end) = range;
     let (start, end) = (Bytes::from_static(start), end.map(Bytes::from_static));
     Route {
-        state,
+        state: state.into(),
         ..Route::new(id, start, end, group)
     }
 }
@@ -249,7 +249,7 @@ fn finish(process: &mut Process, at: usize) -> Option<()> {
                 display::owner(owned(is, probe))
             )
         }),
-        fenced_split: has_split && found.state != 0,
+        fenced_split: has_split && found.state != RouteState::Active,
         split_refused: is_hot && !has_split,
         hot_key_stayed: has_split
             && found.id == 0
@@ -269,7 +269,7 @@ fn finish(process: &mut Process, at: usize) -> Option<()> {
 }
 
 /// Returns the group and state of the route that owns a key.
-fn owned(routes: &[EngineRoute], key: &[u8]) -> Option<(u64, u8)> {
+fn owned(routes: &[EngineRoute], key: &[u8]) -> Option<(u64, RouteState)> {
     oracle::owner(routes, key).map(|route| (route.group, route.state))
 }
 

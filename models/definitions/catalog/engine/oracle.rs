@@ -1,7 +1,7 @@
 //! Finds the owner of a key by a linear scan of the routes.
 
-use concord_systems::catalog::Route;
 use concord_systems::catalog::engine::EngineRoute;
+use concord_systems::catalog::{Route, RouteState};
 
 /// Returns whether a half-open range contains the key.
 pub(in crate::catalog) fn contains(start: &[u8], end: Option<&[u8]>, key: &[u8]) -> bool {
@@ -24,7 +24,7 @@ pub(super) fn covering<'a>(routes: &'a [EngineRoute], key: &[u8]) -> Vec<&'a Eng
 }
 
 /// Returns the group and state of a key in a table without overlaps.
-pub(in crate::catalog) fn owner_in(table: &[Route], key: &[u8]) -> Option<(u64, u8)> {
+pub(in crate::catalog) fn owner_in(table: &[Route], key: &[u8]) -> Option<(u64, RouteState)> {
     let owner = table
         .iter()
         .rfind(|route| contains(&route.start, route.end.as_deref(), key))?;

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use concord_systems::catalog::delta::Change;
 use concord_systems::catalog::machine::StateLayout as _;
 use concord_systems::catalog::store::{KeyRange, Memory};
-use concord_systems::catalog::{Engine, Level, Route, Store as _, codec, keys};
+use concord_systems::catalog::{Engine, Level, Route, RouteState, Store as _, codec, keys};
 use serde::Serialize;
 use stateright::semantics::{ConsistencyTester as _, LinearizabilityTester};
 
@@ -469,7 +469,7 @@ impl History {
 }
 
 /// Returns the group and state of the first route that contains the key.
-fn owner_of(routes: &[Route], key: &[u8]) -> Option<(u64, u8)> {
+fn owner_of(routes: &[Route], key: &[u8]) -> Option<(u64, RouteState)> {
     let owner = oracle::owners(routes, key).next()?;
     Some((owner.group, owner.state))
 }

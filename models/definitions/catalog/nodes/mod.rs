@@ -18,7 +18,7 @@ use concord_systems::catalog::durable::Snapshot;
 use concord_systems::catalog::machine::{Input, Node, Output, StateLayout as _, StoreCall};
 use concord_systems::catalog::strategy::{Fixes, Watermark};
 use concord_systems::catalog::task::Returned;
-use concord_systems::catalog::{Call, Error, Settings, Store as _, Task};
+use concord_systems::catalog::{Call, Error, RouteState, Settings, Store as _, Task};
 use serde::{Deserialize, Serialize};
 use stateright::{Model, Property as Peer};
 
@@ -374,7 +374,7 @@ impl Nodes {
                 }
                 if let Returned::Split(split) = returned {
                     history.note_met(Met::NewerEngine, engine > split.version);
-                    history.note_met(Met::FencedSplit, split.left.state != 0);
+                    history.note_met(Met::FencedSplit, split.left.state != RouteState::Active);
                 }
             }
             // A revived route can start at the split key.

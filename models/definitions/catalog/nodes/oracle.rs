@@ -59,7 +59,7 @@ fn record(key: &[u8], raw: &[u8]) -> Option<Route> {
     };
     let is_whole = rest.is_empty() && key.ends_with(&id.to_be_bytes());
     is_whole.then(|| Route {
-        state,
+        state: state.into(),
         parent: (parent != 0).then_some(parent),
         split_at: (split_at != 0).then_some(split_at),
         ..Route::new(id, start, end, group)

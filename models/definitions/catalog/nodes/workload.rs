@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use concord_systems::catalog::durable::Snapshot;
 use concord_systems::catalog::machine::StoreCall;
-use concord_systems::catalog::{Call, Route, Settings, codec, keys};
+use concord_systems::catalog::{Call, Route, RouteState, Settings, codec, keys};
 use serde::{Deserialize, Serialize};
 
 /// A client of one node. It makes its edits in order, and reads a snapshot before each.
@@ -49,7 +49,7 @@ impl Edit {
         let routes = match self {
             Self::Read => return None,
             Self::Move(key, group) => change(key, &|route| route.group = group),
-            Self::Fence(key) => change(key, &|route| route.state = 1),
+            Self::Fence(key) => change(key, &|route| route.state = RouteState::WriteFenced),
             Self::Split(key) => {
                 let mut owners = seen.routes.iter().rev();
                 let owner = owners.find(|route| *route.start <= *key.as_bytes())?;

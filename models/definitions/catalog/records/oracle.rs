@@ -11,7 +11,7 @@ pub(in crate::catalog) fn route_record(route: &Route, codec: u8) -> Vec<u8> {
         vec![codec],
         eight(route.id),
         eight(route.group),
-        vec![route.state],
+        vec![route.state.into()],
         eight(route.parent.unwrap_or(0)),
         counted(&route.start),
     ];
@@ -51,7 +51,7 @@ pub(in crate::catalog) fn number_record(number: u64) -> Vec<u8> {
 /// Returns the error code of the first rule that a route breaks (spec 4).
 pub(in crate::catalog) fn route_flaw(route: &Route) -> Option<Code> {
     let is_empty = route.end.as_ref().is_some_and(|end| *end <= route.start);
-    match (route.id, route.group, route.state, is_empty) {
+    match (route.id, route.group, u8::from(route.state), is_empty) {
         (0, ..) => Some("catalog_route_id_required"),
         (_, 0, ..) => Some("catalog_group_id_required"),
         (_, _, 4.., _) => Some("catalog_invalid_route_state"),

@@ -60,7 +60,7 @@ impl Fields {
         match field {
             Field::Id(id) => route.id = id,
             Field::Group(group) => route.group = group,
-            Field::State(state) => route.state = state,
+            Field::State(state) => route.state = state.into(),
             Field::Parent(parent) => route.parent = (parent != 0).then_some(parent),
             Field::Start(place) => route.start = bytes(self.starts[usize::from(place)]),
             Field::End(place) => route.end = self.ends[usize::from(place)].map(bytes),

@@ -126,7 +126,7 @@ impl Generator {
                 route.split_at = (flipped != 0).then_some(flipped);
             }
             (Edit::Change, 2) => route.id = id,
-            (Edit::Change, 3 | 4) => route.state = self.pick(&[0, 1, 2, 3]),
+            (Edit::Change, 3 | 4) => route.state = self.pick(&[0, 1, 2, 3]).into(),
             (Edit::Change, _) => route.group = self.pick(GROUPS),
             (Edit::Divide, _) => {
                 let mut halves = children(route, [id, id.saturating_add(1)], inside);
@@ -164,7 +164,7 @@ impl Generator {
             }
             (Edit::Invalidate, 0) => route.id = self.pick(&[0, u64::MAX]),
             (Edit::Invalidate, 1) => route.group = 0,
-            (Edit::Invalidate, 2) => route.state = self.pick(&[4, 255]),
+            (Edit::Invalidate, 2) => route.state = self.pick(&[4, 255]).into(),
             (Edit::Invalidate, 3) => {
                 route.end = Some(self.pick(&[Bytes::new(), route.start.clone()]))
             }
@@ -178,7 +178,7 @@ impl Generator {
         let half = &mut halves[self.below(2)];
         match self.below(10) {
             0 | 1 | 7 => half.group = self.pick(GROUPS),
-            2 => half.state = self.pick(&[0, 1, 2, 3]),
+            2 => half.state = self.pick(&[0, 1, 2, 3]).into(),
             3 => half.start = self.key_within(half),
             4 => half.end = Some(self.key_within(half)),
             5 => half.id = half.parent.unwrap_or(0),

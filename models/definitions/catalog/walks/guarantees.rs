@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use concord_systems::catalog::engine::EngineRoute;
 use concord_systems::catalog::strategy::Fixes;
-use concord_systems::catalog::{Engine, Error, durable};
+use concord_systems::catalog::{Engine, Error, RouteState, durable};
 
 use super::cluster::Cluster;
 use super::properties::{
@@ -68,7 +68,7 @@ impl Cluster {
             let former = owner(before, key);
             let is_inside = contains(&route.start, route.end.as_deref(), key);
             let expected = if is_inside {
-                Some((route.group, 0))
+                Some((route.group, RouteState::Active))
             } else {
                 former
             };
@@ -138,6 +138,6 @@ fn boundaries<'a>(
     routes.flat_map(|route| route.end.iter().chain([&route.start]))
 }
 
-fn owner(engine: &Engine, key: &[u8]) -> Option<(u64, u8)> {
+fn owner(engine: &Engine, key: &[u8]) -> Option<(u64, RouteState)> {
     engine.lookup(key).map(|route| (route.group, route.state))
 }

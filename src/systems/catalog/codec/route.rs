@@ -58,7 +58,7 @@ pub(super) fn append(out: &mut Vec<u8>, route: &Route, level: Level) {
     });
     out.extend(route.id.to_be_bytes());
     out.extend(route.group.to_be_bytes());
-    out.push(route.state);
+    out.push(route.state.into());
     out.extend(route.parent.unwrap_or(0).to_be_bytes());
     append_bytes(out, &route.start);
     match &route.end {
@@ -84,7 +84,7 @@ fn parse(raw: &[u8], settings: &Settings) -> Result<Route, FieldError> {
     let layout = layout(&mut cursor, settings.level)?;
     let id = cursor.number("a route id of 8 bytes")?;
     let group = cursor.number("a group id of 8 bytes")?;
-    let state = cursor.byte("a state")?;
+    let state = cursor.byte("a state")?.into();
     let parent = cursor.number("the id of the parent, 8 bytes")?;
     let start = cursor.bytes("the length of start, at most that of the rest")?;
     let end = end(&mut cursor, settings.strategies.open_end)?;

@@ -13,7 +13,7 @@ use crate::delta::{Change, Delta};
 use crate::engine::Engine;
 use crate::error::Error;
 use crate::keys::route as route_key;
-use crate::route::Route;
+use crate::route::{Route, RouteState};
 use crate::store::{Commit, CommitAt, CommitStep, Mutation, Store};
 use crate::strategy::{Children, Level, Settings};
 
@@ -187,7 +187,7 @@ provable!(
                 let id = allocate_id(version, largest_id, stored_next_id_at(store, read_ts)?)?;
                 let state = match settings.strategies.children {
                     Children::Inherit => parent.state,
-                    Children::Active => 0,
+                    Children::Active => RouteState::Active,
                 };
                 let mut plan = Self {
                     expected,
@@ -281,7 +281,7 @@ provable!(
         }
 
         /// Returns the two child routes of splitting `parent` at `key`. A parent in any state can be split (H13).
-        fn children(parent: &Route, id: u64, key: Bytes, state: u8) -> [Route; 2] {
+        fn children(parent: &Route, id: u64, key: Bytes, state: RouteState) -> [Route; 2] {
             let left = Route {
                 id,
                 end: Some(key.clone()),

@@ -11,6 +11,7 @@ use bytes::Bytes;
 
 use super::{Engine, EngineRoute, table};
 use crate::derived::Derived;
+use crate::route::RouteState;
 use crate::strategy::{HalfLoads, Halves, Level, SecondLook, Strategies};
 
 /// The divisor of the threshold that gives the further accesses for which a hot route waits for a key to split at.
@@ -136,7 +137,7 @@ fn halves(route: &EngineRoute, middle: Bytes, how: &Strategies) -> [EngineRoute;
     let of = |start: Bytes, end: Option<Bytes>| EngineRoute {
         state: match how.halves {
             Halves::Inherit => route.state,
-            Halves::Active => 0,
+            Halves::Active => RouteState::Active,
         },
         load: match how.half_loads {
             HalfLoads::Zero => 0,

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::error::Error;
 use crate::limits::DEFAULT_GROUP;
-use crate::route::Route;
+use crate::route::{Route, RouteState};
 use crate::strategy::EqualStarts;
 
 /// A route in an engine's table: a key range, its owning group and its access count (spec 1.1).
@@ -21,8 +21,8 @@ pub struct EngineRoute {
     pub end: Option<Bytes>,
     /// The replication group that owns the range; may be 0 for a route added by `update_route`.
     pub group: u64,
-    /// The route's state: see [`crate::limits::LAST_STATE`].
-    pub state: u8,
+    /// The route's state.
+    pub state: RouteState,
     /// The number of accesses since the route entered the table.
     pub load: u64,
 }
@@ -40,7 +40,7 @@ impl EngineRoute {
             start,
             end,
             group,
-            state: 0,
+            state: RouteState::Active,
             load: 0,
         }
     }

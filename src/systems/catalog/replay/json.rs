@@ -47,7 +47,9 @@ fn route_of(of: &mut Fields<'_, '_>, level: Level) -> Result<Route, Flaw> {
         start: of.read("start", bytes)?,
         end: of.read("end", nullable_bytes)?,
         group: of.read("group_id", Args::u64)?,
-        state: of.read("state", |args, field| args.integer(field, 0..=u8::MAX))?,
+        state: of
+            .read("state", |args, field| args.integer(field, 0..=u8::MAX))?
+            .into(),
         parent: unless_zero(of.read("parent_route_id", Args::u64)?),
         split_at: match level {
             Level::One => None,

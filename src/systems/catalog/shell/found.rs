@@ -5,6 +5,7 @@ use std::ops::Deref;
 use super::routing::Routing;
 use super::stripes::{Stripe, Threshold};
 use crate::engine::EngineRoute;
+use crate::route::RouteState;
 use crate::sync::{Identity, Loaded};
 
 /// A reference to a route in the table that was current at the lookup. It keeps that table in memory.
@@ -51,9 +52,9 @@ impl<R: Deref<Target = Routing>> Found<R> {
         self.routing.target(self.at).group
     }
 
-    /// Returns the route's state: see [`crate::limits::LAST_STATE`].
+    /// Returns the route's state.
     #[inline]
-    pub fn state(&self) -> u8 {
+    pub fn state(&self) -> RouteState {
         self.entry().state
     }
 

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use common::cases;
-use concord_systems::catalog::Route;
 use concord_systems::catalog::codec::{decode_delta, encode_delta, encode_route};
 use concord_systems::catalog::delta::{Change, ChangeKind, Delta};
 use concord_systems::catalog::strategy::Level;
+use concord_systems::catalog::{Route, RouteState};
 use proptest::prelude::*;
 
 use super::{
@@ -185,7 +185,7 @@ fn inconsistent_changes_are_rejected() {
 #[test]
 fn delta_deletes_and_upserts_in_id_order() {
     let fenced = Route {
-        state: 1,
+        state: RouteState::WriteFenced,
         ..ranging(2, "m", None)
     };
     let existing = [
@@ -234,7 +234,7 @@ fn delta_upserts_a_route_that_differs_in_any_field() {
             ..same.clone()
         },
         Route {
-            state: 0,
+            state: RouteState::Active,
             ..same.clone()
         },
         Route {

@@ -12,7 +12,7 @@ mod tables;
 use bytes::Bytes;
 use concord_systems::catalog::delta::{Change, Delta};
 use concord_systems::catalog::strategy::{Level, Settings, Strategies, Truncation};
-use concord_systems::catalog::{Admission, Error, Route};
+use concord_systems::catalog::{Admission, Error, Route, RouteState};
 use data_encoding::HEXLOWER;
 use proptest::prelude::*;
 
@@ -46,7 +46,7 @@ fn ranging(id: u64, start: &'static str, end: Option<&'static str>) -> Route {
 fn sample() -> Route {
     Route {
         group: 3,
-        state: 1,
+        state: RouteState::WriteFenced,
         parent: Some(2),
         ..ranging(7, "a", Some("m"))
     }
@@ -94,7 +94,7 @@ pub(crate) fn route(level: Level) -> impl Strategy<Value = Route> {
     let numbers = (above_zero(), above_zero(), number(), number());
     (numbers, range(), 0..=3_u8).prop_map(
         move |((id, group, parent, split_at), (start, end), state)| Route {
-            state,
+            state: state.into(),
             parent: unless_zero(parent),
             split_at: match level {
                 Level::One => None,
@@ -111,7 +111,7 @@ fn unchecked() -> impl Strategy<Value = Route> {
     let ends = prop::option::of(key());
     let state = prop_oneof![8 => 0..=3_u8, 1 => any::<u8>()];
     (numbers, key(), ends, state).prop_map(|((id, group, parent), start, end, state)| Route {
-        state,
+        state: state.into(),
         parent: unless_zero(parent),
         ..Route::new(id, start, end, group)
     })

@@ -28,7 +28,7 @@ pub(crate) fn invalid(route: &Route) -> Option<Code> {
         (route.id == 0, "catalog_route_id_required"),
         (route.group == 0, "catalog_group_id_required"),
         (
-            ![0, 1, 2, 3].contains(&route.state),
+            ![0, 1, 2, 3].contains(&u8::from(route.state)),
             "catalog_invalid_route_state",
         ),
         (is_inverted, "catalog_invalid_route_range"),
@@ -164,7 +164,7 @@ fn structure(raw: &[u8], level: Level) -> Option<Route> {
     };
     let ends = after == raw.len() as u128 || codec > 2;
     (is_known && ends).then_some(Route {
-        state: raw[17],
+        state: raw[17].into(),
         parent: unless_zero(number_at(raw, 18)?),
         split_at: unless_zero(split_at),
         ..Route::new(

@@ -1,9 +1,9 @@
 //! Route records of both levels.
 
 use common::cases;
-use concord_systems::catalog::Route;
 use concord_systems::catalog::codec::{decode_route, encode_route};
 use concord_systems::catalog::strategy::Level;
+use concord_systems::catalog::{Route, RouteState};
 use proptest::prelude::*;
 
 use super::{
@@ -29,7 +29,7 @@ fn route_records_match_golden_bytes() {
             Route {
                 id: u64::MAX,
                 group: 0x0123_4567_89ab_cdef,
-                state: 3,
+                state: RouteState::MigratingTarget,
                 parent: Some(u64::MAX - 1),
                 ..ranging(1, "", Some("\0"))
             },
@@ -216,7 +216,7 @@ fn by_hand(route: &Route, level: Level) -> Vec<u8> {
     };
     raw.extend(route.id.to_be_bytes());
     raw.extend(route.group.to_be_bytes());
-    raw.push(route.state);
+    raw.push(route.state.into());
     raw.extend(route.parent.unwrap_or(0).to_be_bytes());
     raw.extend((route.start.len() as u64).to_be_bytes());
     raw.extend(&route.start);

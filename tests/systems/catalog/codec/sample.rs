@@ -30,7 +30,7 @@ fn described(value: &Value) -> Route {
     let end = (!end.is_null()).then(|| bytes(end).into());
     let (id, start) = (number("route_id"), bytes(&value["start"]).into());
     Route {
-        state: number("state").try_into().unwrap(),
+        state: u8::try_from(number("state")).unwrap().into(),
         parent: unless_zero(number("parent_route_id")),
         ..Route::new(id, start, end, number("group_id"))
     }

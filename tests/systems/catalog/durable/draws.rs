@@ -94,7 +94,7 @@ impl Cell {
     fn route(self, id: u64, start: &str, end: Option<String>) -> Route {
         let start = Bytes::copy_from_slice(start.as_bytes());
         Route {
-            state: self.state,
+            state: self.state.into(),
             parent: unless_zero(self.parent),
             ..Route::new(id, start, end.map(Bytes::from), self.group)
         }

@@ -3,7 +3,7 @@
 use concord_systems::catalog::codec::encode_route;
 use concord_systems::catalog::durable::next_route_id;
 use concord_systems::catalog::strategy::Fixes;
-use concord_systems::catalog::{Engine, EngineOptions, Error, Store, keys};
+use concord_systems::catalog::{Engine, EngineOptions, Error, RouteState, Store, keys};
 
 use super::world::{A, B, World, code, level_1, level_2, routes, stats};
 use crate::{splitting_at, with_default_route};
@@ -197,7 +197,10 @@ fn compaction_past_the_newest_commit_stops_the_catalog() {
 fn a_migrating_route_is_split() {
     let mut world = World::saved(level_1(|_| ()), "1:[,~)->1*2");
     let split = world.split(1, 1, "m").unwrap();
-    assert_eq!((split.left.state, split.right.state), (2, 2));
+    assert_eq!(
+        [split.left.state, split.right.state],
+        [RouteState::MigratingSource; 2]
+    );
 }
 
 /// Covers hazard H14 of the specification.

@@ -148,7 +148,7 @@ impl Oracle {
         let mut record = vec![if two { 2 } else { 1 }];
         record.extend(route.id.to_be_bytes());
         record.extend(route.group.to_be_bytes());
-        record.push(route.state);
+        record.push(route.state.into());
         record.extend(route.parent.unwrap_or(0).to_be_bytes());
         record.extend((route.start.len() as u64).to_be_bytes());
         record.extend(&route.start);
@@ -213,7 +213,7 @@ fn sorted(routes: &[Route]) -> Result<Vec<Route>, &'static str> {
         if route.group == 0 {
             return Err("catalog_group_id_required");
         }
-        if !(0..=3).contains(&route.state) {
+        if !(0..=3).contains(&u8::from(route.state)) {
             return Err("catalog_invalid_route_state");
         }
         if route.end.as_ref().is_some_and(|end| *end <= route.start) {

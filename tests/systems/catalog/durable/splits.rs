@@ -5,7 +5,7 @@ use concord_systems::catalog::codec::{decode_delta, encode_number};
 use concord_systems::catalog::delta::Change;
 use concord_systems::catalog::durable::Step;
 use concord_systems::catalog::strategy::{SplitDelta, StaleAfterSplit};
-use concord_systems::catalog::{Error, Route, Settings, Store, keys};
+use concord_systems::catalog::{Error, Route, RouteState, Settings, Store, keys};
 use proptest::prelude::*;
 use proptest::sample::Index;
 
@@ -299,7 +299,7 @@ fn tables() -> impl Strategy<Value = Vec<Route>> {
         let routes = cells.filter_map(|(((start, end), owner), id)| {
             let (group, state) = owner?;
             Some(Route {
-                state,
+                state: state.into(),
                 ..Route::new(id, start.clone().into(), end.map(Into::into), group)
             })
         });
@@ -308,7 +308,7 @@ fn tables() -> impl Strategy<Value = Vec<Route>> {
 }
 
 /// Returns the group and state of the route that owns `key`, which must be unique.
-fn owner(table: &[Route], key: &[u8]) -> Option<(u64, u8)> {
+fn owner(table: &[Route], key: &[u8]) -> Option<(u64, RouteState)> {
     let owns =
         |route: &&Route| route.start <= key && route.end.as_ref().is_none_or(|end| key < end);
     let owners: Vec<_> = table.iter().filter(owns).collect();

@@ -178,7 +178,7 @@ fn route(text: &str) -> Route {
     let (id, group) = (id.parse().expect("an id"), group.parse().expect("a group"));
     let key = |text: &str| Bytes::copy_from_slice(text.as_bytes());
     Route {
-        state: state.try_into().expect("a state"),
+        state: u8::try_from(state).expect("a state").into(),
         parent: unless_zero(parent),
         split_at: unless_zero(split_at),
         ..Route::new(id, key(start), (end != "~").then(|| key(end)), group)
@@ -205,7 +205,7 @@ pub(super) fn text(routes: &[Route]) -> String {
             range(&route.start, &route.end),
             route.group
         );
-        text += &marked('*', route.state.into());
+        text += &marked('*', u8::from(route.state).into());
         text += &marked('^', route.parent.unwrap_or(0));
         text + &marked('@', route.split_at.unwrap_or(0))
     });

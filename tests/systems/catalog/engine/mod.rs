@@ -54,7 +54,7 @@ fn route(text: &str) -> Route {
     let (id, group) = (id.parse().expect("an id"), group.parse().expect("a group"));
     let end = (end != "∞").then(|| key(end));
     Route {
-        state: state.parse().expect("a state"),
+        state: state.parse::<u8>().expect("a state").into(),
         ..Route::new(id, key(start), end, group)
     }
 }
@@ -79,7 +79,7 @@ fn listed<'a>(routes: impl IntoIterator<Item = &'a EngineRoute>) -> String {
 fn text(route: &EngineRoute) -> String {
     let name = |key: &Bytes| String::from_utf8_lossy(key).replace('\0', "0");
     let end = route.end.as_ref().map_or("∞".to_owned(), name);
-    let state = match route.state {
+    let state = match u8::from(route.state) {
         0 => String::new(),
         state => format!("/{state}"),
     };

@@ -1,8 +1,8 @@
 //! The oracle for the engine: computes each expected answer from the full history by linear scans.
 
-use concord_systems::catalog::Route;
 use concord_systems::catalog::delta::{ChangeKind, Delta};
 use concord_systems::catalog::engine::EngineRoute;
+use concord_systems::catalog::{Route, RouteState};
 
 type Outcome = Result<(), &'static str>;
 
@@ -42,7 +42,7 @@ impl Oracle {
         }
         let route = EngineRoute {
             id: 0,
-            state: 0,
+            state: RouteState::Active,
             load: 0,
             ..EngineRoute::registered(
                 start.to_vec().into(),
@@ -241,7 +241,7 @@ fn check(route: &Route) -> Outcome {
     match route {
         Route { id: 0, .. } => Err("catalog_route_id_required"),
         Route { group: 0, .. } => Err("catalog_group_id_required"),
-        Route { state: 4.., .. } => Err("catalog_invalid_route_state"),
+        _ if u8::from(route.state) > 3 => Err("catalog_invalid_route_state"),
         _ if is_inverted => Err("catalog_invalid_route_range"),
         _ => Ok(()),
     }

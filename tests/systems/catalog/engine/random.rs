@@ -40,7 +40,7 @@ fn key() -> impl Strategy<Value = Key> {
 fn any_route() -> impl Strategy<Value = Route> {
     (0u64..5, key(), prop::option::of(key()), 0u64..4, 0u8..5).prop_map(
         |(id, start, end, group, state)| Route {
-            state,
+            state: state.into(),
             ..Route::new(id, start.into(), end.map(Into::into), group)
         },
     )
@@ -61,7 +61,7 @@ fn sound_table() -> impl Strategy<Value = Vec<Route>> {
             if kept && (end.is_some() || unbounded) {
                 let (start, end) = (start.clone().into(), end.map(|end| end.clone().into()));
                 routes.push(Route {
-                    state,
+                    state: state.into(),
                     ..Route::new(id, start, end, group)
                 });
             }

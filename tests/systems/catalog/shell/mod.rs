@@ -8,7 +8,7 @@ use std::num::NonZeroU64;
 
 use bytes::Bytes;
 use concord_systems::catalog::shell::{Found, SharedEngine};
-use concord_systems::catalog::{EngineOptions, Error, Level, Route, Settings};
+use concord_systems::catalog::{EngineOptions, Error, Level, Route, RouteState, Settings};
 
 /// Returns an empty level 1 engine.
 fn engine(threshold: u64, stripes: usize) -> SharedEngine {
@@ -47,7 +47,7 @@ fn lookup_result_outlives_a_table_replacement() {
     assert_eq!((found.version(), found.id(), found.group()), (1, 1, 5));
     assert_eq!(
         (found.start(), found.end(), found.state()),
-        (&b"a"[..], Some(&b"m"[..]), 0)
+        (&b"a"[..], Some(&b"m"[..]), RouteState::Active)
     );
     let found = engine
         .lookup(b"b")

@@ -35,7 +35,7 @@ fn owner() -> impl Strategy<Value = (u64, u8)> {
 
 fn route(id: u64, start: Key, end: Option<Key>, (group, state): (u64, u8)) -> Route {
     Route {
-        state,
+        state: state.into(),
         ..Route::new(id, start.into(), end.map(Into::into), group)
     }
 }

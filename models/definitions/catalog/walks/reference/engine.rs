@@ -3,11 +3,11 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use concord_systems::catalog::Route;
 use concord_systems::catalog::delta::{ChangeKind, Delta};
 use concord_systems::catalog::durable::Snapshot;
 use concord_systems::catalog::engine::EngineRoute;
 use concord_systems::catalog::strategy::Fixes;
+use concord_systems::catalog::{Route, RouteState};
 
 use super::{Code, Outcome, ensure, validate};
 use crate::catalog::engine::oracle::{contains, owner};
@@ -65,7 +65,7 @@ impl PlainEngine {
             start,
             end,
             group,
-            state: 0,
+            state: RouteState::Active,
             load: 0,
         });
         sort(&mut self.routes);
