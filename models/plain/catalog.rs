@@ -11,7 +11,6 @@
 //! Here, each client reads the table, makes one change, and starts again after a conflict.
 //! One unrelated write can happen at any time.
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -19,7 +18,7 @@ use std::ops::RangeInclusive;
 use concord_catalog::durable::{self, Snapshot, Step};
 use concord_catalog::store::{CommitAt, Memory, Mutation};
 use concord_catalog::strategy::Strategies;
-use concord_catalog::{Error, RouteTable, Store};
+use concord_catalog::{Error, RouteState, RouteTable, Store, TableError};
 use concord_catalog::{Level, Route, SavePlan, Settings, SplitPlan};
 use stateright::{Checker, Expectation, HasDiscoveries, Model, Property};
 
@@ -43,7 +42,7 @@ const CHANGES: [Change; 8] = [
 enum Change {
     /// Splits the route that contains `key` at that key.
     Split { key: &'static str },
-    /// Saves a table in which the route that contains `key` belongs to `group`, and the last route has a new id.
+    /// Saves a table in which the route that contains `key` migrates to `group`, and the last route has a new id.
     Move { key: &'static str, group: u64 },
 }
 
@@ -59,9 +58,18 @@ pub struct Catalog {
 pub struct State {
     store: Memory,
     clients: Vec<Client>,
-    /// The oracle: a plain table that takes the acknowledged changes one after the other.
-    expected: RouteTable,
+    /// A plain table that takes the acknowledged changes one after the other.
+    table: RouteTable,
+    expected: Expected,
     has_unrelated_write: bool,
+}
+
+/// The oracle: the result of the acknowledged changes, without any code of the catalog.
+#[derive(Clone, Debug, PartialEq, Hash)]
+struct Expected {
+    /// The first key and the group of each route.
+    owners: BTreeMap<&'static str, u64>,
+    used_ids: u64,
 }
 
 /// The progress of a client. The two plans are the code under check.
@@ -101,7 +109,11 @@ impl Model for Catalog {
         vec![State {
             store,
             clients: vec![Client::Ready; self.clients],
-            expected: RouteTable::new(routes).expect("a valid table"),
+            table: RouteTable::new(routes).expect("a valid table"),
+            expected: Expected {
+                owners: BTreeMap::from([("", 1)]),
+                used_ids: 1,
+            },
             has_unrelated_write: false,
         }]
     }
@@ -131,7 +143,9 @@ impl Model for Catalog {
                     Client::Done => return None,
                 };
                 if state.clients[client] == Client::Done {
-                    state.expected = CHANGES[client].apply(state.expected);
+                    // A refused change violates `table_matches_store`.
+                    _ = CHANGES[client].apply(&mut state.table);
+                    CHANGES[client].record(&mut state.expected);
                 }
             }
             Action::WriteUnrelatedKey => {
@@ -163,7 +177,7 @@ impl Model for Catalog {
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
             Property::<Self>::always("no_lost_change", |model, state| {
-                owners(&model.read(&state.store).routes) == owners(state.expected.routes())
+                owners(&model.read(&state.store).routes) == state.expected.owners
             }),
             Property::<Self>::always("one_version_per_change", |model, state| {
                 let clients = state.clients.iter();
@@ -173,9 +187,24 @@ impl Model for Catalog {
             // A table refuses overlaps. A gap would begin at the end of a route.
             Property::<Self>::always("no_gap_or_overlap", |model, state| {
                 RouteTable::new(model.read(&state.store).routes).is_ok_and(|table| {
-                    let mut ends = table.routes().iter().flat_map(|route| &route.end);
-                    ends.all(|key| table.lookup(key).is_some_and(|next| next.start == key))
+                    let mut ends = table.routes().flat_map(|route| route.end.as_deref());
+                    ends.all(|key| {
+                        table
+                            .overlapping(key..=key)
+                            .map(|next| &next.start[..])
+                            .eq([key])
+                    })
                 })
+            }),
+            Property::<Self>::always("no_id_is_reused", |_, state| {
+                state.table.routes().map(|route| route.id).max() == Some(state.expected.used_ids)
+            }),
+            Property::<Self>::always("moved_routes_migrate", |_, state| {
+                let mut routes = state.table.routes();
+                routes.all(|it| (it.group != 1) == (it.state == RouteState::MigratingTarget))
+            }),
+            Property::<Self>::always("table_matches_store", |model, state| {
+                state.table.routes().eq(&model.read(&state.store).routes)
             }),
             Property::<Self>::sometimes("stale_version_is_refused", |_, state| {
                 state.clients.contains(&Client::Stale)
@@ -219,7 +248,7 @@ impl Catalog {
     /// Plans a change of the table that a client has read. Returns `None` if the table does not allow the change.
     fn prepare(&self, store: &Memory, read: Snapshot, change: Change) -> Option<Client> {
         let settings = &self.settings();
-        let table = RouteTable::new(read.routes).ok()?;
+        let mut table = RouteTable::new(read.routes).ok()?;
         let plan = match change {
             Change::Split { key } => {
                 let id = table.lookup(key)?.id;
@@ -227,9 +256,8 @@ impl Catalog {
                     .map(Client::Splitting)
             }
             Change::Move { .. } => {
-                let mut routes = change.apply(table).into_routes();
-                // The save must then delete the record of the old id. No split reaches an id this high.
-                routes.last_mut()?.id = 100 * read.version;
+                change.apply(&mut table).ok()?;
+                let routes = table.routes().cloned().collect();
                 SavePlan::prepare(store, settings, read.version, routes).map(Client::Saving)
             }
         };
@@ -243,25 +271,42 @@ impl Catalog {
 }
 
 impl Change {
-    fn apply(self, mut table: RouteTable) -> RouteTable {
+    fn apply(self, table: &mut RouteTable) -> Result<(), TableError> {
         match self {
-            Self::Split { key } => _ = table.split(key).expect("a new boundary"),
+            Self::Split { key } => _ = table.split(key)?,
             Self::Move { key, group } => {
-                let id = table.lookup(key).expect("every key has a route").id;
-                let mut routes = table.into_routes();
-                for route in routes.iter_mut().filter(|route| route.id == id) {
-                    route.group = group;
-                }
-                table = RouteTable::new(routes).expect("a valid table");
+                table.set_group(key, group)?;
+                table.set_state(key, RouteState::MigratingTarget)?;
+
+                // Drop the keys from "z" on, and take them back. The save must then delete the record of the last route.
+                let last = table.split("z")?[1].clone();
+                table.remove("z");
+                table.insert("z".., last.group)?;
+                table.set_state("z", last.state)?;
+                table.merge("z")?;
             }
         }
-        table
+        Ok(())
+    }
+
+    fn record(self, expected: &mut Expected) {
+        let (Self::Split { key } | Self::Move { key, .. }) = self;
+        let owner = expected.owners.range(..=key).next_back();
+        let (&start, &old_group) = owner.expect("every key has a route");
+        let (start, group, new_ids) = match self {
+            Self::Split { .. } => (key, old_group, 2),
+            Self::Move { group, .. } => (start, group, 4),
+        };
+        expected.owners.insert(start, group);
+        expected.used_ids += new_ids;
     }
 }
 
 /// Returns the first key and the group of each route.
-fn owners(routes: &[Route]) -> BTreeMap<Cow<'_, str>, u64> {
-    let starts = routes.iter().map(|it| String::from_utf8_lossy(&it.start));
+fn owners(routes: &[Route]) -> BTreeMap<&str, u64> {
+    let starts = routes
+        .iter()
+        .map(|it| str::from_utf8(&it.start).expect("keys are text"));
     starts.zip(routes.iter().map(|it| it.group)).collect()
 }
 
@@ -295,7 +340,7 @@ impl fmt::Display for Change {
 impl fmt::Display for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let table = Catalog::new(self.clients.len(), false).read(&self.store);
-        let [stored, expected] = [&table.routes, self.expected.routes()].map(owners);
+        let (stored, expected) = (owners(&table.routes), &self.expected.owners);
         writeln!(
             f,
             "the stored routes are {stored:?}, as first key and group"

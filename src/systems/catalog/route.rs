@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::hash::{Hash, Hasher};
 
 use bytes::Bytes;
+use concord_base::wide;
 use serde::{Deserialize, Serialize};
 
 use super::error::Error;
@@ -24,14 +25,18 @@ use super::error::Error;
 /// timestamps start at 1, so stores and serialized forms have 0 for a `parent` or `split_at` of `None`, and `Some(0)` is
 /// read back as `None`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+// TOML leaves out an `end` of `None`, so a misspelled one would otherwise make the route unbounded.
+#[serde(deny_unknown_fields)]
 pub struct Route {
     /// The id, from 1, unique within a table and over time.
+    #[serde(with = "wide")]
     pub id: u64,
     /// The first key of the half-open range.
     pub start: Bytes,
     /// The exclusive end of the range; `None` if unbounded. An empty end is below every key.
     pub end: Option<Bytes>,
     /// The replication group that owns the range, from 1.
+    #[serde(with = "wide")]
     pub group: u64,
     /// Whether the range is in normal use, fenced or migrating.
     pub state: RouteState,
@@ -144,15 +149,16 @@ pub(crate) fn unless_zero(stored: u64) -> Option<u64> {
 }
 
 /// Serializes a parent or a split timestamp as a plain number.
-pub(crate) mod zero_for_none {
-    use serde::{Deserialize, Deserializer, Serializer};
+mod zero_for_none {
+    use concord_base::wide;
+    use serde::{Deserializer, Serializer};
 
-    pub(crate) fn serialize<S: Serializer>(value: &Option<u64>, to: S) -> Result<S::Ok, S::Error> {
-        to.serialize_u64(value.unwrap_or(0))
+    pub(super) fn serialize<S: Serializer>(value: &Option<u64>, to: S) -> Result<S::Ok, S::Error> {
+        wide::serialize(&value.unwrap_or(0), to)
     }
 
-    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Option<u64>, D::Error> {
-        u64::deserialize(from).map(super::unless_zero)
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Option<u64>, D::Error> {
+        wide::deserialize(from).map(super::unless_zero)
     }
 }
 

@@ -378,7 +378,7 @@ fn query_table(stored: &[Route], keys: &[Bytes]) -> Checked {
                 table.lookup(key).map(|route| (route.group, route.state)),
                 owner_in(stored, key),
                 "the owner of {key:?} in {}",
-                display::table(table.routes())
+                display::table(&Vec::from_iter(table.routes().cloned()))
             );
         }
         Ok(())

@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use super::Index;
 
-/// An index of half-open ranges, which [`RouteTable`](crate::RouteTable) and the shared engine look keys up in.
+/// An index of half-open ranges, in which the shared engine looks keys up.
 #[derive(Clone, Debug)]
 pub struct RangeIndex {
     starts: Index,
