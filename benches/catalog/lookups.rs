@@ -10,10 +10,10 @@ use std::hint::black_box;
 
 use bytes::Bytes;
 use concord_base::sync::Published;
+use concord_catalog::Route;
 use concord_catalog::engine::EngineRoute;
 use concord_catalog::engine::table::owner;
 use concord_catalog::shell::SharedEngine;
-use concord_catalog::{Route, RouteTable};
 use concord_goals::Bound::{AtLeast, AtMost};
 use criterion::{BenchmarkGroup, BenchmarkId, Throughput};
 use support::Goals;
@@ -26,7 +26,6 @@ use super::tables::{Limit, Locked, Ours, Ranges, Shape, Table, Tree, asked, numb
 type Criterion = super::Criterion;
 
 const SHARED: &str = "concord, without a reader";
-const PLAIN: &str = "concord RouteTable";
 const LOCKED: &str = "RwLock<Vec>, binary search";
 const BTREE: &str = "RwLock<BTreeMap>";
 const RANGEMAP: &str = "rangemap 1.8.0";
@@ -74,7 +73,7 @@ fn looked_up<'a, K>(
 type Lookups<'a> = (&'static str, &'a mut dyn FnMut() -> u64);
 
 /// Builds every table with `count` routes, and passes their lookups to `measure`.
-fn with_tables<K: Shape, R>(count: usize, measure: impl FnOnce([Lookups<'_>; 8]) -> R) -> R {
+fn with_tables<K: Shape, R>(count: usize, measure: impl FnOnce([Lookups<'_>; 7]) -> R) -> R {
     let table = routes::<K>(count);
     let asked: &[K] = &asked(&table, ASKED);
     let all = Bytes::from(
@@ -89,7 +88,6 @@ fn with_tables<K: Shape, R>(count: usize, measure: impl FnOnce([Lookups<'_>; 8])
         .collect();
     let ours = <Ours as Table<K>>::of(&table);
     let shared = <SharedEngine as Table<K>>::of(&table);
-    let plain = <RouteTable as Table<K>>::of(&table);
     let locked = <Locked as Table<K>>::of(&table);
     let tree = <Tree as Table<K>>::of(&table);
     let ranges = Ranges::of(&table);
@@ -101,7 +99,6 @@ fn with_tables<K: Shape, R>(count: usize, measure: impl FnOnce([Lookups<'_>; 8])
     measure([
         (CONCORD, &mut looked_up(&ours, asked, &expected)),
         (SHARED, &mut looked_up(&shared, asked, &expected)),
-        (PLAIN, &mut looked_up(&plain, asked, &expected)),
         (LOCKED, &mut looked_up(&locked, asked, &expected)),
         (BTREE, &mut looked_up(&tree, asked, &expected)),
         (RANGEMAP, &mut looked_up(&ranges, &slices, &expected)),
@@ -155,8 +152,6 @@ fn lookups<K: Shape>(goals: &mut Goals, count: usize) {
     ] {
         goals.record(id, &what, bound, [CONCORD, peer], &group);
     }
-    let plain = format!("{what}, `RouteTable`");
-    goals.record("R2", &plain, AtLeast(1.0), [PLAIN, BLART], &group);
     let what = format!("{what}, without a `Reader`");
     goals.record("R2", &what, AtLeast(1.0), [SHARED, BLART], &group);
     println!("     {BTREE}: {}", group[BTREE]);

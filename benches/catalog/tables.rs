@@ -8,7 +8,7 @@ use std::sync::RwLock;
 use bytes::Bytes;
 use concord_catalog::engine::{EngineRoute, table};
 use concord_catalog::shell::{Reader, SharedEngine};
-use concord_catalog::{EngineOptions, Level, Route, RouteTable, Settings};
+use concord_catalog::{EngineOptions, Level, Route, Settings};
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use rangemap::RangeMap;
@@ -125,16 +125,6 @@ impl<K: Shape> Table<K> for Ours {
     fn owner(&self, key: &K) -> Option<u64> {
         let mut reader = self.0.borrow_mut();
         reader.lookup(key.bytes()).map(|found| found.id())
-    }
-}
-
-impl<K: Shape> Table<K> for RouteTable {
-    fn of(routes: &[Route]) -> Self {
-        Self::new(routes.to_vec()).expect("they are sound")
-    }
-
-    fn owner(&self, key: &K) -> Option<u64> {
-        self.lookup(key.bytes()).map(|route| route.id)
     }
 }
 
