@@ -2,7 +2,6 @@
 
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
-use std::hash::{Hash, Hasher};
 
 use bytes::Bytes;
 use concord_base::wide;
@@ -59,7 +58,7 @@ pub struct Route {
 /// ```
 ///
 /// Records, traces and serialized forms have its number, from 0 for `Active` to 3 for `MigratingTarget` (spec 1.1).
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(from = "u8", into = "u8")]
 pub enum RouteState {
     /// The group serves reads and writes.
@@ -98,13 +97,6 @@ impl From<RouteState> for u8 {
             RouteState::MigratingTarget => 3,
             RouteState::Unknown(number) => number,
         }
-    }
-}
-
-/// Hashes the number, so that the fingerprints of a model's states do not depend on the variants.
-impl Hash for RouteState {
-    fn hash<H: Hasher>(&self, hasher: &mut H) {
-        u8::from(*self).hash(hasher);
     }
 }
 
