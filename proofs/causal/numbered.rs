@@ -10,7 +10,7 @@ pub(super) fn proof() -> Proof {
 }
 
 concord_systems::causal_numbered!(
-    #[variant(parents_ignored, "The search stays within the incarnations of the heads.", { open.extend(&span.parents); } => {})]
+    #[variant(parents_ignored, "The search stays within the incarnations of the heads.", { open.extend(span.parents); } => {})]
     mod search {
         use std::iter;
 
@@ -25,9 +25,9 @@ concord_systems::causal_numbered!(
             incarnation: u8,
         }
 
-        struct Span {
+        struct Span<P = Vec<MessageId>> {
             first: u64,
-            parents: Vec<MessageId>,
+            parents: P,
         }
 
         struct Spans(Vec<((Node, u8), Span)>);
@@ -46,8 +46,12 @@ concord_systems::causal_numbered!(
         }
 
         impl Spans {
-            fn get(&self, origin: &(Node, u8)) -> Option<&Span> {
-                Some(&self.0.iter().find(|entry| entry.0 == *origin)?.1)
+            fn get(&self, origin: &(Node, u8)) -> Option<Span<&[MessageId]>> {
+                let (_, span) = self.0.iter().find(|entry| entry.0 == *origin)?;
+                Some(Span {
+                    first: span.first,
+                    parents: &span.parents,
+                })
             }
         }
 

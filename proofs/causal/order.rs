@@ -6,7 +6,7 @@ pub(super) fn proof() -> Proof {
     Proof::new::<delivery::Receiver>("causal/order")
         .with_summary("A message is delivered once its whole causal past is, never before and never twice; the heads are the latest messages.")
         .restriction("a message's heads determine its causal past; sequence numbers fit in 32 bits")
-        .restriction("retyped: `MessageId`, `Span` and the fields of `History`, with maps and sets for its sorted collections")
+        .restriction("retyped: `MessageId`, `Span`, `advance_head` and the fields of `History`, with maps and sets for its sorted collections")
 }
 
 concord_systems::causal_delivery!(
@@ -17,10 +17,11 @@ concord_systems::causal_delivery!(
         { || past.iter().all(|cause| self.contains(*cause)) }
             => { || past.iter().all(|cause| cause.member >= 64 || self.contains(*cause)) })]
     #[variant(redelivers_last, "The last message of an incarnation can be delivered again.",
-        { id.seq == span.last + 1 } => { id.seq == span.last + 1 || id.seq == span.last })]
+        { id.seq == last + 1 } => { id.seq == last + 1 || id.seq == last })]
     #[variant(first_needs_a_cause, "The first message of an incarnation is delivered only if it has a cause.",
-        { None => (past.iter()) } => { None => past.iter().len() > 0 && (past.iter()) })]
-    #[variant(old_head_stays, "A message stays a head after the next one of its incarnation.",
+        { else { (past.iter()).all(|head| head.member != id.member || head.seq < id.seq) } }
+            => { else { past.iter().len() > 0 && past.iter().all(|head| head.member != id.member || head.seq < id.seq) } })]
+    #[variant(old_head_stays, "In a fork, a message stays a head after the next one of its incarnation.",
         { self.heads.retain(|head| head.origin() != origin); } => {})]
     pub mod delivery {
         use concord_prove::prelude::*;
@@ -42,11 +43,9 @@ concord_systems::causal_delivery!(
             parents: Past,
         }
 
-        /// A `SortedMap`. It lends one value at a time, which `settle` stores.
         #[derive(Clone, Default, PartialEq)]
         pub struct Spans {
             stored: Map<Origin, Option<Span>>,
-            lent: Option<(Origin, Span)>,
         }
 
         #[derive(Clone, Default, PartialEq)]
@@ -72,19 +71,20 @@ concord_systems::causal_delivery!(
                 self.stored.get(*origin)
             }
 
-            fn get_mut(&mut self, origin: &Origin) -> Option<&mut Span> {
-                let span = self.get(origin)?;
-                Some(&mut self.lent.insert((*origin, span)).1)
+            fn seqs(&self, origin: Origin) -> (u64, u64) {
+                self.get(&origin).map_or((1, 0), |it| (it.first, it.last))
+            }
+
+            fn set_last(&mut self, origin: Origin, last: u64) -> bool {
+                let Some(span) = self.get(&origin) else {
+                    return false;
+                };
+                self.insert(origin, Span { last, ..span });
+                true
             }
 
             fn insert(&mut self, origin: Origin, span: Span) {
                 self.stored.set(origin, Some(span));
-            }
-
-            fn settle(&mut self) {
-                if let Some((origin, span)) = self.lent.take() {
-                    self.insert(origin, span);
-                }
             }
 
             fn all(&self, predicate: impl Fn(Origin, &Span) -> bool) -> bool {
@@ -146,6 +146,21 @@ concord_systems::causal_delivery!(
                 );
                 self.0.insert(id);
             }
+        }
+
+        /// The head before a place is the greatest in it.
+        fn advance_head(heads: &mut Past, place: Past, id: MessageId) -> bool {
+            let is_replaced = |head: &MessageId| {
+                head.origin() == id.origin()
+                    && place.contains(head)
+                    && place.all(|other| other <= head)
+            };
+            if place.all(|head| !is_replaced(head)) {
+                return false;
+            }
+            heads.retain(|head| !is_replaced(head));
+            heads.insert(place, id);
+            true
         }
 
         impl History {
@@ -224,7 +239,6 @@ concord_systems::causal_delivery!(
                 if self.history.admits(id, &arrival.heads) {
                     self.causes.set(id, self.causal_past(arrival));
                     self.history.append(id, &arrival.heads);
-                    self.history.spans.settle();
                 }
             }
 
@@ -248,7 +262,7 @@ concord_systems::causal_delivery!(
                         && span.parents.all(is_earlier)
                 };
                 ensure("heads_are_exact", history.has_exact_heads());
-                history.spans.lent.is_none() && history.spans.all(is_valid)
+                history.spans.all(is_valid)
             }
 
             /// The history gains exactly the message that is delivered, and that message is new.

@@ -5,8 +5,8 @@ use concord_prove::{Proof, provable};
 pub(super) fn proof() -> Proof {
     Proof::new::<waiting::Updates>("causal/queue")
         .with_summary("Each waiting message is delivered and logged once, as soon as its causes and its predecessors are.")
-        .restriction("3 messages with fixed numbers arrive, with any causes, at a replica with any history")
-        .restriction("retyped: a set stands for `History` (see `causal/order`), and vectors for the sorted collections; `Message::satisfied_past` only uses that set; `apply` only records its calls; `Message::still_waits` lists the causes in two groups; the log is not trimmed")
+        .restriction("3 messages with fixed numbers arrive together or in two steps, with any causes, at a replica with any history")
+        .restriction("retyped: a set stands for `History` (see `causal/order`), and vectors for the sorted collections; `Message::satisfied_past` only uses that set; `apply` only records its calls; `Message::awaited` names only the other two messages; the log is not trimmed")
 }
 
 /// Adds the texts of the queue and of its cursor to a module.
@@ -19,11 +19,17 @@ macro_rules! queue_and_cursor {
 concord_systems::causal::causal_queue!(
     queue_and_cursor;
     #[variant(single_pass, "A message whose cause is delivered later in the same pass keeps waiting.",
-        { has_delivered = true; } => { has_delivered = false; })]
+        { needs_pass |= place > 0; } => { needs_pass = false; })]
+    #[variant(oversleeps, "A sleeping queue is not woken if the pass has left it behind.",
+        { self.due.push(Reverse((pass, woken))); } => { if woken > origin { self.due.push(Reverse((pass, woken))); } })]
     mod waiting {
+        use std::cmp::Reverse;
+        use std::mem;
+
         use concord_prove::prelude::*;
 
         type Settings = ();
+        type Origin = u8;
         type Past = Set<MessageId>;
 
         #[derive(Clone)]
@@ -31,8 +37,7 @@ concord_systems::causal::causal_queue!(
 
         trait Queued {
             fn id(&self) -> MessageId;
-            fn start_waiting(&mut self);
-            fn still_waits(&mut self, history: &History) -> bool;
+            fn awaited(&mut self, history: &History) -> Option<MessageId>;
             fn satisfied_past(&self, history: &History) -> Option<Past>;
         }
 
@@ -49,9 +54,11 @@ concord_systems::causal::causal_queue!(
             /// One item, which stands for the encoded message.
             record: Vec<MessageId>,
             cursor: Cursor,
+            /// The other messages that arrive.
+            others: Vec<MessageId>,
         }
 
-        struct Cursor(Option<usize>);
+        struct Cursor(usize);
 
         struct Plain {
             operation: Option<()>,
@@ -76,77 +83,120 @@ concord_systems::causal::causal_queue!(
 
         struct Store {
             snapshot: Snapshot,
-            log: Sorted<Records>,
+            log: Log,
             log_bytes: usize,
             waiting: Waiting<Message>,
         }
 
         struct Waiting<M> {
-            queues: Sorted<Sorted<M>>,
+            few: Vec<M>,
+            capacity: usize,
+            queues: Queues<M>,
+            due: Bag<Reverse<(usize, Origin)>>,
+            sleeping: Sleeping,
+            removals: usize,
         }
+
+        #[derive(Default)]
+        struct Sleeping {
+            by_cause: Bag<(MessageId, Origin)>,
+            others: Bag<Origin>,
+        }
+
+        /// The messages in ascending order.
+        struct Queues<M>(Vec<(MessageId, M)>);
+
+        /// The place of a message.
+        struct First<'a, M>(&'a mut Queues<M>, usize);
+
+        /// A set or a heap, as an ascending vector.
+        struct Bag<T>(Vec<T>);
+
+        /// The records of each origin.
+        struct Log([Records; 3]);
 
         #[derive(Default)]
         struct Records(Vec<Vec<MessageId>>);
 
-        /// A map as an ascending vector.
-        struct Sorted<V>(Vec<(u8, V)>);
+        impl<M> Queues<M> {
+            fn len(&self) -> usize {
+                self.0.len()
+            }
 
-        /// The place of a key in a map.
-        struct Entry<'a, V>(&'a mut Sorted<V>, u8);
+            fn insert(&mut self, id: MessageId, message: M) -> bool {
+                let Err(place) = self.0.binary_search_by_key(&id, |entry| entry.0) else {
+                    return false;
+                };
+                self.0.insert(place, (id, message));
+                true
+            }
 
-        impl<V> Default for Sorted<V> {
+            fn first(&mut self, origin: Origin) -> Option<First<'_, M>> {
+                let place = self.0.iter().position(|entry| entry.0.origin() == origin)?;
+                Some(First(self, place))
+            }
+
+            fn origins(&self) -> Vec<Origin> {
+                let mut origins: Vec<_> = self.0.iter().map(|entry| entry.0.origin()).collect();
+                origins.dedup();
+                origins
+            }
+        }
+
+        impl<M> First<'_, M> {
+            fn get_mut(&mut self) -> &mut M {
+                &mut self.0.0[self.1].1
+            }
+
+            fn remove(self) -> M {
+                self.0.0.remove(self.1).1
+            }
+        }
+
+        impl<T> Default for Bag<T> {
             fn default() -> Self {
                 Self(Vec::new())
             }
         }
 
-        impl<V> Sorted<V> {
-            fn len(&self) -> usize {
-                self.0.len()
+        impl<T: Ord> Bag<T> {
+            fn insert(&mut self, item: T) -> bool {
+                let Err(place) = self.0.binary_search(&item) else {
+                    return false;
+                };
+                self.0.insert(place, item);
+                true
             }
 
-            fn place(&self, key: u8) -> Result<usize, usize> {
-                self.0.binary_search_by_key(&key, |entry| entry.0)
+            fn push(&mut self, item: T) {
+                self.insert(item);
             }
 
-            fn entry(&mut self, key: u8) -> Entry<'_, V> {
-                Entry(self, key)
+            fn pop(&mut self) -> Option<T> {
+                self.0.pop()
             }
 
-            fn first_entry(&mut self) -> Option<Entry<'_, V>> {
-                let key = self.0.first()?.0;
-                Some(Entry(self, key))
-            }
-
-            fn or_default(&mut self, key: u8) -> &mut V
-            where
-                V: Default,
-            {
-                self.entry(key).or_insert(V::default())
-            }
-
-            fn retain(&mut self, mut keep: impl FnMut(&u8, &mut V) -> bool) {
-                self.0.retain_mut(|(key, value)| keep(key, value));
+            fn clear(&mut self) {
+                self.0.clear();
             }
         }
 
-        impl<'a, V> Entry<'a, V> {
-            fn or_insert(self, value: V) -> &'a mut V {
-                let place = self.0.place(self.1).unwrap_or_else(|place| {
-                    self.0.0.insert(place, (self.1, value));
-                    place
+        impl Sleeping {
+            fn release(&mut self, delivered: MessageId, mut wake: impl FnMut(Origin)) {
+                self.by_cause.0.retain(|(cause, origin)| {
+                    if *cause == delivered {
+                        wake(*origin);
+                    }
+                    *cause != delivered
                 });
-                &mut self.0.0[place].1
+                self.others.0.drain(..).for_each(wake);
             }
+        }
 
-            fn get_mut(&mut self) -> &mut V {
-                let place = self.0.place(self.1).expect("the entry is occupied");
-                &mut self.0.0[place].1
-            }
-
-            fn remove(self) -> V {
-                let place = self.0.place(self.1).expect("the entry is occupied");
-                self.0.0.remove(place).1
+        impl Log {
+            fn or_default(&mut self, origin: Origin) -> &mut Records {
+                let [first, second, third] = &mut self.0;
+                if origin == 0 { first } else if origin == 1 { second } else { third }
             }
         }
 
@@ -163,13 +213,14 @@ concord_systems::causal::causal_queue!(
         }
 
         impl Message {
-            fn new(id: MessageId, past: &Set<MessageId>) -> Self {
+            fn new(id: MessageId, past: &Set<MessageId>, ids: &[MessageId]) -> Self {
                 Self {
                     id,
                     past: past.clone(),
                     plain: Plain { operation: None },
                     record: vec![id],
-                    cursor: Cursor(None),
+                    cursor: Cursor(0),
+                    others: ids.iter().copied().filter(|other| *other != id).collect(),
                 }
             }
         }
@@ -179,15 +230,9 @@ concord_systems::causal::causal_queue!(
                 self.id
             }
 
-            fn start_waiting(&mut self) {
-                self.cursor.start();
-            }
-
-            /// The cursor moves over two items: the causes of the first member, and all others.
-            fn still_waits(&mut self, history: &History) -> bool {
-                self.cursor.advance(&[true, false], |is_first| {
-                    self.past
-                        .all(|cause| (cause.member == 0) != *is_first || history.contains(cause))
+            fn awaited(&mut self, history: &History) -> Option<MessageId> {
+                self.cursor.advance(&self.others, |other| {
+                    joined(|| !self.past.contains(other) || history.contains(other))
                 })
             }
 
@@ -219,22 +264,26 @@ concord_systems::causal::causal_queue!(
                 Vec::new()
             }
 
-            fn check(&self, ids: &[MessageId], result: &UpdateResult) {
+            /// Delivers the ready messages, and checks the outcome.
+            fn settle_and_check(&mut self, arrived: &[MessageId]) {
+                let earlier = self.snapshot.sets.len();
+                let result = self.settle(&());
                 let history = &self.snapshot.history;
                 let calls = &self.snapshot.sets;
-                let queues = || self.waiting.queues.0.iter().map(|(_, queue)| queue);
-                let waits =
-                    |id| queues().any(|queue| queue.0.iter().any(|(_, message)| message.id == id));
+                let queued = self.waiting.queues.0.iter().map(|entry| &entry.1);
+                let waiting: Vec<_> = self.waiting.few.iter().chain(queued).collect();
+                let waits = |id| waiting.iter().any(|message| message.id == id);
                 ensure(
                     "no_message_is_lost",
-                    ids.iter().all(|id| waits(*id) || history.contains(*id)),
+                    joined(|| arrived.iter().all(|id| waits(*id) || history.contains(*id))),
                 );
-                let is_blocked = |(_, first): &(u8, Message)| {
+                let is_blocked = |first: &Message| {
                     !history.contains(first.id) && first.satisfied_past(history).is_none()
                 };
+                let mut queues = waiting.chunk_by(|a, b| a.id.origin() == b.id.origin());
                 ensure(
                     "no_ready_message_waits",
-                    queues().all(|queue| queue.0.first().is_some_and(is_blocked)),
+                    queues.all(|queue| joined(|| is_blocked(queue[0]))),
                 );
                 let reported = result
                     .delivered
@@ -246,16 +295,12 @@ concord_systems::causal::causal_queue!(
                     });
                 ensure(
                     "deliveries_are_reported",
-                    reported.eq(calls.iter().copied()) && result.late.is_empty(),
+                    reported.eq(calls[earlier..].iter().copied()) && result.late.is_empty(),
                 );
                 let mut by_origin = calls.clone();
-                by_origin.sort();
-                let logged: Vec<_> = self
-                    .log
-                    .0
-                    .iter()
-                    .flat_map(|(_, records)| records.0.concat())
-                    .collect();
+                by_origin.sort_by_key(|id| id.origin());
+                let logs = self.log.0.iter();
+                let logged: Vec<_> = logs.flat_map(|records| records.0.concat()).collect();
                 ensure(
                     "deliveries_are_logged",
                     logged == by_origin && self.log_bytes == calls.len(),
@@ -263,11 +308,23 @@ concord_systems::causal::causal_queue!(
             }
         }
 
+        /// How the second message arrives, which comes last. Except in the first case, the list has room for only one.
+        #[derive(Clone, PartialEq)]
+        pub enum Arrival {
+            /// It joins the others in the list, and a snapshot then adds these messages to the history.
+            Listed(Set<MessageId>),
+            Together,
+            Later,
+            /// A snapshot has added these messages to the history while the other two waited.
+            AfterSnapshot(Set<MessageId>),
+            /// It is delivered without a queue, as `CausalBuffer` delivers a ready message.
+            Directly,
+        }
+
         #[derive(Clone, PartialEq)]
         pub struct Update {
             history: Set<MessageId>,
-            /// The messages that a snapshot adds to the history while the others wait.
-            adopted: Set<MessageId>,
+            arrival: Arrival,
             /// Whether the second and the third message have a later origin than the one before.
             steps: (bool, bool),
             causes: (Set<MessageId>, Set<MessageId>, Set<MessageId>),
@@ -285,41 +342,55 @@ concord_systems::causal::causal_queue!(
                     history: History(update.history.clone()),
                     sets: Vec::new(),
                 };
+                let is_listed = matches!(update.arrival, Arrival::Listed(_));
                 let mut store = Store {
                     snapshot,
-                    log: Sorted::default(),
+                    log: Log(Default::default()),
                     log_bytes: 0,
                     waiting: Waiting {
-                        queues: Sorted::default(),
+                        few: Vec::new(),
+                        capacity: if is_listed { 3 } else { 1 },
+                        queues: Queues(Vec::new()),
+                        due: Bag::default(),
+                        sleeping: Sleeping::default(),
+                        removals: 0,
                     },
                 };
-                let second = u8::from(update.steps.0);
-                let ids = [
-                    MessageId { member: 0, seq: 1 },
-                    MessageId {
-                        member: second,
-                        seq: 2,
-                    },
-                    MessageId {
-                        member: second + u8::from(update.steps.1),
-                        seq: 3,
-                    },
-                ];
+                let (second, third) = match update.steps {
+                    (false, false) => (0, 0),
+                    (false, true) => (0, 1),
+                    (true, false) => (1, 1),
+                    (true, true) => (1, 2),
+                };
+                let ids = [(0, 1), (second, 2), (third, 3)].map(|(member, seq)| MessageId { member, seq });
                 let causes: [_; 3] = update.causes.clone().into();
-                for (id, past) in ids.iter().zip(&causes).rev() {
-                    let is_new = !update.history.contains(*id);
-                    ensure(
-                        "new_message_is_progress",
-                        store.enqueue(Message::new(*id, past)) == is_new,
-                    );
-                    ensure(
-                        "duplicate_is_no_progress",
-                        !store.enqueue(Message::new(*id, past)),
-                    );
+                let enqueue = |store: &mut Store, at: usize| {
+                    let message = || Message::new(ids[at], &causes[at], &ids);
+                    let is_new = !store.snapshot.history.contains(ids[at]);
+                    ensure("new_message_is_progress", store.enqueue(message()) == is_new);
+                    ensure("duplicate_is_no_progress", !store.enqueue(message()));
+                };
+                enqueue(&mut store, 2);
+                enqueue(&mut store, 0);
+                if !is_listed && !matches!(update.arrival, Arrival::Together) {
+                    store.settle_and_check(&[ids[0], ids[2]]);
                 }
-                store.snapshot.history.0.merge(&update.adopted);
-                let result = store.settle(&());
-                store.check(&ids, &result);
+                match &update.arrival {
+                    Arrival::Listed(_) | Arrival::Together | Arrival::Later => {}
+                    Arrival::AfterSnapshot(adopted) => {
+                        store.snapshot.history.0.merge(adopted);
+                        store.waiting.wake_all();
+                    }
+                    Arrival::Directly => {
+                        store.snapshot.history.0.insert(ids[1]);
+                        store.waiting.wake(ids[1]);
+                    }
+                }
+                enqueue(&mut store, 1);
+                if let Arrival::Listed(adopted) = &update.arrival {
+                    store.snapshot.history.0.merge(adopted);
+                }
+                store.settle_and_check(&ids);
             }
         }
     }

@@ -4,12 +4,11 @@ use std::cmp::Ordering;
 
 use concord_base::simd::raise;
 use multiversion::multiversion;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use smallvec::SmallVec;
 
 /// A group member, identified by the index of its name in byte order.
-#[derive(
-    Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, serde::Serialize, serde::Deserialize,
-)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Node(pub u16);
 
@@ -33,9 +32,13 @@ impl Node {
 /// one.merge(&other);
 /// assert!(other < one);
 /// ```
-#[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize, serde::Deserialize)]
-#[serde(transparent)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Clock(SmallVec<[u64; 4]>);
+
+/// A number that survives every format, for use inside a collection.
+#[derive(Serialize, Deserialize)]
+#[serde(transparent)]
+pub(crate) struct Wide(#[serde(with = "concord_base::wide")] pub(crate) u64);
 
 impl Clock {
     /// Returns a clock with all entries 0.
@@ -108,6 +111,19 @@ impl PartialOrd for Clock {
             (false, true) => Some(Ordering::Greater),
             (true, true) => None,
         }
+    }
+}
+
+impl Serialize for Clock {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(self.0.iter().copied().map(Wide))
+    }
+}
+
+impl<'de> Deserialize<'de> for Clock {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let entries = Vec::<Wide>::deserialize(deserializer)?;
+        Ok(Self::from_entries(entries.into_iter().map(|entry| entry.0)))
     }
 }
 

@@ -45,7 +45,7 @@ pub use group::{Group, GroupError, Settings};
 pub use process::Process;
 #[doc(inline)]
 pub use replica::MessageId;
-pub use replica::buffer::{BufferError, CausalBuffer, Stamped};
+pub use replica::buffer::{BufferError, CausalBuffer, Gap, SavedBuffer, Stamped, UsedIncarnation};
 pub use request::{FramedRequest, SubmitError, Submitted};
 
 /// The name of a node, user, mailbox, value or tag. Short names are stored inline.

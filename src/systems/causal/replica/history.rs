@@ -4,11 +4,12 @@
 //! submitted. The heads of these graphs determine the whole set, so only they travel as a clock.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{Hash, Hasher};
 use std::iter;
 
-use concord_base::map::SortedMap;
-use concord_base::provable;
-use serde::{Deserialize, Serialize};
+use concord_base::{provable, wide};
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize};
 
 use super::id_list;
 use super::spans::Spans;
@@ -23,25 +24,35 @@ pub struct MessageId {
     pub member: Node,
     /// The sequence number. It exceeds that of every message of the member that the incarnation had when it first
     /// submitted.
+    #[serde(serialize_with = "wide::serialize", deserialize_with = "positive")]
     pub seq: u64,
     /// The incarnation (process run) that submitted the message. Among nodes, 0 stands for an earlier release.
+    #[serde(with = "wide")]
     pub incarnation: u64,
+}
+
+/// Reads a sequence number.
+pub(super) fn positive<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {
+    match wide::deserialize(deserializer)? {
+        0 => Err(D::Error::custom("sequence numbers begin at 1")),
+        seq => Ok(seq),
+    }
 }
 
 /// A member and one of its incarnations.
 pub(crate) type Origin = (Node, u64);
 
 /// The delivered messages of one incarnation.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
-pub(crate) struct Span {
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
+pub(crate) struct Span<P = Vec<MessageId>> {
     pub(crate) first: u64,
     pub(super) last: u64,
     /// The member's latest messages before `first`. All are delivered, and their sequence numbers are below `first`.
-    pub(super) parents: Vec<MessageId>,
+    pub(super) parents: P,
 }
 
 /// A causally closed set of messages.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize)]
 pub(crate) struct History {
     spans: Spans,
     /// The last message of each incarnation, unless another incarnation continues from it. Sorted.
@@ -51,6 +62,41 @@ pub(crate) struct History {
     /// Whether any incarnation continues from several messages, and so merges a fork.
     #[serde(skip)]
     has_merge: bool,
+}
+
+// The spans and the size of the group determine the other fields.
+impl PartialEq for History {
+    fn eq(&self, other: &Self) -> bool {
+        self.spans == other.spans && self.counts.entries().len() == other.counts.entries().len()
+    }
+}
+
+impl Eq for History {}
+
+impl Hash for History {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (&self.spans, self.counts.entries().len()).hash(state);
+    }
+}
+
+impl Span {
+    pub(super) fn borrowed(&self) -> Span<&Past> {
+        Span {
+            first: self.first,
+            last: self.last,
+            parents: &self.parents,
+        }
+    }
+}
+
+impl Span<&Past> {
+    fn owned(self) -> Span {
+        Span {
+            first: self.first,
+            last: self.last,
+            parents: self.parents.to_vec(),
+        }
+    }
 }
 
 impl MessageId {
@@ -74,23 +120,26 @@ impl AnyDot for MessageId {
 }
 
 /// The direct dependencies of a message.
-pub(super) type Past = [MessageId];
+pub(crate) type Past = [MessageId];
 
 provable!(
     mod causal_delivery {
         impl History {
             #[inline]
             pub(super) fn contains(&self, id: MessageId) -> bool {
-                let span = self.spans.get(&id.origin());
-                span.is_some_and(|span| (span.first..=span.last).contains(&id.seq))
+                let (first, last) = self.spans.seqs(id.origin());
+                first <= id.seq && id.seq <= last
             }
 
             /// Returns whether message `id`, which depends on the messages `past`, can be delivered now.
+            #[inline(always)]
             pub(super) fn admits(&self, id: MessageId, past: &Past) -> bool {
-                let is_next = match self.spans.get(&id.origin()) {
-                    Some(span) => id.seq == span.last + 1,
+                let (first, last) = self.spans.seqs(id.origin());
+                let is_next = if first <= last {
+                    id.seq == last + 1
+                } else {
                     // The first message of an incarnation follows its member's messages in `past`.
-                    None => (past.iter()).all(|head| head.member != id.member || head.seq < id.seq),
+                    (past.iter()).all(|head| head.member != id.member || head.seq < id.seq)
                 };
                 // A history is causally closed, so having the direct causes implies having all causes.
                 let has_causes = || past.iter().all(|cause| self.contains(*cause));
@@ -98,32 +147,48 @@ provable!(
             }
 
             /// Adds a message that [`Self::admits`] accepted.
+            #[inline(always)]
             pub(super) fn append(&mut self, id: MessageId, past: &Past) {
+                self.counts.set(id.member, self.counts.get(id.member) + 1);
+                let is_first = !self.spans.set_last(id.origin(), id.seq);
+                // Unless its member has restarted or forked, a message takes the place of the member's only head.
+                let place = self.heads.partition_point(|head| head.member <= id.member);
+                if is_first || !advance_head(&mut self.heads, place, id) {
+                    self.add_head(id, past, is_first);
+                }
+            }
+
+            /// Completes [`Self::append`] for the first message of an incarnation, or for a branch of a fork.
+            #[cold]
+            fn add_head(&mut self, id: MessageId, past: &Past, is_first: bool) {
                 let origin = id.origin();
-                match self.spans.get_mut(&origin) {
-                    Some(span) => {
-                        span.last = id.seq;
-                        self.heads.retain(|head| head.origin() != origin);
-                    }
-                    None => {
-                        let parents = past.iter().filter(|head| head.member == id.member);
-                        let span = Span {
-                            first: id.seq,
-                            last: id.seq,
-                            parents: parents.copied().collect(),
-                        };
-                        self.heads.retain(|head| !span.parents.contains(head));
-                        self.has_merge |= span.parents.len() > 1;
-                        self.spans.insert(origin, span);
-                    }
+                if is_first {
+                    let parents = past.iter().filter(|head| head.member == id.member);
+                    let span: Span = Span {
+                        first: id.seq,
+                        last: id.seq,
+                        parents: parents.copied().collect(),
+                    };
+                    self.heads.retain(|head| !span.parents.contains(head));
+                    self.has_merge |= span.parents.len() > 1;
+                    self.spans.insert(origin, span);
+                } else {
+                    self.heads.retain(|head| head.origin() != origin);
                 }
                 let place = self.heads.partition_point(|head| *head < id);
                 self.heads.insert(place, id);
-                self.counts.set(id.member, self.counts.get(id.member) + 1);
             }
         }
     }
 );
+
+/// Replaces the head just before `place` by `id` if both are of one incarnation, and returns whether it did.
+#[inline]
+fn advance_head(heads: &mut [MessageId], place: usize, id: MessageId) -> bool {
+    let head = heads[..place].last_mut();
+    let head = head.filter(|head| head.origin() == id.origin());
+    head.map(|head| head.seq = id.seq).is_some()
+}
 
 provable!(
     mod causal_numbered {
@@ -144,7 +209,7 @@ provable!(
                         if span.first <= seq {
                             return Some(MessageId { seq, ..id });
                         }
-                        open.extend(&span.parents);
+                        open.extend(span.parents);
                     }
                     None
                 })
@@ -154,16 +219,23 @@ provable!(
 );
 
 impl History {
-    /// Builds a history from each incarnation's range of messages. Returns `None` if a range is empty or has an invalid
-    /// parent.
-    pub(super) fn new(members: usize, spans: SortedMap<Origin, Span>) -> Option<Self> {
+    /// Builds a history from each incarnation's range of messages. Returns `None` if a range is empty or repeated, or
+    /// has an invalid parent.
+    pub(super) fn new(
+        members: usize,
+        spans: impl IntoIterator<Item = (Origin, Span)>,
+    ) -> Option<Self> {
         let mut history = Self::empty(members);
-        history.spans = spans.into();
-        let is_valid = history.spans.iter().all(|((member, _), span)| {
-            (1..=span.last).contains(&span.first)
-                && span.parents.iter().all(|parent| {
-                    parent.member == *member && parent.seq < span.first && history.contains(*parent)
-                })
+        for (origin, span) in spans {
+            if !(1..=span.last).contains(&span.first) || history.last(origin) > 0 {
+                return None;
+            }
+            history.spans.insert(origin, span);
+        }
+        let is_valid = history.spans().all(|((member, _), span)| {
+            span.parents.iter().all(|parent| {
+                parent.member == member && parent.seq < span.first && history.contains(*parent)
+            })
         });
         is_valid.then(|| history.summarized())
     }
@@ -178,12 +250,13 @@ impl History {
     }
 
     fn summarized(mut self) -> Self {
-        let parents = self.spans.values().flat_map(|span| &span.parents);
+        let spans = self.spans.sorted();
+        let parents = spans.iter().flat_map(|(_, span)| span.parents);
         let parents: BTreeSet<_> = parents.collect();
         self.heads.clear();
         self.counts = Clock::zero(self.counts.entries().len());
-        for (origin, span) in self.spans.iter() {
-            let last = MessageId::new(*origin, span.last);
+        for (origin, span) in spans {
+            let last = MessageId::new(origin, span.last);
             self.heads
                 .extend((!parents.contains(&last)).then_some(last));
             let count = self.counts.get(last.member) + span.last - span.first + 1;
@@ -194,10 +267,12 @@ impl History {
         self
     }
 
-    pub(crate) fn spans(&self) -> &SortedMap<Origin, Span> {
-        &self.spans
+    /// Returns the spans by member and incarnation.
+    pub(crate) fn spans(&self) -> impl Iterator<Item = (Origin, Span<&Past>)> {
+        self.spans.sorted().into_iter()
     }
 
+    #[inline]
     pub(super) fn heads(&self) -> &[MessageId] {
         &self.heads
     }
@@ -211,8 +286,9 @@ impl History {
     }
 
     /// Returns the sequence number of an incarnation's last delivered message, or 0.
+    #[inline]
     pub(crate) fn last(&self, origin: Origin) -> u64 {
-        self.spans.get(&origin).map_or(0, |span| span.last)
+        self.spans.seqs(origin).1
     }
 
     /// Returns whether no two messages have the same member and sequence number.
@@ -223,21 +299,24 @@ impl History {
     }
 
     /// Returns the identifier of an incarnation's next message.
+    #[inline]
     pub(super) fn next(&self, member: Node, incarnation: u64) -> MessageId {
         let origin = (member, incarnation);
-        let span = self.spans.get(&origin);
-        let last = span.map_or(self.counts.get(member), |span| span.last);
+        let last = match self.last(origin) {
+            0 => self.counts.get(member),
+            last => last,
+        };
         MessageId::new(origin, last + 1)
     }
 
     /// Returns the union of two histories, or `None` if they disagree on where an incarnation began.
     pub(super) fn union(&self, other: &Self) -> Option<Self> {
         let mut union = self.clone();
-        for (origin, theirs) in other.spans.iter() {
-            match union.spans.get_mut(origin) {
-                None => union.spans.insert(*origin, theirs.clone()),
-                Some(ours) if (ours.first, &ours.parents) == (theirs.first, &theirs.parents) => {
-                    ours.last = ours.last.max(theirs.last);
+        for (origin, theirs) in other.spans() {
+            match self.spans.get(&origin) {
+                None => union.spans.insert(origin, theirs.owned()),
+                Some(ours) if (ours.first, ours.parents) == (theirs.first, theirs.parents) => {
+                    union.spans.set_last(origin, ours.last.max(theirs.last));
                 }
                 Some(_) => return None,
             }
@@ -270,7 +349,7 @@ impl History {
             let earlier = if id > first {
                 &[first][..]
             } else {
-                &span.parents
+                span.parents
             };
             for id in earlier {
                 *open.entry(*id).or_default() |= is_theirs;
@@ -307,7 +386,7 @@ impl History {
 
     /// Returns `true` if all messages of the incarnation `origin` precede the message `id` of another incarnation of its
     /// member, and `false` if none is known to. Returns `None` if neither is evident.
-    fn follows(&self, id: MessageId, origin: Origin, span: &Span) -> Option<bool> {
+    fn follows(&self, id: MessageId, origin: Origin, span: Span<&Past>) -> Option<bool> {
         // Parents have lower numbers than their children, so only an incarnation that began later can follow.
         let other = self.spans.get(&id.origin());
         let Some(later) = other.filter(|other| other.first > span.first) else {
@@ -332,6 +411,7 @@ impl History {
 
 #[cfg(test)]
 mod tests {
+    use concord_base::map::SortedMap;
     use proptest::prelude::*;
 
     use super::*;
@@ -369,11 +449,16 @@ mod tests {
                 copies.push(copy);
             }
             for Copy(ours, all) in &copies {
-                prop_assert_eq!(&History::new(2, ours.spans().clone()).unwrap(), ours);
+                let owned = || ours.spans().map(|(origin, span)| (origin, span.owned()));
+                let spans = SortedMap::from_iter(owned());
+                prop_assert_eq!(format!("{:?}", ours.spans), format!("{spans:?}"));
+                prop_assert_eq!(serde_json::json!(ours.spans), serde_json::json!(spans));
+                let built = History::new(2, owned()).unwrap();
+                prop_assert_eq!((&built, format!("{built:?}")), (ours, format!("{ours:?}")));
                 let numbers: BTreeSet<_> = all.iter().map(AnyDot::rank).collect();
                 prop_assert_eq!(ours.is_linear(), numbers.len() == all.len());
                 for Copy(theirs, held) in &copies {
-                    prop_assert_eq!(ours.heads() == theirs.heads(), all == held);
+                    prop_assert_eq!([ours.heads() == theirs.heads(), ours == theirs], [all == held; 2]);
                     let missing = ours.missing(theirs.heads().iter().copied());
                     let is_exact = theirs.heads().iter().all(|head| ours.last(head.origin()) > 0);
                     for id in all {

@@ -21,6 +21,7 @@ pub(crate) struct IdList {
 }
 
 /// Returns the identifiers of `member` in a sorted list. O(log n).
+#[inline]
 pub(super) fn of_member(sorted: &[MessageId], member: Node) -> &[MessageId] {
     let rest = &sorted[sorted.partition_point(|id| id.member < member)..];
     &rest[..rest.iter().take_while(|id| id.member == member).count()]

@@ -160,13 +160,9 @@ impl Queued for Message {
         self.id
     }
 
-    fn start_waiting(&mut self) {
-        self.cursor.start();
-    }
-
-    fn still_waits(&mut self, history: &History) -> bool {
+    fn awaited(&mut self, history: &History) -> Option<MessageId> {
         let past = self.past.as_deref().unwrap_or_default();
-        self.cursor.advance(past, |cause| history.contains(*cause))
+        self.cursor.awaited(self.id, past, history)
     }
 
     fn satisfied_past(&self, history: &History) -> Option<Cow<'_, Past>> {
@@ -174,6 +170,6 @@ impl Queued for Message {
             Some(past) => Cow::Borrowed(&past[..]),
             None => Cow::Owned(self.resolve_stamp(history)?),
         };
-        history.admits(self.id, &past).then_some(past)
+        self.cursor.admits(self.id, &past, history).then_some(past)
     }
 }

@@ -19,6 +19,7 @@ mod history;
 mod id_list;
 pub mod journal;
 mod message;
+mod queues;
 mod snapshot;
 mod spans;
 mod store;

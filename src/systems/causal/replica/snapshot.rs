@@ -1,5 +1,7 @@
 //! The delivered messages and the OR-sets that result from them.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use concord_base::map::SortedMap;
 use serde::Serialize;
@@ -81,11 +83,11 @@ impl Snapshot {
     }
 
     pub(super) fn encode(&self, group: &Group) -> wire::Snapshot {
-        let spans = self.history.spans().iter();
+        let spans = self.history.spans();
         let spans = spans.map(|(origin, span)| wire::Span {
-            first: wire::Id::of(group, MessageId::new(*origin, span.first)),
+            first: wire::Id::of(group, MessageId::new(origin, span.first)),
             last: span.last,
-            parents: wire::Id::all(group, &span.parents),
+            parents: wire::Id::all(group, span.parents),
         });
         let elements = self.dots().map(|(user, pair, id, contents)| wire::Element {
             user: user.to_string(),
@@ -110,7 +112,7 @@ impl Snapshot {
     }
 
     pub(super) fn decode(group: &Group, wire: &wire::Snapshot) -> Result<Self, UpdateError> {
-        let mut spans = SortedMap::new();
+        let mut spans = BTreeMap::new();
         for span in &wire.spans {
             let first = span.first.read(group)?;
             let span = Span {

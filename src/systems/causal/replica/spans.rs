@@ -1,86 +1,142 @@
-//! The delivered messages of each incarnation, with a shortcut for the most frequent lookup.
+//! The delivered messages of each incarnation, arranged for the most frequent lookup.
 
-use std::fmt;
+use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
-use std::ops::Deref;
+use std::{fmt, mem};
 
-use concord_base::map::SortedMap;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
-use super::history::{Origin, Span};
+use super::history::{MessageId, Origin, Past, Span};
+use crate::Node;
 
-/// The number of members and of incarnations that have shortcuts. A larger map is a tree, which has no positions.
-const MAX_SHORTCUTS: usize = 32;
+/// An incarnation, and its first and last sequence number. An array compares and hashes as plain bytes.
+type Latest = [u64; 3];
+
+/// The empty range of a member without messages.
+const NONE: Latest = [0, 1, 0];
 
 /// A map that finds each member's latest incarnation without a search. A delivery does that for every member.
 ///
-/// It is displayed, hashed and serialized as the plain map.
-#[derive(Clone, PartialEq, Eq, Default, Serialize)]
-#[serde(transparent)]
+/// The latest is the greatest by first sequence number, then by incarnation. The order of arrival does not count, so
+/// equal maps have equal fields. The map is displayed and serialized in the order of its keys.
+#[derive(Clone, PartialEq, Eq, Default)]
 pub(super) struct Spans {
-    map: SortedMap<Origin, Span>,
-    /// For each member, the position in `map` of the incarnation that began last.
-    #[serde(skip)]
-    latest: [u8; MAX_SHORTCUTS],
+    /// Indexed by member, up to the last one that has messages.
+    latest: Vec<Latest>,
+    /// Indexed by member, up to the last one that has restarted.
+    earlier: Vec<Earlier>,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Default)]
+struct Earlier {
+    parents_of_latest: Vec<MessageId>,
+    spans: BTreeMap<u64, Span>,
 }
 
 impl Spans {
+    /// Returns the first and the last sequence number of an incarnation, or an empty range if it has none.
     #[inline]
-    pub(super) fn get(&self, origin: &Origin) -> Option<&Span> {
-        let position = self.latest[origin.0.index() % MAX_SHORTCUTS];
-        self.map.get_expected(origin, position.into())
-    }
-
-    /// The caller must not change where the span begins.
-    pub(super) fn get_mut(&mut self, origin: &Origin) -> Option<&mut Span> {
-        self.map.get_mut(origin)
-    }
-
-    pub(super) fn insert(&mut self, origin: Origin, span: Span) {
-        self.map.insert(origin, span);
-        self.update_shortcuts();
-    }
-
-    fn update_shortcuts(&mut self) {
-        self.latest = [0; MAX_SHORTCUTS];
-        let mut beginnings = [0; MAX_SHORTCUTS];
-        for (position, ((member, _), span)) in (0..MAX_SHORTCUTS as u8).zip(self.map.iter()) {
-            let member = member.index() % MAX_SHORTCUTS;
-            if span.first > beginnings[member] {
-                beginnings[member] = span.first;
-                self.latest[member] = position;
-            }
+    pub(super) fn seqs(&self, origin: Origin) -> (u64, u64) {
+        match self.latest.get(origin.0.index()) {
+            Some(&[latest, first, last]) if latest == origin.1 => (first, last),
+            _ => self.earlier_seqs(origin),
         }
     }
-}
 
-impl From<SortedMap<Origin, Span>> for Spans {
-    fn from(map: SortedMap<Origin, Span>) -> Self {
-        let mut spans = Self {
-            map,
-            ..Self::default()
-        };
-        spans.update_shortcuts();
-        spans
+    #[cold]
+    fn earlier_seqs(&self, origin: Origin) -> (u64, u64) {
+        self.get(&origin).map_or((1, 0), |it| (it.first, it.last))
     }
-}
 
-impl Deref for Spans {
-    type Target = SortedMap<Origin, Span>;
+    #[inline]
+    pub(super) fn get(&self, (member, incarnation): &Origin) -> Option<Span<&Past>> {
+        match self.latest(*member)? {
+            (latest, span) if latest == *incarnation => Some(span),
+            _ => Some((self.earlier.get(member.index())?.spans.get(incarnation)?).borrowed()),
+        }
+    }
 
-    fn deref(&self) -> &Self::Target {
-        &self.map
+    #[inline]
+    fn latest(&self, member: Node) -> Option<(u64, Span<&Past>)> {
+        let [incarnation, first, last] = *self.latest.get(member.index())?;
+        let earlier = self.earlier.get(member.index());
+        let parents = earlier.map_or(&[][..], |it| &it.parents_of_latest);
+        (first <= last).then_some((
+            incarnation,
+            Span {
+                first,
+                last,
+                parents,
+            },
+        ))
+    }
+
+    /// Sets the last sequence number of an incarnation. Returns `false` if it has no span.
+    #[inline]
+    pub(super) fn set_last(&mut self, (member, incarnation): Origin, seq: u64) -> bool {
+        let last = match self.latest.get_mut(member.index()) {
+            Some([latest, first, last]) if *latest == incarnation && *first <= *last => Some(last),
+            _ => (self.earlier.get_mut(member.index()))
+                .and_then(|it| it.spans.get_mut(&incarnation))
+                .map(|span| &mut span.last),
+        };
+        last.map(|last| *last = seq).is_some()
+    }
+
+    /// Adds the span of an incarnation that has none. It must not be empty.
+    pub(super) fn insert(&mut self, (member, mut incarnation): Origin, mut span: Span) {
+        let index = member.index();
+        self.latest.resize(self.latest.len().max(index + 1), NONE);
+        let latest = &mut self.latest[index];
+        let is_first = *latest == NONE;
+        if is_first && span.parents.is_empty() {
+            *latest = [incarnation, span.first, span.last];
+            return;
+        }
+        (self.earlier).resize_with(self.earlier.len().max(index + 1), Earlier::default);
+        let earlier = &mut self.earlier[index];
+        if is_first || (span.first, incarnation) > (latest[1], latest[0]) {
+            let new = [incarnation, span.first, span.last];
+            [incarnation, span.first, span.last] = mem::replace(latest, new);
+            mem::swap(&mut span.parents, &mut earlier.parents_of_latest);
+        }
+        if !is_first {
+            earlier.spans.insert(incarnation, span);
+        }
+    }
+
+    /// Returns the spans by member and incarnation.
+    pub(super) fn sorted(&self) -> Vec<(Origin, Span<&Past>)> {
+        let mut spans = Vec::with_capacity(self.latest.len());
+        for member in (0..=u16::MAX).map(Node).take(self.latest.len()) {
+            let start = spans.len();
+            if let Some(earlier) = self.earlier.get(member.index()) {
+                let earlier = earlier.spans.iter();
+                spans.extend(earlier.map(|(it, span)| ((member, *it), span.borrowed())));
+            }
+            if let Some((latest, span)) = self.latest(member) {
+                let place = start + spans[start..].partition_point(|it| it.0.1 < latest);
+                spans.insert(place, ((member, latest), span));
+            }
+        }
+        spans
     }
 }
 
 impl Hash for Spans {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        self.map.hash(state);
+        (self.latest.as_flattened(), &self.earlier).hash(state);
     }
 }
 
 impl fmt::Debug for Spans {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.map.fmt(f)
+        f.debug_map().entries(self.sorted()).finish()
+    }
+}
+
+impl Serialize for Spans {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.sorted().serialize(serializer)
     }
 }

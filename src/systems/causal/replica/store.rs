@@ -205,6 +205,7 @@ impl Store {
         }
         if let Some(joined) = joined {
             let old = mem::replace(&mut self.snapshot, joined).history;
+            self.waiting.wake_all();
             let new = &self.snapshot.history;
             // A log must end with the last message of its incarnation.
             (self.log).retain(|origin, _| old.last(*origin) == new.last(*origin));

@@ -1,14 +1,21 @@
 //! Causal delivery of any payload, with the history and the queue of a node.
 
+mod gaps;
+mod ranks;
 mod stored;
 
 use std::borrow::Cow;
 use std::fmt;
+use std::hash::{Hash, Hasher};
 
+pub use gaps::Gap;
+use ranks::Ranks;
 use serde::Serialize;
+pub use stored::SavedBuffer;
 
 use super::cursor::Cursor;
 use super::history::{History, MessageId, Past};
+use super::id_list;
 use super::waiting::{Queued, Waiting};
 use crate::{Clock, Node};
 
@@ -38,11 +45,11 @@ const MAX_MEMBERS: usize = u16::MAX as usize;
 /// ```
 ///
 /// The network may reorder and duplicate messages. A buffer keeps no delivered payload and sends nothing again, so the
-/// application must repeat lost messages, which [`Self::missing`] names. A message that is lost for good blocks all that
+/// application must repeat lost messages, which [`Self::gaps`] names. A message that is lost for good blocks all that
 /// depend on it. So if you store a buffer, store the messages that it has sent in the same transaction.
 ///
-/// **Only one copy may send under an incarnation.** A clone or a deserialized value has the incarnation of its
-/// original. To continue from a copy that may be outdated, call [`Self::restart`] first.
+/// **Only one copy may send under an incarnation.** A stored buffer therefore loads as a [`SavedBuffer`], which needs a
+/// new one. A clone has the incarnation of its original, so call [`Self::restart`] if both are to send.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct CausalBuffer<T> {
     me: Node,
@@ -50,10 +57,11 @@ pub struct CausalBuffer<T> {
     limit: Option<usize>,
     history: History,
     waiting: Waiting<Held<T>>,
+    ranks: Ranks,
 }
 
 /// A payload with its identity and its direct causes, which [`CausalBuffer::send`] returns.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
 pub struct Stamped<T> {
     id: MessageId,
     causes: Vec<MessageId>,
@@ -67,11 +75,12 @@ struct Held<T> {
     cursor: Cursor,
 }
 
-/// Why [`CausalBuffer::receive`] refused a message. Each variant hands the message back, and the buffer is unchanged.
+/// Why [`CausalBuffer::receive`] handed a message back.
 #[derive(Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum BufferError<T> {
-    /// The message would have to wait, but the [limit](CausalBuffer::with_limit) is reached. Try it again later.
+    /// The [limit](CausalBuffer::with_limit) is reached, and this is the newest of the messages that have to wait. It is
+    /// either the received message, or one that has made room for it. Try it again later, or ask a peer for it again.
     Full(Stamped<T>),
     /// The message or one of its causes comes from outside the group.
     UnknownMember(Stamped<T>),
@@ -79,6 +88,15 @@ pub enum BufferError<T> {
     /// Another copy has, so call [`CausalBuffer::restart`], and try the message again.
     ReusedIncarnation(Stamped<T>),
 }
+
+/// A variant of [`BufferError`].
+type Refusal<T> = fn(Stamped<T>) -> BufferError<T>;
+
+/// The error of a restart under an incarnation that the member has used before.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("a restart needs a new incarnation, but this member has used {0}")]
+#[non_exhaustive]
+pub struct UsedIncarnation(pub u64);
 
 impl<T> CausalBuffer<T> {
     /// Creates the buffer of member `me`, in a group of the members from `Node(0)` to `Node(members - 1)`.
@@ -101,12 +119,15 @@ impl<T> CausalBuffer<T> {
             limit: None,
             history: History::empty(members),
             waiting: Waiting::new(),
+            ranks: Ranks::default(),
         }
     }
 
-    /// Refuses a message that would have to wait while `limit` others do. By default, there is no limit.
+    /// Lets at most `limit` messages wait. By default, there is no limit.
     ///
-    /// A full buffer still takes duplicates and messages that can be delivered at once, so it cannot deadlock.
+    /// A full buffer always has room for the oldest message: it hands the newest back as [`BufferError::Full`]. So if
+    /// lost messages are repeated in any order, it keeps those that it can deliver first. A message that need not wait
+    /// is always delivered. This call drops no message, even if more than `limit` wait.
     #[must_use]
     pub fn with_limit(self, limit: usize) -> Self {
         let limit = Some(limit);
@@ -115,23 +136,35 @@ impl<T> CausalBuffer<T> {
 
     /// Continues under an incarnation that this member has never used, and keeps all delivered and waiting messages.
     ///
-    /// An outdated copy would otherwise repeat the ids of messages, which the other members would drop as duplicates.
+    /// An outdated clone would otherwise repeat the ids of messages, which the other members would drop as duplicates.
     /// It also needs all messages since it was made, including those of its own member.
     ///
     /// # Panics
-    /// If `incarnation` is the current one.
+    /// If `incarnation` is the current one, or a delivered or waiting message shows that the member has used it.
     pub fn restart(&mut self, incarnation: u64) {
-        assert_ne!(
-            incarnation, self.incarnation,
-            "a restart needs a new incarnation"
-        );
+        if let Err(error) = self.try_restart(incarnation) {
+            panic!("{error}");
+        }
+    }
+
+    fn try_restart(&mut self, incarnation: u64) -> Result<(), UsedIncarnation> {
+        let is_named = |message: &Stamped<T>| {
+            let mut ids = message.ids_of(self.me);
+            ids.any(|id| id.incarnation == incarnation)
+        };
+        let has_sent = self.history.last((self.me, incarnation)) > 0;
+        if incarnation == self.incarnation || has_sent || self.waiting().any(is_named) {
+            return Err(UsedIncarnation(incarnation));
+        }
         self.incarnation = incarnation;
+        Ok(())
     }
 
     /// Stamps a payload, which the caller must pass to every other member. O(members).
     ///
     /// The message counts as delivered here, so this buffer never returns its payload.
     #[must_use = "later messages wait for this one"]
+    #[inline]
     pub fn send(&mut self, payload: T) -> Stamped<T> {
         let id = self.history.next(self.me, self.incarnation);
         let causes = self.history.heads().to_vec();
@@ -145,50 +178,130 @@ impl<T> CausalBuffer<T> {
 
     /// Takes a message from the network, and returns all payloads that can now be delivered, in causal order.
     ///
-    /// The result is empty if the message has to wait, or is a duplicate.
+    /// The result is empty if the message has to wait, or is a duplicate. Amortized, a message costs O(members) lookups,
+    /// which are at worst logarithmic in the numbers of waiting messages and of incarnations.
     ///
     /// # Errors
-    /// A [`BufferError`] with the message. Nothing changes.
+    /// A [`BufferError`] with the message, and nothing changes. Only [`BufferError::Full`] can have another message,
+    /// whose place this one has taken.
+    #[inline]
     pub fn receive(&mut self, message: Stamped<T>) -> Result<Vec<T>, BufferError<T>> {
-        let is_ready = self.history.admits(message.id, &message.causes);
-        // Delivered causes are valid, so only those of a message that would wait need a check.
-        let unchecked = if is_ready { &[] } else { &*message.causes };
-        for id in unchecked.iter().copied().chain([message.id]) {
-            if id.member.index() >= self.members() {
-                return Err(BufferError::UnknownMember(message));
-            }
-            if id.origin() == (self.me, self.incarnation) && !self.history.contains(id) {
-                return Err(BufferError::ReusedIncarnation(message));
-            }
-        }
-        if !is_ready {
+        let id = message.id;
+        // Delivered causes are valid, so a ready message needs only a check of its id.
+        let is_from_peer = id.member.index() < self.members() && id.origin() != self.origin();
+        if !(is_from_peer && self.history.admits(id, &message.causes)) {
             // The history stays as it is, so no other message becomes ready either.
             return self.hold(message).map(|()| Vec::new());
         }
-        self.history.append(message.id, &message.causes);
-        let mut payloads = vec![message.payload];
-        let deliver = |held: Held<T>| payloads.push(held.message.payload);
-        self.waiting
-            .settle(&mut self.history, |_, _, _| {}, deliver);
-        Ok(payloads)
+        self.history.append(id, &message.causes);
+        if self.waiting.len() == 0 {
+            return Ok(vec![message.payload]);
+        }
+        Ok(self.deliver_after(message))
+    }
+
+    /// Returns the payload of a message that was just delivered, and those of the messages that waited for it.
+    #[inline(never)]
+    fn deliver_after(&mut self, message: Stamped<T>) -> Vec<T> {
+        // Most deliveries release only a few messages, so the vector rarely grows.
+        let mut payloads = Vec::with_capacity(1 + self.waiting.len().min(15));
+        payloads.push(message.payload);
+        // Only a reused incarnation gives two messages one id. `settle` would drop the other, but leave its rank.
+        if self.ranks.is_active()
+            && let Some(twin) = self.waiting.remove(message.id)
+        {
+            self.ranks.remove(&twin.message);
+        }
+        let deliver = |Held { message, .. }| {
+            self.ranks.remove(&message);
+            payloads.push(message.payload);
+        };
+        self.waiting.wake(message.id);
+        (self.waiting).settle(&mut self.history, |_, _, _| {}, deliver);
+        payloads
+    }
+
+    /// Lets a message wait, unless it is a duplicate.
+    #[inline(never)]
+    fn hold(&mut self, message: Stamped<T>) -> Result<(), BufferError<T>> {
+        let id = message.id;
+        if self.history.contains(id) {
+            return Ok(());
+        }
+        if let Some(error) = self.refusal(&message) {
+            return Err(error(message));
+        }
+        let is_full = self.limit.is_some_and(|limit| self.waiting.len() >= limit);
+        let mut displaced = None;
+        // Once ranks exist, they must include every waiting message.
+        if (is_full || self.ranks.is_active()) && !self.waiting.contains(id) {
+            if !self.ranks.is_active() {
+                (self.waiting.iter()).for_each(|held| self.ranks.insert(&held.message));
+            }
+            self.ranks.insert(&message);
+            if is_full && let Some(newest) = self.ranks.pop_newest() {
+                if newest == id {
+                    return Err(BufferError::Full(message));
+                }
+                displaced = self.waiting.remove(newest);
+            }
+        }
+        self.waiting.insert(Held::new(message), &self.history);
+        displaced.map_or(Ok(()), |held| Err(BufferError::Full(held.message)))
+    }
+
+    /// Returns the error for a message that no delivery could ever release.
+    #[inline]
+    fn refusal(&self, message: &Stamped<T>) -> Option<Refusal<T>> {
+        // Causes are sorted by member.
+        let is_unknown = |id: &MessageId| id.member.index() >= self.members();
+        if is_unknown(&message.id) || message.causes.last().is_some_and(is_unknown) {
+            return Some(BufferError::UnknownMember);
+        }
+        let is_unsent = |id: MessageId| id.origin() == self.origin() && !self.history.contains(id);
+        let is_reused = message.ids_of(self.me).any(is_unsent);
+        is_reused.then_some(BufferError::ReusedIncarnation)
     }
 
     fn members(&self) -> usize {
         self.clock().entries().len()
     }
 
-    fn hold(&mut self, message: Stamped<T>) -> Result<(), BufferError<T>> {
-        let is_full = self.limit.is_some_and(|limit| self.waiting.len() >= limit);
-        if is_full && !self.history.contains(message.id) && !self.waiting.contains(message.id) {
-            return Err(BufferError::Full(message));
-        }
-        self.waiting.insert(Held::new(message), &self.history);
-        Ok(())
+    const fn origin(&self) -> (Node, u64) {
+        (self.me, self.incarnation)
+    }
+
+    /// Discards the waiting messages for which `keep` returns `false`, such as those whose cause is lost for good.
+    ///
+    /// A discarded message counts as lost, so it is accepted if it arrives again.
+    pub fn retain_waiting(&mut self, mut keep: impl FnMut(&Stamped<T>) -> bool) {
+        self.waiting.retain(|Held { message, .. }| {
+            let is_kept = keep(message);
+            if !is_kept {
+                self.ranks.remove(message);
+            }
+            is_kept
+        });
+    }
+
+    /// Returns whether this buffer has sent or delivered the message `id`.
+    #[inline]
+    pub fn has_delivered(&self, id: MessageId) -> bool {
+        self.history.contains(id)
+    }
+
+    /// Returns the latest sent or delivered messages of each member, sorted. They are the causes of the next message.
+    ///
+    /// Buffers with equal heads have delivered the same messages. Send them to the peers regularly, so that these can
+    /// find their [gaps](Self::gaps) even if the last messages were lost.
+    pub fn heads(&self) -> &[MessageId] {
+        self.history.heads()
     }
 
     /// Returns the vector clock: the number of delivered messages of each member, including this one's own.
     ///
     /// After a [restart](Self::restart) of an outdated copy, buffers with equal clocks can have different messages.
+    /// Their [heads](Self::heads) then differ.
     pub fn clock(&self) -> &Clock {
         self.history.counts()
     }
@@ -199,6 +312,8 @@ impl<T> CausalBuffer<T> {
     }
 
     /// Returns the direct causes of `message` that are not delivered. Each is either waiting too, or has not arrived.
+    ///
+    /// To ask for lost messages, use [`Self::gaps`], which also names the indirect causes.
     pub fn missing(&self, message: &Stamped<T>) -> Vec<MessageId> {
         let causes = message.causes.iter().copied();
         causes.filter(|id| !self.history.contains(*id)).collect()
@@ -222,12 +337,28 @@ impl<T> Stamped<T> {
     pub const fn payload(&self) -> &T {
         &self.payload
     }
+
+    /// Returns the ids of `member` among the causes and the message itself.
+    #[inline]
+    fn ids_of(&self, member: Node) -> impl Iterator<Item = MessageId> {
+        let own = (self.id.member == member).then_some(self.id);
+        let causes = id_list::of_member(&self.causes, member);
+        causes.iter().copied().chain(own)
+    }
+}
+
+impl<T: Hash> Hash for Stamped<T> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        // One long write is several times as fast as three short ones for each cause.
+        let words = |id: &MessageId| [id.member.0.into(), id.seq, id.incarnation];
+        let causes = Vec::from_iter(self.causes.iter().map(words));
+        (self.id, causes.as_flattened(), &self.payload).hash(state);
+    }
 }
 
 impl<T> Held<T> {
     fn new(message: Stamped<T>) -> Self {
-        let mut cursor = Cursor::default();
-        cursor.start();
+        let cursor = Cursor::default();
         Self { message, cursor }
     }
 }
@@ -237,18 +368,17 @@ impl<T> Queued for Held<T> {
         self.message.id
     }
 
-    fn start_waiting(&mut self) {
-        self.cursor.start();
+    #[inline]
+    fn awaited(&mut self, history: &History) -> Option<MessageId> {
+        let Stamped { id, causes, .. } = &self.message;
+        self.cursor.awaited(*id, causes, history)
     }
 
-    fn still_waits(&mut self, history: &History) -> bool {
-        let is_delivered = |cause: &MessageId| history.contains(*cause);
-        self.cursor.advance(&self.message.causes, is_delivered)
-    }
-
+    #[inline]
     fn satisfied_past(&self, history: &History) -> Option<Cow<'_, Past>> {
         let Stamped { id, causes, .. } = &self.message;
-        history.admits(*id, causes).then_some(Cow::Borrowed(causes))
+        let is_ready = self.cursor.admits(*id, causes, history);
+        is_ready.then_some(Cow::Borrowed(causes))
     }
 }
 
@@ -260,7 +390,7 @@ impl<T: fmt::Debug> fmt::Debug for Held<T> {
 }
 
 impl<T> BufferError<T> {
-    /// Returns the refused message.
+    /// Returns the message that was handed back.
     pub fn into_message(self) -> Stamped<T> {
         let (Self::Full(message) | Self::UnknownMember(message) | Self::ReusedIncarnation(message)) =
             self;

@@ -1,26 +1,70 @@
 //! The stored forms of a buffer and of its messages, and their validation.
 
-use concord_base::map::SortedMap;
+use concord_base::wide;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::{CausalBuffer, Held, MAX_MEMBERS, Stamped};
+use super::ranks::Ranks;
+use super::{BufferError, CausalBuffer, Held, MAX_MEMBERS, Stamped, UsedIncarnation};
 use crate::Node;
+use crate::clock::Wide;
 use crate::replica::history::{History, MessageId, Span};
 use crate::replica::waiting::Waiting;
 
 /// The greatest sequence number and the greatest number of messages. No sum of two of them overflows.
 const MAX_SEQ: u64 = u64::MAX / 2;
 
+/// A [`CausalBuffer`] that was loaded from its stored form, and needs a new incarnation to go on.
+///
+/// The buffer may have sent more messages after it was stored. Under the same incarnation, new messages would repeat
+/// their ids, and the peers would drop them as duplicates.
+///
+/// ```
+/// use concord_causal::{CausalBuffer, Node, SavedBuffer};
+///
+/// let mut buffer = CausalBuffer::new(Node(0), 2, 1);
+/// let file = serde_json::to_string(&buffer)?;
+/// let before_crash = buffer.send(10);
+///
+/// let saved: SavedBuffer<u8> = serde_json::from_str(&file)?;
+/// let mut buffer = saved.restart(2)?;
+/// assert_ne!(buffer.send(11).id(), before_crash.id());
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+///
+/// A buffer cannot be loaded directly:
+///
+/// ```compile_fail,E0277
+/// let buffer: concord_causal::CausalBuffer<u8> = serde_json::from_str("").unwrap();
+/// ```
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+#[serde(transparent)]
+pub struct SavedBuffer<T>(CausalBuffer<T>);
+
+impl<T> SavedBuffer<T> {
+    /// Returns the buffer, with its limit and its delivered and waiting messages, under a new incarnation.
+    ///
+    /// Draw the incarnation at random: an outdated file cannot show which ones were used after it was written. The buffer
+    /// lacks all messages since then, including those of its own member. [`CausalBuffer::gaps`] names them, and they
+    /// are delivered again, so restore the application's state from the same moment.
+    ///
+    /// # Errors
+    /// If `incarnation` is the stored one, or a delivered or waiting message shows that the member has used it.
+    pub fn restart(mut self, incarnation: u64) -> Result<CausalBuffer<T>, UsedIncarnation> {
+        self.0.try_restart(incarnation)?;
+        Ok(self.0)
+    }
+}
+
 #[derive(Serialize, Deserialize)]
 #[serde(rename = "CausalBuffer", deny_unknown_fields)]
 struct StoredBuffer<M> {
     me: Node,
     members: usize,
+    #[serde(with = "wide")]
     incarnation: u64,
-    // Serde would otherwise take a missing field for `None`.
-    #[serde(deserialize_with = "Option::deserialize")]
-    limit: Option<usize>,
+    /// TOML omits a `None`, so the field may be missing.
+    limit: Option<Wide>,
     delivered: Vec<StoredSpan>,
     waiting: Vec<M>,
 }
@@ -30,6 +74,7 @@ struct StoredBuffer<M> {
 #[serde(deny_unknown_fields)]
 struct StoredSpan {
     first: MessageId,
+    #[serde(with = "wide")]
     last: u64,
     parents: Vec<MessageId>,
 }
@@ -44,17 +89,17 @@ struct StoredMessage<T> {
 
 impl<T: Serialize> Serialize for CausalBuffer<T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let spans = self.history.spans().iter();
+        let spans = self.history.spans();
         let delivered = spans.map(|(origin, span)| StoredSpan {
-            first: MessageId::new(*origin, span.first),
+            first: MessageId::new(origin, span.first),
             last: span.last,
-            parents: span.parents.clone(),
+            parents: span.parents.to_vec(),
         });
         let stored = StoredBuffer {
             me: self.me,
             members: self.members(),
             incarnation: self.incarnation,
-            limit: self.limit,
+            limit: self.limit.map(|limit| Wide(limit as u64)),
             delivered: delivered.collect(),
             waiting: self.waiting().collect(),
         };
@@ -62,9 +107,10 @@ impl<T: Serialize> Serialize for CausalBuffer<T> {
     }
 }
 
-impl<'de, T: Deserialize<'de>> Deserialize<'de> for CausalBuffer<T> {
+impl<'de, T: Deserialize<'de>> Deserialize<'de> for SavedBuffer<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        restore(StoredBuffer::deserialize(deserializer)?).map_err(D::Error::custom)
+        let buffer = restore(StoredBuffer::deserialize(deserializer)?);
+        buffer.map(Self).map_err(D::Error::custom)
     }
 }
 
@@ -75,28 +121,33 @@ fn restore<T>(stored: StoredBuffer<Stamped<T>>) -> Result<CausalBuffer<T>, &'sta
     }
     let history = history(members, stored.delivered);
     let history = history.ok_or("the delivered messages of a buffer are inconsistent")?;
-    let mut waiting = Waiting::new();
+    let mut buffer = CausalBuffer {
+        me: stored.me,
+        incarnation: stored.incarnation,
+        limit: (stored.limit).map(|limit| limit.0.try_into().unwrap_or(usize::MAX)),
+        history,
+        waiting: Waiting::new(),
+        ranks: Ranks::default(),
+    };
     for message in stored.waiting {
-        let is_unknown = |id: &MessageId| id.member.index() >= members;
-        if is_unknown(&message.id) || message.causes.iter().any(is_unknown) {
-            return Err("a waiting message names a member outside the group");
+        if let Some(error) = buffer.refusal(&message) {
+            return Err(match error(message) {
+                BufferError::UnknownMember(_) => {
+                    "a waiting message names a member outside the group"
+                }
+                _ => "a waiting message names one that the buffer's own incarnation has not sent",
+            });
         }
-        let is_ready = history.admits(message.id, &message.causes);
-        if is_ready || !waiting.insert(Held::new(message), &history) {
+        let is_ready = buffer.history.admits(message.id, &message.causes);
+        if is_ready || !buffer.waiting.insert(Held::new(message), &buffer.history) {
             return Err("a waiting message is a duplicate, or has no cause to wait for");
         }
     }
-    Ok(CausalBuffer {
-        me: stored.me,
-        incarnation: stored.incarnation,
-        limit: stored.limit,
-        history,
-        waiting,
-    })
+    Ok(buffer)
 }
 
 fn history(members: usize, delivered: Vec<StoredSpan>) -> Option<History> {
-    let mut spans = SortedMap::new();
+    let mut spans = Vec::with_capacity(delivered.len());
     let mut count = 0;
     for StoredSpan {
         first,
@@ -113,9 +164,10 @@ fn history(members: usize, delivered: Vec<StoredSpan>) -> Option<History> {
             last,
             parents,
         };
-        if count > MAX_SEQ || spans.insert(first.origin(), span).is_some() {
+        if count > MAX_SEQ {
             return None;
         }
+        spans.push((first.origin(), span));
     }
     History::new(members, spans)
 }
@@ -142,7 +194,7 @@ impl<'de, T: Deserialize<'de>> Deserialize<'de> for Stamped<T> {
 /// Returns whether a buffer can send a message with this id and these causes.
 fn is_possible(id: MessageId, causes: &[MessageId]) -> bool {
     let mut ids = causes.iter().chain([&id]);
-    let are_numbers_valid = ids.all(|id| (1..=MAX_SEQ).contains(&id.seq));
+    let are_numbers_valid = ids.all(|id| id.seq <= MAX_SEQ);
     let mut own = causes.iter().filter(|cause| cause.origin() == id.origin());
     // Only a member's first message can have no cause among that member's messages.
     let has_predecessor = causes.iter().any(|cause| cause.member == id.member);

@@ -81,10 +81,25 @@ fn cursor_and_id_list_do_not_change_the_identity_of_a_state() {
     let ids = vec![id(2, 1, 1), id(1, 1, 1)];
     let fresh = message(id(3, 1, 1), &ids);
     let mut waiting = fresh.clone();
-    waiting.cursor.start();
-    assert!(waiting.still_waits(&History::empty(4)));
+    let mut history = History::empty(4);
+    history.append(ids[0], &[]);
+    assert_eq!(waiting.awaited(&history), Some(ids[1]));
     assert_eq!((forms(&waiting), &waiting), (forms(&fresh), &fresh));
     assert_eq!(forms(&IdList::from(ids.clone())), forms(&ids));
+}
+
+#[test]
+fn snapshot_releases_a_long_queue() {
+    let settings = settings();
+    let [mut ours, mut theirs] = [(); 2].map(|()| Store::new(&settings));
+    theirs.submit(&settings, message(id(1, 1, 1), &[]));
+    for seq in 2..=100 {
+        ours.submit(&settings, message(id(1, 1, seq), &[id(1, 1, seq - 1)]));
+    }
+    let mut update = Update::of_messages(Vec::new());
+    update.0.snapshot = Some(theirs.snapshot.encode(&settings.group));
+    let (_, delivered) = ours.apply(&settings, &update).unwrap();
+    assert_eq!(delivered.len(), 99);
 }
 
 #[test]
@@ -159,12 +174,12 @@ proptest! {
                 store.submit(&settings, message(id, past));
                 continue;
             }
-            for (origin, span) in history.spans().iter() {
+            for (origin, span) in history.spans() {
                 let mut missing = history.missing(picked.iter().copied()).into_iter();
-                let from = missing.find(|from| from.origin() == *origin);
+                let from = missing.find(|from| from.origin() == origin);
                 let expected = from.map_or(0, |from| span.last + 1 - from.seq);
                 let theirs = picked.iter().copied().filter(|id| id.member == origin.0);
-                let count = history.count_missing(*origin, theirs);
+                let count = history.count_missing(origin, theirs);
                 prop_assert_eq!(count.unwrap_or(expected), expected, "seed {}", seed);
             }
             let peer = &mut store.peers[usize::from(1 + choice % 3)];
