@@ -6,16 +6,17 @@
 //! messages may be delivered in different orders.
 //!
 //! The buffer also tags each entry of a clock with the *incarnation* (process run) that wrote it, so that a restored disk
-//! cannot reuse a number. No node restarts here, so the clocks are ordinary ones.
+//! cannot reuse a number. Here, the first node may restart once between its broadcasts.
 //!
-//! Here, the nodes share a network that reorders, duplicates and loses messages: a message can arrive at any time,
-//! any number of times. Each travels alone, whereas real nodes also batch and relay messages.
+//! The nodes share a network that reorders, duplicates and loses messages: a message can arrive at any time,
+//! any number of times. Each travels alone, whereas real nodes also batch and relay messages. A node may discard a
+//! message that waits.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::RangeInclusive;
 
-use concord_causal::{CausalBuffer, Stamped};
+use concord_causal::{BufferError, CausalBuffer, Stamped};
 use stateright::{Checker, Expectation, HasDiscoveries, Model, Property};
 
 /// The numbers of nodes that the model supports.
@@ -48,7 +49,8 @@ struct Node {
     /// The code under check. The payload of each message is its id.
     buffer: CausalBuffer<Id>,
     broadcasts: u64,
-    /// The messages that have arrived, and the node's own.
+    has_restarted: bool,
+    /// The messages that have arrived and were not discarded, and the node's own.
     received: BTreeSet<Id>,
     /// The messages that the application has seen, in order.
     delivered: Vec<Id>,
@@ -69,6 +71,8 @@ struct Message {
 pub enum Action {
     Broadcast { node: usize },
     Receive { node: usize, id: Id },
+    Discard { node: usize, id: Id },
+    Restart { node: usize },
 }
 
 impl Model for Causal {
@@ -91,6 +95,12 @@ impl Model for Causal {
             for &id in state.network.keys().filter(|(sender, _)| *sender != node) {
                 actions.push(Action::Receive { node, id });
             }
+            for &id in state.nodes[node].waiting() {
+                actions.push(Action::Discard { node, id });
+            }
+        }
+        if state.nodes[0].broadcasts == 1 && !state.nodes[0].has_restarted {
+            actions.push(Action::Restart { node: 0 });
         }
     }
 
@@ -118,12 +128,24 @@ impl Model for Causal {
                     receiver.delivered.extend(delivered);
                 }
             }
+            Action::Discard { node, id } => {
+                let node = &mut state.nodes[node];
+                node.buffer.retain_waiting(|it| *it.payload() != id);
+                node.received.remove(&id);
+            }
+            Action::Restart { node } => {
+                state.nodes[node].buffer.restart(2);
+                state.nodes[node].has_restarted = true;
+            }
         }
         Some(state)
     }
 
     fn format_step(&self, state: &State, action: Action) -> Option<String> {
-        let (Action::Broadcast { node } | Action::Receive { node, .. }) = action;
+        let (Action::Broadcast { node }
+        | Action::Receive { node, .. }
+        | Action::Discard { node, .. }
+        | Action::Restart { node }) = action;
         let next = self.next_state(state, action.clone())?;
         let delivered = &next.nodes[node].delivered[state.nodes[node].delivered.len()..];
         let event = match action {
@@ -131,6 +153,8 @@ impl Model for Causal {
             Action::Receive { id, .. } => {
                 format!("receives {} and delivers {}", label(&id), labels(delivered))
             }
+            Action::Discard { id, .. } => format!("discards {}", label(&id)),
+            Action::Restart { .. } => "restarts".into(),
         };
         Some(format!("{}: {event}", name(node)))
     }
@@ -151,6 +175,24 @@ impl Model for Causal {
                 state.nodes.iter().all(|node| {
                     let mut waiting = node.waiting();
                     waiting.all(|id| !state.has_causes(id, &node.delivered))
+                })
+            }),
+            Property::<Self>::always("knows_what_it_lacks", |_, state| {
+                let mut nodes = state.nodes.iter();
+                nodes.all(|node| {
+                    state
+                        .nodes
+                        .iter()
+                        .all(|peer| state.has_exact_gaps(node, peer))
+                })
+            }),
+            Property::<Self>::always("has_room_for_the_oldest", |_, state| {
+                let mut nodes = state.nodes.iter();
+                nodes.all(|node| {
+                    state
+                        .network
+                        .values()
+                        .all(|it| state.keeps_oldest(node, it))
                 })
             }),
             // The first message of node 1 can only be waiting for a message of another sender.
@@ -178,6 +220,37 @@ impl State {
         let causes = &self.network[id].causes;
         causes.iter().all(|cause| delivered.contains(cause))
     }
+
+    /// Returns whether `node` asks for exactly the lacking messages that `peer` has, or that a waiting one depends on.
+    fn has_exact_gaps(&self, node: &Node, peer: &Node) -> bool {
+        let gaps = node.buffer.gaps(peer.buffer.heads());
+        self.network.iter().all(|(id, Message { stamped, .. })| {
+            let is_cause = node
+                .waiting()
+                .any(|it| self.network[it].causes.contains(id));
+            let is_wanted =
+                !node.received.contains(id) && (is_cause || peer.delivered.contains(id));
+            gaps.iter().any(|gap| gap.contains(stamped.id())) == is_wanted
+                && node.buffer.has_delivered(stamped.id()) == node.delivered.contains(id)
+        })
+    }
+
+    /// Returns whether `node`, if it were full, would lose no message to `message`, and hand back no cause of another.
+    fn keeps_oldest(&self, node: &Node, message: &Message) -> bool {
+        let limit = node.buffer.waiting().count();
+        let mut full = node.buffer.clone().with_limit(limit);
+        let Err(BufferError::Full(back)) = full.receive(message.stamped.clone()) else {
+            let id = message.stamped.payload();
+            return node.received.contains(id) || full.has_delivered(message.stamped.id());
+        };
+        let kept = Vec::from_iter(full.waiting().map(Stamped::payload));
+        let mut offered = node.waiting().chain([message.stamped.payload()]);
+        kept.len() == limit
+            && offered.all(|id| kept.contains(&id) != (id == back.payload()))
+            && kept
+                .iter()
+                .all(|id| !self.network[id].causes.contains(back.payload()))
+    }
 }
 
 impl Node {
@@ -187,6 +260,7 @@ impl Node {
         Self {
             buffer: CausalBuffer::new(me, nodes, incarnation),
             broadcasts: 0,
+            has_restarted: false,
             received: BTreeSet::new(),
             delivered: Vec::new(),
         }
@@ -271,7 +345,7 @@ pub fn check(model: Causal) -> usize {
 
 #[test]
 fn buffers_deliver_in_causal_order() {
-    assert_eq!(check(Causal::new(DEFAULT_SIZE, false)), 289);
+    assert_eq!(check(Causal::new(DEFAULT_SIZE, false)), 573);
 }
 
 #[test]
