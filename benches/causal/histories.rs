@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use concord_causal::replica::{Replica, Store, Update};
-use concord_causal::{CausalBuffer, FramedRequest, Group, Node, Settings, Stamped};
+use concord_causal::{FramedRequest, Group, Node, Settings};
 use rand::seq::SliceRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
@@ -17,8 +17,6 @@ pub(crate) struct Arrivals {
     pub(crate) receiver: Replica,
     /// One update for each message.
     pub(crate) updates: Vec<Update>,
-    /// The same messages for a `CausalBuffer`, each with its number as the payload.
-    pub(crate) stamped: Vec<Stamped<usize>>,
 }
 
 impl Arrivals {
@@ -27,51 +25,34 @@ impl Arrivals {
         let group = Group::new((0..members).map(|member| format!("node-{member:03}").into()));
         let group = group.expect("the names are valid");
         // Each sender, with the number of messages that it has received.
-        let sender = |node| {
-            (
-                replica(&group, node),
-                CausalBuffer::new(node, members, 1),
-                0,
-            )
-        };
-        let senders = group.peers(Node(0)).map(sender);
+        let senders = group.peers(Node(0)).map(|node| (replica(&group, node), 0));
         let mut senders: Vec<_> = senders.collect();
         let mut random = ChaCha8Rng::seed_from_u64(1);
         let mut updates: Vec<Update> = Vec::with_capacity(messages);
-        let mut stamped: Vec<Stamped<usize>> = Vec::with_capacity(messages);
         for number in 0..messages {
-            let (sender, buffer, received) = &mut senders[random.random_range(0..members - 1)];
+            let (sender, received) = &mut senders[random.random_range(0..members - 1)];
             let in_flight = random.random_range(0..=IN_FLIGHT);
             while *received + in_flight < number {
                 let applied = sender.apply(updates[*received].clone());
                 applied.expect("a member sent it");
-                let delivered = buffer.receive(stamped[*received].clone());
-                delivered.expect("a member sent it");
                 *received += 1;
             }
             let submitted = sender.submit(&FramedRequest::Send(Box::default()));
             updates.push(submitted.expect("it has no precondition").1.update);
-            stamped.push(buffer.send(number));
         }
         Self {
             receiver: replica(&group, Node(0)),
             updates,
-            stamped,
         }
     }
 
     /// Shuffles the messages within windows of this size.
     pub(crate) fn shuffled(mut self, window: usize) -> Self {
-        shuffle(&mut self.updates, window);
-        shuffle(&mut self.stamped, window);
+        let mut random = ChaCha8Rng::seed_from_u64(1);
+        for window in self.updates.chunks_mut(window) {
+            window.shuffle(&mut random);
+        }
         self
-    }
-}
-
-fn shuffle<T>(messages: &mut [T], window: usize) {
-    let mut random = ChaCha8Rng::seed_from_u64(1);
-    for window in messages.chunks_mut(window) {
-        window.shuffle(&mut random);
     }
 }
 

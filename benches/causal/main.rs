@@ -1,28 +1,26 @@
-//! Benchmarks causal delivery in the replica that nodes run. `crdts` does not implement delivery, so its clocks run
-//! under upstream's algorithm, which rescans the receive log after each message.
+//! Benchmarks causal delivery in the replica that nodes run, against the faster of two textbook buffers.
 //!
-//! Both sides decode the same records: the baseline with the general decoder, and the replica with its faster one for
-//! the canonical layout. The baseline does less: it has no incarnations, and keeps no delivered message for peers that
-//! lack it. Neither writes to a disk. Results are compared before anything is timed.
-//!
-//! `CausalBuffer` decodes nothing, so there both sides take and drop messages that were built outside the timing.
+//! Both sides decode the same records: the baselines with the general decoder, and the replica with its faster one for
+//! the canonical layout. The baselines do less: they have no incarnations, and keep no delivered message for peers that
+//! lack it. Neither side writes to a disk. Results are compared before anything is timed.
 
 mod histories;
-mod naive;
+mod textbook;
 
 use std::hint::black_box;
-use std::time::Duration;
+use std::ops::Deref;
 
-use concord_causal::{CausalBuffer, Node, Stamped};
+use concord_causal::Clock;
+use concord_causal::replica::PlainMessage;
 use concord_goals::Bound::AtLeast;
 use criterion::{BenchmarkId, Throughput, criterion_group};
 use histories::Arrivals;
 use mimalloc::MiMalloc;
-use naive::{decoded, rescan};
 use support::Goals;
 use support::cpu::CpuTime;
 use support::groups::SIZES;
-use support::rounds::{Rounds, timed};
+use support::rounds::Rounds;
+use textbook::{LIST, List, Message, QUEUES, Queues};
 
 /// The allocator of the command.
 #[global_allocator]
@@ -31,8 +29,6 @@ static ALLOCATOR: MiMalloc = MiMalloc;
 type Criterion = criterion::Criterion<CpuTime>;
 
 const CONCORD: &str = "concord";
-const BUFFER: &str = "concord CausalBuffer";
-const CRDTS: &str = "rescan on crdts 7.3.2 `VClock`";
 const MESSAGES: usize = 1_000;
 
 /// Receives the messages one at a time, and returns the number of delivered messages.
@@ -45,93 +41,81 @@ fn deliver(arrivals: &Arrivals) -> usize {
     commits.map(|commit| commit.delivered.len()).sum()
 }
 
-/// Returns the time in which a `CausalBuffer` delivers all messages, this many times.
-fn time_buffer(arrivals: &Arrivals, runs: u64) -> Duration {
-    let members = arrivals.receiver.settings().group.size();
-    time_owned(&arrivals.stamped, runs, |messages: Vec<Stamped<usize>>| {
-        let mut buffer = CausalBuffer::new(Node(0), members, 1);
-        let received = messages.into_iter().map(|message| buffer.receive(message));
-        received.map(|it| it.expect("a member sent it").len()).sum()
-    })
+/// A decoded vector clock, which the baselines read in place.
+struct Stamp(Clock);
+
+impl Deref for Stamp {
+    type Target = [u64];
+
+    fn deref(&self) -> &[u64] {
+        self.0.entries()
+    }
 }
 
-/// Like [`time_buffer`], for the baseline.
-fn time_rescan(arrivals: &Arrivals, runs: u64) -> Duration {
-    time_owned(&Vec::from_iter(decoded(arrivals)), runs, rescan)
+/// Like [`deliver`], for a baseline.
+fn deliver_to<B>(
+    arrivals: &Arrivals,
+    new: impl Fn(usize) -> B,
+    receive: impl Fn(&mut B, Message<Stamp>) -> Vec<usize>,
+) -> usize {
+    let group = &arrivals.receiver.settings().group;
+    let mut buffer = new(group.size());
+    let delivered = arrivals.updates.iter().map(|update| {
+        let decoded = PlainMessage::decode(group, &update.messages()[0]);
+        let decoded = decoded.expect("a member sent it");
+        let message = Message {
+            sender: decoded.sender.index(),
+            clock: Stamp(decoded.stamp),
+            payload: 0,
+        };
+        receive(&mut buffer, message).len()
+    });
+    delivered.sum()
 }
 
-fn time_owned<M: Clone>(messages: &[M], runs: u64, deliver: impl Fn(Vec<M>) -> usize) -> Duration {
-    let time = |_| {
-        let owned = messages.to_vec();
-        timed(|| assert_eq!(deliver(black_box(owned)), messages.len()))
-    };
-    (0..runs).map(time).sum()
-}
+type Deliver = fn(&Arrivals) -> usize;
 
-/// Returns the histories to deliver, each with its goal's id and minimum ratio, and its name.
-fn histories() -> Vec<((&'static str, f64), String, Arrivals)> {
+const SIDES: [(&str, Deliver); 3] = [
+    (CONCORD, deliver),
+    (QUEUES, |it| deliver_to(it, Queues::new, Queues::receive)),
+    (LIST, |it| deliver_to(it, List::new, List::receive)),
+];
+
+/// Returns the histories to deliver, each with its name.
+fn histories() -> Vec<(String, Arrivals)> {
     let mut histories = Vec::new();
-    for (goal, window) in [(("V1", 0.7), 10), (("V2", 2.0), 1_000)] {
+    for window in [10, 1_000] {
         for members in [3, 10, 30] {
             let arrivals = Arrivals::new(members, MESSAGES).shuffled(window);
-            assert_eq!(
-                [deliver(&arrivals), rescan(decoded(&arrivals))],
-                [MESSAGES; 2]
-            );
-            let name = format!("window {window}, {members} members");
-            histories.push((goal, name, arrivals));
+            assert_eq!(SIDES.map(|(_, deliver)| deliver(&arrivals)), [MESSAGES; 3]);
+            histories.push((format!("window {window}, {members} members"), arrivals));
         }
     }
     histories
 }
 
 fn goals(goals: &mut Goals) {
-    for ((id, minimum), name, arrivals) in &histories() {
+    for (name, arrivals) in &histories() {
         let mut rounds = Rounds::few();
-        rounds.add(CONCORD, || deliver(black_box(arrivals)));
-        rounds.add(CRDTS, || rescan(decoded(black_box(arrivals))));
+        for (side, deliver) in SIDES {
+            rounds.add(side, move || deliver(black_box(arrivals)));
+        }
+        let group = rounds.measure();
+        let is_list_faster = group[LIST].median < group[QUEUES].median;
+        let baseline = if is_list_faster { LIST } else { QUEUES };
         let what = format!("delivery of 1,000 messages, {name}, `Replica::apply`");
-        let bound = AtLeast(*minimum);
-        goals.record(id, &what, bound, [CONCORD, CRDTS], &rounds.measure());
-
-        let mut rounds = Rounds::few();
-        rounds.add_timed(BUFFER, |runs| time_buffer(arrivals, runs));
-        rounds.add_timed(CRDTS, |runs| time_rescan(arrivals, runs));
-        let what = format!("delivery of 1,000 messages, {name}, `CausalBuffer`");
-        goals.record(
-            "V3",
-            &what,
-            AtLeast(1.5),
-            [BUFFER, CRDTS],
-            &rounds.measure(),
-        );
+        goals.record("V1", &what, AtLeast(0.7), [CONCORD, baseline], &group);
     }
 }
 
 fn deliveries(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("causal/delivery");
     group.throughput(Throughput::Elements(MESSAGES as u64));
-    for (_, name, arrivals) in &histories() {
-        let id = |function| BenchmarkId::new(function, name);
-        group.bench_function(id(CONCORD), |b| b.iter(|| deliver(black_box(arrivals))));
-        group.bench_function(id(CRDTS), |b| {
-            b.iter(|| rescan(decoded(black_box(arrivals))))
-        });
-    }
-    group.finish();
-}
-
-fn buffers(criterion: &mut Criterion) {
-    let mut group = criterion.benchmark_group("causal/buffer");
-    group.throughput(Throughput::Elements(MESSAGES as u64));
-    for (_, name, arrivals) in &histories() {
-        let id = |function| BenchmarkId::new(function, name);
-        group.bench_function(id(BUFFER), |b| {
-            b.iter_custom(|runs| time_buffer(arrivals, runs))
-        });
-        group.bench_function(id(CRDTS), |b| {
-            b.iter_custom(|runs| time_rescan(arrivals, runs))
-        });
+    for (name, arrivals) in &histories() {
+        for (side, deliver) in SIDES {
+            let id = BenchmarkId::new(side, name);
+            group.bench_function(id, |b| b.iter(|| deliver(black_box(arrivals))));
+        }
     }
     group.finish();
 }
@@ -153,7 +137,7 @@ fn growth(criterion: &mut Criterion) {
 criterion_group! {
     name = benches;
     config = support::groups::configured(CpuTime::Thread);
-    targets = growth, deliveries, buffers
+    targets = growth, deliveries
 }
 
 fn main() {
