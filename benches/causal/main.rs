@@ -29,6 +29,7 @@ static ALLOCATOR: MiMalloc = MiMalloc;
 type Criterion = criterion::Criterion<CpuTime>;
 
 const CONCORD: &str = "concord";
+const FASTER: &str = "the faster of two textbook buffers";
 const MESSAGES: usize = 1_000;
 
 /// Receives the messages one at a time, and returns the number of delivered messages.
@@ -100,11 +101,13 @@ fn goals(goals: &mut Goals) {
         for (side, deliver) in SIDES {
             rounds.add(side, move || deliver(black_box(arrivals)));
         }
-        let group = rounds.measure();
+        let mut group = rounds.measure();
         let is_list_faster = group[LIST].median < group[QUEUES].median;
-        let baseline = if is_list_faster { LIST } else { QUEUES };
+        // The runs of a goal are combined by name, and may differ in their faster baseline.
+        let faster = group.remove(if is_list_faster { LIST } else { QUEUES });
+        group.extend(faster.map(|measured| (FASTER, measured)));
         let what = format!("delivery of 1,000 messages, {name}, `Replica::apply`");
-        goals.record("V1", &what, AtLeast(0.7), [CONCORD, baseline], &group);
+        goals.record("V1", &what, AtLeast(0.7), [CONCORD, FASTER], &group);
     }
 }
 
