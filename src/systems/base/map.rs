@@ -94,18 +94,6 @@ impl<K: Ord, V, const IS_BOUNDED: bool> Map<K, V, IS_BOUNDED> {
         }
     }
 
-    /// Like [`Map::get`], but O(1) if the map is a vector and `key` is its entry at `position`.
-    #[inline]
-    pub fn get_expected(&self, key: &K, position: usize) -> Option<&V> {
-        if let Form::Flat(entries) = &self.0
-            && let Some((found, value)) = entries.get(position)
-            && found == key
-        {
-            return Some(value);
-        }
-        outlined(|| self.get(key))
-    }
-
     /// Returns a mutable reference to the value of `key`. O(log n).
     pub fn get_mut(&mut self, key: &K) -> Option<&mut V> {
         match &mut self.0 {
