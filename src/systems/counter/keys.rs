@@ -107,16 +107,12 @@ impl DataKey {
     /// # Errors
     /// If a segment of `key` is empty, `.` or `..`.
     pub fn parse(key: &str) -> Result<Self, KeyError> {
-        Self::check(key).map(|()| Self::new(key))
-    }
-
-    /// Fails like [`DataKey::parse`], and allocates nothing for a valid key.
-    pub(crate) fn check(key: &str) -> Result<(), KeyError> {
-        if is_normal(strip(key)) {
-            return Ok(());
-        }
         let normal = Self::new(key);
-        Err(KeyError { normal })
+        if is_normal(strip(key)) {
+            Ok(normal)
+        } else {
+            Err(KeyError { normal })
+        }
     }
 
     /// Returns the key in normal form.

@@ -9,14 +9,15 @@
 //! b.decrement("likes", 1)?;
 //! b.merge(&a.take_changes());
 //! assert_eq!(b.value("likes"), 2);
-//! # Ok::<(), concord_counter::CountError>(())
+//! # Ok::<(), concord_counter::OverflowError>(())
 //! ```
 //!
 //! Each process writes its own sub-counters, under a unique id called its [`Generation`]. With honest writers, replicas
 //! converge, and an acknowledged increment or decrement is lost only with the last disk that holds it. This assumes
 //! that no generation is ever reused.
 //!
-//! - [`PnCounters`] is this algorithm as a plain value, and specifies what a node reads.
+//! - [`PnCounters`] is this algorithm as a plain value, and specifies what a node reads. It loads as [`SavedCounters`], and
+//!   catches up over a lossy link with a [`CounterSummary`].
 //! - [`Process`] is what nodes run. It replicates by [`transfer`], commits to the log of [`wal`], and shares its counts
 //!   with other threads through [`shell`].
 //! - `replay`, behind the feature `trace`, checks recorded traces. It also has upstream's design with its defects.
@@ -38,6 +39,9 @@ use concord_base::sync;
 
 #[doc(inline)]
 pub use keys::{DataKey, Direction, Generation, KeyError, MAX_AMOUNT};
-pub use pn_counters::{CountError, CounterDelta, EntryError, PnCounters};
+pub use pn_counters::{
+    CounterDelta, CounterEntries, CounterEntry, CounterHandle, CounterSummary, EntryError,
+    OverflowError, PnCounters, RestartError, SavedCounters, UnsupportedKeyError,
+};
 #[doc(inline)]
 pub use process::Process;

@@ -1,4 +1,5 @@
-//! The *path* of a counter is its key in normal form (CTR-2), without the leading slash. All hash tables store paths.
+//! The *path* of a counter is its key in normal form (CTR-2), without the leading slash. The hash tables of nodes
+//! store paths.
 
 use std::hash::{BuildHasher, Hasher};
 

@@ -4,22 +4,32 @@
 //! total of its increments, and that of its decrements. No other writer changes them, so the greater of two copies is
 //! the newer one, and a merge keeps it. The value of a key is all increments minus all decrements.
 
+mod clock;
+mod conversion;
 mod delta;
+mod handle;
 mod key_map;
 mod stored;
+mod sub_counter;
+mod summary;
+mod table;
 
 use std::collections::BTreeMap;
 
-pub use delta::{CounterDelta, EntryError};
-use delta::{Entry, Writer};
-use foldhash::fast::FixedState;
-use hashbrown::HashMap;
-use key_map::{KeyId, KeyMap, Row};
+use clock::Clock;
+pub use conversion::{EntryError, UnsupportedKeyError};
+pub use delta::{CounterDelta, CounterEntries, CounterEntry};
+use delta::{Entry, Group, Writer, sorted};
+pub use handle::CounterHandle;
+use key_map::{KeyId, KeyMap};
+use smol_str::SmolStr;
+pub use stored::{RestartError, SavedCounters};
+use sub_counter::{Slot, SubCounter, SubCounters, join};
+pub use summary::CounterSummary;
 
 use crate::keys::saturate;
 use crate::path::KeyHasher;
-use crate::transfer::Version;
-use crate::{DataKey, Direction, Generation, KeyError};
+use crate::{Direction, Generation};
 
 /// A map of generation-keyed PN-counters, which replicas change independently and then merge.
 ///
@@ -34,69 +44,77 @@ use crate::{DataKey, Direction, Generation, KeyError};
 /// // Node `a` loses its disk. Under a new generation, its new count adds to the old one.
 /// let mut a = PnCounters::new("a", Generation([3; 16]));
 /// a.increment("likes", 1)?;
-/// a.merge(&b.snapshot());
+/// a.merge(&b.changes_since(&a.summary()));
 /// assert_eq!(a.value("likes"), 4);
-/// # Ok::<(), concord_counter::CountError>(())
+/// # Ok::<(), concord_counter::OverflowError>(())
 /// ```
 ///
-/// A key is a path, as on a node. Its leading slash is optional, and no segment may be empty, `.` or `..`. Any other
-/// key, such as `likes/` or `x/../likes`, names no counter: counts are refused, and reads return 0.
+/// Any string is a key, and different keys are different counters. A key is found in O(1). Keys that were chosen to
+/// collide take O(log n), even if the generation is known.
 ///
-/// **Only one copy may count under a generation.** A clone or a deserialized value has the generation of its original.
-/// To continue from a copy that may be outdated, merge its [snapshot](Self::snapshot) into a [new](Self::new) replica.
+/// # Replication
+///
+/// | link | send |
+/// |---|---|
+/// | reliable | [`take_changes`](Self::take_changes) to every peer |
+/// | lossy | a [`summary`](Self::summary) now and then, which the peer answers with [`changes_since`](Self::changes_since) |
+///
+/// # Saving
+///
+/// **Only one copy may count under a generation**, or one's counts overwrite the other's. A serialized replica
+/// therefore loads as [`SavedCounters`], which restarts under a new generation. A clone keeps the generation, so that
+/// a model checker can branch: count in either the clone or its original.
 ///
 /// Two replicas are equal if they have the same writer, the same sub-counters and the same
 /// [changes](Self::take_changes). To test for convergence, compare their snapshots.
 #[derive(Clone)]
 pub struct PnCounters {
-    counters: KeyMap<Counter>,
-    /// The sub-counters of all other writers. No cost of a lookup grows with their number.
-    others: HashMap<SubCounterId, SubCounter, FixedState>,
+    counters: KeyMap,
     /// The writers in the order of their ids, beginning with this replica's.
-    writers: Vec<Writer>,
-    writer_ids: BTreeMap<Writer, u32>,
+    writers: Vec<KnownWriter>,
+    /// The ids of the other writers. A tree has no slow case that a peer could choose.
+    others: BTreeMap<Writer, WriterId>,
     /// The sub-counters that have changed since the last delta.
     changed: Vec<SubCounterId>,
 }
 
-/// Everything that a read or an increment needs. The arrays are indexed by [`Direction`].
-#[derive(Clone, Default)]
+/// Everything that a read or an increment needs, so that either waits for memory only once. The arrays are indexed by
+/// [`Direction`].
+#[derive(Clone)]
+#[repr(C)]
 struct Counter {
     /// The sums over all writers, so that a read need not visit them.
     sums: [u128; 2],
     own: [SubCounter; 2],
 }
 
-#[derive(Clone, Copy, Default)]
-struct SubCounter {
-    /// The total, and the priority by which nodes order its versions.
-    version: Version,
-    is_changed: bool,
+#[derive(Clone)]
+struct KnownWriter {
+    writer: Writer,
+    clock: Clock,
+    /// This is empty for the replica's own writer.
+    sub_counters: SubCounters,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
-struct SubCounterId {
-    writer: u32,
-    key: KeyId,
-    direction: Direction,
-}
+type WriterId = u32;
 
 /// The id of a replica's own writer.
-const OWN: u32 = 0;
+const OWN: WriterId = 0;
 
-/// The reason why [`PnCounters`] refused a count. Nothing was changed.
-#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum CountError {
-    /// The amount would raise the counter's increments or decrements above [`u64::MAX`].
-    #[error(
-        "the counter's increments or decrements would add up to more than 2^64-1; nothing was changed"
-    )]
-    Overflow,
-    /// The key is not in normal form.
-    #[error(transparent)]
-    Key(#[from] KeyError),
+#[derive(Clone, Copy)]
+struct SubCounterId {
+    writer: WriterId,
+    /// The position in the writer's list, or the [`Slot`] of an own sub-counter.
+    position: u32,
 }
+
+/// The error for an amount that would raise a counter's increments or decrements above [`u64::MAX`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[error(
+    "the counter's increments or decrements would add up to more than 2^64-1; nothing was changed"
+)]
+#[non_exhaustive]
+pub struct OverflowError;
 
 impl PnCounters {
     /// Creates an empty replica. `node` must never have used `generation` before, so draw it at random.
@@ -108,12 +126,11 @@ impl PnCounters {
 
     fn of(writer: Writer) -> Self {
         // Clients that choose keys cannot predict a random generation, and no result depends on the hashes.
-        let seed = u128::from_le_bytes(writer.generation.0);
+        let hasher = KeyHasher::new(u128::from_le_bytes(writer.generation.0));
         Self {
-            counters: KeyMap::new(KeyHasher::new(seed)),
-            others: HashMap::with_hasher(FixedState::with_seed(seed as u64)),
-            writer_ids: BTreeMap::from([(writer.clone(), OWN)]),
-            writers: vec![writer],
+            counters: KeyMap::new(hasher),
+            writers: vec![KnownWriter::new(writer)],
+            others: BTreeMap::new(),
             changed: Vec::new(),
         }
     }
@@ -121,43 +138,58 @@ impl PnCounters {
     /// Adds `amount` to a counter, and returns its new [value](Self::value). O(1).
     ///
     /// # Errors
-    /// If the key is not [in normal form](DataKey::parse), or the increments that this replica knows would add up to
-    /// more than [`u64::MAX`]. Nothing changes.
+    /// If the increments that this replica knows would add up to more than [`u64::MAX`]. Nothing changes.
     #[inline]
-    pub fn increment(&mut self, key: &str, amount: u64) -> Result<u64, CountError> {
+    pub fn increment(&mut self, key: &str, amount: u64) -> Result<u64, OverflowError> {
         self.count(key, Direction::Incr, amount)
     }
 
     /// Subtracts `amount` from a counter, and returns its new [value](Self::value). O(1).
     ///
     /// # Errors
-    /// If the key is not [in normal form](DataKey::parse), or the decrements that this replica knows would add up to
-    /// more than [`u64::MAX`]. Nothing changes.
+    /// If the decrements that this replica knows would add up to more than [`u64::MAX`]. Nothing changes.
     #[inline]
-    pub fn decrement(&mut self, key: &str, amount: u64) -> Result<u64, CountError> {
+    pub fn decrement(&mut self, key: &str, amount: u64) -> Result<u64, OverflowError> {
         self.count(key, Direction::Decr, amount)
     }
 
     #[inline(always)]
-    fn count(&mut self, key: &str, direction: Direction, amount: u64) -> Result<u64, CountError> {
+    fn count(
+        &mut self,
+        key: &str,
+        direction: Direction,
+        amount: u64,
+    ) -> Result<u64, OverflowError> {
+        // No counter is empty: a zero inserts none, and a new one cannot overflow.
         if amount == 0 {
-            return match self.counters.get(key) {
-                Some(counter) => Ok(counter.value()),
-                None => Ok(DataKey::check(key).map(|()| 0)?),
-            };
+            std::hint::cold_path();
+            return Ok(self.value(key));
         }
-        // A new counter cannot overflow, so an error leaves no empty counter behind.
-        let row = self.counters.try_row(key)?;
-        let counter = &mut row.value;
-        let sum = counter.sums[direction as usize] + u128::from(amount);
-        if sum > u128::from(u64::MAX) {
-            return Err(CountError::Overflow);
-        }
-        counter.sums[direction as usize] = sum;
+        let place = self.counters.place_or_insert(key, || key.into());
+        self.add(place, direction, amount)
+    }
+
+    /// Adds a positive amount to this replica's own sub-counter.
+    #[inline(always)]
+    fn add(
+        &mut self,
+        place: usize,
+        direction: Direction,
+        amount: u64,
+    ) -> Result<u64, OverflowError> {
+        let counter = self.counters.at_mut(place);
+        let sum = u64::try_from(counter.sums[direction as usize]).ok();
+        let sum = sum.and_then(|sum| sum.checked_add(amount));
+        counter.sums[direction as usize] = sum.ok_or(OverflowError)?.into();
         let own = &mut counter.own[direction as usize];
         own.version.total += amount;
-        own.version.priority = own.version.priority.saturating_add(amount);
-        own.mark(SubCounterId::new(OWN, row.id, direction), &mut self.changed);
+        own.version.priority = self.writers[OWN as usize].clock.advance(amount);
+        if own.mark() {
+            self.changed.push(SubCounterId {
+                writer: OWN,
+                position: own.slot.0,
+            });
+        }
         Ok(counter.value())
     }
 
@@ -170,48 +202,67 @@ impl PnCounters {
     }
 
     /// Returns all increments minus all decrements exactly. O(1).
+    #[inline]
     pub fn difference(&self, key: &str) -> i128 {
-        let increments = self.sum(key, Direction::Incr).cast_signed();
-        increments - self.sum(key, Direction::Decr).cast_signed()
+        let [increments, decrements] = self
+            .counters
+            .get(key)
+            .map_or([0; 2], |counter| counter.sums);
+        increments.cast_signed() - decrements.cast_signed()
     }
 
     /// Returns the sum of a counter's increments, or of its decrements. O(1).
+    #[inline]
     pub fn sum(&self, key: &str, direction: Direction) -> u128 {
         let counter = self.counters.get(key);
         counter.map_or(0, |counter| counter.sums[direction as usize])
     }
 
-    /// Returns the keys in ascending order, without a leading slash, and their values. O(n log n).
+    /// Returns the keys in ascending order, and their values. O(n log n) after a new key, and otherwise O(n).
     pub fn iter(&self) -> impl Iterator<Item = (&str, u64)> {
-        let item = |row: &Row<Counter>| (self.counters.key(row.id).as_str(), row.value.value());
-        let mut values = Vec::from_iter(self.counters.rows().map(item));
-        values.sort_unstable();
-        values.into_iter()
+        let rows = self.counters.ascending();
+        rows.map(|row| (row.key.as_str(), row.value.value()))
     }
 
-    /// Keeps the greater copy of each sub-counter, in time linear in the size of `delta`.
+    /// Keeps the greater copy of each sub-counter. O(1) for each entry of `delta`, and O(log w) for each of its writers,
+    /// among the w that are known.
     ///
     /// Merging is commutative, associative and idempotent, so deltas may arrive in any order and any number of times.
     pub fn merge(&mut self, delta: &CounterDelta) {
-        for (writer, entries) in delta.by_writer() {
-            let writer = self.writer_id(writer);
+        for Group { writer, entries } in delta.groups() {
+            let writer = self.writer_id(writer).unwrap_or_else(|| self.admit(writer));
+            let KnownWriter {
+                clock,
+                sub_counters,
+                ..
+            } = &mut self.writers[writer as usize];
+            clock.remember_prefix();
+            if writer != OWN {
+                sub_counters.reserve(entries.len());
+            }
             for entry in entries {
-                let row = self.counters.row(&entry.key);
-                let id = SubCounterId::new(writer, row.id, entry.direction);
-                let counter = &mut row.value;
-                let known = match writer {
-                    OWN => &mut counter.own[entry.direction as usize],
-                    _ => self.others.entry(id).or_default(),
+                let place = self
+                    .counters
+                    .place_or_insert(&entry.key, || entry.key.clone());
+                let Counter { sums, own } = self.counters.at_mut(place);
+                let slot = own[entry.direction as usize].slot;
+                let (position, known) = if writer == OWN {
+                    (slot.0, &mut own[entry.direction as usize])
+                } else {
+                    let position = sub_counters
+                        .position(slot)
+                        .unwrap_or_else(|| sub_counters.insert(slot));
+                    (position, &mut sub_counters.list[position as usize])
                 };
-                let joined = Version {
-                    total: known.version.total.max(entry.total),
-                    priority: known.version.priority.max(entry.priority),
-                };
+                let joined = join(known.version, entry.version());
                 if joined != known.version {
                     let increase = joined.total - known.version.total;
-                    counter.sums[entry.direction as usize] += u128::from(increase);
+                    sums[entry.direction as usize] += u128::from(increase);
+                    clock.observe(increase, joined.priority);
                     known.version = joined;
-                    known.mark(id, &mut self.changed);
+                    if known.mark() {
+                        self.changed.push(SubCounterId { writer, position });
+                    }
                 }
             }
         }
@@ -220,53 +271,143 @@ impl PnCounters {
     /// Returns the sub-counters that have changed since the last call. O(k log k) for k of them.
     ///
     /// These include the changes by merges, so replicas relay each other's counts. Send the delta to every peer. A peer
-    /// that is new or has missed a delta needs a [snapshot](Self::snapshot).
+    /// that is new or has missed a delta catches up with a [summary](Self::summary).
     #[must_use = "the next delta will not repeat these changes"]
     pub fn take_changes(&mut self) -> CounterDelta {
-        let changes = self.changed.drain(..).map(|id| {
-            let key = self.counters.key(id.key).clone();
-            let changed = match id.writer {
-                OWN => &mut self.counters.row(&key).value.own[id.direction as usize],
-                _ => self.others.entry(id).or_default(),
-            };
-            changed.is_changed = false;
-            let entry = Entry::new(key, id.direction, changed.version);
-            (&self.writers[id.writer as usize], entry)
-        });
-        CounterDelta::new(changes.collect())
+        let mut changed = std::mem::take(&mut self.changed);
+        let delta = self.delta(&mut changed);
+        self.changed = changed;
+        self.forget_changes();
+        delta
     }
 
-    /// Returns all sub-counters. O(n log n).
+    /// Returns all sub-counters. O(n log n), and O(n) if none is new since the last call.
     pub fn snapshot(&self) -> CounterDelta {
-        self.select(|_| true)
+        CounterDelta::new(self.select(|_| true, SmolStr::clone))
     }
 
-    fn select(&self, is_wanted: fn(&SubCounter) -> bool) -> CounterDelta {
-        let own = self.counters.rows().flat_map(|row| {
-            let ids =
-                [Direction::Incr, Direction::Decr].map(|it| SubCounterId::new(OWN, row.id, it));
-            ids.into_iter().zip(&row.value.own)
-        });
-        let all = own.chain(self.others.iter().map(|(id, other)| (*id, other)));
-        let entries = all
-            .filter(|(_, it)| is_wanted(it))
-            .map(|(id, sub_counter)| {
-                let key = self.counters.key(id.key).clone();
-                let entry = Entry::new(key, id.direction, sub_counter.version);
-                (&self.writers[id.writer as usize], entry)
-            });
-        CounterDelta::new(entries.collect())
+    /// Returns the wanted sub-counters in the order of a delta, with the keys that `key` copies or borrows.
+    fn select<'a, K>(
+        &'a self,
+        is_wanted: impl Fn(&SubCounter) -> bool,
+        key: impl Fn(&'a SmolStr) -> K,
+    ) -> Vec<Group<K>> {
+        sorted(self.writer_ids().map(|id| {
+            let KnownWriter {
+                writer,
+                sub_counters,
+                ..
+            } = &self.writers[id as usize];
+            let mut entries = Vec::with_capacity(sub_counters.list.len());
+            let add = |it: &SubCounter| {
+                if it.is_written() && is_wanted(it) {
+                    let key = key(&self.counters.row(it.slot.key()).key);
+                    entries.push(Entry::new(key, it.slot.direction(), it.version));
+                }
+            };
+            match id {
+                OWN => self
+                    .counters
+                    .ascending()
+                    .flat_map(|row| &row.value.own)
+                    .for_each(add),
+                _ => sub_counters.ascending(&self.counters).for_each(add),
+            }
+            let writer = writer.clone();
+            Group { writer, entries }
+        }))
     }
 
-    fn writer_id(&mut self, writer: &Writer) -> u32 {
-        *self.writer_ids.entry(writer.clone()).or_insert_with(|| {
-            self.writers.push(writer.clone());
-            u32::try_from(self.writers.len() - 1).expect("there are at most 2^32 writers")
-        })
+    /// Returns the delta of some sub-counters, in a time that does not depend on the others.
+    fn delta(&self, ids: &mut [SubCounterId]) -> CounterDelta {
+        ids.sort_unstable_by_key(|id| id.writer);
+        CounterDelta::new(sorted(ids.chunk_by_mut(|a, b| a.writer == b.writer).map(
+            |ids| {
+                self.counters.sort(ids, |&id| self.sub_counter(id).slot);
+                let entries = ids.iter().map(|&id| {
+                    let SubCounter { slot, version, .. } = *self.sub_counter(id);
+                    Entry::new(
+                        self.counters.row(slot.key()).key.clone(),
+                        slot.direction(),
+                        version,
+                    )
+                });
+                Group {
+                    writer: self.writers[ids[0].writer as usize].writer.clone(),
+                    entries: entries.collect(),
+                }
+            },
+        )))
+    }
+
+    #[inline]
+    fn sub_counter(&self, SubCounterId { writer, position }: SubCounterId) -> &SubCounter {
+        let slot = Slot(position);
+        match writer {
+            OWN => &self.counters.row(slot.key()).value.own[slot.direction() as usize],
+            _ => &self.writers[writer as usize].sub_counters.list[position as usize],
+        }
+    }
+
+    /// Returns a writer's sub-counters with their ids, in no particular order.
+    fn sub_counters(&self, writer: WriterId) -> impl Iterator<Item = (SubCounterId, &SubCounter)> {
+        let rows = self
+            .counters
+            .rows()
+            .take(if writer == OWN { usize::MAX } else { 0 });
+        let own = rows
+            .flat_map(|row| &row.value.own)
+            .map(|it| (it.slot.0, it));
+        let listed = (0..).zip(&self.writers[writer as usize].sub_counters.list);
+        let written = own.chain(listed).filter(|(_, it)| it.is_written());
+        written.map(move |(position, it)| (SubCounterId { writer, position }, it))
+    }
+
+    fn forget_changes(&mut self) {
+        for SubCounterId { writer, position } in self.changed.drain(..) {
+            let slot = Slot(position);
+            let sub_counter = match writer {
+                OWN => &mut self.counters.counter_mut(slot.key()).own[slot.direction() as usize],
+                _ => &mut self.writers[writer as usize].sub_counters.list[position as usize],
+            };
+            sub_counter.unmark();
+        }
+    }
+
+    /// Returns this replica's writer, and then the others in ascending order.
+    fn writer_ids(&self) -> impl Iterator<Item = WriterId> {
+        [OWN].into_iter().chain(self.others.values().copied())
+    }
+
+    fn writer_id(&self, writer: &Writer) -> Option<WriterId> {
+        if *writer == self.writers[OWN as usize].writer {
+            return Some(OWN);
+        }
+        self.others.get(writer).copied()
+    }
+
+    fn admit(&mut self, writer: &Writer) -> WriterId {
+        let id = WriterId::try_from(self.writers.len()).expect("there are at most 2^32 writers");
+        self.others.insert(writer.clone(), id);
+        self.writers.push(KnownWriter::new(writer.clone()));
+        id
     }
 }
 
 impl Counter {
+    fn new(id: KeyId) -> Self {
+        let slots = [Direction::Incr, Direction::Decr].map(|it| Slot::new(id, it));
+        Self {
+            sums: [0; 2],
+            own: slots.map(SubCounter::new),
+        }
+    }
+
+    #[inline]
+    const fn id(&self) -> KeyId {
+        self.own[0].slot.key()
+    }
+
     #[inline]
     fn value(&self) -> u64 {
         let [increments, decrements] = self.sums;
@@ -274,23 +415,12 @@ impl Counter {
     }
 }
 
-impl SubCounter {
-    /// Lists the sub-counter in `changed`, unless it is there already.
-    #[inline]
-    fn mark(&mut self, id: SubCounterId, changed: &mut Vec<SubCounterId>) {
-        if !self.is_changed {
-            self.is_changed = true;
-            changed.push(id);
-        }
-    }
-}
-
-impl SubCounterId {
-    const fn new(writer: u32, key: KeyId, direction: Direction) -> Self {
+impl KnownWriter {
+    fn new(writer: Writer) -> Self {
         Self {
             writer,
-            key,
-            direction,
+            clock: Clock::new(),
+            sub_counters: SubCounters::default(),
         }
     }
 }

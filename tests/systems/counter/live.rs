@@ -75,9 +75,10 @@ proptest! {
                         Direction::Incr => writer.increment(name)?,
                         Direction::Decr => writer.decrement(name)?,
                     }
-                    count(&mut own, direction, name, 1);
+                    let path = KEYS[key][1];
+                    count(&mut own, direction, path, 1);
                     merged.merge(&own.take_changes());
-                    unflushed.insert((direction, DataKey::new(name)), own.sum(name, direction) as u64);
+                    unflushed.insert((direction, DataKey::new(name)), own.sum(path, direction) as u64);
                 }
                 Op::Refuse(key) => {
                     let [normal, _, name] = KEYS[key];
@@ -87,16 +88,17 @@ proptest! {
                     prop_assert!(live.loaded(name).is_none());
                 }
                 Op::Merge(key, direction, peer, amount) => {
-                    let name = KEYS[key][peer % 2];
-                    let before = merged.sum(name, direction);
-                    count(&mut peers[peer], direction, name, amount);
+                    let (name, path) = (KEYS[key][peer % 2], KEYS[key][1]);
+                    let before = merged.sum(path, direction);
+                    count(&mut peers[peer], direction, path, amount);
                     merged.merge(&peers[peer].take_changes());
-                    live.raise(name, direction, (merged.sum(name, direction) - before) as u64);
+                    live.raise(name, direction, (merged.sum(path, direction) - before) as u64);
                 }
                 Op::Read(key) => {
-                    let key = DataKey::new(KEYS[key][0]);
-                    prop_assert_eq!(live.read(&key), merged.value(key.as_str()));
-                    prop_assert_eq!(live.reader(&key).value(), merged.value(key.as_str()));
+                    let [name, path, _] = KEYS[key];
+                    let key = DataKey::new(name);
+                    prop_assert_eq!(live.read(&key), merged.value(path));
+                    prop_assert_eq!(live.reader(&key).value(), merged.value(path));
                 }
                 Op::Flush(succeeds) => {
                     let mut counted = Vec::new();

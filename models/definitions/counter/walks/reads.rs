@@ -115,12 +115,9 @@ impl Node {
                 self.check_sums(path, sums)?;
             }
             let other = format!("x/../{path}");
-            let is_refused = self.cached_sums(&other).is_none()
-                && self.oracle.increment(&other, 0).is_err()
-                && self.expected_sums(&other) == [0; 2];
             ensure!(
                 READS_ARE_EXACT,
-                is_refused,
+                self.cached_sums(&other).is_none(),
                 "{name} takes the key {other} for /{path}"
             );
         }

@@ -1,21 +1,39 @@
-//! The message between replicas of [`PnCounters`](crate::PnCounters), and its conversion to the entries of nodes.
+//! The message between replicas of [`PnCounters`](crate::PnCounters).
 
-use std::fmt;
+use std::{fmt, iter, ptr, slice};
 
 use concord_merkle::key::escape;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use smol_str::SmolStr;
 
-use crate::keys::{parse_prefix, prefix_of, push_prefix, push_writer};
-use crate::path::is_normal;
-use crate::transfer::actions::is_tag;
-use crate::transfer::{Entries, Version};
+use super::sub_counter::join;
+use crate::keys::push_writer;
+use crate::transfer::Version;
 use crate::{Direction, Generation};
 
 /// Some or all sub-counters of a [`PnCounters`](crate::PnCounters), for another replica to merge.
 ///
-/// A delta converts to and from the [`Entries`] that nodes exchange, without loss:
+/// Any selection of a delta's entries is a delta, and so is the union of several:
+///
+/// ```
+/// use concord_counter::{CounterDelta, Generation, PnCounters};
+///
+/// let mut counters = PnCounters::new("a", Generation([1; 16]));
+/// counters.increment("public/likes", 3)?;
+/// counters.increment("private/logins", 1)?;
+/// let mut unsent = counters.take_changes();
+/// counters.increment("public/likes", 2)?;
+/// unsent.extend(&counters.take_changes());
+///
+/// let public: CounterDelta = unsent.iter().filter(|it| it.key().starts_with("public/")).collect();
+/// let totals = Vec::from_iter(public.iter().map(|it| (it.key(), it.total())));
+/// assert_eq!(totals, [("public/likes", 5)]);
+/// # Ok::<(), concord_counter::OverflowError>(())
+/// ```
+///
+/// A delta converts to and from the [`Entries`](crate::transfer::Entries) that nodes exchange. A node's counter `/likes`
+/// is the key `likes`. The conversion fails for a key that is not such a path, so it never merges or drops keys:
 ///
 /// ```
 /// use concord_counter::transfer::Entries;
@@ -25,75 +43,79 @@ use crate::{Direction, Generation};
 /// counters.increment("likes", 3)?;
 /// let delta = counters.take_changes();
 ///
-/// let entries = Entries::from(&delta);
+/// let entries = Entries::try_from(&delta)?;
 /// let (key, version) = entries.iter().next().unwrap();
 /// assert_eq!(key, "/STATS/incr/likes/a/abababababababababababababababab");
 /// assert_eq!(version.total, 3);
 /// assert_eq!(CounterDelta::try_from(&entries)?, delta);
+///
+/// counters.increment("/likes", 1)?;
+/// assert_eq!(Entries::try_from(&counters.snapshot()).unwrap_err().key, "/likes");
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize)]
 #[serde(transparent)]
 pub struct CounterDelta(Vec<Group>);
 
-/// The entries of one writer, so that a merge looks it up only once. Groups and entries are sorted.
+/// The entries of one writer, so that a merge looks it up only once. In a delta, groups and entries are sorted, and no
+/// group is empty.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Group {
-    writer: Writer,
-    entries: Vec<Entry>,
+#[serde(deny_unknown_fields, bound(deserialize = "K: From<String>"))]
+pub(super) struct Group<K = SmolStr> {
+    pub(super) writer: Writer,
+    pub(super) entries: Vec<Entry<K>>,
 }
 
 /// A node and its generation. It is spelled like the last two segments of a store key (CTR-3).
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Writer {
-    node: SmolStr,
+    pub(super) node: SmolStr,
     pub(super) generation: Generation,
 }
 
 /// The state of one sub-counter of a writer.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Entry {
-    /// The counter's key in normal form, without its leading slash.
-    pub(super) key: SmolStr,
+#[serde(deny_unknown_fields, bound(deserialize = "K: From<String>"))]
+pub(super) struct Entry<K = SmolStr> {
+    #[serde(deserialize_with = "key_of_any_length")]
+    pub(super) key: K,
     pub(super) direction: Direction,
-    pub(super) total: u64,
+    #[serde(with = "concord_base::wide")]
+    total: u64,
     /// A node keeps the version with the higher priority, so a replica must relay it with the total (CTR-22).
-    pub(super) priority: u64,
+    #[serde(with = "concord_base::wide")]
+    priority: u64,
 }
 
-/// The error for an entry whose store key names no sub-counter.
-#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-#[error(
-    "{key:?} is not of the form /STATS/incr/KEY/NODE/GENERATION or /STATS/decr/KEY/NODE/GENERATION, \
-     with a generation of 32 hex digits"
-)]
-#[non_exhaustive]
-pub struct EntryError {
-    /// The store key of the entry.
-    pub key: String,
+/// One sub-counter in a [`CounterDelta`]: all that one generation of a node has added to a key, or subtracted from it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct CounterEntry<'a> {
+    pub(super) writer: &'a Writer,
+    pub(super) entry: &'a Entry,
+}
+
+/// The iterator of [`CounterDelta::iter`].
+#[derive(Clone)]
+pub struct CounterEntries<'a> {
+    groups: slice::Iter<'a, Group>,
+    current: Option<(&'a Writer, slice::Iter<'a, Entry>)>,
+}
+
+/// Puts groups of distinct writers, each with sorted entries, into the form of a delta.
+#[inline]
+pub(super) fn sorted<K>(groups: impl Iterator<Item = Group<K>>) -> Vec<Group<K>> {
+    let mut groups = Vec::from_iter(groups.filter(|group| !group.entries.is_empty()));
+    groups.sort_by(|a, b| a.writer.cmp(&b.writer));
+    groups
 }
 
 impl CounterDelta {
-    /// Groups distinct entries by writer, and leaves out those that were never written.
-    pub(super) fn new(mut entries: Vec<(&Writer, Entry)>) -> Self {
-        entries.retain(|(_, entry)| entry.is_written());
-        entries.sort_unstable();
-        let mut groups: Vec<Group> = Vec::new();
-        for (writer, entry) in entries {
-            match groups.last_mut() {
-                Some(group) if group.writer == *writer => group.entries.push(entry),
-                _ => groups.push(Group {
-                    writer: writer.clone(),
-                    entries: vec![entry],
-                }),
-            }
-        }
+    /// Creates a delta from [`sorted`] groups.
+    pub(super) const fn new(groups: Vec<Group>) -> Self {
         Self(groups)
     }
 
-    /// Returns the number of sub-counters.
+    /// Returns the number of sub-counters. O(w) for w writers.
     pub fn len(&self) -> usize {
         self.0.iter().map(|group| group.entries.len()).sum()
     }
@@ -103,14 +125,161 @@ impl CounterDelta {
         self.0.is_empty()
     }
 
-    pub(super) fn by_writer(&self) -> impl Iterator<Item = (&Writer, &[Entry])> {
-        let groups = self.0.iter();
-        groups.map(|group| (&group.writer, &group.entries[..]))
+    /// Returns the sub-counters in ascending order of node, generation, key and direction.
+    pub fn iter(&self) -> CounterEntries<'_> {
+        CounterEntries {
+            groups: self.0.iter(),
+            current: None,
+        }
     }
 
-    fn entries(&self) -> impl Iterator<Item = (&Writer, &Entry)> {
-        let groups = self.by_writer();
-        groups.flat_map(|(writer, entries)| entries.iter().map(move |entry| (writer, entry)))
+    /// Keeps only the sub-counters for which `keep` returns true. O(n).
+    pub fn retain(&mut self, mut keep: impl FnMut(CounterEntry<'_>) -> bool) {
+        self.0.retain_mut(|Group { writer, entries }| {
+            entries.retain(|entry| keep(CounterEntry { writer, entry }));
+            !entries.is_empty()
+        });
+    }
+
+    pub(super) fn groups(&self) -> &[Group] {
+        &self.0
+    }
+
+    pub(super) fn group(&self, writer: &Writer) -> Option<&Group> {
+        let position = self.0.binary_search_by(|it| it.writer.cmp(writer)).ok()?;
+        Some(&self.0[position])
+    }
+}
+
+impl<'a> IntoIterator for &'a CounterDelta {
+    type Item = CounterEntry<'a>;
+    type IntoIter = CounterEntries<'a>;
+
+    fn into_iter(self) -> CounterEntries<'a> {
+        self.iter()
+    }
+}
+
+impl<'a> Iterator for CounterEntries<'a> {
+    type Item = CounterEntry<'a>;
+
+    #[inline]
+    fn next(&mut self) -> Option<CounterEntry<'a>> {
+        loop {
+            if let Some((writer, entries)) = &mut self.current
+                && let Some(entry) = entries.next()
+            {
+                return Some(CounterEntry { writer, entry });
+            }
+            let group = self.groups.next()?;
+            self.current = Some((&group.writer, group.entries.iter()));
+        }
+    }
+}
+
+impl fmt::Debug for CounterEntries<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.clone()).finish()
+    }
+}
+
+/// Keeps the greater copy of each sub-counter, as a merge does. O(n + k log k) for n entries and k new ones.
+impl<'a> Extend<CounterEntry<'a>> for CounterDelta {
+    fn extend<I: IntoIterator<Item = CounterEntry<'a>>>(&mut self, entries: I) {
+        // If the iterator panics, the delta stays as it was.
+        let mut added = Vec::new();
+        let mut entries = entries.into_iter().peekable();
+        while let Some(CounterEntry { writer, entry }) = entries.next() {
+            // The entries of one group share their writer.
+            let rest = iter::from_fn(|| entries.next_if(|next| ptr::eq(next.writer, writer)));
+            let mut entries = Vec::with_capacity(8);
+            entries.push(entry.clone());
+            entries.extend(rest.map(|next| next.entry.clone()));
+            let writer = writer.clone();
+            added.push(Group { writer, entries });
+        }
+        self.0.append(&mut added);
+        self.0.sort_by(|a, b| a.writer.cmp(&b.writer));
+        self.0.dedup_by(|next, kept| {
+            let is_repeated = next.writer == kept.writer;
+            if is_repeated {
+                kept.entries.append(&mut next.entries);
+            }
+            is_repeated
+        });
+        self.0.iter_mut().for_each(Group::normalize);
+    }
+}
+
+/// Keeps the greater copy of each sub-counter, as a merge does. O(n log n).
+impl<'a> FromIterator<CounterEntry<'a>> for CounterDelta {
+    fn from_iter<I: IntoIterator<Item = CounterEntry<'a>>>(entries: I) -> Self {
+        let mut delta = Self::default();
+        delta.extend(entries);
+        delta
+    }
+}
+
+impl<'a> CounterEntry<'a> {
+    /// Returns the key of the counter.
+    #[inline]
+    pub fn key(&self) -> &'a str {
+        &self.entry.key
+    }
+
+    /// Returns whether the total consists of increments or of decrements.
+    #[inline]
+    pub const fn direction(&self) -> Direction {
+        self.entry.direction
+    }
+
+    /// Returns the sum of all amounts so far, including those of earlier deltas.
+    #[inline]
+    pub const fn total(&self) -> u64 {
+        self.entry.total
+    }
+
+    /// Returns the name of the node that counted, escaped as one segment of a path: `a/b` is `a%2Fb`.
+    #[inline]
+    pub fn node(&self) -> &'a str {
+        &self.writer.node
+    }
+
+    /// Returns the generation under which the node counted.
+    #[inline]
+    pub const fn generation(&self) -> Generation {
+        self.writer.generation
+    }
+}
+
+impl Group {
+    /// Returns whether the group has any version of the sub-counter of `entry`.
+    pub(super) fn contains(&self, entry: &Entry) -> bool {
+        let found = self
+            .entries
+            .binary_search_by_key(&entry.name(), Entry::name);
+        found.is_ok()
+    }
+
+    fn is_ascending(&self) -> bool {
+        self.entries.is_sorted_by(|a, b| a.name() < b.name())
+    }
+
+    /// Sorts the entries, and joins those of one sub-counter.
+    fn normalize(&mut self) {
+        if self.is_ascending() {
+            return;
+        }
+        // The stable sort merges sorted runs in linear time.
+        self.entries.sort_by(|a, b| a.name().cmp(&b.name()));
+        self.entries.dedup_by(|next, kept| {
+            let is_repeated = next.name() == kept.name();
+            if is_repeated {
+                let joined = join(kept.version(), next.version());
+                (kept.total, kept.priority) = (joined.total, joined.priority);
+            }
+            is_repeated
+        });
     }
 }
 
@@ -119,12 +288,13 @@ impl Writer {
         // The name must be one segment of a path. No other name is escaped to a single percent sign.
         let node = match node {
             "" => "%".into(),
-            _ => escape(node).into(),
+            _ if node.contains(['/', '%', '.']) => escape(node).into(),
+            _ => node.into(),
         };
         Self { node, generation }
     }
 
-    fn parse(text: &str) -> Option<Self> {
+    pub(super) fn parse(text: &str) -> Option<Self> {
         let (node, generation) = text.split_once('/')?;
         Some(Self {
             node: node.into(),
@@ -133,8 +303,9 @@ impl Writer {
     }
 }
 
-impl Entry {
-    pub(super) const fn new(key: SmolStr, direction: Direction, version: Version) -> Self {
+impl<K> Entry<K> {
+    #[inline]
+    pub(super) const fn new(key: K, direction: Direction, version: Version) -> Self {
         Self {
             key,
             direction,
@@ -142,58 +313,32 @@ impl Entry {
             priority: version.priority,
         }
     }
+}
 
-    const fn version(&self) -> Version {
+impl Entry {
+    #[inline]
+    pub(super) const fn version(&self) -> Version {
         Version {
             priority: self.priority,
             total: self.total,
         }
     }
 
-    fn is_written(&self) -> bool {
+    pub(super) fn is_written(&self) -> bool {
         self.version() != Version::default()
     }
-}
 
-impl From<&CounterDelta> for Entries {
-    fn from(delta: &CounterDelta) -> Self {
-        let entries = delta.entries().map(|(writer, entry)| {
-            let mut key = String::new();
-            push_prefix(entry.direction, &entry.key, &mut key);
-            push_writer(&writer.node, &writer.generation, &mut key);
-            (key, entry.version())
-        });
-        entries.collect()
+    #[inline]
+    fn name(&self) -> (&str, Direction) {
+        (&self.key, self.direction)
     }
 }
 
-impl TryFrom<&Entries> for CounterDelta {
-    type Error = EntryError;
-
-    fn try_from(entries: &Entries) -> Result<Self, EntryError> {
-        let mut parsed = Vec::with_capacity(entries.len());
-        // The counts of actions are sub-counters, so a delta needs no tags.
-        for (key, version) in entries.iter().filter(|(key, _)| !is_tag(key)) {
-            let entry = parse_entry(key, version);
-            parsed.push(entry.ok_or_else(|| EntryError { key: key.into() })?);
-        }
-        let parsed = parsed.iter().map(|(writer, entry)| (writer, entry.clone()));
-        Ok(Self::new(parsed.collect()))
-    }
-}
-
-fn parse_entry(store_key: &str, version: Version) -> Option<(Writer, Entry)> {
-    let prefix = prefix_of(store_key)?;
-    let (direction, key) = parse_prefix(prefix)?;
-    let writer = Writer::parse(&store_key[prefix.len()..])?;
-    Some((writer, Entry::new(key.into(), direction, version)))
-}
-
-/// Shows the nodes' entries, with each version as `TOTAL@PRIORITY`.
-impl fmt::Debug for CounterDelta {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        Entries::from(self).fmt(f)
-    }
+/// `SmolStr` asks for a borrowed string, which ciborium limits to 4,096 bytes.
+fn key_of_any_length<'de, D: Deserializer<'de>, K: From<String>>(
+    deserializer: D,
+) -> Result<K, D::Error> {
+    String::deserialize(deserializer).map(K::from)
 }
 
 impl fmt::Debug for Writer {
@@ -204,7 +349,9 @@ impl fmt::Debug for Writer {
 
 impl Serialize for Writer {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(&format!("{self:?}"))
+        let mut text = String::with_capacity(self.node.len() + 33);
+        push_writer(&self.node, &self.generation, &mut text);
+        serializer.serialize_str(&text)
     }
 }
 
@@ -231,17 +378,14 @@ fn validate(groups: &[Group]) -> Result<(), String> {
     if !groups.is_sorted_by(|a, b| a.writer < b.writer) {
         return Err("the writers of a delta must be distinct and ascending".into());
     }
-    for Group { writer, entries } in groups {
+    for group @ Group { writer, entries } in groups {
         if entries.is_empty() || !entries.iter().all(Entry::is_written) {
             return Err(format!("the writer {writer:?} is listed without a count"));
         }
-        if !entries.is_sorted_by(|a, b| (&a.key, a.direction) < (&b.key, b.direction)) {
+        if !group.is_ascending() {
             return Err(format!(
                 "the entries of {writer:?} must be distinct and ascending"
             ));
-        }
-        if let Some(Entry { key, .. }) = entries.iter().find(|entry| !is_normal(&entry.key)) {
-            return Err(format!("the key {key:?} has an empty segment, `.` or `..`"));
         }
     }
     Ok(())

@@ -1,98 +1,142 @@
-//! A hash map that checks and numbers its keys.
+//! The counters of a replica by key. It numbers the keys, and sorts by them quickly.
 
-use hashbrown::HashTable;
+use std::sync::OnceLock;
+
 use smol_str::SmolStr;
 
-use crate::path::{self, KeyHasher};
-use crate::{DataKey, KeyError};
+use super::Counter;
+use super::sub_counter::Slot;
+use super::table::{Row, Table};
+use crate::path::{KeyHasher, is_same};
 
 /// The position of a key in the order of insertion.
 pub(super) type KeyId = u32;
 
-/// A map whose keys are in normal form (CTR-2). Their leading slash is optional.
 #[derive(Clone)]
-pub(super) struct KeyMap<V> {
-    /// Keys and values are in the table itself, which saves a cache miss among many keys.
-    rows: HashTable<Row<V>>,
-    /// The keys by id, in normal form without the leading slash.
-    keys: Vec<SmolStr>,
+pub(super) struct KeyMap {
+    /// Keys and counters are in the table itself, which saves a cache miss among many keys.
+    table: Table<SmolStr, Counter>,
+    /// The place in `table` of each id.
+    places: Vec<usize>,
     hasher: KeyHasher,
+    /// Deltas are sorted, and numbers sort much faster than text. A new key discards this cache.
+    order: OnceLock<Order>,
 }
 
 #[derive(Clone)]
-pub(super) struct Row<V> {
-    key: SmolStr,
-    pub(super) id: KeyId,
-    pub(super) value: V,
+struct Order {
+    /// The ids of the keys in ascending order.
+    ids: Vec<KeyId>,
+    /// The position of each id in `ids`.
+    ranks: Vec<u32>,
 }
 
-impl<V: Default> KeyMap<V> {
-    pub(super) const fn new(hasher: KeyHasher) -> Self {
+impl KeyMap {
+    pub(super) fn new(hasher: KeyHasher) -> Self {
         Self {
-            rows: HashTable::new(),
-            keys: Vec::new(),
+            table: Table::default(),
+            places: Vec::new(),
             hasher,
+            order: OnceLock::new(),
         }
     }
 
-    #[inline(always)]
-    pub(super) fn get(&self, key: &str) -> Option<&V> {
-        let path = path::strip(key);
-        let row = self
-            .rows
-            .find(hash(&self.hasher, path), |row| row.key == path)?;
-        Some(&row.value)
+    pub(super) const fn len(&self) -> usize {
+        self.places.len()
     }
 
-    /// Returns the row of `key`, which gets the default value if it is new.
+    /// Returns the place of a key, which is valid until the next insertion.
     #[inline(always)]
-    pub(super) fn try_row(&mut self, key: &str) -> Result<&mut Row<V>, KeyError> {
-        // Stored keys are in normal form, so a key that is found needs no check.
-        let path = path::strip(key);
-        match self
-            .rows
-            .find_entry(hash(&self.hasher, path), |row| row.key == path)
-        {
-            Ok(found) => Ok(found.into_mut()),
-            Err(absent) => insert(absent.into_table(), &mut self.keys, &self.hasher, key),
+    pub(super) fn place(&self, key: &str) -> Option<usize> {
+        let is_key = |known: &SmolStr| is_same(known.as_bytes(), key.as_bytes());
+        self.table
+            .find(self.hasher.hash(key.as_bytes()), key, is_key)
+    }
+
+    /// Returns the place of a key. If it is new, `owned` provides its copy.
+    #[inline(always)]
+    pub(super) fn place_or_insert(&mut self, key: &str, owned: impl FnOnce() -> SmolStr) -> usize {
+        match self.place(key) {
+            Some(place) => place,
+            None => {
+                std::hint::cold_path();
+                self.insert(owned())
+            }
         }
     }
 
-    /// Like [`Self::try_row`], for a key of a map or of a delta.
-    #[inline(always)]
-    pub(super) fn row(&mut self, key: &str) -> &mut Row<V> {
-        self.try_row(key)
-            .expect("maps and deltas have only keys in normal form")
+    fn insert(&mut self, key: SmolStr) -> usize {
+        // A slot needs one more bit for the direction.
+        let id = i32::try_from(self.len()).expect("there are at most 2^31 keys");
+        self.order.take();
+        self.places.push(0);
+        self.table.insert(
+            key,
+            Counter::new(id.cast_unsigned()),
+            |key| self.hasher.hash(key.as_bytes()),
+            |counter, place| self.places[counter.id() as usize] = place,
+        )
     }
 
-    pub(super) fn key(&self, id: KeyId) -> &SmolStr {
-        &self.keys[id as usize]
+    #[inline(always)]
+    pub(super) fn get(&self, key: &str) -> Option<&Counter> {
+        Some(&self.at(self.place(key)?)?.value)
+    }
+
+    #[inline(always)]
+    pub(super) fn at(&self, place: usize) -> Option<&Row<SmolStr, Counter>> {
+        self.table.row(place)
+    }
+
+    #[inline(always)]
+    pub(super) fn at_mut(&mut self, place: usize) -> &mut Counter {
+        self.table.value_mut(place)
+    }
+
+    #[inline(always)]
+    pub(super) fn row(&self, id: KeyId) -> &Row<SmolStr, Counter> {
+        let row = self.at(self.places[id as usize]);
+        row.expect("each id has a row")
+    }
+
+    #[inline(always)]
+    pub(super) fn counter_mut(&mut self, id: KeyId) -> &mut Counter {
+        self.at_mut(self.places[id as usize])
     }
 
     /// Returns the rows in an arbitrary order.
-    pub(super) fn rows(&self) -> impl Iterator<Item = &Row<V>> {
-        self.rows.iter()
+    pub(super) fn rows(&self) -> impl Iterator<Item = &Row<SmolStr, Counter>> {
+        self.table.rows()
     }
-}
 
-#[cold]
-fn insert<'a, V: Default>(
-    rows: &'a mut HashTable<Row<V>>,
-    keys: &mut Vec<SmolStr>,
-    hasher: &KeyHasher,
-    key: &str,
-) -> Result<&'a mut Row<V>, KeyError> {
-    DataKey::check(key)?;
-    let key = SmolStr::from(path::strip(key));
-    let id = KeyId::try_from(keys.len()).expect("there are at most 2^32 keys");
-    keys.push(key.clone());
-    let value = V::default();
-    let row = Row { key, id, value };
-    let rehash = |row: &Row<V>| hash(hasher, &row.key);
-    Ok(rows.insert_unique(rehash(&row), row, rehash).into_mut())
-}
+    pub(super) fn ascending(&self) -> impl Iterator<Item = &Row<SmolStr, Counter>> {
+        self.order().ids.iter().map(|&id| self.row(id))
+    }
 
-#[inline(always)]
-fn hash(hasher: &KeyHasher, key: &str) -> u64 {
-    hasher.hash(key.as_bytes())
+    /// Sorts `items` by the key and then the direction of their slots.
+    pub(super) fn sort<T>(&self, items: &mut [T], slot: impl Fn(&T) -> Slot) {
+        // Ranking all keys must not take much longer than sorting these items by their text.
+        if self.order.get().is_some() || 4 * items.len() > self.len() {
+            let ranks = &self.order().ranks;
+            let ranked = |slot: Slot| Slot::new(ranks[slot.key() as usize], slot.direction());
+            items.sort_by_cached_key(|item| ranked(slot(item)));
+        } else {
+            let spelled = |slot: Slot| (self.row(slot.key()).key.as_str(), slot.direction());
+            items.sort_by_cached_key(|item| spelled(slot(item)));
+        }
+    }
+
+    fn order(&self) -> &Order {
+        self.order.get_or_init(|| {
+            let mut keys =
+                Vec::from_iter(self.rows().map(|row| (row.key.as_str(), row.value.id())));
+            keys.sort_unstable();
+            let ids = Vec::from_iter(keys.iter().map(|&(_, id)| id));
+            let mut ranks = vec![0; ids.len()];
+            for (&id, rank) in ids.iter().zip(0..) {
+                ranks[id as usize] = rank;
+            }
+            Order { ids, ranks }
+        })
+    }
 }
