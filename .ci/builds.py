@@ -27,7 +27,7 @@ SUBJECTS = ["broadcast", "catalog", "causal", "counter", "pullsync"]
 MEASURED = [
     "cargo plain",
     "cargo test -p concord-broadcast-loom plain",
-    "cargo bench -p concord-counter-benches --no-run",
+    "cargo bench -p concord-counter-benches --bench counter --no-run",
     "cargo test --locked",
     "cargo concord check",
 ]

@@ -39,7 +39,7 @@ impl Counters for BareMap {
 #[derive(Default)]
 pub(crate) struct CounterMap<const RETURNS_VALUE: bool>(pub(crate) HashMap<String, PNCounter>);
 
-pub(crate) fn counter(actor: u64, total: u64) -> PNCounter {
+fn counter(actor: u64, total: u64) -> PNCounter {
     let mut counter = PNCounter::new(actor);
     (0..total).for_each(|_| counter.increment());
     counter

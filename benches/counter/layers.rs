@@ -2,21 +2,20 @@
 
 use concord_counter::shell::Live;
 use concord_goals::Bound::AtLeast;
-use concord_goals::median;
+use concord_goals::{Spread, median};
 use criterion::{BenchmarkId, Throughput};
-use support::{Goals, Group};
+use support::{Goals, Group, RUNS};
 
 use super::Criterion;
 use super::baselines::{BareMap, CounterMap, Locked, TrackedMap};
 use super::node::Node;
-use super::plain;
 use super::shared::{self, Shared};
 use super::workload::{BATCH, Counters, LONG_SAMPLE, Operation, SIZES, Timed, Workload, compare};
 
 /// A set of counters that a row times.
 #[derive(Clone, Copy)]
-pub(crate) struct Side {
-    pub(crate) name: &'static str,
+struct Side {
+    name: &'static str,
     open: fn(usize) -> Box<dyn Timed>,
 }
 
@@ -28,9 +27,6 @@ const fn side(name: &'static str, open: fn(usize) -> Box<dyn Timed>) -> Side {
     Side { name, open }
 }
 
-const PLAIN: Side = side("`PnCounters`", |size| {
-    Box::new(Workload::new(plain::replica(0), size))
-});
 const WRITER: Side = side("`Writer`", |size| {
     Box::new(Workload::new(Shared::new(Live::new()), size))
 });
@@ -38,15 +34,10 @@ const NODE: Side = side("a node's `Process`", |size| {
     Box::new(Workload::new(Node::new("a"), size))
 });
 
-pub(crate) const COUNTER_MAP: Side = side(
-    "HashMap of crdt-kit 0.5.1 PNCounter",
-    open::<CounterMap<true>>,
-);
 const BLIND_MAP: Side = side(
     "crdt-kit map that returns no value",
     open::<CounterMap<false>>,
 );
-const TRACKED_MAP: Side = side("crdt-kit map that tracks its changes", open::<TrackedMap>);
 const LOCKED_MAP: Side = side(
     "crdt-kit map under a lock",
     open::<Locked<CounterMap<true>>>,
@@ -67,80 +58,38 @@ pub(crate) struct Row {
     peer: Side,
     /// For a commit, the peer that tracks no changes.
     untracked: Option<Side>,
-    /// The least ratio to `peer`, for each of the [`SIZES`].
-    goal: [f64; 2],
 }
 
-const fn row(
-    id: &'static str,
-    operation: Operation,
-    [ours, peer]: [Side; 2],
-    goal: [f64; 2],
-) -> Row {
+const fn row(id: &'static str, operation: Operation, [ours, peer]: [Side; 2]) -> Row {
     Row {
         id,
         operation,
         ours,
         peer,
         untracked: None,
-        goal,
     }
 }
 
-static ROWS: [Row; 9] = [
-    row(
-        "plain/read",
-        Operation::Read,
-        [PLAIN, COUNTER_MAP],
-        [1.1, 1.4],
-    ),
-    row(
-        "plain/increment",
-        Operation::Increment,
-        [PLAIN, COUNTER_MAP],
-        [1.0, 1.5],
-    ),
-    Row {
-        untracked: Some(COUNTER_MAP),
-        ..row(
-            "plain/commit",
-            Operation::IncrementAndCommit,
-            [PLAIN, TRACKED_MAP],
-            [1.0; 2],
-        )
-    },
-    row(
-        "plain/merge",
-        Operation::Merge,
-        [PLAIN, COUNTER_MAP],
-        [1.1, 1.4],
-    ),
+static ROWS: [Row; 5] = [
     row(
         "shared/increment",
         Operation::Increment,
         [WRITER, BLIND_MAP],
-        [1.0; 2],
     ),
-    row("read", Operation::Read, [NODE, LOCKED_MAP], [1.0; 2]),
-    row(
-        "increment",
-        Operation::Increment,
-        [NODE, LOCKED_MAP],
-        [1.0; 2],
-    ),
+    row("read", Operation::Read, [NODE, LOCKED_MAP]),
+    row("increment", Operation::Increment, [NODE, LOCKED_MAP]),
     Row {
         untracked: Some(LOCKED_MAP),
         ..row(
             "commit",
             Operation::IncrementAndCommit,
             [NODE, LOCKED_TRACKED_MAP],
-            [1.0; 2],
         )
     },
-    row("merge", Operation::Merge, [NODE, LOCKED_MAP], [1.0; 2]),
+    row("merge", Operation::Merge, [NODE, LOCKED_MAP]),
 ];
 
-pub(crate) const fn name(operation: Operation) -> &'static str {
+const fn name(operation: Operation) -> &'static str {
     match operation {
         Operation::Read => "read",
         Operation::Increment => "increment",
@@ -208,9 +157,8 @@ impl Ratios {
                 .filter(|(name, _)| names.contains(&Some(name)));
             let workloads = workloads.map(|(name, workload)| (*name, &mut **workload as _));
             let measured = compare(row.operation, LONG_SAMPLE, workloads);
-            let goal = row.goal[usize::from(size > SIZES[0])];
             let what = format!("{}, {size} keys, {}", name(row.operation), row.ours.name);
-            self.add(what, names, goal, &measured, goals.as_deref_mut());
+            self.add(what, names, &measured, goals.as_deref_mut());
             if row.ours.name == WRITER.name {
                 let names = [WRITER.name, LOCKED_MAP.name, LIMIT.name];
                 let measured = shared::two_threads(size, names);
@@ -219,7 +167,6 @@ impl Ratios {
                 self.add(
                     what,
                     [ours, peer, None, limit],
-                    goal,
                     &measured,
                     goals.as_deref_mut(),
                 );
@@ -231,12 +178,11 @@ impl Ratios {
         &mut self,
         what: String,
         names: [Option<&str>; 4],
-        goal: f64,
         measured: &Group,
         goals: Option<&mut Goals>,
     ) {
         if let ([Some(ours), Some(peer), ..], Some(goals)) = (names, goals) {
-            goals.record("C22", &what, AtLeast(goal), [ours, peer], measured);
+            goals.record("C22", &what, AtLeast(1.0), [ours, peer], measured);
         }
         let [ours, others @ ..] = names.map(|name| measured[name?].median);
         let [peer, untracked, limit] = others.map(|other| Some(other? / ours?));
@@ -250,7 +196,7 @@ impl Ratios {
         }
     }
 
-    /// Prints the medians, unless nothing was measured.
+    /// Prints the median and the range of each ratio, unless nothing was measured.
     pub(crate) fn print(&self) {
         if self.0.is_empty() {
             return;
@@ -259,22 +205,22 @@ impl Ratios {
             "\nSpeed against a hash map of crdt-kit counters, and against one of integers. Above 1, concord is faster."
         );
         println!(
-            "{:56}{:>8}{:>11}{:>11}{:>10}",
+            "Each ratio is the median of {RUNS} runs on new counters, followed by their range."
+        );
+        println!(
+            "{:52}{:>7}{:>24}{:>21}{:>21}",
             "", "ns", "crdt-kit", "untracked", "bare map"
         );
         for Line { what, runs } in &self.0 {
-            let cell = |column: usize, decimals: usize| {
-                let median = median(runs.iter().filter_map(|run| run[column]).collect());
-                median.map_or_else(|| "-".to_owned(), |median| format!("{median:.decimals$}"))
-            };
+            let column = |column: usize| Vec::from_iter(runs.iter().filter_map(|run| run[column]));
+            let time =
+                median(column(0)).map_or_else(|| "-".to_owned(), |time| format!("{time:.1}"));
+            let [peer, untracked, limit] = [1, 2, 3].map(|index| {
+                Spread::of(column(index))
+                    .map_or_else(|| "-".to_owned(), |spread| spread.to_string())
+            });
             let what = what.replace('`', "");
-            println!(
-                "{what:56}{:>8}{:>11}{:>11}{:>10}",
-                cell(0, 1),
-                cell(1, 2),
-                cell(2, 2),
-                cell(3, 2)
-            );
+            println!("{what:52}{time:>7}{peer:>24}{untracked:>21}{limit:>21}");
         }
     }
 }

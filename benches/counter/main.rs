@@ -1,11 +1,10 @@
-//! Benchmarks the counter in layers: the plain type, the counts that threads share, and the process that nodes run.
-//! Nothing here uses a socket or a file. The bench `resp` has the running node.
+//! Benchmarks the counter in layers: the counts that threads share, and the process that nodes run.
+//! Nothing here uses a socket or a file. The bench `resp` has the running node, and `counter_operations` the plain type.
 
 mod baselines;
 mod growth;
 mod layers;
 mod node;
-mod plain;
 mod shared;
 mod steps;
 mod workload;
@@ -34,10 +33,12 @@ fn main() {
     if support::measures_goals() {
         support::measure("counter", |goals| {
             ratios.borrow_mut().measure(&layers::all(), Some(goals));
-            plain::dead_generations(goals);
         });
     } else if support::is_bench() && !support::is_profiled() {
-        ratios.borrow_mut().measure(&selected, None);
+        // A ratio depends on where the counters lie in memory, so each run builds them anew.
+        for _ in 0..support::RUNS {
+            ratios.borrow_mut().measure(&selected, None);
+        }
     }
     ratios.borrow().print();
 }

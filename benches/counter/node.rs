@@ -77,7 +77,7 @@ impl Node {
 }
 
 /// Returns the entries of another node that has counted each of `keys` up to `total`.
-pub(crate) fn entries(keys: &[String], total: u64) -> Entries {
+fn entries(keys: &[String], total: u64) -> Entries {
     let version = Version {
         priority: total,
         total,

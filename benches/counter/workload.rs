@@ -62,7 +62,7 @@ pub(crate) struct Workload<C> {
     /// The position in `keys` of the next batch.
     next: usize,
     /// The value of the first key, without the merges.
-    pub(crate) increments: u64,
+    increments: u64,
     /// The number of merges of the first key.
     merges: u64,
 }
