@@ -7,14 +7,16 @@
 //! key, a merge would keep either the old total or the new one, and lose the other. So the key includes a *generation*,
 //! an id that the node draws anew. The old totals return from the peers, and are added to the new ones.
 //!
-//! Here, the nodes count and exchange their totals in any order, and node 0 can lose its disk. A merge is one step.
+//! Here, the nodes count in any order. A node *pushes* its changes, which include those that it has merged, to one peer.
+//! The other peers miss them, and a filter can drop the increments. A node *pulls* what it lacks by sending a summary.
+//! Node 0 can lose its disk, or restart from the backup of its first count. A push or a pull is one step.
 //! `cargo concord check` compares real nodes, with their logs and connections, against the same `PnCounters`.
 
 use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::RangeInclusive;
 
-use concord_counter::{Generation, PnCounters};
+use concord_counter::{CounterDelta, Direction, Generation, PnCounters, SavedCounters};
 use stateright::{Checker, Expectation, HasDiscoveries, Model, Property};
 
 /// The numbers of nodes that the model supports.
@@ -23,7 +25,7 @@ pub const SIZES: RangeInclusive<usize> = 2..=NAMES.len();
 pub const DEFAULT_SIZE: usize = 2;
 /// One letter for each node.
 const NAMES: &str = "abcdefghijklmnopqrstuvwxyz";
-const KEY: &str = "likes";
+const KEYS: [&str; 2] = ["likes", "/likes"];
 const MAX_OPERATIONS: usize = 3;
 
 /// The model.
@@ -38,8 +40,9 @@ pub struct Counter {
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub struct State {
     nodes: Vec<Node>,
-    /// The amount of each operation so far.
-    operations: Vec<i64>,
+    operations: Vec<Operation>,
+    /// Node 0 after its first count.
+    backup: Option<Node>,
     has_lost_disk: bool,
 }
 
@@ -47,18 +50,43 @@ pub struct State {
 struct Node {
     /// The code under check.
     counters: PnCounters,
-    /// The exact value that it last read. Replicas compare by their totals, which would hide a wrong sum from the search.
-    value: i128,
+    /// The exact values that it last read. Replicas compare by their totals, which would hide a wrong sum from the search.
+    values: [i128; 2],
     /// The oracle: the operations that have reached this node, as indices of `State::operations`.
     seen: BTreeSet<usize>,
+    /// Those that have reached it since its last push.
+    unsent: BTreeSet<usize>,
+}
+
+/// Equal operations add to the same total.
+#[derive(Clone, Copy, Debug, PartialEq, Hash)]
+struct Operation {
+    node: usize,
+    is_after_restart: bool,
+    key: usize,
+    amount: i64,
 }
 
 /// One atomic step.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Action {
-    Add { node: usize, amount: i64 },
-    Transfer { from: usize, to: usize },
-    LoseDisk { node: usize },
+    Add {
+        node: usize,
+        key: usize,
+        amount: i64,
+    },
+    Push {
+        from: usize,
+        to: usize,
+        is_filtered: bool,
+    },
+    Pull {
+        from: usize,
+        to: usize,
+    },
+    LoseDisk {
+        has_backup: bool,
+    },
 }
 
 impl Model for Counter {
@@ -69,62 +97,100 @@ impl Model for Counter {
         vec![State {
             nodes: (0..self.nodes).map(|i| Node::new(name(i), 1)).collect(),
             operations: Vec::new(),
+            backup: None,
             has_lost_disk: false,
         }]
     }
 
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
         if state.operations.len() < MAX_OPERATIONS {
-            // Only node 0 decrements, which keeps the search small.
-            actions.extend([1, -1].map(|amount| Action::Add { node: 0, amount }));
-            actions.extend((1..self.nodes).map(|node| Action::Add { node, amount: 2 }));
+            // Only node 0 decrements, and only node 1 counts the second key, which keeps the search small.
+            let mut add = |node, key, amount| actions.push(Action::Add { node, key, amount });
+            add(0, 0, 1);
+            add(0, 0, -1);
+            add(1, 1, 2);
+            (1..self.nodes).for_each(|node| add(node, 0, 2));
         }
-        for from in 0..self.nodes {
-            let peers = (0..self.nodes).filter(|&to| to != from);
-            actions.extend(peers.map(|to| Action::Transfer { from, to }));
+        for from in (0..self.nodes).filter(|&from| !state.nodes[from].seen.is_empty()) {
+            for to in (0..self.nodes).filter(|&to| to != from) {
+                let push = |is_filtered| Action::Push {
+                    from,
+                    to,
+                    is_filtered,
+                };
+                actions.extend([push(false), push(true), Action::Pull { from, to }]);
+            }
         }
         if !state.has_lost_disk {
-            actions.push(Action::LoseDisk { node: 0 });
+            actions.extend([false, true].map(|has_backup| Action::LoseDisk { has_backup }));
         }
     }
 
     fn next_state(&self, state: &State, action: Action) -> Option<State> {
         let mut state = state.clone();
         match action {
-            Action::Add { node, amount } => {
-                let Node { counters, seen, .. } = &mut state.nodes[node];
-                let result = if amount < 0 {
-                    counters.decrement(KEY, amount.unsigned_abs())
-                } else {
-                    counters.increment(KEY, amount.unsigned_abs())
-                };
-                result.expect("small amounts do not overflow");
-                seen.insert(state.operations.len());
-                state.operations.push(amount);
+            Action::Add { node, key, amount } => {
+                state.add(node, key, amount);
+                if node == 0 && !state.has_lost_disk {
+                    state.backup.get_or_insert_with(|| state.nodes[0].clone());
+                }
             }
-            Action::Transfer { from, to } => {
-                let pair = state.nodes.get_disjoint_mut([from, to]);
-                let [sender, receiver] = pair.expect("the nodes differ");
-                receiver.counters.merge(&sender.counters.snapshot());
-                receiver.seen.extend(&sender.seen);
+            Action::Push {
+                from,
+                to,
+                is_filtered,
+            } => {
+                let (sender, operations) = (&mut state.nodes[from], &state.operations);
+                let mut delta = sender.counters.take_changes();
+                // A total stands for all the operations that have added to it.
+                let mut sent = sender.seen.clone();
+                sent.retain(|&i| {
+                    sender
+                        .unsent
+                        .iter()
+                        .any(|&j| operations[i] == operations[j])
+                });
+                sender.unsent.clear();
+                if is_filtered {
+                    delta.retain(|entry| entry.direction() == Direction::Decr);
+                    sent.retain(|&i| operations[i].amount < 0);
+                }
+                state.nodes[to].receive(&delta.iter().collect(), &sent);
             }
-            Action::LoseDisk { node } => {
+            Action::Pull { from, to } => {
+                let (delta, sent) = (state.reply(from, to), state.nodes[from].seen.clone());
+                state.nodes[to].receive(&delta, &sent);
+            }
+            Action::LoseDisk { has_backup } => {
                 let generation = if self.reuses_generation { 1 } else { 2 };
-                state.nodes[node] = Node::new(name(node), generation);
+                let backup = state.backup.take();
+                state.nodes[0] = match has_backup {
+                    true => backup?.restart(generation)?,
+                    false => Node::new(name(0), generation),
+                };
                 state.has_lost_disk = true;
             }
         }
         for node in &mut state.nodes {
-            node.value = node.counters.difference(KEY);
+            node.values = KEYS.map(|key| node.counters.difference(key));
         }
         Some(state)
     }
 
     fn format_step(&self, _: &State, action: Action) -> Option<String> {
         let (node, event) = match action {
-            Action::Add { node, amount } => (node, format!("adds {amount}")),
-            Action::Transfer { from, to } => (from, format!("sends totals to {}", name(to))),
-            Action::LoseDisk { node } => (node, "loses its disk".into()),
+            Action::Add { node, key, amount } => (node, format!("adds {amount} to {}", KEYS[key])),
+            Action::Push {
+                from,
+                to,
+                is_filtered,
+            } => {
+                let changes = if is_filtered { "decrements" } else { "changes" };
+                (from, format!("pushes {changes} to {}", name(to)))
+            }
+            Action::Pull { from, to } => (to, format!("pulls from {}", name(from))),
+            Action::LoseDisk { has_backup: true } => (0, "restarts from its backup".into()),
+            Action::LoseDisk { has_backup: false } => (0, "loses its disk".into()),
         };
         Some(format!("{}: {event}", name(node)))
     }
@@ -134,13 +200,17 @@ impl Model for Counter {
             // Every operation that has reached a node counts exactly once.
             Property::<Self>::always("exact_value", |_, state| {
                 let mut nodes = state.nodes.iter();
-                nodes.all(|node| node.value == state.expected(node))
+                nodes.all(|node| node.values == state.expected(node))
             }),
-            // Node 1 has only one total and later nodes have none, so node 0 has increments of both its generations.
+            // Once two nodes agree, their pulls transfer nothing.
+            Property::<Self>::always("quiet_once_converged", |model, state| {
+                let has_converged = state.nodes[0].seen == state.nodes[1].seen;
+                model.reuses_generation || !has_converged || state.reply(0, 1).is_empty()
+            }),
             Property::<Self>::sometimes("adds_old_and_new_generation", |_, state| {
-                let has_two_writers = state.nodes[2..].iter().all(|node| node.seen.is_empty());
-                let totals = state.nodes[0].counters.snapshot().len();
-                has_two_writers && totals == 3 && state.operations == [1, 2, 1]
+                let totals = state.nodes[0].counters.snapshot();
+                let own = totals.iter().filter(|total| total.node() == name(0));
+                BTreeSet::from_iter(own.map(|total| total.generation())).len() == 2
             }),
         ]
     }
@@ -157,10 +227,49 @@ impl Counter {
 }
 
 impl State {
-    /// Returns the sum of the operations that have reached `node`.
-    fn expected(&self, node: &Node) -> i128 {
-        let amounts = node.seen.iter().map(|&index| self.operations[index]);
-        amounts.map(i128::from).sum()
+    fn add(&mut self, node: usize, key: usize, amount: i64) {
+        // Every other operation uses a handle of another node, which may keep the key in another place.
+        let index = self.operations.len();
+        let mut handle = self.nodes[usize::from(node == 0)]
+            .counters
+            .handle(KEYS[key]);
+        let Node {
+            counters,
+            seen,
+            unsent,
+            ..
+        } = &mut self.nodes[node];
+        let result = match (index % 2, amount < 0) {
+            (0, false) => counters.increment(KEYS[key], amount.unsigned_abs()),
+            (0, true) => counters.decrement(KEYS[key], amount.unsigned_abs()),
+            (_, false) => handle.increment(counters, amount.unsigned_abs()),
+            (_, true) => handle.decrement(counters, amount.unsigned_abs()),
+        };
+        result.expect("small amounts do not overflow");
+        seen.insert(index);
+        unsent.insert(index);
+        let is_after_restart = node == 0 && self.has_lost_disk;
+        self.operations.push(Operation {
+            node,
+            is_after_restart,
+            key,
+            amount,
+        });
+    }
+
+    /// Returns the reply of `from` to the summary of `to`.
+    fn reply(&self, from: usize, to: usize) -> CounterDelta {
+        let summary = self.nodes[to].counters.summary();
+        self.nodes[from].counters.changes_since(&summary)
+    }
+
+    /// Returns the sums of the operations that have reached `node`, for each key.
+    fn expected(&self, node: &Node) -> [i128; 2] {
+        let mut sums = [0; 2];
+        for operation in node.seen.iter().map(|&index| self.operations[index]) {
+            sums[operation.key] += i128::from(operation.amount);
+        }
+        sums
     }
 }
 
@@ -169,16 +278,30 @@ impl Node {
     fn new(name: &str, generation: u8) -> Self {
         Self {
             counters: PnCounters::new(name, Generation([generation; 16])),
-            value: 0,
+            values: [0; 2],
             seen: BTreeSet::new(),
+            unsent: BTreeSet::new(),
         }
+    }
+
+    /// Starts a node from its backup, unless that refuses the generation.
+    fn restart(self, generation: u8) -> Option<Self> {
+        let saved = SavedCounters::from(&self.counters);
+        let counters = saved.restart(Generation([generation; 16])).ok()?;
+        Some(Self { counters, ..self })
+    }
+
+    fn receive(&mut self, delta: &CounterDelta, operations: &BTreeSet<usize>) {
+        self.counters.merge(delta);
+        self.unsent.extend(operations.difference(&self.seen));
+        self.seen.extend(operations);
     }
 }
 
 impl fmt::Display for Counter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} nodes, {MAX_OPERATIONS} operations, ", self.nodes)?;
-        write!(f, "1 lost disk, any number of transfers")
+        write!(f, "1 lost disk, any number of pushes and pulls")
     }
 }
 
@@ -186,12 +309,12 @@ impl fmt::Display for Counter {
 impl fmt::Display for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (index, node) in self.nodes.iter().enumerate() {
-            write!(f, "{} reads {}", name(index), node.value)?;
+            write!(f, "{} reads {:?}", name(index), node.values)?;
             let expected = self.expected(node);
-            if node.value != expected {
+            if node.values != expected {
                 write!(
                     f,
-                    ", although the operations that reached it add up to {expected}"
+                    ", although the operations that reached it add up to {expected:?}"
                 )?;
             }
             writeln!(f)?;
@@ -229,7 +352,7 @@ pub fn check(model: Counter) -> usize {
 
 #[test]
 fn counter_survives_the_loss_of_a_disk() {
-    assert_eq!(check(Counter::new(DEFAULT_SIZE, false)), 866);
+    assert_eq!(check(Counter::new(DEFAULT_SIZE, false)), 22_213);
 }
 
 #[test]
