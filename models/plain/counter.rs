@@ -7,9 +7,10 @@
 //! key, a merge would keep either the old total or the new one, and lose the other. So the key includes a *generation*,
 //! an id that the node draws anew. The old totals return from the peers, and are added to the new ones.
 //!
-//! Here, the nodes count in any order. A node *pushes* its changes, which include those that it has merged, to one peer.
-//! The other peers miss them, and a filter can drop the increments. A node *pulls* what it lacks by sending a summary.
-//! Node 0 can lose its disk, or restart from the backup of its first count. A push or a pull is one step.
+//! Here, the nodes form a ring, and the first and the last one count. The first two *push* their changes, which include
+//! those that they have merged, to the next one, and a filter can drop the first one's increments. Each node *pulls* what
+//! it lacks from the previous one by sending a summary. Node 0 can lose its disk, or restart from the backup of its first
+//! count. A push or a pull is one step.
 //! `cargo concord check` compares real nodes, with their logs and connections, against the same `PnCounters`.
 
 use std::collections::BTreeSet;
@@ -104,22 +105,25 @@ impl Model for Counter {
 
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
         if state.operations.len() < MAX_OPERATIONS {
-            // Only node 0 decrements, and only node 1 counts the second key, which keeps the search small.
             let mut add = |node, key, amount| actions.push(Action::Add { node, key, amount });
             add(0, 0, 1);
-            add(0, 0, -1);
-            add(1, 1, 2);
-            (1..self.nodes).for_each(|node| add(node, 0, 2));
+            add(0, 1, -1);
+            add(self.nodes - 1, 0, 2);
         }
         for from in (0..self.nodes).filter(|&from| !state.nodes[from].seen.is_empty()) {
-            for to in (0..self.nodes).filter(|&to| to != from) {
-                let push = |is_filtered| Action::Push {
-                    from,
-                    to,
-                    is_filtered,
-                };
-                actions.extend([push(false), push(true), Action::Pull { from, to }]);
+            let to = (from + 1) % self.nodes;
+            let push = |is_filtered| Action::Push {
+                from,
+                to,
+                is_filtered,
+            };
+            // Two pushes suffice for a relay, and each further pusher would triple the states.
+            match from {
+                0 => actions.extend([push(false), push(true)]),
+                1 => actions.push(push(false)),
+                _ => {}
             }
+            actions.push(Action::Pull { from, to });
         }
         if !state.has_lost_disk {
             actions.extend([false, true].map(|has_backup| Action::LoseDisk { has_backup }));
@@ -352,7 +356,7 @@ pub fn check(model: Counter) -> usize {
 
 #[test]
 fn counter_survives_the_loss_of_a_disk() {
-    assert_eq!(check(Counter::new(DEFAULT_SIZE, false)), 22_213);
+    assert_eq!(check(Counter::new(DEFAULT_SIZE, false)), 9_672);
 }
 
 #[test]

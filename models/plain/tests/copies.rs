@@ -20,7 +20,7 @@ fn check_stops_at_the_first_violation() {
         causal::check(causal::Causal::new(12, true))
     });
     assert_violates("exact_value", || {
-        counter::check(counter::Counter::new(3, true))
+        counter::check(counter::Counter::new(5, true))
     });
     assert_violates("drops_only_when_full", || {
         broadcast::check(broadcast::Broadcast::new(6, true))
