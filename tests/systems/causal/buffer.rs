@@ -243,9 +243,26 @@ proptest! {
         World::after(steps, limit);
     }
 
+    /// Forks included. A full buffer forgets what it hands back, so the gaps must not rely on it.
+    #[test]
+    fn one_answer_in_the_order_of_the_log_catches_up_at_any_limit(steps in steps(), limit in 0..4_usize) {
+        let mut world = World::after(steps, limit);
+        let (requested, twin) = (world.requested(0, 1), &world.members[0].1);
+        prop_assert!(requested.is_superset(&world.lacking(0, 1)));
+        prop_assert!(requested.is_disjoint(&twin.delivered) && requested.is_disjoint(&twin.waiting));
+        let gaps = world.members[0].0.gaps(world.members[1].0.heads());
+        for id in world.sent.iter().map(|it| it.stamped.id()) {
+            prop_assert!(gaps.iter().filter(|gap| gap.contains(id)).count() <= 1);
+        }
+        for message in &requested & &world.members[1].1.delivered {
+            world.receive(0, message);
+        }
+        prop_assert!(world.members[0].1.delivered.is_superset(&world.members[1].1.delivered));
+    }
+
     /// The answers arrive in reverse, and whatever is handed back is dropped.
     #[test]
-    fn asking_for_the_gaps_catches_up_with_a_peer(steps in steps(), limit in 1..8_usize) {
+    fn asking_for_the_gaps_catches_up_with_a_peer(steps in steps(), limit in 0..8_usize) {
         let mut world = World::after(steps, limit);
         for _ in 0..2 * world.sent.len() {
             for message in world.requested(0, 1).into_iter().rev() {
@@ -368,12 +385,12 @@ fn chat_catches_up_after_a_thousand_lost_messages() {
 }
 
 #[test]
-fn lost_branch_of_a_fork_takes_few_round_trips() {
-    for (restarts, expected) in [(1, 1), (50, 2)] {
+fn lost_branch_of_a_fork_takes_one_round_trip() {
+    for (restarts, limit) in [(1, 0), (1, 64), (50, 0), (50, usize::MAX)] {
         let mut original = buffer(1);
         let mut restored = original.clone();
         let mut log = Vec::from_iter((0..200).map(|number| original.send(number)));
-        let mut receiver = after(log.iter()).0;
+        let mut receiver = after(log.iter()).0.with_limit(limit);
         for number in 0..100 {
             if number < restarts {
                 restored.restart(number as u64 + 1);
@@ -383,7 +400,7 @@ fn lost_branch_of_a_fork_takes_few_round_trips() {
         let branch = (log, restored.heads().to_vec());
         let gaps = receiver.gaps(&branch.1);
         assert!(!gaps.iter().any(|gap| gap.contains(branch.0[0].id())));
-        assert_eq!(round_trips(&mut receiver, &branch, |_| {}, false), expected);
+        assert_eq!(round_trips(&mut receiver, &branch, |_| {}, false), 1);
     }
 }
 
@@ -579,6 +596,11 @@ fn impossible_gap_is_refused() {
         &[
             ["\"first\":1", "\"first\":0", "begin at 1"],
             ["\"first\":1", "\"first\":2", "ends before it begins"],
+            [
+                "\"except\":[",
+                "\"except\":[{\"incarnation\":0,\"first\":2,\"last\":1}",
+                "ascending ranges",
+            ],
         ],
     );
 }

@@ -272,6 +272,10 @@ impl History {
         self.spans.sorted().into_iter()
     }
 
+    pub(super) fn spans_of(&self, member: Node) -> impl Iterator<Item = (u64, Span<&Past>)> {
+        self.spans.of(member)
+    }
+
     #[inline]
     pub(super) fn heads(&self) -> &[MessageId] {
         &self.heads

@@ -105,6 +105,13 @@ impl Spans {
         }
     }
 
+    /// Returns the incarnations of a member with their spans, the latest last.
+    pub(super) fn of(&self, member: Node) -> impl Iterator<Item = (u64, Span<&Past>)> {
+        let earlier = self.earlier.get(member.index()).into_iter();
+        let earlier = earlier.flat_map(|it| &it.spans);
+        (earlier.map(|(it, span)| (*it, span.borrowed()))).chain(self.latest(member))
+    }
+
     /// Returns the spans by member and incarnation.
     pub(super) fn sorted(&self) -> Vec<(Origin, Span<&Past>)> {
         let mut spans = Vec::with_capacity(self.latest.len());

@@ -1,8 +1,10 @@
 //! The ranges of messages that a buffer lacks.
 //!
-//! A member numbers its messages consecutively across its incarnations, so a gap needs to name no incarnation. Only a
-//! *fork*, which is a restart from an outdated copy, uses a number twice.
+//! A head or a cause that the buffer does not have ends a gap. The gap begins after the previous message of that
+//! incarnation which the buffer has. If there is none, the incarnation may continue any other one of its member, at any
+//! number, because it may have restarted from an outdated copy. The gap then has all lower numbers, except the known ones.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
@@ -10,21 +12,36 @@ use concord_base::wide;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::{CausalBuffer, Stamped};
+use super::CausalBuffer;
 use crate::clock::Wide;
-use crate::replica::history::positive;
+use crate::replica::history::{Origin, positive};
+use crate::replica::id_list;
 use crate::{MessageId, Node};
 
 /// A range of one member's messages that a buffer lacks. [`CausalBuffer::gaps`] has an example.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-#[non_exhaustive]
 pub struct Gap {
     /// The sender of the messages.
     pub member: Node,
-    /// Their incarnation, or `None` for any. It is given only if two incarnations have used the same numbers.
+    /// Their incarnation, or `None` for any.
     pub incarnation: Option<u64>,
-    /// Their sequence numbers. After a restart from an outdated copy, some of them may be unused.
+    /// The range of their sequence numbers. Without an incarnation, [`Gap::contains`] leaves out the messages in it that
+    /// the buffer has, or that another gap has.
     pub seqs: RangeInclusive<u64>,
+    /// Sorted, and disjoint.
+    except: Vec<Run>,
+}
+
+/// Consecutive messages of one incarnation.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Run {
+    #[serde(with = "wide")]
+    incarnation: u64,
+    #[serde(with = "wide")]
+    first: u64,
+    #[serde(with = "wide")]
+    last: u64,
 }
 
 impl Gap {
@@ -33,6 +50,23 @@ impl Gap {
         id.member == self.member
             && self.incarnation.is_none_or(|it| it == id.incarnation)
             && self.seqs.contains(&id.seq)
+            && !self.excepts(id)
+    }
+
+    fn excepts(&self, id: MessageId) -> bool {
+        let is_before = |run: &Run| (run.incarnation, run.last) < (id.incarnation, id.seq);
+        let run = self.except.get(self.except.partition_point(is_before));
+        run.is_some_and(|run| run.incarnation == id.incarnation && run.first <= id.seq)
+    }
+}
+
+impl Run {
+    const fn new(incarnation: u64, first: u64, last: u64) -> Self {
+        Self {
+            incarnation,
+            first,
+            last,
+        }
     }
 }
 
@@ -61,117 +95,99 @@ impl<T> CausalBuffer<T> {
     /// # Ok::<(), concord_causal::BufferError<u32>>(())
     /// ```
     ///
-    /// The gaps have exactly the lacking messages, however often their senders have restarted. Only a restart from an
-    /// outdated copy, which uses numbers again, can take further round trips and bring duplicates.
+    /// The gaps have every lacking message once, and none that the buffer has, however its senders have restarted. So one
+    /// complete answer is enough. A gap that no peer can fill stays until [`Self::retain_waiting`] discards its dependents.
     ///
     /// With a [limit](Self::with_limit), receive the answer in the order in which the peer delivered it, or try the messages
     /// that were handed back again. Otherwise, a round trip may deliver only one message more than the limit.
     ///
-    /// Sorts the waiting messages, and takes O(members) for each incarnation among them.
+    /// Visits the waiting messages, and takes O(members) searches for each incarnation among them. Until a member's new
+    /// incarnation has delivered a message, its gap lists the member's earlier ones.
     pub fn gaps(&self, heads: &[MessageId]) -> Vec<Gap> {
-        let mut waiting = Vec::with_capacity(self.waiting.len());
-        self.waiting().for_each(|message| waiting.push(message));
-        let queues = || waiting.chunk_by(|a, b| a.id.origin() == b.id.origin());
-
-        // The highest number of each member that is known to exist. A queue's last message has the latest causes.
-        let mut known = vec![0; self.members()];
-        let mut note = |id: &MessageId| {
-            if let Some(seq) = known.get_mut(id.member.index()) {
-                *seq = id.seq.max(*seq);
-            }
-        };
-        heads.iter().for_each(&mut note);
-        for last in queues().filter_map(<[_]>::last) {
-            last.causes.iter().chain([&last.id]).for_each(&mut note);
-        }
-
-        let mut gaps = Vec::new();
-        let mut taken = Vec::from_iter(waiting.iter().map(|it| (it.id.member, it.id.seq)));
-        taken.sort_unstable();
-        let mut taken = taken.into_iter().peekable();
-        for (member, known) in (0..=u16::MAX).map(Node).zip(known) {
-            let mut add = |seqs: RangeInclusive<u64>| {
-                if !seqs.is_empty() {
-                    gaps.push(Gap {
-                        member,
-                        incarnation: None,
-                        seqs,
-                    });
+        // The runs of waiting messages, and the causes that they reveal.
+        let mut runs: Vec<(Node, Run)> = Vec::new();
+        let mut causes = heads.to_vec();
+        let mut waiting = self.waiting().peekable();
+        while let Some(message) = waiting.next() {
+            let id = message.id;
+            match runs.last_mut() {
+                Some((member, run))
+                    if (*member, run.incarnation) == id.origin() && run.last + 1 == id.seq =>
+                {
+                    run.last = id.seq;
                 }
-            };
-            let mut next = self.highest(member) + 1;
-            while let Some((_, seq)) = taken.next_if(|it| it.0 == member) {
-                add(next..=seq - 1);
-                next = next.max(seq + 1);
+                _ => {
+                    runs.push((id.member, Run::new(id.incarnation, id.seq, id.seq)));
+                    causes.extend(id_list::of_member(&message.causes, id.member));
+                }
             }
-            add(next..=known);
+            // The last message of an incarnation has its latest causes among the other members.
+            if (waiting.peek()).is_none_or(|next| next.id.origin() != id.origin()) {
+                causes.extend(message.causes.iter().filter(|it| !self.has_delivered(**it)));
+            }
         }
 
-        let forks = self.forks(&gaps, heads, queues().map(|queue| queue[0]));
-        gaps.extend(forks);
+        // The last number of each gap, by its member, its incarnation and its first number.
+        let mut ends = BTreeMap::new();
+        for id in causes {
+            if id.member.index() >= self.members() || self.has_delivered(id) {
+                continue;
+            }
+            let start = match self.previous(&runs, id.origin(), id.seq) {
+                Some(previous) if previous >= id.seq => continue,
+                Some(previous) => (id.member, Some(id.incarnation), previous + 1),
+                None => (id.member, None, 1),
+            };
+            let end = ends.entry(start).or_insert(id.seq);
+            *end = id.seq.max(*end);
+        }
+
+        let mut gaps = Vec::with_capacity(ends.len());
+        for (&(member, incarnation, first), &last) in &ends {
+            let mut except = Vec::new();
+            if incarnation.is_none() {
+                let delivered = self.history.spans_of(member);
+                except.extend(delivered.map(|(it, span)| Run::new(it, span.first, span.last)));
+                let start = runs.partition_point(|(sender, _)| *sender < member);
+                let waiting = runs[start..].iter().take_while(|it| it.0 == member);
+                except.extend(waiting.map(|(_, run)| *run));
+                let others = ends.range((member, Some(0), 0)..=(member, Some(u64::MAX), u64::MAX));
+                except.extend(others.filter_map(|(&(_, incarnation, first), &last)| {
+                    Some(Run::new(incarnation?, first, last))
+                }));
+                except.retain(|run| run.first <= last);
+                except.sort_unstable();
+            }
+            gaps.push(Gap {
+                member,
+                incarnation,
+                seqs: first..=last,
+                except,
+            });
+        }
         gaps
     }
 
-    /// Returns the gaps that end with a lacking message which `gaps` omit, because another message has its number.
-    ///
-    /// The candidates are `heads`, and a cause of the first message of each queue.
-    fn forks<'a>(
-        &'a self,
-        gaps: &[Gap],
-        heads: &[MessageId],
-        firsts: impl Iterator<Item = &'a Stamped<T>>,
-    ) -> Vec<Gap> {
-        let mut ends = BTreeMap::new();
-        let mut note = |id: MessageId, incarnation: Option<u64>| {
-            let place =
-                gaps.partition_point(|gap| (gap.member, *gap.seqs.end()) < (id.member, id.seq));
-            let is_named = gaps.get(place).is_some_and(|gap| gap.contains(id));
-            if !is_named && !self.has_delivered(id) && !self.waiting.contains(id) {
-                let end = ends.entry((id.member, incarnation)).or_insert(id.seq);
-                *end = id.seq.max(*end);
-            }
-        };
-        for head in heads {
-            note(*head, Some(head.incarnation));
-        }
-        for Stamped { id, causes, .. } in firsts {
-            let Some(&cause) = causes.iter().find(|cause| !self.has_delivered(**cause)) else {
-                continue;
-            };
-            // A branch that has restarted may have done so often, and each round trip would reveal only one incarnation.
-            let has_restarted = cause.member == id.member
-                && cause.incarnation != id.incarnation
-                && id.seq <= self.highest(id.member);
-            note(cause, (!has_restarted).then_some(cause.incarnation));
-        }
-        let gap = |((member, incarnation), end): ((Node, Option<u64>), u64)| {
-            let last = incarnation.map_or(0, |it| self.history.last((member, it)));
-            // Only a reused incarnation can lack a message before its last delivered one.
-            let seqs = end.min(last + 1)..=end;
-            Gap {
-                member,
-                incarnation,
-                seqs,
-            }
-        };
-        ends.into_iter().map(gap).collect()
-    }
-
-    /// Returns the highest number among the delivered messages of `member`, or 0.
-    fn highest(&self, member: Node) -> u64 {
-        self.history.heads_of(member).last().map_or(0, |id| id.seq)
+    /// Returns the last number of the incarnation's latest run of delivered or waiting messages that begins by `seq`.
+    fn previous(&self, runs: &[(Node, Run)], origin: Origin, seq: u64) -> Option<u64> {
+        let origin_of = |(member, run): &(Node, Run)| (*member, run.incarnation);
+        let end = runs.partition_point(|it| (origin_of(it), it.1.first) <= (origin, seq));
+        let waiting = runs[..end].last().filter(|it| origin_of(it) == origin);
+        let delivered = Some(self.history.last(origin)).filter(|last| (1..seq).contains(last));
+        waiting.map(|(_, run)| run.last).max(delivered)
     }
 }
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename = "Gap", deny_unknown_fields)]
-struct StoredGap {
+struct StoredGap<'a> {
     member: Node,
     incarnation: Option<Wide>,
     #[serde(serialize_with = "wide::serialize", deserialize_with = "positive")]
     first: u64,
     #[serde(with = "wide")]
     last: u64,
+    except: Cow<'a, [Run]>,
 }
 
 impl Serialize for Gap {
@@ -181,6 +197,7 @@ impl Serialize for Gap {
             incarnation: self.incarnation.map(Wide),
             first: *self.seqs.start(),
             last: *self.seqs.end(),
+            except: Cow::Borrowed(&self.except),
         };
         stored.serialize(serializer)
     }
@@ -192,10 +209,18 @@ impl<'de> Deserialize<'de> for Gap {
         if stored.last < stored.first {
             return Err(D::Error::custom("a gap ends before it begins"));
         }
+        let is_before = |a: &Run, b: &Run| (a.incarnation, a.last) < (b.incarnation, b.first);
+        let has_reversed = stored.except.iter().any(|run| run.last < run.first);
+        if has_reversed || !stored.except.is_sorted_by(is_before) {
+            return Err(D::Error::custom(
+                "the exceptions of a gap must be ascending ranges",
+            ));
+        }
         Ok(Self {
             member: stored.member,
             incarnation: stored.incarnation.map(|it| it.0),
             seqs: stored.first..=stored.last,
+            except: stored.except.into_owned(),
         })
     }
 }
