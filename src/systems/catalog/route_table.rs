@@ -38,7 +38,8 @@ use tree::{Leaves, Part, Tree};
 /// ```
 ///
 /// A route owns the keys from its start up to, but without, its end. Keys between two routes have no owner. A new route
-/// gets an id above all that the table has ever had, and the serialized table remembers the largest.
+/// gets an id above all that the table has ever had, and the serialized table remembers the largest: if that route was
+/// removed, the list ends with an entry that has its id, the group 0 and no keys.
 ///
 /// The table is a B+ tree. A lookup or a change takes O(log n), and lookups are as fast after changes as before.
 #[derive(Clone)]
