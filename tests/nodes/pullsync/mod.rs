@@ -310,12 +310,15 @@ fn peak(node: &Node) -> u64 {
     peak.expect("the line is there").parse().expect("a number")
 }
 
-/// Returns the peak memory of the source and the puller after syncing `count` chunks.
+/// Returns the peak memory of the source and the puller after syncing `count` full chunks.
 #[cfg(target_os = "linux")]
 fn peaks(count: u64) -> [u64; 2] {
     let home = Home::new();
     let (mut source, listen) = home.source();
-    generate(&mut source, count, 1);
+    let file = home.0.path().join("file");
+    let chunks = (0..count).flat_map(|at| at.to_le_bytes().repeat(512));
+    fs::write(&file, Vec::from_iter(chunks)).expect("a new file");
+    source.ask("upload", &json!({"file": file}));
     let mut puller = home.start("puller", PULLER, &["--peer", &listen]);
     puller.ready();
     replicated(&mut source, &mut puller, count);
@@ -336,8 +339,9 @@ fn memory_does_not_grow_with_the_number_of_chunks() {
         "pair: peak memory in KiB of source and puller: {few:?} with {count} chunks, {many:?} with 10 times as many"
     );
     for (few, many) in few.into_iter().zip(many) {
-        // Much of the peak is file-backed pages.
-        assert!(5 * many <= 6 * few, "{few} KiB, then {many} KiB");
+        // The peak varies by about 10 MiB between runs, because much of it is file-backed pages.
+        let added = 9 * count * 4;
+        assert!(many <= few + added / 2, "{few} KiB, then {many} KiB");
     }
 }
 
