@@ -101,12 +101,14 @@ impl<T> CausalBuffer<T> {
     /// With a [limit](Self::with_limit), receive the answer in the order in which the peer delivered it, or try the messages
     /// that were handed back again. Otherwise, a round trip may deliver only one message more than the limit.
     ///
-    /// Visits the waiting messages, and takes O(members) searches for each incarnation among them. Until a member's new
+    /// Visits the waiting messages, and takes O(members) for each incarnation among them. Until a member's new
     /// incarnation has delivered a message, its gap lists the member's earlier ones.
     pub fn gaps(&self, heads: &[MessageId]) -> Vec<Gap> {
         // The runs of waiting messages, and the causes that they reveal.
         let mut runs: Vec<(Node, Run)> = Vec::new();
         let mut causes = heads.to_vec();
+        // Most causes repeat an incarnation, of which only the latest matters.
+        let mut latest: Vec<Option<MessageId>> = vec![None; self.members()];
         let mut waiting = self.waiting().peekable();
         while let Some(message) = waiting.next() {
             let id = message.id;
@@ -123,9 +125,17 @@ impl<T> CausalBuffer<T> {
             }
             // The last message of an incarnation has its latest causes among the other members.
             if (waiting.peek()).is_none_or(|next| next.id.origin() != id.origin()) {
-                causes.extend(message.causes.iter().filter(|it| !self.has_delivered(**it)));
+                for cause in &message.causes {
+                    match &mut latest[cause.member.index()] {
+                        Some(known) if known.incarnation == cause.incarnation => {
+                            known.seq = known.seq.max(cause.seq);
+                        }
+                        other => causes.extend(other.replace(*cause)),
+                    }
+                }
             }
         }
+        causes.extend(latest.into_iter().flatten());
 
         // The last number of each gap, by its member, its incarnation and its first number.
         let mut ends = BTreeMap::new();
