@@ -304,8 +304,9 @@ impl Node {
 
 impl fmt::Display for Counter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} nodes, {MAX_OPERATIONS} operations, ", self.nodes)?;
-        write!(f, "1 lost disk, any number of pushes and pulls")
+        write!(f, "a ring of {} nodes, ", self.nodes)?;
+        write!(f, "{MAX_OPERATIONS} operations by the first and the last, ")?;
+        write!(f, "1 lost disk, pulls by all and pushes by the first two")
     }
 }
 
