@@ -6,10 +6,15 @@
 use std::fmt;
 
 use serde::de::{Error, Unexpected, Visitor};
-use serde::{Deserializer, Serializer};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// JavaScript's `Number.MAX_SAFE_INTEGER`.
 const MAX_SAFE_INTEGER: u64 = (1 << 53) - 1;
+
+/// A number in this form, for use inside an `Option` or a collection.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct Wide(#[serde(with = "self")] pub u64);
 
 /// Writes a number, as a string if a reader of the format might round it.
 #[inline]
@@ -25,15 +30,15 @@ pub fn serialize<S: Serializer>(number: &u64, serializer: S) -> Result<S::Ok, S:
 #[inline]
 pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {
     if deserializer.is_human_readable() {
-        deserializer.deserialize_any(Wide)
+        deserializer.deserialize_any(WideVisitor)
     } else {
-        deserializer.deserialize_u64(Wide)
+        deserializer.deserialize_u64(WideVisitor)
     }
 }
 
-struct Wide;
+struct WideVisitor;
 
-impl Visitor<'_> for Wide {
+impl Visitor<'_> for WideVisitor {
     type Value = u64;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

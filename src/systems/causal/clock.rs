@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 
 use concord_base::simd::raise;
+use concord_base::wide::Wide;
 use multiversion::multiversion;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use smallvec::SmallVec;
@@ -34,11 +35,6 @@ impl Node {
 /// ```
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Clock(SmallVec<[u64; 4]>);
-
-/// A number that survives every format, for use inside a collection.
-#[derive(Serialize, Deserialize)]
-#[serde(transparent)]
-pub(crate) struct Wide(#[serde(with = "concord_base::wide")] pub(crate) u64);
 
 impl Clock {
     /// Returns a clock with all entries 0.

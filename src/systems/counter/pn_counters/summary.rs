@@ -1,5 +1,6 @@
 //! Sends a peer only what it lacks.
 
+use concord_base::wide::Wide;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -54,10 +55,6 @@ struct Progress {
     /// The digest of all sub-counters, if some lie beyond the prefix.
     digest: Option<Wide>,
 }
-
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-#[serde(transparent)]
-struct Wide(#[serde(with = "concord_base::wide")] u64);
 
 impl PnCounters {
     /// Describes this replica's counts, for a peer to answer with [`Self::changes_since`].

@@ -8,12 +8,11 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use concord_base::wide;
+use concord_base::wide::{self, Wide};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::CausalBuffer;
-use crate::clock::Wide;
 use crate::replica::history::{Origin, positive};
 use crate::replica::id_list;
 use crate::{MessageId, Node};

@@ -1,13 +1,12 @@
 //! The stored forms of a buffer and of its messages, and their validation.
 
-use concord_base::wide;
+use concord_base::wide::{self, Wide};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::ranks::Ranks;
 use super::{BufferError, CausalBuffer, Held, MAX_MEMBERS, Stamped, UsedIncarnation};
 use crate::Node;
-use crate::clock::Wide;
 use crate::replica::history::{History, MessageId, Span};
 use crate::replica::waiting::Waiting;
 
