@@ -109,6 +109,45 @@ pub(crate) fn build(
     })
 }
 
+/// The commands behind `cargo concord` and `cargo plain`.
+pub(crate) struct Models {
+    pub(crate) command: PathBuf,
+    pub(crate) plain: PathBuf,
+}
+
+/// Builds the commands that check models, from sources in which the `changed` files test this number of switches.
+pub(crate) fn models(
+    folders: &Folders,
+    mut changed: BTreeMap<PathBuf, String>,
+    switches: usize,
+) -> Result<Models> {
+    for library in systems::libraries(&folders.root) {
+        let text = match changed.remove(&library) {
+            Some(text) => text,
+            None => fs::read_to_string(folders.root.join(&library))?,
+        };
+        let text = [LINTS, &text, switch_declaration(&library)].concat();
+        changed.insert(library, text);
+    }
+    changed.extend([switch_module(switches)]);
+    copy::copy(&folders.root, &folders.copy(), &changed)?;
+    let packages = ["-p", "concord-models-command", "-p", "concord-plain-models"];
+    let (has_built, lines) = cargo(folders, "fast-build", &[&["build"], &packages[..]].concat())?;
+    if !has_built {
+        bail!("the build failed\n{}", rendered(&errors(&lines)));
+    }
+    let mut programs = programs(lines);
+    let mut program = |name| {
+        programs
+            .remove(name)
+            .with_context(|| format!("cargo built no {name}"))
+    };
+    Ok(Models {
+        command: program("concord-models-command")?,
+        plain: program("plain")?,
+    })
+}
+
 /// Returns the keys in [`Built::tests`] of the programs that have tests of `judges`.
 pub(crate) fn test_targets(judges: &BTreeSet<&str>) -> Vec<String> {
     let integration = judges.iter().copied().chain([ADAPTER_TESTS]);
@@ -142,7 +181,7 @@ pub(crate) fn compile(
         let mut succeeded = true;
         let mut lines = Vec::new();
         for arguments in commands {
-            let (has_built, output) = cargo(folders, arguments)?;
+            let (has_built, output) = cargo(folders, "test", arguments)?;
             lines.extend(output);
             if !has_built {
                 succeeded = false;
@@ -152,14 +191,11 @@ pub(crate) fn compile(
         if succeeded {
             return Ok((programs(lines), unviable));
         }
-        let messages = lines.iter().filter_map(|line| line.message.as_ref());
-        let errors = messages.filter(|message| message.level == "error");
-        let errors: Vec<_> = errors.collect();
+        let errors = errors(&lines);
         let blamed = errors.iter().filter_map(|error| blame(error, &written));
         let blamed: BTreeSet<_> = blamed.collect();
         if blamed.is_empty() {
-            let shown = errors.iter().filter_map(|error| error.rendered.as_deref());
-            bail!("the build failed\n{}", shown.collect::<String>());
+            bail!("the build failed\n{}", rendered(&errors));
         }
         for number in &blamed {
             eprintln!("unviable: {}", mutants[*number]);
@@ -183,19 +219,13 @@ fn write_copy(
             file.push((number, &mutant.place));
         }
     }
-    // All crates share the switch of the one that they depend on, and name it `crate::mutant`.
-    let base = Path::new(systems::FOLDER).join(BASE);
     let mut written = BTreeMap::new();
     for (file, places) in by_file {
         let source = fs::read_to_string(folders.root.join(file))?;
         let mut mutated = write(&source, &places);
         if libraries.contains(file) {
             mutated.prepend(LINTS);
-            mutated.text += if file.starts_with(&base) {
-                "pub mod mutant;\n"
-            } else {
-                "pub use concord_base::mutant;\n"
-            };
+            mutated.text += switch_declaration(file);
         }
         written.insert(file.clone(), mutated);
     }
@@ -203,10 +233,41 @@ fn write_copy(
         .iter()
         .map(|(file, written)| (file.clone(), edit(&written.text)));
     let mut changed: BTreeMap<_, _> = texts.collect();
-    let switch = format!("{SWITCH}\nconst MUTANTS: usize = {};\n", mutants.len());
-    changed.insert(base.join("mutant.rs"), switch);
+    changed.extend([switch_module(mutants.len())]);
     copy::copy(&folders.root, &folders.copy(), &changed)?;
     Ok(written)
+}
+
+/// Returns the line with which a crate names the switches `crate::mutant`. All share those of the base crate.
+fn switch_declaration(library: &Path) -> &'static str {
+    if library.starts_with(Path::new(systems::FOLDER).join(BASE)) {
+        "pub mod mutant;\n"
+    } else {
+        "pub use concord_base::mutant;\n"
+    }
+}
+
+/// Returns the path and the text of the module with this number of switches.
+fn switch_module(switches: usize) -> (PathBuf, String) {
+    let file = Path::new(systems::FOLDER).join(BASE).join("mutant.rs");
+    (
+        file,
+        format!("{SWITCH}\nconst MUTANTS: usize = {switches};\n"),
+    )
+}
+
+fn errors(lines: &[Line]) -> Vec<&Message> {
+    let messages = lines.iter().filter_map(|line| line.message.as_ref());
+    messages
+        .filter(|message| message.level == "error")
+        .collect()
+}
+
+fn rendered(errors: &[&Message]) -> String {
+    errors
+        .iter()
+        .filter_map(|error| error.rendered.as_deref())
+        .collect()
 }
 
 /// Returns the mutant that caused a compile error: the innermost one around the first span that is inside a mutant, or
@@ -244,11 +305,11 @@ fn programs(lines: Vec<Line>) -> BTreeMap<String, PathBuf> {
         .collect()
 }
 
-fn cargo(folders: &Folders, arguments: &[&str]) -> Result<(bool, Vec<Line>)> {
+fn cargo(folders: &Folders, profile: &str, arguments: &[&str]) -> Result<(bool, Vec<Line>)> {
     let cargo = env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let output = Command::new(cargo)
         .args(arguments)
-        .args(["--profile=test", "--message-format=json"])
+        .args(["--profile", profile, "--message-format=json"])
         .current_dir(folders.copy())
         .env("CARGO_TARGET_DIR", folders.work.join("build"))
         .stderr(Stdio::inherit())

@@ -34,6 +34,7 @@ use std::time::Instant;
 use anyhow::{Context, Result, bail};
 use clap::{Parser, ValueEnum};
 
+use bugs::Bugs;
 use build::Folders;
 use judge::{Judgement, Judges};
 use mutants::Mutant;
@@ -65,9 +66,10 @@ struct Arguments {
     #[arg(long, conflicts_with_all = ["system", "coverage", "only", "list", "format"])]
     proofs: bool,
 
-    /// Apply each patch in tools/mutants/bugs instead, and require that `cargo concord check` fails. Needs git.
-    #[arg(long, conflicts_with_all = ["proofs", "path", "count", "seed", "coverage", "jobs", "format"])]
+    /// Check the patches in tools/mutants/bugs instead: the models that each one names must catch it.
+    #[arg(long, conflicts_with_all = ["proofs", "path", "count", "seed", "coverage", "format"])]
     bugs: bool,
+
     /// Number of mutants per core, or in all with --proofs.
     #[arg(long, default_value_t = 40)]
     count: usize,
@@ -133,20 +135,18 @@ fn run(arguments: &Arguments) -> Result<bool> {
         work: root.join("target/mutants"),
         root,
     };
+    let jobs = arguments
+        .jobs
+        .map_or_else(thread::available_parallelism, Ok)?;
     if arguments.bugs {
-        let selected = bugs::select(&folders.root, &arguments.system, &arguments.only)?;
+        let bugs = Bugs::select(&folders, &arguments.system, &arguments.only)?;
         if !arguments.list {
-            return bugs::run(&folders, &selected);
+            return bugs.check(jobs);
         }
-        for bug in &selected {
-            println!("{}: {}", bug.name, bug.summary);
-        }
+        bugs.list();
         return Ok(true);
     }
     if arguments.proofs {
-        let jobs = arguments
-            .jobs
-            .map_or_else(thread::available_parallelism, Ok)?;
         return proofs::run(
             &folders,
             &arguments.path,
@@ -162,7 +162,7 @@ fn run(arguments: &Arguments) -> Result<bool> {
         }
         return Ok(true);
     }
-    let judged = judge(arguments, &folders, drawn)?;
+    let judged = judge(arguments, &folders, drawn, jobs)?;
     let report = Report::new(&judged, &arguments.seed, started.elapsed().as_secs_f64());
     match arguments.format {
         Format::Human => print!("{report}"),
@@ -225,6 +225,7 @@ fn judge(
     arguments: &Arguments,
     folders: &Folders,
     drawn: Vec<Mutant>,
+    jobs: NonZeroUsize,
 ) -> Result<Vec<(Mutant, Judgement)>> {
     let is_wanted = |mutant: &Mutant| match arguments.only.is_empty() {
         true => !mutant.seeds.is_empty(),
@@ -238,8 +239,6 @@ fn judge(
         .filter(|mutant| arguments.coverage || is_wanted(mutant));
     let judges = covered.flat_map(|mutant| mutant.system.judges);
     let judges: BTreeSet<_> = judges.copied().collect();
-    let cores = thread::available_parallelism().unwrap_or(NonZeroUsize::MIN);
-    let jobs = arguments.jobs.unwrap_or(cores);
 
     eprintln!("{} mutants, seeds {:?}", wanted.len(), arguments.seed);
     let built = build::build(folders, &drawn, &judges)?;
